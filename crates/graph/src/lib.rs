@@ -25,6 +25,7 @@ mod index;
 mod indexing;
 pub mod limits;
 mod pages;
+mod readers;
 mod record;
 mod rules;
 mod schema;
@@ -45,6 +46,7 @@ pub use fingerprint::Digest;
 pub use graph::{Adjacent, Graph, RelationshipEnds};
 pub use ids::{Direction, IndexId, KeyId, LabelId, NodeId, RelationshipId, TokenKind, TypeId};
 pub use index::{FieldStatistics, Occurrence};
+pub use readers::{LabelReader, PropertyReader, ValueRef};
 pub use rules::Violation;
 pub use schema::{
     Bound, ConstraintDefinition, ConstraintKind, EntityKind, IndexDefinition, IndexKind, IndexRange,
