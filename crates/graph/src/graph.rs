@@ -1,10 +1,9 @@
 //! The data of a graph, and everything that can be read from a view or a draft. `draft.rs` contains the
 //! functions that change a graph.
 //!
-//! A graph consists of pages with the records of nodes and relationships, a bitmap of ids for each label and
-//! each relationship type, indexes as ordered sets, and exact counts. The record of a node contains the
-//! adjacency of both directions. All versions of a graph share this data, so cloning a graph copies only a
-//! few pointers.
+//! A graph consists of the records of nodes and relationships, their properties in columns, the adjacency of both
+//! directions, a bitmap of ids for each label and each relationship type, indexes as ordered sets, and exact
+//! counts. All versions of a graph share this data, so cloning a graph copies only a few pointers.
 //!
 //! The public functions that read hide what the graph's reader may not see (`security/seen.rs`). A new one must
 //! do so, too; `tests/hidden.rs` compares all of them with a graph that lacks what is hidden.
@@ -12,14 +11,18 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use imbl::{OrdMap, Vector};
+use imbl::Vector;
 
+use crate::adjacency::{Adjacency, Chunks};
 use crate::covering::Covering;
 use crate::databases::{Databases, NO_DATABASES};
 use crate::id_set::IdSet;
 use crate::index::{FieldStatistics, Index, Occurrence};
-use crate::pages::Pages;
-use crate::record::{self, Life, NodeRecord, Properties, RelationshipRecord};
+use crate::nodes::Nodes;
+use crate::pattern_counts::PatternCounts;
+use crate::properties::PropertyStore;
+use crate::record::{NodeRecord, RelationshipRecord};
+use crate::relationships::Relationships;
 use crate::security::Sight;
 use crate::tokens::Tokens;
 use crate::{
@@ -36,9 +39,11 @@ pub struct Adjacent {
 }
 
 impl Adjacent {
+    #[inline]
     pub fn neighbour(self) -> NodeId {
         NodeId(u64::from(self.neighbour))
     }
+    #[inline]
     pub fn relationship(self) -> RelationshipId {
         RelationshipId(u64::from(self.relationship))
     }
@@ -52,21 +57,21 @@ pub struct RelationshipEnds {
     pub type_id: TypeId,
 }
 
-/// The key of a count of relationships: the label of the node at one end, whether that is the start
-/// (`Outgoing`) or the end (`Incoming`), and the relationship type, where None stands for all types.
-pub(crate) type PatternKey = (LabelId, Direction, Option<TypeId>);
-
 /// A whole graph. [`Graph::verify`] checks that its fields agree with each other.
 #[derive(Clone, Default)]
 pub struct Graph {
     /// The names of labels, relationship types and property keys.
     pub(crate) tokens: Tokens,
     /// Node records by node id, including those of deleted nodes.
-    pub(crate) nodes: Pages<NodeRecord>,
+    pub(crate) nodes: Nodes,
     /// Relationship records by relationship id, including those of deleted relationships.
-    pub(crate) relationships: Pages<RelationshipRecord>,
-    /// Properties by relationship id. They are not in the records because most relationships have none.
-    pub(crate) relationship_properties: Pages<Properties>,
+    pub(crate) relationships: Relationships,
+    /// The properties of the nodes that exist.
+    pub(crate) node_properties: PropertyStore,
+    /// The properties of the relationships that exist.
+    pub(crate) relationship_properties: PropertyStore,
+    /// The relationships at each node, indexed by direction.
+    pub(crate) sides: [Adjacency; 2],
     /// The ids of all nodes that exist.
     pub(crate) all_nodes: IdSet,
     /// The ids of all relationships that exist.
@@ -75,8 +80,8 @@ pub struct Graph {
     pub(crate) by_label: Vector<IdSet>,
     /// The relationships of each type, by type id.
     pub(crate) by_type: Vector<IdSet>,
-    /// The number of relationships for each key. A count of 0 has no entry.
-    pub(crate) pattern_counts: OrdMap<PatternKey, u64>,
+    /// The number of relationships by label, direction and type.
+    pub(crate) pattern_counts: PatternCounts,
     /// All indexes. Their numbers in the collection are their ids.
     pub(crate) indexes: Covering<Index>,
     /// All constraints, including those that own an index.
@@ -173,10 +178,12 @@ impl Graph {
     }
 
     /// Returns a node even if it is hidden from the reader.
+    #[inline]
     pub(crate) fn node(&self, id: NodeId) -> Option<&NodeRecord> {
-        self.nodes.get(id.0).filter(|node| node.life == Life::Alive)
+        self.nodes.get(id.0)
     }
 
+    #[inline]
     pub fn node_exists(&self, id: NodeId) -> bool {
         self.seen_node(id).is_some()
     }
@@ -186,24 +193,23 @@ impl Graph {
         self.seen_node(id).map_or(&[][..], |node| node.labels.as_slice()).iter().copied()
     }
 
+    #[inline]
     pub fn has_label(&self, id: NodeId, label: LabelId) -> bool {
         self.seen_node(id).is_some_and(|node| node.labels.contains(label))
     }
 
     /// Returns null if the node does not exist or does not have the property.
     pub fn node_property(&self, id: NodeId, key: KeyId) -> Value {
-        match self.seen_node(id) {
-            Some(node) if self.reads_node_key(id, node, key) => record::property(&node.properties, key),
-            _ => Value::Null,
+        if self.reads_node_key(id, key) {
+            self.node_properties.get(id.0, key).to_value()
+        } else {
+            Value::Null
         }
     }
 
     /// Yields the properties in ascending order of their key ids.
     pub fn node_properties(&self, id: NodeId) -> impl Iterator<Item = (KeyId, Value)> + '_ {
-        self.seen_node(id).into_iter().flat_map(move |node| {
-            let all = node.properties.iter().flat_map(|list| list.iter());
-            all.filter(move |(key, _)| self.reads_node_key(id, node, *key)).cloned()
-        })
+        self.node_properties.of(id.0).filter(move |(key, _)| self.reads_node_key(id, *key))
     }
 
     // ----------------------------------------------------------------------------------------- relationships
@@ -212,21 +218,21 @@ impl Graph {
         RelationshipId(self.next_relationship)
     }
 
+    #[inline]
     pub fn relationship(&self, id: RelationshipId) -> Option<RelationshipEnds> {
         self.seen_relationship(id).map(RelationshipRecord::ends)
     }
 
     pub fn relationship_property(&self, id: RelationshipId, key: KeyId) -> Value {
-        match self.relationship_properties.get(id.0) {
-            Some(list) if self.reads_relationship_key(id, key) => record::property(list, key),
-            _ => Value::Null,
+        if self.reads_relationship_key(id, key) {
+            self.relationship_properties.get(id.0, key).to_value()
+        } else {
+            Value::Null
         }
     }
 
     pub fn relationship_properties(&self, id: RelationshipId) -> impl Iterator<Item = (KeyId, Value)> + '_ {
-        let list = self.relationship_properties.get(id.0).and_then(|list| list.as_ref());
-        let all = list.into_iter().flat_map(|list| list.iter());
-        all.filter(move |(key, _)| self.reads_relationship_key(id, *key)).cloned()
+        self.relationship_properties.of(id.0).filter(move |(key, _)| self.reads_relationship_key(id, *key))
     }
 
     // --------------------------------------------------------------------------------------------- adjacency
@@ -234,25 +240,24 @@ impl Graph {
     /// Yields a node's relationships in one direction, as slices: those of one type, or of all types if
     /// `type_id` is None. Within a type, entries are ordered by neighbour, then by relationship. A self-loop
     /// appears once in each direction.
+    #[inline]
     pub fn adjacency(
         &self,
         id: NodeId,
         direction: Direction,
         type_id: Option<TypeId>,
     ) -> impl Iterator<Item = &[Adjacent]> + '_ {
-        let node = self.seen_node(id).into_iter();
-        let all = node.flat_map(move |node| node.side(direction).chunks(type_id));
-        match self.relationship_sight() {
-            None => Slices::All(all),
-            Some(_) => Slices::Seen(all.flat_map(|entries| self.seen_entries(entries))),
-        }
+        // A hidden node needs no test of its own, because all its relationships are hidden.
+        let restricted = self.relationship_sight().map(|_| self);
+        Slices { chunks: self.sides[direction as usize].chunks(id, type_id), restricted, rest: &[] }
     }
 
+    #[inline]
     pub fn degree(&self, id: NodeId, direction: Direction, type_id: Option<TypeId>) -> u64 {
-        if self.relationship_sight().is_some() {
-            return self.adjacency(id, direction, type_id).map(|entries| entries.len() as u64).sum();
+        match self.relationship_sight() {
+            None => self.sides[direction as usize].degree(id, type_id),
+            Some(_) => self.seen_degree(id, direction, type_id),
         }
-        self.node(id).map_or(0, |node| node.side(direction).degree(type_id))
     }
 
     // ------------------------------------------------------------------------------------------------- scans
@@ -274,10 +279,11 @@ impl Graph {
     }
 
     fn scan_nodes(&self, set: &IdSet, from: NodeId, limit: usize, out: &mut Vec<NodeId>) -> Option<NodeId> {
-        let take = |id| out.push(NodeId(id));
         let next = match self.node_sight() {
-            None => set.scan(from.0, limit, take),
-            Some(_) => set.scan_where(from.0, limit, |id| self.node_exists(NodeId(id)), take),
+            None => set.append(from.0, limit, out, NodeId),
+            Some(_) => {
+                set.scan_where(from.0, limit, |id| self.node_exists(NodeId(id)), |id| out.push(NodeId(id)))
+            }
         };
         next.map(NodeId)
     }
@@ -293,11 +299,10 @@ impl Graph {
             None => &self.all_relationships,
             Some(type_id) => self.by_type.get(usize::from(type_id.0))?,
         };
-        let take = |id| out.push(RelationshipId(id));
         let is_seen = |id| self.seen_relationship(RelationshipId(id)).is_some();
         let next = match self.relationship_sight() {
-            None => set.scan(from.0, limit, take),
-            Some(_) => set.scan_where(from.0, limit, is_seen, take),
+            None => set.append(from.0, limit, out, RelationshipId),
+            Some(_) => set.scan_where(from.0, limit, is_seen, |id| out.push(RelationshipId(id))),
         };
         next.map(RelationshipId)
     }
@@ -337,7 +342,7 @@ impl Graph {
     /// one end. That end is the start of the relationship for `Outgoing`, and its end for `Incoming`.
     pub fn pattern_count(&self, label: LabelId, direction: Direction, type_id: Option<TypeId>) -> u64 {
         match self.relationship_sight() {
-            None => self.pattern_counts.get(&(label, direction, type_id)).copied().unwrap_or(0),
+            None => self.pattern_counts.get((label, direction, type_id)),
             Some(sight) => self.count_seen_pattern(sight, label, direction, type_id),
         }
     }
@@ -441,31 +446,32 @@ impl Graph {
 }
 
 /// The relationships of a node: all of them, or those that are not hidden.
-enum Slices<A, S> {
-    All(A),
-    Seen(S),
+struct Slices<'a> {
+    chunks: Chunks<'a>,
+    /// The graph, if it hides relationships.
+    restricted: Option<&'a Graph>,
+    /// The entries of the last chunk that were not yet tested for whether they are hidden.
+    rest: &'a [Adjacent],
 }
 
-impl<'a, A, S> Iterator for Slices<A, S>
-where
-    A: Iterator<Item = &'a [Adjacent]>,
-    S: Iterator<Item = &'a [Adjacent]>,
-{
+impl<'a> Iterator for Slices<'a> {
     type Item = &'a [Adjacent];
 
+    #[inline(always)]
     fn next(&mut self) -> Option<Self::Item> {
-        match self {
-            Slices::All(all) => all.next(),
-            Slices::Seen(seen) => seen.next(),
-        }
-    }
-}
-
-impl NodeRecord {
-    pub(crate) fn side(&self, direction: Direction) -> &crate::adjacency::Adjacency {
-        match direction {
-            Direction::Outgoing => &self.outgoing,
-            Direction::Incoming => &self.incoming,
+        loop {
+            if let Some(graph) = self.restricted
+                && let Some(at) = graph.first_seen(self.rest)
+            {
+                let (seen, rest) = self.rest[at..].split_at(1);
+                self.rest = rest;
+                return Some(seen);
+            }
+            let chunk = self.chunks.next()?;
+            if self.restricted.is_none() {
+                return Some(chunk);
+            }
+            self.rest = chunk;
         }
     }
 }

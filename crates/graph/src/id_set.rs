@@ -1,6 +1,7 @@
 //! A persistent set of ids, stored as a sparse bitmap: for example the nodes that have a label, or the
 //! relationships of a type.
 
+use crate::column::slots_of;
 use crate::pages::Pages;
 
 #[derive(Clone, Default)]
@@ -14,8 +15,41 @@ impl IdSet {
         self.len
     }
 
+    /// Returns one bit for each of the 64 ids from `64 * number` on.
+    #[inline]
+    pub(crate) fn word(&self, number: u64) -> u64 {
+        self.words.get(number).copied().unwrap_or(0)
+    }
+
     pub(crate) fn contains(&self, id: u64) -> bool {
-        self.words.get(id / 64).is_some_and(|word| word >> (id % 64) & 1 == 1)
+        self.word(id / 64) >> (id % 64) & 1 == 1
+    }
+
+    /// Does the same as `scan`, but appends to a vector, and is faster.
+    pub(crate) fn append<T>(
+        &self,
+        from: u64,
+        limit: usize,
+        out: &mut Vec<T>,
+        wrap: impl Fn(u64) -> T,
+    ) -> Option<u64> {
+        let mut left = limit;
+        self.words.find_from(from / 64, |number, &word| {
+            let word = if number == from / 64 { word & (u64::MAX << (from % 64)) } else { word };
+            let (first, count) = (number * 64, word.count_ones() as usize);
+            let mut ids = slots_of(word).map(|slot| first + slot as u64);
+            if count > left {
+                out.extend(ids.by_ref().take(left).map(&wrap));
+                return ids.next();
+            }
+            if count == 64 {
+                out.extend((0..64).map(|slot| wrap(first + slot)));
+            } else {
+                out.extend(ids.map(&wrap));
+            }
+            left -= count;
+            None
+        })
     }
 
     /// Adds an id. Returns true if it was not in the set.
@@ -60,10 +94,8 @@ impl IdSet {
         mut take: impl FnMut(u64),
     ) -> Option<u64> {
         let mut taken = 0;
-        let mut at = from;
-        loop {
-            let (number, &word) = self.words.find_from(at / 64, |word| *word != 0)?;
-            let mut rest = if number == at / 64 { word & (u64::MAX << (at % 64)) } else { word };
+        self.words.find_from(from / 64, |number, &word| {
+            let mut rest = if number == from / 64 { word & (u64::MAX << (from % 64)) } else { word };
             while rest != 0 {
                 let id = number * 64 + u64::from(rest.trailing_zeros());
                 rest &= rest - 1;
@@ -76,8 +108,8 @@ impl IdSet {
                 take(id);
                 taken += 1;
             }
-            at = (number + 1) * 64;
-        }
+            None
+        })
     }
 }
 
@@ -102,5 +134,11 @@ mod tests {
             assert_eq!(seen, [0, 1, 63, 64, 9_999, 1_000_000]);
         }
         assert_eq!(set.len(), 6);
+        (120..300).for_each(|id| assert!(set.insert(id)));
+        for (from, limit) in (0..200).flat_map(|from| [0, 1, 64, 70, 500].map(|limit| (from, limit))) {
+            let (mut scanned, mut appended) = (Vec::new(), Vec::new());
+            let next = set.scan(from, limit, |id| scanned.push(id));
+            assert_eq!((set.append(from, limit, &mut appended, |id| id), appended), (next, scanned));
+        }
     }
 }

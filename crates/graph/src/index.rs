@@ -6,29 +6,22 @@
 //! checked with the same set. The planner uses the number of distinct keys.
 
 use std::cmp::Ordering;
-use std::ops::Bound as RangeBound;
 
-use imbl::OrdSet;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use crate::compare::{self, Equivalent};
+use crate::index_entries::{Entries, Unsorted};
 use crate::{Bound, IndexDefinition, IndexKind, IndexRange, Value};
 
-/// The values of one entry, in the order of the index's property keys. A single value is stored in the entry
-/// itself. A lookup compares a dozen or more entries, and if the values were on the heap, each comparison
-/// would cause a cache miss.
+/// The values of one entry, in the order of the index's property keys.
 pub(crate) type IndexKey = SmallVec<[Equivalent; 1]>;
-
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct IndexEntry {
-    key: IndexKey,
-    id: u64,
-}
 
 #[derive(Clone)]
 pub(crate) struct Index {
     pub(crate) definition: IndexDefinition,
-    entries: OrdSet<IndexEntry>,
+    entries: Entries,
+    /// The number of entries.
+    len: u64,
     /// The number of distinct keys in `entries`.
     distinct: u64,
     /// Statistics for each property key of a full-text index. Empty for other kinds of index.
@@ -61,28 +54,47 @@ impl Index {
     pub(crate) fn new(definition: IndexDefinition) -> Self {
         let is_fulltext = matches!(definition.kind, IndexKind::Fulltext { .. });
         let fields = vec![FieldStatistics::default(); if is_fulltext { definition.keys.len() } else { 0 }];
-        Index { definition, entries: OrdSet::new(), distinct: 0, fields }
+        Index { definition, entries: Entries::default(), len: 0, distinct: 0, fields }
     }
 
     /// Returns an entity with exactly these values, or None if there is none.
     pub(crate) fn find(&self, key: &IndexKey) -> Option<u64> {
-        let from = IndexEntry { key: key.clone(), id: 0 };
-        self.entries.range(from..).next().filter(|entry| entry.key == *key).map(|entry| entry.id)
+        self.entries.find(key)
     }
 
     pub(crate) fn insert(&mut self, key: IndexKey, id: u64) {
-        self.distinct += u64::from(self.find(&key).is_none());
+        self.distinct += u64::from(self.is_only_one_with(&key));
         self.count_words(&key, true);
-        let previous = self.entries.insert(IndexEntry { key, id });
-        assert!(previous.is_none(), "index `{}`: entity {id} was in it already", self.definition.name);
+        self.entries.insert(&key, id);
+        self.len += 1;
     }
 
     pub(crate) fn remove(&mut self, key: IndexKey, id: u64) {
         self.count_words(&key, false);
-        let entry = IndexEntry { key, id };
-        let removed = self.entries.remove(&entry);
-        assert!(removed.is_some(), "index `{}`: entity {id} was not in it", self.definition.name);
-        self.distinct -= u64::from(self.find(&entry.key).is_none());
+        let is_removed = self.entries.remove(&key, id);
+        assert!(is_removed, "index `{}`: entity {id} was not in it", self.definition.name);
+        self.len -= 1;
+        self.distinct -= u64::from(self.is_only_one_with(&key));
+    }
+
+    /// Returns whether an entity that is not in the index would be the only one with this key. For the index of a
+    /// constraint, the caller has checked that.
+    fn is_only_one_with(&self, key: &IndexKey) -> bool {
+        self.definition.owner.is_some() || self.find(key).is_none()
+    }
+
+    /// Fills a new index. If entities have the same key, returns the lowest id that repeats a key, and the id of
+    /// the first entity with that key.
+    pub(crate) fn fill(&mut self, entries: impl Iterator<Item = (IndexKey, u64)>) -> Option<(u64, u64)> {
+        let mut unsorted = Unsorted::default();
+        entries.for_each(|(key, id)| {
+            self.count_words(&key, true);
+            self.len += 1;
+            unsorted.push(&key, id);
+        });
+        let (entries, duplicates) = unsorted.sort();
+        (self.entries, self.distinct) = (entries, self.len - duplicates.count);
+        duplicates.first.map(|(later, earlier)| (later.into(), earlier.into()))
     }
 
     /// Updates `fields` if `key` has the form `["", field, length]`, which `fulltext.rs` describes.
@@ -112,25 +124,26 @@ impl Index {
 
     /// Returns the number of entries and the number of distinct keys.
     pub(crate) fn statistics(&self) -> (u64, u64) {
-        (self.entries.len() as u64, self.distinct)
+        (self.len, self.distinct)
     }
 
-    /// Yields every entry in order.
-    pub(crate) fn entries(&self) -> impl Iterator<Item = (&IndexKey, u64)> {
-        self.entries.iter().map(|entry| (&entry.key, entry.id))
+    /// Visits every entry in order.
+    pub(crate) fn for_each(&self, mut visit: impl FnMut(&[Equivalent], u64)) {
+        self.entries.scan(&[], |key, id| {
+            visit(key, id);
+            true
+        });
     }
 
     /// Yields the entries `["", field, length]` of a full-text index as (field, length, entity). Yields nothing
     /// for other kinds of index.
     pub(crate) fn lengths(&self) -> impl Iterator<Item = (usize, u64, u64)> + '_ {
-        self.entries.iter().map_while(|entry| match &entry.key[..] {
+        self.entries.others_from(&[]).map_while(|(key, id)| match &key[..] {
             [
                 Equivalent(Value::String(word)),
                 Equivalent(Value::Integer(field)),
                 Equivalent(Value::Integer(length)),
-            ] if word.is_empty() && !self.fields.is_empty() => {
-                Some((*field as usize, *length as u64, entry.id))
-            }
+            ] if word.is_empty() && !self.fields.is_empty() => Some((*field as usize, *length as u64, id)),
             _ => None,
         })
     }
@@ -138,16 +151,15 @@ impl Index {
     /// Visits the occurrences of words in a full-text index in the order of the words, starting at the word
     /// `from`, until `visit` returns false.
     pub(crate) fn words_from(&self, from: &str, visit: &mut dyn FnMut(Occurrence<'_>) -> bool) {
-        let start = IndexEntry { key: smallvec![Equivalent(Value::from(from))], id: 0 };
-        for entry in self.entries.range(start..) {
-            let [word, field, count, length] = &entry.key[..] else { continue };
+        for (key, id) in self.entries.others_from(&[Equivalent(Value::from(from))]) {
+            let [word, field, count, length] = &key[..] else { continue };
             let (Value::String(word), Value::Integer(field), Value::Integer(count), Value::Integer(length)) =
                 (&word.0, &field.0, &count.0, &length.0)
             else {
                 continue;
             };
             let occurrence = Occurrence {
-                entity: entry.id,
+                entity: id,
                 field: *field as usize,
                 count: *count as u64,
                 length: *length as u64,
@@ -163,7 +175,7 @@ impl Index {
     pub(crate) fn seek(&self, range: &IndexRange, out: &mut Vec<u64>) {
         let depth = range.equal.len();
         assert!(depth <= self.definition.keys.len(), "a look-up has more values than the index has keys");
-        if range.equal.iter().any(never_equal) {
+        if self.seek_directly(range, out) || range.equal.iter().any(never_equal) {
             return;
         }
         let prefix: IndexKey = range.equal.iter().cloned().map(Equivalent).collect();
@@ -175,21 +187,50 @@ impl Index {
         }
         // A key sorts before all longer keys that begin with it. The scan can therefore start at the key that
         // consists of `prefix` and the lower bound.
-        let from = (RangeBound::Included(IndexEntry { key: start, id: 0 }), RangeBound::Unbounded);
-        let scan = self.entries.range::<_, IndexEntry>(from);
         let has_range = range.prefix.is_some()
             || !matches!((&range.lower, &range.upper), (Bound::Unbounded, Bound::Unbounded));
-        for entry in scan {
-            if entry.key[..depth] != prefix[..] {
-                break;
+        self.entries.scan(&start, |key, id| {
+            if key[..depth] != prefix[..] {
+                return false;
             }
-            match if has_range { within(&entry.key[depth].0, range) } else { Within::Yes } {
-                Within::Yes => out.push(entry.id),
+            match if has_range { within(&key[depth].0, range) } else { Within::Yes } {
+                Within::Yes => out.push(id),
                 Within::NotYet => {}
-                Within::Past => break,
+                Within::Past => return false,
             }
-        }
+            true
+        });
     }
+
+    /// Answers the most common lookups in an index on one property. Returns false for all others.
+    fn seek_directly(&self, range: &IndexRange, out: &mut Vec<u64>) -> bool {
+        match (&range.equal[..], &range.prefix) {
+            _ if self.definition.keys.len() > 1 => return false,
+            ([Value::Integer(key)], _) => out.extend(self.entries.with_integers(*key..=*key)),
+            ([Value::String(key)], _) => out.extend(self.entries.with_string(key)),
+            ([], Some(prefix)) => out.extend(self.entries.with_prefix(prefix)),
+            ([], None)
+                if let Some(keys) = integers_in(range)
+                    && self.entries.others_from(&[]).next().is_none() =>
+            {
+                out.extend(self.entries.with_integers(keys));
+            }
+            _ => return false,
+        }
+        true
+    }
+}
+
+/// Returns the integers between the bounds, if there is a bound and all bounds are integers.
+fn integers_in(range: &IndexRange) -> Option<std::ops::RangeInclusive<i64>> {
+    let end = |bound: &Bound, inwards, extreme| match bound {
+        Bound::Unbounded => Some(extreme),
+        Bound::Included(Value::Integer(limit)) => Some(*limit),
+        Bound::Excluded(Value::Integer(limit)) => limit.checked_add(inwards),
+        _ => None,
+    };
+    let has_bound = !matches!((&range.lower, &range.upper), (Bound::Unbounded, Bound::Unbounded));
+    has_bound.then_some(end(&range.lower, 1, i64::MIN)?..=end(&range.upper, -1, i64::MAX)?)
 }
 
 /// Whether an entry is in the range of a lookup. `NotYet`: it is not, but later entries may be. `Past`:

@@ -16,9 +16,8 @@ use crate::{
 /// Returns the values of all `keys`, or None if a property is missing. NaN is equal to nothing, but is
 /// included, because a lookup for entities that have the property must find it.
 fn whole_key(keys: &[KeyId], properties: &Properties) -> Option<IndexKey> {
-    let list = properties.as_ref()?;
     keys.iter()
-        .map(|key| list.iter().find(|(k, _)| k == key).map(|(_, value)| Equivalent(value.clone())))
+        .map(|key| properties.iter().find(|(k, _)| k == key).map(|(_, value)| Equivalent(value.clone())))
         .collect()
 }
 
@@ -113,48 +112,38 @@ impl Graph {
         definition: &IndexDefinition,
         constraint: Option<&ConstraintDefinition>,
     ) -> Result<Index, ApplyError> {
-        let mut index = Index::new(definition.clone());
-        let mut seen = std::collections::BTreeSet::new();
-        let is_shared = definition.entities().nth(1).is_some();
-        let mut add = |properties: &Properties, id: u64| {
-            if is_shared && !seen.insert(id) {
-                return Ok(()); // The entity has several of the labels and was added before.
-            }
-            for key in index_keys(definition, properties) {
-                if let (Some(constraint), Some(existing)) = (constraint, index.find(&key)) {
-                    let constraint = Arc::clone(&constraint.name);
-                    return Err(ApplyError::UniquenessViolated { constraint, existing, refused: id });
-                }
-                index.insert(key, id);
-            }
-            Ok(())
+        let store = match definition.entity {
+            EntityKind::Node(_) => &self.node_properties,
+            EntityKind::Relationship(_) => &self.relationship_properties,
         };
-        let mut result = Ok(());
-        for entity in definition.entities() {
-            match entity {
-                EntityKind::Node(label) => {
-                    let Some(set) = self.by_label.get(usize::from(label.0)) else {
-                        return Err(ApplyError::Inconsistent(format!("label {} is unknown", label.0)));
-                    };
-                    set.scan(0, usize::MAX, |id| {
-                        if let (true, Some(node)) = (result.is_ok(), self.nodes.get(id)) {
-                            result = add(&node.properties, id);
-                        }
-                    });
-                }
-                EntityKind::Relationship(type_id) => {
-                    let Some(set) = self.by_type.get(usize::from(type_id.0)) else {
-                        return Err(ApplyError::Inconsistent(format!("type {} is unknown", type_id.0)));
-                    };
-                    set.scan(0, usize::MAX, |id| {
-                        if let (true, Some(list)) = (result.is_ok(), self.relationship_properties.get(id)) {
-                            result = add(list, id);
-                        }
-                    });
-                }
-            }
+        let entries = self.covered_by(definition)?.into_iter().flat_map(|id| {
+            let keys = index_keys(definition, &store.list_of_keys(id, &definition.keys));
+            keys.into_iter().map(move |key| (key, id))
+        });
+        let mut index = Index::new(definition.clone());
+        if let (Some((refused, existing)), Some(constraint)) = (index.fill(entries), constraint) {
+            let constraint = Arc::clone(&constraint.name);
+            return Err(ApplyError::UniquenessViolated { constraint, existing, refused });
         }
-        result.map(|()| index)
+        Ok(index)
+    }
+
+    /// Returns the entities with any of the labels or types of an index, in ascending order.
+    fn covered_by(&self, definition: &IndexDefinition) -> Result<Vec<u64>, ApplyError> {
+        let mut ids = Vec::new();
+        for entity in definition.entities() {
+            let (sets, kind, token) = match entity {
+                EntityKind::Node(label) => (&self.by_label, "label", label.0),
+                EntityKind::Relationship(type_id) => (&self.by_type, "type", type_id.0),
+            };
+            let Some(set) = sets.get(usize::from(token)) else {
+                return Err(ApplyError::Inconsistent(format!("{kind} {token} is unknown")));
+            };
+            set.append(0, usize::MAX, &mut ids, |id| id);
+        }
+        ids.sort_unstable();
+        ids.dedup();
+        Ok(ids)
     }
 
     pub(crate) fn drop_index(&mut self, name: &Arc<str>) -> Result<(), ApplyError> {
@@ -196,15 +185,9 @@ impl Graph {
         Ok(())
     }
 
-    /// Returns all index entries of a node with these labels and properties. With `touched`, returns only
-    /// those of indexes on that property key.
-    pub(crate) fn index_entries(
-        &self,
-        labels: &Labels,
-        properties: &Properties,
-        touched: Option<KeyId>,
-    ) -> Vec<IndexEntryKey> {
-        self.entries_in(&self.indexes_of(labels), properties, touched)
+    /// Returns all index entries of a node with these labels and properties.
+    pub(crate) fn index_entries(&self, labels: &Labels, properties: &Properties) -> Vec<IndexEntryKey> {
+        self.entries_in(&self.indexes_of(labels), properties)
     }
 
     /// Returns the entries of a node in those indexes that cover it with the labels `with`, but not with the
@@ -218,36 +201,27 @@ impl Graph {
         let mut indexes = self.indexes_of(with);
         let is_new = |index: &Index| !covers_node(&index.definition, without);
         indexes.retain(|number| self.indexes.get(*number).is_some_and(is_new));
-        self.entries_in(&indexes, properties, None)
+        self.entries_in(&indexes, properties)
     }
 
     pub(crate) fn relationship_entries(
         &self,
         type_id: TypeId,
         properties: &Properties,
-        touched: Option<KeyId>,
     ) -> Vec<IndexEntryKey> {
         let indexes = self.indexes.about(std::iter::once(EntityKind::Relationship(type_id)));
-        self.entries_in(&indexes, properties, touched)
+        self.entries_in(&indexes, properties)
     }
 
-    fn indexes_of(&self, labels: &Labels) -> Numbers {
+    pub(crate) fn indexes_of(&self, labels: &Labels) -> Numbers {
         self.indexes.about(labels.as_slice().iter().map(|label| EntityKind::Node(*label)))
     }
 
-    fn entries_in(
-        &self,
-        indexes: &Numbers,
-        properties: &Properties,
-        touched: Option<KeyId>,
-    ) -> Vec<IndexEntryKey> {
+    pub(crate) fn entries_in(&self, indexes: &Numbers, properties: &Properties) -> Vec<IndexEntryKey> {
         let mut entries = Vec::new();
         for number in indexes {
             let Some(index) = self.indexes.get(*number) else { continue };
-            let definition = &index.definition;
-            if touched.is_none_or(|key| definition.keys.contains(&key)) {
-                entries.extend(index_keys(definition, properties).into_iter().map(|key| (*number, key)));
-            }
+            entries.extend(index_keys(&index.definition, properties).into_iter().map(|key| (*number, key)));
         }
         entries
     }

@@ -2,159 +2,135 @@
 //!
 //! Cloning the vector increments one reference count. A change copies the tree nodes on the path to one leaf,
 //! except those that belong to this version alone, which are changed in place: a draft that changes the same
-//! page a thousand times copies it once. Copying an inner node costs one atomic increment per child, which is
-//! why the fan-out is small. A page (a leaf) is created when one of its items is written for the first time;
+//! leaf a thousand times copies it once. Copying an inner node costs one atomic increment per child, which is
+//! why the fan-out is small. A leaf is created when one of its items is written for the first time;
 //! its other items are then `T::default()`.
 
-use std::sync::Arc;
+use triomphe::Arc;
 
-const LEAF_BITS: u32 = 5;
-const LEAF_LEN: usize = 1 << LEAF_BITS;
-const INNER_BITS: u32 = 5;
-const INNER_LEN: usize = 1 << INNER_BITS;
+/// Each level of the tree uses this many bits of an index.
+const BITS: u32 = 5;
+const FAN_OUT: usize = 1 << BITS;
 
-// The size of a leaf depends on T. Boxing it would add an indirection to every access.
-#[allow(clippy::large_enum_variant)]
-#[derive(Clone)]
-enum PageNode<T> {
-    Leaf([T; LEAF_LEN]),
-    Inner([Option<Arc<PageNode<T>>>; INNER_LEN]),
+#[derive(Clone, Default)]
+enum Tree<T> {
+    #[default]
+    Empty,
+    Leaf(Arc<[T; FAN_OUT]>),
+    Inner(Arc<[Tree<T>; FAN_OUT]>),
 }
 
-/// The vector. Indexes are `u64`; the tree grows higher with the largest index that was written.
-#[derive(Clone)]
+/// The vector. The tree grows higher with the largest index that was written, which must be below 2^60.
+#[derive(Clone, Default)]
 pub(crate) struct Pages<T> {
-    root: Option<Arc<PageNode<T>>>,
-    /// The number of inner levels above the leaves.
-    height: u32,
+    root: Tree<T>,
+    /// The number of bits of an index that the levels below the root use.
+    shift: u32,
 }
 
-impl<T> Default for Pages<T> {
-    fn default() -> Self {
-        Pages { root: None, height: 0 }
+/// Returns a slice for writing. A slice that another version shares is copied first.
+#[inline]
+pub(crate) fn own_slice<T: Clone>(slice: &mut Arc<[T]>) -> &mut [T] {
+    if !slice.is_unique() {
+        *slice = slice.iter().cloned().collect();
+    }
+    Arc::get_mut(slice).unwrap_or_else(|| unreachable!("a new copy has one owner"))
+}
+
+/// Does the same as `Arc::make_mut`, but keeps the code that copies out of the caller's loop.
+#[inline(always)]
+pub(crate) fn own<T: Clone>(shared: &mut Arc<T>) -> &mut T {
+    #[cold]
+    #[inline(never)]
+    fn copy<T: Clone>(shared: &mut Arc<T>) {
+        *shared = Arc::new(T::clone(shared));
+    }
+    if !shared.is_unique() {
+        copy(shared);
+    }
+    Arc::get_mut(shared).unwrap_or_else(|| unreachable!("a new copy has one owner"))
+}
+
+impl<T: Clone + Default> Tree<T> {
+    #[cold]
+    fn new(shift: u32) -> Self {
+        if shift == 0 { Tree::Leaf(Arc::default()) } else { Tree::Inner(Arc::default()) }
+    }
+
+    /// Does the work of [`Pages::find_from`] in a subtree whose first index is `base`.
+    fn find<R>(
+        &self,
+        shift: u32,
+        base: u64,
+        from: u64,
+        visit: &mut impl FnMut(u64, &T) -> Option<R>,
+    ) -> Option<R> {
+        let mut slots = (from.saturating_sub(base) >> shift)..FAN_OUT as u64;
+        match self {
+            Tree::Empty => None,
+            Tree::Leaf(items) => slots.find_map(|slot| visit(base + slot, &items[slot as usize])),
+            Tree::Inner(children) => slots.find_map(|slot| {
+                children[slot as usize].find(shift - BITS, base + (slot << shift), from, visit)
+            }),
+        }
     }
 }
 
 impl<T: Clone + Default> Pages<T> {
-    /// Returns how many indexes a tree of this height covers.
-    fn capacity(height: u32) -> u64 {
-        1u64.checked_shl(LEAF_BITS + INNER_BITS * height).unwrap_or(u64::MAX)
-    }
-
-    fn slot(index: u64, level: u32) -> usize {
-        ((index >> (LEAF_BITS + INNER_BITS * (level - 1))) & (INNER_LEN as u64 - 1)) as usize
-    }
-
-    /// Returns the item at `index`, or None if its page does not exist.
+    /// Returns the item at `index`, or None if its leaf does not exist.
+    #[inline(always)]
     pub(crate) fn get(&self, index: u64) -> Option<&T> {
-        if index >= Self::capacity(self.height) {
+        let (mut tree, mut shift) = (&self.root, self.shift);
+        if index >> shift >= FAN_OUT as u64 {
             return None;
         }
-        let mut node = self.root.as_deref()?;
-        let mut level = self.height;
-        loop {
-            match node {
-                PageNode::Leaf(items) => return Some(&items[(index & (LEAF_LEN as u64 - 1)) as usize]),
-                PageNode::Inner(children) => {
-                    node = children[Self::slot(index, level)].as_deref()?;
-                    level -= 1;
-                }
-            }
+        while let Tree::Inner(children) = tree {
+            tree = &children[(index >> shift) as usize % FAN_OUT];
+            shift -= BITS;
         }
+        if let Tree::Leaf(items) = tree { Some(&items[index as usize % FAN_OUT]) } else { None }
     }
 
-    /// Returns the item at `index` for writing. Creates its page if it does not exist.
+    /// Returns the item at `index` for writing. Creates its leaf if it does not exist.
+    #[inline]
     pub(crate) fn get_mut(&mut self, index: u64) -> &mut T {
-        while index >= Self::capacity(self.height) {
-            if let Some(root) = self.root.take() {
-                let mut children = [const { None }; INNER_LEN];
-                children[0] = Some(root);
-                self.root = Some(Arc::new(PageNode::Inner(children)));
-            }
-            self.height += 1;
+        while index >> self.shift >= FAN_OUT as u64 {
+            self.grow();
         }
-        let mut level = self.height;
-        let mut slot = &mut self.root;
+        let (mut tree, mut shift) = (&mut self.root, self.shift);
         loop {
-            let node = Arc::make_mut(slot.get_or_insert_with(|| Arc::new(Self::empty(level))));
-            match node {
-                PageNode::Leaf(items) => return &mut items[(index & (LEAF_LEN as u64 - 1)) as usize],
-                PageNode::Inner(children) => {
-                    slot = &mut children[Self::slot(index, level)];
-                    level -= 1;
+            match tree {
+                Tree::Empty => *tree = Tree::new(shift),
+                Tree::Leaf(items) => return &mut own(items)[index as usize % FAN_OUT],
+                Tree::Inner(children) => {
+                    tree = &mut own(children)[(index >> shift) as usize % FAN_OUT];
+                    shift -= BITS;
                 }
             }
         }
     }
 
-    fn empty(level: u32) -> PageNode<T> {
-        if level == 0 {
-            PageNode::Leaf(std::array::from_fn(|_| T::default()))
-        } else {
-            PageNode::Inner([const { None }; INNER_LEN])
+    #[cold]
+    fn grow(&mut self) {
+        if !matches!(self.root, Tree::Empty) {
+            let mut children: [Tree<T>; FAN_OUT] = Default::default();
+            children[0] = std::mem::take(&mut self.root);
+            self.root = Tree::Inner(Arc::new(children));
         }
+        self.shift += BITS;
     }
 
-    /// Returns the first item for which `wanted` is true, with its index. The search starts at the index
-    /// `from` and skips pages that do not exist.
-    pub(crate) fn find_from(&self, from: u64, wanted: impl Fn(&T) -> bool) -> Option<(u64, &T)> {
-        let root = self.root.as_deref()?;
-        if from >= Self::capacity(self.height) {
-            return None;
-        }
-        Self::find_in(root, self.height, 0, from, &wanted)
+    /// Visits the items from the index `from` on until `visit` returns a result. Skips leaves that do not exist.
+    pub(crate) fn find_from<R>(&self, from: u64, mut visit: impl FnMut(u64, &T) -> Option<R>) -> Option<R> {
+        self.root.find(self.shift, 0, from, &mut visit)
     }
 
-    fn find_in<'a>(
-        node: &'a PageNode<T>,
-        level: u32,
-        base: u64,
-        from: u64,
-        wanted: &impl Fn(&T) -> bool,
-    ) -> Option<(u64, &'a T)> {
-        match node {
-            PageNode::Leaf(items) => {
-                let first = from.saturating_sub(base) as usize;
-                let found = items.iter().enumerate().skip(first).find(|(_, item)| wanted(item));
-                found.map(|(offset, item)| (base + offset as u64, item))
-            }
-            PageNode::Inner(children) => {
-                let width = Self::capacity(level - 1);
-                let first = (from.saturating_sub(base) / width) as usize;
-                for (offset, child) in children.iter().enumerate().skip(first) {
-                    if let Some(child) = child {
-                        let found =
-                            Self::find_in(child, level - 1, base + offset as u64 * width, from, wanted);
-                        if found.is_some() {
-                            return found;
-                        }
-                    }
-                }
-                None
-            }
-        }
-    }
-
-    /// Visits every item of every page that exists, in order.
+    /// Visits every item of every leaf that exists, in order.
     pub(crate) fn for_each(&self, mut visit: impl FnMut(u64, &T)) {
-        fn walk<T>(node: &PageNode<T>, level: u32, base: u64, visit: &mut impl FnMut(u64, &T)) {
-            match node {
-                PageNode::Leaf(items) => {
-                    items.iter().enumerate().for_each(|(i, item)| visit(base + i as u64, item))
-                }
-                PageNode::Inner(children) => {
-                    let width = 1u64 << (LEAF_BITS + INNER_BITS * (level - 1));
-                    for (i, child) in children.iter().enumerate() {
-                        if let Some(child) = child {
-                            walk(child, level - 1, base + i as u64 * width, visit);
-                        }
-                    }
-                }
-            }
-        }
-        if let Some(root) = &self.root {
-            walk(root, self.height, 0, &mut visit);
-        }
+        self.find_from(0, |index, item| {
+            visit(index, item);
+            None::<()>
+        });
     }
 }
 
@@ -184,8 +160,8 @@ mod tests {
         *pages.get_mut(5_000_000) = 9;
         assert_eq!(pages.get(0), None);
         assert_eq!(pages.get(u64::MAX), None);
-        assert_eq!(pages.find_from(0, |v| *v != 0), Some((5_000_000, &9)));
-        assert_eq!(pages.find_from(5_000_001, |v| *v != 0), None);
+        assert_eq!(pages.find_from(0, |i, v| (*v != 0).then_some((i, *v))), Some((5_000_000, 9)));
+        assert_eq!(pages.find_from(5_000_001, |i, v| (*v != 0).then_some((i, *v))), None);
         let mut seen = Vec::new();
         pages.for_each(|i, v| {
             if *v != 0 {

@@ -1,9 +1,13 @@
 //! Readers for one property or one label of many entities. The executor reads its batches with them.
 //!
-//! A reader borrows values instead of cloning them, and it hides what the graph's user may not see.
+//! A reader borrows values instead of cloning them, and it hides what the graph's user may not see. It
+//! remembers the page of the last id, so ids in ascending order are the fastest.
 
 use std::sync::Arc;
 
+use crate::column::Column;
+use crate::id_set::IdSet;
+use crate::properties::{PropertyStore, place, position};
 use crate::{Graph, KeyId, LabelId, NodeId, RelationshipId, Value};
 
 /// A borrowed value. The most common types are unpacked, and are never `Other`.
@@ -42,54 +46,99 @@ impl ValueRef<'_> {
     }
 }
 
+/// No id belongs to this page.
+const NO_PAGE: u64 = u64::MAX;
+
 /// Reads one property of many nodes, or of many relationships.
 pub struct PropertyReader<'a> {
-    graph: &'a Graph,
+    store: &'a PropertyStore,
     key: KeyId,
+    /// The graph, if it hides anything.
+    restricted: Option<&'a Graph>,
     of_nodes: bool,
+    /// The page of the last id, and its column for the key.
+    page: u64,
+    column: Option<&'a Column>,
+    /// Where the column was last found. Pages of similar entities have it at the same position.
+    position: usize,
 }
 
 impl<'a> PropertyReader<'a> {
+    fn new(graph: &'a Graph, key: KeyId, of_nodes: bool) -> Self {
+        let store = if of_nodes { &graph.node_properties } else { &graph.relationship_properties };
+        let restricted = graph.is_restricted().then_some(graph);
+        PropertyReader { store, key, restricted, of_nodes, page: NO_PAGE, column: None, position: 0 }
+    }
+
     /// Returns null if the entity does not exist or does not have the property.
-    #[inline]
+    #[inline(always)]
     pub fn get(&mut self, id: u64) -> ValueRef<'a> {
-        let (graph, key) = (self.graph, self.key);
-        let list = if self.of_nodes {
-            let node = graph.seen_node(NodeId(id));
-            node.filter(|node| graph.reads_node_key(NodeId(id), node, key)).map(|node| &node.properties)
-        } else {
-            let list = graph.relationship_properties.get(id);
-            list.filter(|_| graph.reads_relationship_key(RelationshipId(id), key))
-        };
-        let found = list.and_then(|list| list.as_ref()?.iter().find(|(own, _)| *own == key));
-        found.map_or(ValueRef::Null, |(_, value)| value.into())
+        let (page, slot) = place(id);
+        if page != self.page {
+            if let Some(graph) = self.restricted {
+                // This leaves `self.page` at `NO_PAGE`, so every id is checked.
+                return get_restricted(graph, self.of_nodes, id, self.key);
+            }
+            let columns = self.store.columns(page);
+            self.page = page;
+            self.column = columns.get(self.position).filter(|column| column.key == self.key);
+            if self.column.is_none()
+                && let Some(at) = position(columns, self.key)
+            {
+                (self.position, self.column) = (at, columns.get(at));
+            }
+        }
+        match self.column {
+            Some(column) => column.get(slot),
+            None => ValueRef::Null,
+        }
+    }
+}
+
+#[cold]
+fn get_restricted(graph: &Graph, of_nodes: bool, id: u64, key: KeyId) -> ValueRef<'_> {
+    match of_nodes {
+        true if graph.reads_node_key(NodeId(id), key) => graph.node_properties.get(id, key),
+        false if graph.reads_relationship_key(RelationshipId(id), key) => {
+            graph.relationship_properties.get(id, key)
+        }
+        _ => ValueRef::Null,
     }
 }
 
 /// Tests many nodes for one label.
 pub struct LabelReader<'a> {
-    graph: &'a Graph,
-    label: LabelId,
+    nodes: Option<&'a IdSet>,
+    /// The graph, if it hides nodes.
+    restricted: Option<&'a Graph>,
+    /// The page of the last id, and its part of the label's bitmap.
+    page: u64,
+    word: u64,
 }
 
 impl LabelReader<'_> {
     /// Returns false if the node does not exist.
-    #[inline]
+    #[inline(always)]
     pub fn has(&mut self, id: NodeId) -> bool {
-        self.graph.has_label(id, self.label)
+        let (page, slot) = place(id.0);
+        if page != self.page {
+            (self.page, self.word) = (page, self.nodes.map_or(0, |nodes| nodes.word(page)));
+        }
+        self.restricted.is_none_or(|graph| graph.node_exists(id)) && self.word >> slot & 1 == 1
     }
 }
 
 impl Graph {
     pub fn node_property_reader(&self, key: KeyId) -> PropertyReader<'_> {
-        PropertyReader { graph: self, key, of_nodes: true }
+        PropertyReader::new(self, key, true)
     }
 
     pub fn relationship_property_reader(&self, key: KeyId) -> PropertyReader<'_> {
-        PropertyReader { graph: self, key, of_nodes: false }
+        PropertyReader::new(self, key, false)
     }
 
     pub fn label_reader(&self, label: LabelId) -> LabelReader<'_> {
-        LabelReader { graph: self, label }
+        let (nodes, restricted) = (self.by_label.get(usize::from(label.0)), self.node_sight().map(|_| self));
+        LabelReader { nodes, restricted, page: NO_PAGE, word: 0 }
     }
 }

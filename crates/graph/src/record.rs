@@ -2,38 +2,22 @@
 
 use std::sync::Arc;
 
-use crate::adjacency::Adjacency;
+use smallvec::SmallVec;
+
 use crate::{KeyId, LabelId, NodeId, RelationshipEnds, TypeId, Value};
 
-/// Whether an id was ever used. An id is used only once, so a deleted id stays deleted.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Life {
-    #[default]
-    Never,
-    Alive,
-    Deleted,
-}
+/// Properties of one entity, without nulls. The graph itself stores them by column (`properties.rs`).
+pub(crate) type Properties = [(KeyId, Value)];
 
-/// The properties of one entity, sorted by key and without nulls. None if it has no properties.
-pub(crate) type Properties = Option<Arc<[(KeyId, Value)]>>;
+/// The owned form of [`Properties`].
+pub(crate) type PropertyList = SmallVec<[(KeyId, Value); 4]>;
 
 pub(crate) fn property(properties: &Properties, key: KeyId) -> Value {
-    let Some(list) = properties else { return Value::Null };
-    list.iter().find(|(k, _)| *k == key).map_or(Value::Null, |(_, value)| value.clone())
-}
-
-/// Returns the list with one property set, or removed if `value` is null.
-pub(crate) fn with_property(properties: &Properties, key: KeyId, value: &Value) -> Properties {
-    let rest = properties.iter().flat_map(|list| list.iter()).filter(|(k, _)| *k != key).cloned();
-    let mut list: Vec<_> = rest.collect();
-    if !value.is_null() {
-        list.insert(list.partition_point(|(k, _)| *k < key), (key, value.clone()));
-    }
-    (!list.is_empty()).then(|| list.into())
+    properties.iter().find(|(k, _)| *k == key).map_or(Value::Null, |(_, value)| value.clone())
 }
 
 /// The labels of a node, in ascending order. Up to three labels need no allocation.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Labels {
     Few(u8, [LabelId; 3]),
     Many(Arc<Vec<LabelId>>),
@@ -46,6 +30,7 @@ impl Default for Labels {
 }
 
 impl Labels {
+    #[inline]
     pub(crate) fn as_slice(&self) -> &[LabelId] {
         match self {
             Labels::Few(len, ids) => &ids[..usize::from(*len)],
@@ -64,6 +49,7 @@ impl Labels {
         }
     }
 
+    #[inline]
     pub(crate) fn contains(&self, label: LabelId) -> bool {
         self.as_slice().contains(&label)
     }
@@ -80,27 +66,21 @@ impl Labels {
     }
 }
 
-#[derive(Clone, Default)]
+#[derive(Clone, Default, PartialEq)]
 pub(crate) struct NodeRecord {
-    pub(crate) life: Life,
     pub(crate) labels: Labels,
-    pub(crate) outgoing: Adjacency,
-    pub(crate) incoming: Adjacency,
-    pub(crate) properties: Properties,
 }
 
-/// A relationship in twelve bytes. Without `life`, an id that was never used would look like a relationship
-/// of type 0 from node 0 to itself.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 pub(crate) struct RelationshipRecord {
     pub(crate) start: u32,
     pub(crate) end: u32,
     pub(crate) type_id: u16,
-    pub(crate) life: Life,
 }
 
 impl RelationshipRecord {
-    pub(crate) fn ends(&self) -> RelationshipEnds {
+    #[inline]
+    pub(crate) fn ends(self) -> RelationshipEnds {
         RelationshipEnds {
             start: NodeId(u64::from(self.start)),
             end: NodeId(u64::from(self.end)),

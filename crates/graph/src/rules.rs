@@ -10,7 +10,6 @@
 
 use std::sync::Arc;
 
-use crate::record::{self, Life};
 use crate::{
     ApplyError, ConstraintDefinition, ConstraintKind, EntityKind, Graph, KeyId, NodeId, RelationshipId,
     TypeId, Value, ValueType,
@@ -60,15 +59,14 @@ impl Graph {
         let ours =
             self.constraints.about(node.labels.as_slice().iter().map(|label| EntityKind::Node(*label)));
         let mut ours = ours.into_iter().filter_map(|number| self.constraints.get(number));
-        ours.find_map(|one| one.violation(id.0, |key| record::property(&node.properties, key)))
+        ours.find_map(|one| one.violation(id.0, |key| self.node_properties.get(id.0, key).to_value()))
     }
 
     /// Returns the first constraint on single entities that this relationship violates.
     pub fn relationship_violation(&self, id: RelationshipId) -> Option<Violation> {
-        let record = self.relationships.get(id.0).filter(|record| record.life == Life::Alive)?;
-        let properties = self.relationship_properties.get(id.0).cloned().flatten();
+        let record = self.relationships.get(id.0)?;
         let mut ours = self.constraints_on(EntityKind::Relationship(TypeId(record.type_id)));
-        ours.find_map(|one| one.violation(id.0, |key| record::property(&properties, key)))
+        ours.find_map(|one| one.violation(id.0, |key| self.relationship_properties.get(id.0, key).to_value()))
     }
 
     /// Checks that all existing entities fulfil a constraint.
@@ -107,7 +105,7 @@ impl Graph {
         }
         let mut problem = None;
         self.nodes.for_each(|id, node| {
-            if node.life == Life::Alive
+            if node.is_some()
                 && let Some(violation) = self.node_violation(NodeId(id))
             {
                 problem = Some(format!("node {id} breaks constraint `{}`", violation.constraint));

@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 
 use crate::draft::{constraint_fact, index_fact, label_fact, property_fact, relationship_fact, token_fact};
 use crate::fingerprint::{Fact, FactHasher};
-use crate::graph::PatternKey;
 use crate::indexing::index_keys;
-use crate::record::Life;
+use crate::pattern_counts::PatternKey;
 use crate::{Direction, EntityKind, Graph, NodeId, RelationshipId, TokenKind};
 
 impl Graph {
@@ -22,6 +21,7 @@ impl Graph {
         }
         let mut fingerprint = self.verify_nodes()?;
         fingerprint = fingerprint.wrapping_add(self.verify_relationships()?);
+        self.verify_properties()?;
         self.verify_indexes()?;
         self.verify_rules()?;
         for kind in [TokenKind::Label, TokenKind::RelationshipType, TokenKind::PropertyKey] {
@@ -65,9 +65,7 @@ impl Graph {
         let mut by_label = vec![0_u64; self.by_label.len()];
         let mut problem = None;
         self.nodes.for_each(|id, node| {
-            if node.life != Life::Alive {
-                return;
-            }
+            let Some(node) = node else { return };
             nodes += 1;
             fingerprint = fingerprint.wrapping_add(FactHasher::new(Fact::Node).word(id).finish());
             for label in node.labels.as_slice() {
@@ -77,7 +75,7 @@ impl Graph {
                     problem = Some(format!("node {id} has label {} and is not in its bitmap", label.0));
                 }
             }
-            for (key, value) in node.properties.iter().flat_map(|list| list.iter()) {
+            for (key, value) in &self.node_properties.list(id) {
                 fingerprint = fingerprint.wrapping_add(property_fact(Fact::NodeProperty, id, *key, value));
             }
             if !self.all_nodes.contains(id) {
@@ -104,15 +102,12 @@ impl Graph {
         let mut by_type = vec![0_u64; self.by_type.len()];
         let mut problem = None;
         self.relationships.for_each(|id, record| {
-            if record.life != Life::Alive {
-                return;
-            }
+            let Some(record) = record else { return };
             let (ends, number) = (record.ends(), RelationshipId(id));
             count += 1;
             by_type[usize::from(ends.type_id.0)] += 1;
             fingerprint = fingerprint.wrapping_add(relationship_fact(number, ends));
-            let properties = self.relationship_properties.get(id).and_then(|list| list.as_deref());
-            for (key, value) in properties.unwrap_or_default() {
+            for (key, value) in &self.relationship_properties.list(id) {
                 fingerprint =
                     fingerprint.wrapping_add(property_fact(Fact::RelationshipProperty, id, *key, value));
             }
@@ -144,24 +139,43 @@ impl Graph {
                 ));
             }
         }
-        if !self.pattern_counts.iter().map(|(k, v)| (*k, *v)).eq(patterns) {
+        if self.pattern_counts.all() != patterns {
             return Err("the counts of (label, side, type) differ from a recount".into());
         }
         self.verify_degrees(count)?;
         Ok(fingerprint)
     }
 
+    /// Checks that only entities that exist have properties. The functions that read rely on it.
+    fn verify_properties(&self) -> Result<(), String> {
+        for (store, ids) in [
+            (&self.node_properties, &self.all_nodes),
+            (&self.relationship_properties, &self.all_relationships),
+        ] {
+            let mut found = 0;
+            ids.scan(0, usize::MAX, |id| found += store.of(id).count());
+            if found != store.count() {
+                return Err(format!(
+                    "{} properties are stored, and {found} belong to entities",
+                    store.count()
+                ));
+            }
+        }
+        Ok(())
+    }
+
     /// Checks that every relationship in an adjacency has a record.
     fn verify_degrees(&self, relationships: u64) -> Result<(), String> {
         let (mut outgoing, mut incoming) = (0, 0);
         let mut problem = None;
-        self.nodes.for_each(|id, node| {
-            outgoing += node.outgoing.degree(None);
-            incoming += node.incoming.degree(None);
-            for side in [&node.outgoing, &node.incoming] {
-                let found: u64 = side.chunks(None).map(|chunk| chunk.len() as u64).sum();
-                if found != side.degree(None) {
-                    problem = Some(format!("node {id}: degree {}, {found} entries", side.degree(None)));
+        self.nodes.for_each(|id, _| {
+            let node = NodeId(id);
+            outgoing += self.degree(node, Direction::Outgoing, None);
+            incoming += self.degree(node, Direction::Incoming, None);
+            for side in &self.sides {
+                let found: u64 = side.chunks(node, None).map(|chunk| chunk.len() as u64).sum();
+                if found != side.degree(node, None) {
+                    problem = Some(format!("node {id}: degree {}, {found} entries", side.degree(node, None)));
                 }
             }
         });
@@ -181,21 +195,25 @@ impl Graph {
             for entity in definition.entities() {
                 match entity {
                     EntityKind::Node(label) => self.nodes.for_each(|id, node| {
-                        if node.life == Life::Alive && node.labels.contains(label) {
-                            let keys = index_keys(definition, &node.properties);
+                        if node.is_some_and(|node| node.labels.contains(label)) {
+                            let keys = index_keys(definition, &self.node_properties.list(id));
                             expected.extend(keys.into_iter().map(|key| ((key, id), ())));
                         }
                     }),
                     EntityKind::Relationship(type_id) => self.relationships.for_each(|id, record| {
-                        let properties = self.relationship_properties.get(id).cloned().flatten();
-                        if record.life == Life::Alive && record.type_id == type_id.0 {
+                        let properties = self.relationship_properties.list(id);
+                        if record.is_some_and(|record| record.type_id == type_id.0) {
                             let keys = index_keys(definition, &properties);
                             expected.extend(keys.into_iter().map(|key| ((key, id), ())));
                         }
                     }),
                 }
             }
-            if !index.entries().eq(expected.keys().map(|(key, id)| (key, *id))) {
+            let (mut rest, mut is_same) = (expected.keys(), true);
+            index.for_each(|key, id| {
+                is_same &= rest.next().is_some_and(|next| next.0[..] == *key && next.1 == id)
+            });
+            if !is_same || rest.next().is_some() {
                 return Err(format!("index `{}` differs from a scan", definition.name));
             }
             let mut keys: Vec<_> = expected.keys().map(|(key, _)| key).collect();

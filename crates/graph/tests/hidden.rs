@@ -236,9 +236,28 @@ fn answers(graph: &Graph) -> String {
         note!((0..3).map(|key| graph.relationship_property(id, KeyId(key))).collect::<Vec<_>>());
         note!(graph.relationship_properties(id).collect::<Vec<_>>());
     }
+    check_readers(graph);
     scans(graph, &mut out);
     lookups(graph, &mut out);
     out
+}
+
+/// Checks that the readers agree with the functions that read single values, also for ids that do not exist.
+fn check_readers(graph: &Graph) {
+    for token in 0..4 {
+        let (key, label) = (KeyId(u32::from(token)), LabelId(token));
+        let (mut nodes, mut relationships) =
+            (graph.node_property_reader(key), graph.relationship_property_reader(key));
+        let mut labelled = graph.label_reader(label);
+        for id in [u64::MAX].into_iter().chain(0..130).chain([u64::from(u32::MAX), 1, u64::MAX, 0]) {
+            assert_eq!(nodes.get(id).to_value(), graph.node_property(NodeId(id), key));
+            assert_eq!(
+                relationships.get(id).to_value(),
+                graph.relationship_property(RelationshipId(id), key)
+            );
+            assert_eq!(labelled.has(NodeId(id)), graph.has_label(NodeId(id), label));
+        }
+    }
 }
 
 /// Writes the results of scans in steps of two, with the ids at which they go on.

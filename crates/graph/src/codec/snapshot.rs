@@ -2,9 +2,9 @@
 //! `magic | version | header section | token, node, relationship, schema, account sections | end section`. Each
 //! section has a CRC32C checksum. A section is closed once it has passed 1 MiB.
 //!
-//! Loading creates everything again through `Draft::apply`, so a snapshot is checked by the same rules as
-//! effects are. At the end it compares the fingerprint of the loaded graph with the one in the header, which
-//! also finds damage that the checksums miss.
+//! Loading creates everything again with the functions that apply effects, so a snapshot is checked by the same
+//! rules. Only the adjacency is built afterwards, all at once. At the end the fingerprint of the loaded graph is
+//! compared with the one in the header, which also finds damage that the checksums miss.
 
 use std::io::{self, Read, Write};
 use std::sync::Arc;
@@ -12,8 +12,10 @@ use std::sync::Arc;
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
 
 use super::effect::*;
-use crate::record::Life;
-use crate::{Draft, Effect, Graph, KeyId, LabelId, NodeId, RelationshipId, TokenKind, TypeId, Value, View};
+use crate::{
+    ApplyError, Effect, Graph, KeyId, LabelId, NodeId, RelationshipEnds, RelationshipId, TokenKind, TypeId,
+    Value, View,
+};
 
 const MAGIC: &[u8; 8] = b"SAMYGRPH";
 const VERSION: u16 = 1;
@@ -105,16 +107,16 @@ fn write_nodes(graph: &Graph, sections: &mut Sections<'_>) -> io::Result<()> {
     sections.begin(NODES)?;
     let mut result = Ok(());
     graph.nodes.for_each(|id, node| {
-        if result.is_err() || node.life == Life::Never {
+        if result.is_err() {
             return;
         }
         let out = &mut sections.buffer;
         out.put_uint(id);
-        out.push(u8::from(node.life == Life::Alive));
-        if node.life == Life::Alive {
+        out.push(u8::from(node.is_some()));
+        if let Some(node) = node {
             out.put_uint(node.labels.as_slice().len() as u64);
             node.labels.as_slice().iter().for_each(|label| out.put_uint(u64::from(label.0)));
-            put_properties(out, node.properties.as_deref().unwrap_or_default());
+            put_properties(out, &graph.node_properties.list(id));
         }
         result = sections.flush_if_full();
     });
@@ -125,18 +127,17 @@ fn write_relationships(graph: &Graph, sections: &mut Sections<'_>) -> io::Result
     sections.begin(RELATIONSHIPS)?;
     let mut result = Ok(());
     graph.relationships.for_each(|id, record| {
-        if result.is_err() || record.life == Life::Never {
+        if result.is_err() {
             return;
         }
         let out = &mut sections.buffer;
         out.put_uint(id);
-        out.push(u8::from(record.life == Life::Alive));
-        if record.life == Life::Alive {
+        out.push(u8::from(record.is_some()));
+        if let Some(record) = record {
             for number in [u64::from(record.start), u64::from(record.end), u64::from(record.type_id)] {
                 out.put_uint(number);
             }
-            let properties = graph.relationship_properties.get(id).and_then(|list| list.as_deref());
-            put_properties(out, properties.unwrap_or_default());
+            put_properties(out, &graph.relationship_properties.list(id));
         }
         result = sections.flush_if_full();
     });
@@ -259,7 +260,7 @@ impl Header {
     }
 
     fn finish(self, loader: Loader) -> io::Result<View> {
-        let mut graph = loader.draft.freeze_graph();
+        let mut graph = loader.graph;
         if (graph.node_count(), graph.relationship_count()) != (self.nodes, self.relationships) {
             return Err(damaged("it holds another number of nodes or relationships than its header says"));
         }
@@ -274,6 +275,7 @@ impl Header {
         graph.next_node = self.next_node;
         graph.next_relationship = self.next_relationship;
         graph.next_index = self.next_index;
+        graph.build_adjacency();
         Ok(View::from_graph(graph))
     }
 }
@@ -281,9 +283,13 @@ impl Header {
 /// Builds a graph from the records of a snapshot.
 #[derive(Default)]
 struct Loader {
-    draft: Draft,
+    graph: Graph,
     /// The next free id of each kind of token.
     tokens: [u32; 3],
+}
+
+fn refused(error: ApplyError) -> Result<(), FormatError> {
+    malformed(error.to_string())
 }
 
 impl Loader {
@@ -308,7 +314,7 @@ impl Loader {
     }
 
     fn apply(&mut self, effect: &Effect) -> Result<(), FormatError> {
-        self.draft.apply(effect).or_else(|error| malformed(error.to_string()))
+        self.graph.change(effect).or_else(refused)
     }
 
     fn load_token(&mut self, bytes: &mut &[u8]) -> Result<(), FormatError> {
@@ -323,7 +329,7 @@ impl Loader {
     fn load_node(&mut self, bytes: &mut &[u8]) -> Result<(), FormatError> {
         let id = NodeId(bytes.take_uint()?);
         if bytes.take_u8()? == 0 {
-            return self.draft.mark_deleted_node(id).or_else(|error| malformed(error.to_string()));
+            return self.graph.mark_deleted_node(id).or_else(refused);
         }
         let count = bytes.take_count()?;
         let labels: Result<Vec<_>, FormatError> =
@@ -335,12 +341,14 @@ impl Loader {
     fn load_relationship(&mut self, bytes: &mut &[u8]) -> Result<(), FormatError> {
         let id = RelationshipId(bytes.take_uint()?);
         if bytes.take_u8()? == 0 {
-            return self.draft.mark_deleted_relationship(id).or_else(|error| malformed(error.to_string()));
+            return self.graph.mark_deleted_relationship(id).or_else(refused);
         }
         let (start, end) = (NodeId(bytes.take_uint()?), NodeId(bytes.take_uint()?));
         let type_id = TypeId(bytes.take_small()?);
         let properties: Vec<(KeyId, Value)> = take_properties(bytes)?;
-        self.apply(&Effect::CreateRelationship { id, start, end, type_id, properties })
+        self.graph
+            .record_relationship(id, RelationshipEnds { start, end, type_id }, &properties)
+            .or_else(refused)
     }
 
     fn load_index(&mut self, bytes: &mut &[u8]) -> Result<(), FormatError> {

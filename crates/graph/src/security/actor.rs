@@ -122,7 +122,8 @@ impl Actor {
     /// delete the node, because it must not tell that there are such relationships.
     fn check_delete(&self, graph: &Graph, id: NodeId) -> Result<(), ApplyError> {
         let node = graph.seen_node(id).ok_or(ApplyError::NodeMissing(id))?;
-        let has_hidden = |direction| node.side(direction).degree(None) > graph.degree(id, direction, None);
+        let has_hidden =
+            |direction| graph.sides[direction as usize].degree(id, None) > graph.degree(id, direction, None);
         let labels = node.labels.as_slice();
         let is_allowed = self.lens.changes.delete_nodes.allows_every(labels)
             && !has_hidden(Direction::Outgoing)

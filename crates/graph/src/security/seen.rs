@@ -10,10 +10,10 @@
 use std::sync::Arc;
 
 use super::lens::Lens;
-use crate::index::{FieldStatistics, Index, IndexKey, Occurrence};
-use crate::record::{Life, NodeRecord, RelationshipRecord};
+use crate::index::{FieldStatistics, Index, Occurrence};
+use crate::record::{NodeRecord, RelationshipRecord};
 use crate::{
-    Adjacent, Direction, EntityKind, Graph, IndexDefinition, IndexKind, KeyId, LabelId, NodeId,
+    Adjacent, Direction, EntityKind, Equivalent, Graph, IndexDefinition, IndexKind, KeyId, LabelId, NodeId,
     RelationshipId, TypeId, Value,
 };
 
@@ -41,7 +41,7 @@ impl Sight {
         self.lens.nodes.allows_any(node.labels.as_slice()) || id >= self.own_nodes
     }
 
-    fn sees_relationship(&self, graph: &Graph, id: u64, record: &RelationshipRecord) -> bool {
+    fn sees_relationship(&self, graph: &Graph, id: u64, record: RelationshipRecord) -> bool {
         let sees_end = |end: u32| {
             let id = u64::from(end);
             self.lens.nodes.is_unlimited() || graph.nodes.get(id).is_some_and(|node| self.sees_node(id, node))
@@ -64,6 +64,7 @@ impl Graph {
     }
 
     /// Returns the sight if it hides any relationship.
+    #[inline]
     pub(crate) fn relationship_sight(&self) -> Option<&Sight> {
         let hides =
             |sight: &&Sight| !(sight.lens.nodes.is_unlimited() && sight.lens.relationships.is_unlimited());
@@ -71,20 +72,23 @@ impl Graph {
     }
 
     /// Returns the node if it exists and is not hidden.
+    #[inline]
     pub(crate) fn seen_node(&self, id: NodeId) -> Option<&NodeRecord> {
         self.node(id).filter(|node| self.sight.as_ref().is_none_or(|sight| sight.sees_node(id.0, node)))
     }
 
     /// Returns the relationship if it exists and is not hidden.
-    pub(crate) fn seen_relationship(&self, id: RelationshipId) -> Option<&RelationshipRecord> {
-        let record = self.relationships.get(id.0).filter(|record| record.life == Life::Alive)?;
+    #[inline]
+    pub(crate) fn seen_relationship(&self, id: RelationshipId) -> Option<RelationshipRecord> {
+        let record = self.relationships.get(id.0)?;
         let is_seen = self.sight.as_ref().is_none_or(|sight| sight.sees_relationship(self, id.0, record));
         is_seen.then_some(record)
     }
 
-    /// Returns whether a property of a node that is seen may be read.
-    pub(crate) fn reads_node_key(&self, id: NodeId, node: &NodeRecord, key: KeyId) -> bool {
-        self.sight.as_ref().is_none_or(|sight| {
+    /// Returns false if the node or its property is hidden.
+    pub(crate) fn reads_node_key(&self, id: NodeId, key: KeyId) -> bool {
+        let Some(sight) = &self.sight else { return true };
+        self.seen_node(id).is_some_and(|node| {
             id.0 >= sight.own_nodes || sight.lens.node_properties.allows(node.labels.as_slice(), key)
         })
     }
@@ -118,13 +122,13 @@ impl Graph {
         Graph { sight: None, ..self.clone() }
     }
 
-    /// Returns the entries of a list that lead to relationships that are not hidden, one by one.
-    pub(crate) fn seen_entries<'a>(
-        &'a self,
-        entries: &'a [Adjacent],
-    ) -> impl Iterator<Item = &'a [Adjacent]> + 'a {
-        let seen = entries.iter().filter(|entry| self.seen_relationship(entry.relationship()).is_some());
-        seen.map(std::slice::from_ref)
+    /// Returns the position of the first entry whose relationship is not hidden.
+    pub(crate) fn first_seen(&self, entries: &[Adjacent]) -> Option<usize> {
+        entries.iter().position(|entry| self.seen_relationship(entry.relationship()).is_some())
+    }
+
+    pub(crate) fn seen_degree(&self, id: NodeId, direction: Direction, type_id: Option<TypeId>) -> u64 {
+        self.adjacency(id, direction, type_id).map(|entries| entries.len() as u64).sum()
     }
 
     pub(crate) fn count_seen_type(&self, sight: &Sight, type_id: TypeId) -> u64 {
@@ -152,7 +156,7 @@ impl Graph {
         match type_id {
             Some(type_id) if is_simple(type_id) => {
                 let key = (label, direction, Some(type_id));
-                let count = self.pattern_counts.get(&key).copied().unwrap_or(0);
+                let count = self.pattern_counts.get(key);
                 if sight.sees_type(type_id) { count } else { 0 }
             }
             None if sight.lens.nodes.is_unlimited() => {
@@ -173,9 +177,7 @@ impl Graph {
     /// Returns whether the reader may know that this entity has values for these keys.
     pub(crate) fn sees_values(&self, entity: EntityKind, id: u64, keys: &[KeyId]) -> bool {
         match entity {
-            EntityKind::Node(_) => self
-                .seen_node(NodeId(id))
-                .is_some_and(|node| keys.iter().all(|key| self.reads_node_key(NodeId(id), node, *key))),
+            EntityKind::Node(_) => keys.iter().all(|key| self.reads_node_key(NodeId(id), *key)),
             EntityKind::Relationship(_) => {
                 keys.iter().all(|key| self.reads_relationship_key(RelationshipId(id), *key))
             }
@@ -202,20 +204,20 @@ impl Graph {
     /// Returns the number of entries that are not hidden, and of distinct keys among them.
     pub(crate) fn seen_statistics(&self, index: &Index) -> (u64, u64) {
         let definition = &index.definition;
-        let (mut count, mut distinct, mut last): (u64, u64, Option<&IndexKey>) = (0, 0, None);
-        for (key, id) in index.entries() {
+        let (mut count, mut distinct, mut last) = (0, 0, Vec::new());
+        index.for_each(|key, id| {
             if self.sees_values(definition.entity, id, keys_of(definition, key)) {
                 count += 1;
-                distinct += u64::from(last != Some(key));
-                last = Some(key);
+                distinct += u64::from(last != key);
+                key.clone_into(&mut last);
             }
-        }
+        });
         (count, distinct)
     }
 }
 
 /// Returns the property keys whose values an index entry contains.
-fn keys_of<'a>(definition: &'a IndexDefinition, entry: &IndexKey) -> &'a [KeyId] {
+fn keys_of<'a>(definition: &'a IndexDefinition, entry: &[Equivalent]) -> &'a [KeyId] {
     match (&definition.kind, entry.get(1).map(|field| &field.0)) {
         (IndexKind::Fulltext { .. }, Some(Value::Integer(field))) => {
             let field = *field as usize;

@@ -1,0 +1,240 @@
+//! The relationships of all nodes in one direction. Those of one node are grouped by type, sorted by
+//! (neighbour, relationship), and read as slices.
+//!
+//! A page belongs to 32 consecutive node ids, and has one [`Block`] for each type that occurs at these nodes.
+
+mod block;
+mod group;
+
+use triomphe::Arc;
+
+use self::block::{Block, Entries, SLOTS};
+use self::group::Group;
+use crate::pages::{Pages, own_slice};
+use crate::relationships::Relationships;
+use crate::{Adjacent, Direction, NodeId, TypeId};
+
+/// `Adjacency::build` sorts the entries of this many nodes at a time, so that they fit into the processor's cache.
+const SORTED_TOGETHER: u32 = 2048;
+
+#[derive(Clone, Default)]
+pub(crate) struct Adjacency {
+    pages: Pages<Page>,
+}
+
+/// The blocks of a page, sorted by type. None of them is empty.
+#[derive(Clone)]
+enum Page {
+    One(Block),
+    Other(Option<Arc<[Block]>>),
+}
+
+impl Default for Page {
+    fn default() -> Self {
+        Page::Other(None)
+    }
+}
+
+impl Page {
+    fn new(blocks: Vec<Block>) -> Self {
+        match <[Block; 1]>::try_from(blocks) {
+            Ok([block]) => Page::One(block),
+            Err(blocks) => Page::Other((!blocks.is_empty()).then(|| blocks.into())),
+        }
+    }
+
+    #[inline]
+    fn blocks(&self) -> &[Block] {
+        match self {
+            Page::One(block) => std::slice::from_ref(block),
+            Page::Other(blocks) => blocks.as_deref().unwrap_or_default(),
+        }
+    }
+
+    fn block_mut(&mut self, type_id: TypeId) -> Option<&mut Block> {
+        let at = position(self.blocks(), type_id)?;
+        match self {
+            Page::One(block) => Some(block),
+            Page::Other(blocks) => own_slice(blocks.as_mut()?).get_mut(at),
+        }
+    }
+}
+
+#[inline]
+fn position(blocks: &[Block], type_id: TypeId) -> Option<usize> {
+    if blocks.len() <= 16 {
+        return blocks.iter().position(|block| block.type_id == type_id);
+    }
+    blocks.binary_search_by_key(&type_id, |block| block.type_id).ok()
+}
+
+#[inline]
+fn slot(node: NodeId) -> usize {
+    node.0 as usize % SLOTS
+}
+
+impl Adjacency {
+    /// Builds the adjacency of all relationships, which is several times as fast as inserting each.
+    pub(crate) fn build(relationships: &Relationships, direction: Direction) -> Self {
+        // The number beside an entry has the page within the bucket in its highest byte, then the type, then the slot.
+        let mut buckets = Vec::<Vec<(u32, Adjacent)>>::new();
+        relationships.for_each(|id, record| {
+            let Some(record) = record else { return };
+            let (node, neighbour) = match direction {
+                Direction::Outgoing => (record.start, record.end),
+                Direction::Incoming => (record.end, record.start),
+            };
+            let (bucket, within) = ((node / SORTED_TOGETHER) as usize, node % SORTED_TOGETHER);
+            if bucket >= buckets.len() {
+                buckets.resize_with(bucket + 1, Vec::new);
+            }
+            let place =
+                (within / SLOTS as u32) << 24 | u32::from(record.type_id) << 8 | (within % SLOTS as u32);
+            buckets[bucket].push((place, Adjacent { neighbour, relationship: id as u32 }));
+        });
+        let mut pages = Pages::default();
+        for (first_page, mut bucket) in (0_u64..).step_by(SORTED_TOGETHER as usize / SLOTS).zip(buckets) {
+            // The sort is stable, so relationships with the same neighbour stay in the order of their ids.
+            bucket.sort_by_key(|(place, entry)| u64::from(*place) << 32 | u64::from(entry.neighbour));
+            for page in bucket.chunk_by(|a, b| a.0 >> 24 == b.0 >> 24) {
+                let blocks = page.chunk_by(|a, b| a.0 >> 8 == b.0 >> 8).map(|block| {
+                    let pairs = block.iter().map(|(place, entry)| (usize::from(*place as u8), *entry));
+                    Block::from_sorted(TypeId((block[0].0 >> 8) as u16), pairs)
+                });
+                *pages.get_mut(first_page + u64::from(page[0].0 >> 24)) = Page::new(blocks.collect());
+            }
+        }
+        Adjacency { pages }
+    }
+
+    pub(crate) fn insert(&mut self, node: NodeId, type_id: TypeId, entry: Adjacent) {
+        let page = self.pages.get_mut(node.0 / SLOTS as u64);
+        if let Some(block) = page.block_mut(type_id) {
+            return block.insert(slot(node), entry);
+        }
+        let (before, after) =
+            page.blocks().split_at(page.blocks().partition_point(|block| block.type_id < type_id));
+        let block = Block::from_sorted(type_id, std::iter::once((slot(node), entry)));
+        *page = Page::new([before, &[block], after].concat());
+    }
+
+    /// Removes an entry. Returns false if it was not there.
+    pub(crate) fn remove(&mut self, node: NodeId, type_id: TypeId, entry: Adjacent) -> bool {
+        let page = self.pages.get_mut(node.0 / SLOTS as u64);
+        let Some(block) = page.block_mut(type_id) else { return false };
+        let is_removed = block.remove(slot(node), entry);
+        if block.is_empty() {
+            *page = Page::new(page.blocks().iter().filter(|block| !block.is_empty()).cloned().collect());
+        }
+        is_removed
+    }
+
+    /// Returns the blocks of a node's page: that of one type, or all if `type_id` is None.
+    #[inline(always)]
+    fn blocks(&self, node: NodeId, type_id: Option<TypeId>) -> &[Block] {
+        let blocks = self.pages.get(node.0 / SLOTS as u64).map_or(&[][..], Page::blocks);
+        match type_id {
+            None => blocks,
+            Some(type_id) => position(blocks, type_id).map_or(&[], |at| std::slice::from_ref(&blocks[at])),
+        }
+    }
+
+    #[inline]
+    pub(crate) fn degree(&self, node: NodeId, type_id: Option<TypeId>) -> u64 {
+        self.blocks(node, type_id).iter().map(|block| block.degree(slot(node))).sum()
+    }
+
+    /// Yields each type that occurs at a node, with its number of relationships.
+    pub(crate) fn types(&self, node: NodeId) -> impl Iterator<Item = (TypeId, u64)> + '_ {
+        let all = self.blocks(node, None).iter().map(move |block| (block.type_id, block.degree(slot(node))));
+        all.filter(|(_, degree)| *degree > 0)
+    }
+
+    /// Yields a node's relationships of one type, or of all types if `type_id` is None, as slices.
+    #[inline(always)]
+    pub(crate) fn chunks(&self, node: NodeId, type_id: Option<TypeId>) -> Chunks<'_> {
+        Chunks { blocks: self.blocks(node, type_id).iter(), slot: slot(node), unfinished: None }
+    }
+}
+
+/// Iterates over the slices of one node. No slice is empty.
+pub(crate) struct Chunks<'a> {
+    blocks: std::slice::Iter<'a, Block>,
+    slot: usize,
+    /// A group that has more slices, with the first entry of the next one.
+    unfinished: Option<(&'a Group, Adjacent)>,
+}
+
+impl<'a> Iterator for Chunks<'a> {
+    type Item = &'a [Adjacent];
+
+    #[inline(always)]
+    fn next(&mut self) -> Option<&'a [Adjacent]> {
+        let (group, from) = match self.unfinished {
+            Some(unfinished) => unfinished,
+            None => match self.blocks.find_map(|block| block.entries(self.slot))? {
+                Entries::Inline(entries) => return Some(entries),
+                Entries::Group(group) => (group, Adjacent { neighbour: 0, relationship: 0 }),
+            },
+        };
+        let (entries, next) = group.chunk_at(from);
+        self.unfinished = next.map(|next| (group, next));
+        Some(entries)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::record::RelationshipRecord;
+
+    const COUNT: u32 = 60_000;
+
+    /// Returns a relationship. The degrees of the start nodes range from one to more than ten thousand.
+    fn link(id: u32) -> (NodeId, TypeId, Adjacent) {
+        let mixed = id.wrapping_mul(2_654_435_761);
+        let node = 3_000 / (1 + (mixed >> 8) % 3_000);
+        let type_id = if id.is_multiple_of(4) { id % 23 } else { 1 };
+        (NodeId(node.into()), TypeId(type_id as u16), Adjacent { neighbour: mixed % 5_000, relationship: id })
+    }
+
+    fn assert_holds(adjacency: &Adjacency, ids: impl Iterator<Item = u32>) {
+        let (mut expected, mut found) = (ids.map(link).collect::<Vec<_>>(), Vec::new());
+        expected.sort();
+        for node in (0..=3_000).map(NodeId) {
+            let before = found.len();
+            for (type_id, degree) in adjacency.types(node) {
+                let entries = || adjacency.chunks(node, Some(type_id)).flatten();
+                assert_eq!(entries().count() as u64, degree);
+                found.extend(entries().map(|entry| (node, type_id, *entry)));
+            }
+            assert!(adjacency.chunks(node, None).flatten().eq(found[before..].iter().map(|link| &link.2)));
+            assert_eq!(adjacency.degree(node, None), (found.len() - before) as u64);
+        }
+        assert!(found == expected);
+    }
+
+    #[test]
+    fn entries_stay_sorted_and_complete_in_every_version_however_they_were_added() {
+        let (mut inserted, mut records) = (Adjacency::default(), Relationships::default());
+        for (node, type_id, entry) in (0..COUNT).map(link) {
+            inserted.insert(node, type_id, entry);
+            let record =
+                RelationshipRecord { start: node.0 as u32, end: entry.neighbour, type_id: type_id.0 };
+            records.insert(entry.relationship.into(), record);
+        }
+        for old in [inserted, Adjacency::build(&records, Direction::Outgoing)] {
+            let mut new = old.clone();
+            for round in 0..3 {
+                for (node, type_id, entry) in (round..COUNT).step_by(3).map(link) {
+                    assert!(new.remove(node, type_id, entry) && !new.remove(node, type_id, entry));
+                }
+                assert_holds(&new, (0..COUNT).filter(|id| id % 3 > round));
+            }
+            new = old.clone();
+            (COUNT..2 * COUNT).map(link).for_each(|(node, type_id, entry)| new.insert(node, type_id, entry));
+            assert_holds(&new, 0..2 * COUNT);
+            assert_holds(&old, 0..COUNT);
+        }
+    }
+}

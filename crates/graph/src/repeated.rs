@@ -1,0 +1,87 @@
+//! Lets short strings that repeat share one allocation.
+//!
+//! The process has one table of fixed size. When a string is stored for the first time, the table notes only a
+//! part of its hash, so strings that never repeat displace nothing. The second time it keeps the string, and
+//! from then on it hands that one out. The table affects how much memory a graph needs, and never its content.
+
+use std::hash::BuildHasher;
+use std::sync::{Arc, LazyLock, Mutex};
+
+use rustc_hash::FxBuildHasher;
+
+use crate::Value;
+
+/// Longer strings rarely repeat. This limit also bounds what the table keeps alive, to about 2.5 MB.
+const LENGTH_BYTES_MAX: usize = 128;
+const SETS: usize = 4096;
+/// The number of strings in a set. A string's hash decides to which set it belongs.
+const WAYS: usize = 4;
+
+static TABLE: LazyLock<Mutex<Table>> = LazyLock::new(|| Mutex::new(Table::new()));
+
+/// Returns a value that is equal to `value`, for storing it.
+#[inline]
+pub(crate) fn shared(value: &Value) -> Value {
+    // A thread never waits for the table: it stores its own copy instead.
+    if let Value::String(text) = value
+        && text.len() <= LENGTH_BYTES_MAX
+        && let Ok(mut table) = TABLE.try_lock()
+    {
+        return Value::String(table.shared(text));
+    }
+    value.clone()
+}
+
+struct Table {
+    /// For each set, parts of the hashes of strings that were stored lately.
+    seen: Vec<[u16; 16]>,
+    /// For each set, the strings that have repeated. The newest comes first.
+    kept: Vec<[Option<Arc<str>>; WAYS]>,
+    /// Parts of the hashes of the strings in `kept`.
+    tags: Vec<[u16; WAYS]>,
+}
+
+impl Table {
+    fn new() -> Self {
+        Table { seen: vec![[0; 16]; SETS], kept: vec![Default::default(); SETS], tags: vec![[0; WAYS]; SETS] }
+    }
+
+    fn shared(&mut self, text: &Arc<str>) -> Arc<str> {
+        let hash = FxBuildHasher.hash_one(text);
+        let (set, tag) = (hash as usize % SETS, (hash >> 16) as u16);
+        let (seen, kept, tags) = (&mut self.seen[set], &mut self.kept[set], &mut self.tags[set]);
+        let mut candidates = (0..WAYS).filter(|way| tags[*way] == tag).filter_map(|way| kept[way].as_ref());
+        if let Some(same) = candidates.find(|candidate| *candidate == text) {
+            return Arc::clone(same);
+        }
+        if seen.contains(&tag) {
+            kept.rotate_right(1);
+            tags.rotate_right(1);
+            (kept[0], tags[0]) = (Some(Arc::clone(text)), tag);
+        } else {
+            seen.copy_within(..15, 1);
+            seen[0] = tag;
+        }
+        Arc::clone(text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn strings_that_repeat_are_shared_among_many_that_do_not() {
+        let (mut table, mut cities) = (Table::new(), Vec::new());
+        for number in 0..200_000 {
+            let [city, name] = [format!("city {}", number % 1_000), format!("name {number}")].map(Arc::from);
+            assert_eq!(table.shared(&name), name);
+            cities.push(table.shared(&city));
+            assert_eq!(cities[number], city);
+        }
+        let allocations: BTreeSet<_> = cities.iter().map(|city| city.as_ptr()).collect();
+        assert!(allocations.len() < 3_000, "{} allocations", allocations.len());
+    }
+}
