@@ -38,12 +38,12 @@ fn graph() -> Result<View, ApplyError> {
 }
 
 /// Prints the median over batches, which other load on the machine hardly changes.
-fn measure(name: &str, mut read: impl FnMut(NodeId) -> u64) {
+fn measure_batches(name: &str, mut read: impl FnMut(&[u32]) -> u64) {
     let [ordered_ns, random_ns] = [NodeId, random_node].map(|node| {
-        let ids: Vec<_> = (0..NODES).map(node).collect();
+        let ids: Vec<_> = (0..NODES).map(|number| node(number).0 as u32).collect();
         let batches = ids.chunks(2_000).map(|batch| {
             let start = Instant::now();
-            black_box(batch.iter().map(|id| read(*id)).sum::<u64>());
+            black_box(read(batch));
             start.elapsed()
         });
         let mut times: Vec<_> = batches.collect();
@@ -53,6 +53,10 @@ fn measure(name: &str, mut read: impl FnMut(NodeId) -> u64) {
     println!("{name:14} {ordered_ns:5.1} ns in order, {random_ns:5.1} ns at random");
 }
 
+fn measure(name: &str, mut read: impl FnMut(NodeId) -> u64) {
+    measure_batches(name, |ids| ids.iter().map(|id| read(NodeId((*id).into()))).sum());
+}
+
 fn main() -> Result<(), ApplyError> {
     let graph = graph()?;
     let (mut property, mut label) = (graph.node_property_reader(KeyId(1)), graph.label_reader(LabelId(0)));
@@ -60,6 +64,11 @@ fn main() -> Result<(), ApplyError> {
         "property",
         |id| if let ValueRef::Integer(number) = property.get(id.0) { number as u64 } else { 0 },
     );
+    measure_batches("integers", |ids| {
+        let mut numbers = Vec::new();
+        property.integers(ids, &mut numbers);
+        numbers.iter().sum::<i64>() as u64
+    });
     measure("label", |id| label.has(id).into());
     measure("degree", |id| graph.degree(id, Direction::Outgoing, Some(TypeId(0))));
     measure("neighbours", |id| {

@@ -256,6 +256,9 @@ fn check_readers(graph: &Graph) {
                 graph.relationship_property(RelationshipId(id), key)
             );
             assert_eq!(labelled.has(NodeId(id)), graph.has_label(NodeId(id), label));
+            let mut integers = Vec::new();
+            nodes.integers(&[id as u32], &mut integers);
+            assert_eq!(integers.len() == 1, matches!(nodes.get(id), ValueRef::Integer(_)));
         }
     }
 }

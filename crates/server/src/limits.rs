@@ -5,6 +5,9 @@ use std::time::Duration;
 
 /// A statement that still runs on the lane after this time is rolled back, and runs on the pool instead.
 pub const LANE_BUDGET_MS: u64 = 5;
+
+/// A write with more rows than this in a parameter goes to the pool without a first attempt on the lane.
+pub const LANE_ROWS_MAX: usize = 4_000;
 /// After this many conflicts, a long statement runs on the lane to its end.
 pub const POOL_CONFLICTS_MAX: u32 = 3;
 /// The largest number of entries that are proposed and not yet applied.

@@ -186,6 +186,32 @@ def security(seconds: float, rounds: int) -> None:
 
 
 @command.command()
+@click.option("--nodes", default=1_000_000, show_default=True, type=click.IntRange(1_000))
+@click.option("--batch", default=10_000, show_default=True, type=click.IntRange(1), help="Rows in one statement.")
+@click.option(
+    "--only",
+    type=click.Choice(["memory", "sizes", "node"]),
+    help="Measure only the memory by part, the price of a relationship by graph size, or the life of one node.",
+)
+def bulk(nodes: int, batch: int, only: str | None) -> None:
+    """Measure bulk writes, memory, a start, and the deletion of a graph with 3.2 relationships a node.
+
+    \b
+    Example: samyama bench bulk --nodes 100000
+    """
+    from samyama.bench.bulk import measure_memory, measure_node, measure_sizes
+
+    parts = {
+        "memory": measure_memory(nodes),
+        "sizes": measure_sizes(nodes, batch),
+        "node": measure_node(nodes, batch),
+    }
+    for part in [only] if only else parts:
+        for figure in parts[part]:
+            click.echo(f"{figure.name:68} {figure.value:12,.2f} {figure.unit}")
+
+
+@command.command()
 @click.option("--sales", default=1_000_000, show_default=True, help="Nodes of the graph.")
 @click.option("--partitions", default=4, show_default=True)
 @click.option("--rounds", default=9, show_default=True, help="The median of so many counts.")

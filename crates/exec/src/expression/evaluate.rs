@@ -35,7 +35,7 @@ impl Expression {
 impl Node {
     /// Each arm is a single call, so that this function needs little stack. It is called once per level of
     /// nesting, and an unoptimised build reserves separate stack space for the temporary values of every arm.
-    pub(super) fn evaluate(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
+    pub(crate) fn evaluate(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
         match self {
             Node::Constant(value) => Ok(value.clone()),
             Node::Slot(slot) => Ok(row[*slot].clone()),

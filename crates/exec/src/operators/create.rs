@@ -8,7 +8,7 @@ use super::names::Names;
 use super::statement::check_storable;
 use super::walk::node_at;
 use super::{OperateOnce, Source};
-use crate::expression::{Context, Expression, entity_properties};
+use crate::expression::{Context, Expression, Node, entity_properties};
 use crate::{ExecError, Read};
 
 /// A node to create; see [`crate::plan::CreateNode`].
@@ -40,9 +40,34 @@ fn properties_of(
     context: &mut Context<'_>,
 ) -> Result<Vec<(KeyId, Value)>, ExecError> {
     let Some(expression) = expression else { return Ok(Vec::new()) };
+    if let Node::Map(entries) = &expression.0
+        && let Some(mut properties) = known_keys(entries, context)
+    {
+        for ((_, value), (_, node)) in properties.iter_mut().zip(entries) {
+            *value = node.evaluate(row, context)?;
+        }
+        properties.iter().try_for_each(|(_, value)| check_storable(value))?;
+        properties.retain(|(_, value)| !value.is_null());
+        properties.sort_unstable_by_key(|(key, _)| *key);
+        return Ok(properties);
+    }
     let value = expression.evaluate(row, context)?;
     let map = map_of(&value, context)?;
     storable(&map, context)
+}
+
+/// Returns the keys of a map literal, each with null, so that its values can be stored without building the map.
+/// Returns None if a key is new or occurs twice.
+fn known_keys(entries: &[(Arc<str>, Node)], context: &Context<'_>) -> Option<Vec<(KeyId, Value)>> {
+    let mut properties = Vec::with_capacity(entries.len());
+    for (name, _) in entries {
+        let key = context.graph().property_key(name)?;
+        if properties.iter().any(|(other, _)| *other == key) {
+            return None;
+        }
+        properties.push((key, Value::Null));
+    }
+    Some(properties)
 }
 
 /// Returns the properties of a map, node or relationship. Any other value is an error.

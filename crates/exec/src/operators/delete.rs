@@ -67,8 +67,14 @@ impl Doomed {
                 self.relationships.extend(left.map(|(id, _)| *id));
             }
         }
+        // In the order of their ids, the records and properties of relationships lie next to each other.
+        self.relationships.sort_unstable();
+        self.relationships.dedup();
+        context.deleted_relationships.reserve(self.relationships.len());
+        context.statement.effects.reserve(self.relationships.len());
         for id in self.relationships {
-            // The relationship may be named twice, or may already be deleted.
+            context.step()?;
+            // The relationship may already be deleted.
             if let Some(ends) = context.graph().relationship(id) {
                 context.deleted_relationships.insert(id, ends);
                 context.apply(Effect::DeleteRelationship { id })?;

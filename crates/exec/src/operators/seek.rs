@@ -8,6 +8,7 @@ use std::sync::Arc;
 use samyama_graph::compare::{Comparison, compare, equals};
 use samyama_graph::{Bound, EntityKind, Equivalent, Graph, IndexId, IndexRange, KeyId, NodeId, Value};
 
+use super::statement::is_simple;
 use super::{Operate, Source};
 use crate::expression::{Context, Expression, as_list};
 use crate::{ExecError, Lookup, Read};
@@ -29,6 +30,8 @@ pub(super) struct IndexSeek {
     pub(super) label: Arc<str>,
     pub(super) keys: Arc<[Arc<str>]>,
     pub(super) predicates: Predicates,
+    /// The index that the last row has used, with the schema epoch at that time.
+    pub(super) known_index: Option<(IndexId, u64)>,
     /// The ids that were found. `at` is the next one to return.
     pub(super) found: Vec<u64>,
     pub(super) at: usize,
@@ -43,7 +46,7 @@ impl Predicates {
         context: &mut Context<'_>,
     ) -> Result<Vec<IndexRange>, ExecError> {
         let p = self;
-        let mut equal = Vec::new();
+        let mut equal = Vec::with_capacity(p.equal.len());
         for expression in &p.equal {
             equal.push(expression.evaluate(row, context)?);
         }
@@ -88,7 +91,18 @@ impl IndexSeek {
     fn open(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         self.found.clear();
         self.at = 0;
-        let ranges = self.predicates.ranges(row, context)?;
+        let mut ranges = self.predicates.ranges(row, context)?;
+        if let (Some((index, epoch)), [range]) = (self.known_index, &mut ranges[..])
+            && epoch == context.graph().schema_epoch()
+            && range.equal.iter().all(is_simple)
+        {
+            context.graph().index_seek(index, range, &mut self.found);
+            context.statement.hits += 1;
+            if let Some(reads) = &mut context.statement.reads {
+                reads.add_node_lookup(&self.label, &self.keys, std::mem::take(&mut range.equal));
+            }
+            return Ok(());
+        }
         for range in &ranges {
             self.note(range, context);
         }
@@ -97,6 +111,7 @@ impl IndexSeek {
         let keys: Option<Vec<_>> = self.keys.iter().map(|key| graph.property_key(key)).collect();
         let Some(keys) = keys else { return Ok(()) };
         let index = ordered_index(graph, EntityKind::Node(label), &keys);
+        self.known_index = index.map(|index| (index, graph.schema_epoch()));
         for range in &ranges {
             match index {
                 Some(index) => {

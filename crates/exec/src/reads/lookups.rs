@@ -22,7 +22,7 @@ impl Lookups {
     /// Maximum number of look-ups whose values are kept.
     pub(super) const EACH_MAX: usize = 4_096;
 
-    fn add(&mut self, equal: Vec<Value>) {
+    pub(super) fn add(&mut self, equal: Vec<Value>) {
         if let Some(known) = &mut self.equal {
             known.push(equal);
             if known.len() > Self::EACH_MAX {
@@ -53,7 +53,11 @@ impl Lookups {
     }
 }
 
-fn lookups_of<'l>(list: &'l mut Vec<Lookups>, of: &Arc<str>, keys: &Arc<[Arc<str>]>) -> &'l mut Lookups {
+pub(super) fn lookups_of<'l>(
+    list: &'l mut Vec<Lookups>,
+    of: &Arc<str>,
+    keys: &Arc<[Arc<str>]>,
+) -> &'l mut Lookups {
     let place = list.iter().position(|one| one.of == *of && one.keys == *keys).unwrap_or_else(|| {
         list.push(Lookups { of: Arc::clone(of), keys: Arc::clone(keys), equal: Some(Vec::new()) });
         list.len() - 1

@@ -17,7 +17,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use samyama_graph::{Direction, Effect, Graph, NodeId, RelationshipId, Value};
 
 use self::between::Between;
-use self::lookups::{Lookups, add_lookup, add_lookups};
+use self::lookups::{Lookups, add_lookup, add_lookups, lookups_of};
 
 /// One thing that a statement read.
 #[derive(Clone, Debug)]
@@ -120,6 +120,14 @@ impl ReadSet {
     pub fn extend(&mut self, other: &ReadSet) {
         if let Some(more) = &other.reads {
             self.reads.get_or_insert_default().extend(more);
+        }
+    }
+
+    /// Does the same as adding a [`Read::Index`], without cloning the names.
+    pub(crate) fn add_node_lookup(&mut self, label: &Arc<str>, keys: &Arc<[Arc<str>]>, equal: Vec<Value>) {
+        let reads = self.reads.get_or_insert_default();
+        if !reads.everything {
+            lookups_of(&mut reads.by_label, label, keys).add(equal);
         }
     }
 

@@ -7,7 +7,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Instant;
 
-use samyama_graph::{Draft, Effect};
+use samyama_exec::ExecError;
+use samyama_graph::{Draft, Effect, Value};
 
 use super::head::Head;
 use super::job::{Job, Kind, Refusal, Transaction, refuse};
@@ -16,7 +17,7 @@ use crate::engine::{self, Failed, Ran, RunOn, Statement};
 use crate::entry::Opening;
 use crate::host::Host;
 use crate::keys::{Keyed, Keys, RelayKey};
-use crate::limits::{ENTRY_BYTES_TARGET, LANE_QUEUE_MAX, LANE_WAIT_MAX, POOL_CONFLICTS_MAX};
+use crate::limits::{ENTRY_BYTES_TARGET, LANE_QUEUE_MAX, LANE_ROWS_MAX, LANE_WAIT_MAX, POOL_CONFLICTS_MAX};
 use crate::shared::{Published, Shared};
 
 /// The lane's state.
@@ -320,6 +321,9 @@ pub(super) fn run_here(
     long: bool,
 ) -> Result<Ran, Failed> {
     if !long {
+        if statement.parameters.named.iter().any(|(_, value)| has_many_rows(value)) {
+            return Err(Failed { error: ExecError::budget_spent(), dirty: false });
+        }
         return engine::run_write(host, statement, draft, RunOn::SharedThreadUntil(host.budget()));
     }
     let mut ran = None;
@@ -328,6 +332,11 @@ pub(super) fn run_here(
         Some(ran) => ran,
         None => panic!("a host did not run what it was given"),
     }
+}
+
+/// Returns whether a parameter is a list of more rows than a statement can write within the lane's budget.
+fn has_many_rows(parameter: &Value) -> bool {
+    matches!(parameter, Value::List(rows) if matches!(rows.get(LANE_ROWS_MAX), Some(Value::Map(_) | Value::List(_))))
 }
 
 /// Returns why a statement must not run any more, or None if it may run.

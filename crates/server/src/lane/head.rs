@@ -152,6 +152,22 @@ impl Head {
         self.commit(mark, effects, keyed)
     }
 
+    /// Does the same as `apply` for effects that `draft` contains already. If the draft rests on the head as it is
+    /// now, it becomes the head, and the effects are not applied a second time.
+    pub fn adopt(
+        &mut self,
+        mut draft: Draft,
+        effects: Arc<[Effect]>,
+        keyed: Option<&Keyed>,
+    ) -> Result<u64, HeadError> {
+        if draft.transaction_number() != self.number() {
+            return self.apply(effects, keyed);
+        }
+        draft.reserve_ids(self.reserved.0, self.reserved.1);
+        let mark = Mark(Some(std::mem::replace(&mut self.draft, draft)));
+        self.commit(mark, effects, keyed)
+    }
+
     /// Reserves all ids below these, because an open transaction uses some of them. The head skips them from
     /// now on.
     pub fn reserve(&mut self, node: NodeId, relationship: RelationshipId) {

@@ -92,7 +92,7 @@ impl Core {
         }
         let effects: Arc<[Effect]> = transaction.effects.into();
         let keyed = statement.and_then(|statement| keyed(&statement, &ran, &*self.host));
-        let applied = open.head.apply(Arc::clone(&effects), keyed.as_ref());
+        let applied = open.head.adopt(transaction.draft, Arc::clone(&effects), keyed.as_ref());
         match applied {
             Ok(number) => {
                 open.committed(job, ran, number, &effects, keyed);

@@ -113,7 +113,7 @@ impl Core {
                 return self.end(transaction.id);
             }
         };
-        let effects = std::mem::take(&mut ran.effects);
+        let mut effects = std::mem::take(&mut ran.effects);
         if !effects.is_empty()
             && let Some(holder) = open.claims.met_by(
                 Some(transaction.id),
@@ -134,8 +134,8 @@ impl Core {
         // From here on the history keeps all later effects for this transaction, including those of its own
         // new tokens.
         open.history.set_base(transaction.id, transaction.base());
-        let (tokens, effects): (Vec<Effect>, Vec<Effect>) =
-            effects.into_iter().partition(|effect| matches!(effect, Effect::CreateToken { .. }));
+        let tokens: Vec<_> =
+            effects.extract_if(.., |effect| matches!(effect, Effect::CreateToken { .. })).collect();
         if !tokens.is_empty()
             && let Err(error) = open.commit_tokens(tokens)
         {
@@ -145,11 +145,12 @@ impl Core {
         let (node, relationship) =
             (transaction.draft.next_node_id(), transaction.draft.next_relationship_id());
         open.head.reserve(node.max(start.node), relationship.max(start.relationship));
-        transaction.reads.extend(&ran.reads);
-        transaction.effects.extend(effects.iter().cloned());
         if matches!(job.kind, Kind::Write { .. }) {
+            transaction.effects = effects;
             return self.commit_pooled(job, transaction, ran, todo);
         }
+        transaction.reads.extend(&ran.reads);
+        transaction.effects.extend(effects.iter().cloned());
         if !effects.is_empty() {
             let seen = (&transaction.reads, &transaction.before);
             open.claims.add(transaction.id, seen, effects.into(), self.host.now());
@@ -204,6 +205,7 @@ impl Core {
         }
         let effects: Arc<[Effect]> = transaction.effects.clone().into();
         let answers = transaction.answers.as_slice().into();
+        let draft = (!transaction.spoilt).then(|| transaction.draft.clone());
         let job = Job::committing(transaction, relay, reply);
         if effects.is_empty() && keys.client.is_none() {
             open.answer(Waiter::new(job, Ok(Ran::default())));
@@ -211,7 +213,11 @@ impl Core {
         }
         let stamp_ms = keys.client.as_ref().map_or(0, |_| now_ms(&*self.host));
         let keyed = (!keys.is_empty()).then_some(Keyed { keys, is_abandoned: false, stamp_ms, answers });
-        match open.head.apply(Arc::clone(&effects), keyed.as_ref()) {
+        let applied = match draft {
+            Some(draft) => open.head.adopt(draft, Arc::clone(&effects), keyed.as_ref()),
+            None => open.head.apply(Arc::clone(&effects), keyed.as_ref()),
+        };
+        match applied {
             Ok(number) => open.committed(job, Ran::default(), number, &effects, keyed),
             Err(error) => refuse(job, Refusal::from_head(&error)),
         }

@@ -199,6 +199,7 @@ impl Builder<'_> {
         let predicates = self.predicates(&o.equal, &o.in_list, bounds, &o.prefix)?;
         Ok(Box::new(IndexSeek {
             slot: slot(o.slot),
+            known_index: None,
             label: Arc::clone(&o.label),
             keys: o.keys.as_slice().into(),
             predicates,
