@@ -187,7 +187,13 @@ def security(seconds: float, rounds: int) -> None:
 
 @command.command()
 @click.option("--nodes", default=1_000_000, show_default=True, type=click.IntRange(1_000))
-@click.option("--batch", default=10_000, show_default=True, type=click.IntRange(1), help="Rows in one statement.")
+@click.option(
+    "--batch",
+    default=10_000,
+    show_default=True,
+    type=click.IntRange(1),
+    help="Rows in one statement.",
+)
 @click.option(
     "--only",
     type=click.Choice(["memory", "sizes", "node"]),
