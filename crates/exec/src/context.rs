@@ -173,6 +173,32 @@ pub trait GraphRows: Send {
     fn next(&mut self, wait_limits: &WaitLimits) -> Result<Option<Vec<Vec<Value>>>, ExecError>;
 }
 
+/// The cores that a large read may use beside its own.
+pub trait SpareCores: Sync {
+    fn free(&self) -> usize;
+
+    /// Is called on a new thread. Runs `work` there if a core is still free, and returns how long it took.
+    fn run(&self, work: &dyn Fn()) -> Option<Duration>;
+}
+
+/// The disk space for rows that do not fit into memory.
+pub trait SpillSpace {
+    /// # Errors
+    /// The file cannot be created.
+    fn create(&self) -> Result<Box<dyn SpillFile>, ExecError>;
+}
+
+/// A file of blocks, which are numbered from 0. It is deleted when it is dropped.
+pub trait SpillFile {
+    /// # Errors
+    /// The space is used up, or the disk fails.
+    fn write(&mut self, block: &[u8]) -> Result<(), ExecError>;
+
+    /// # Errors
+    /// The disk fails.
+    fn read(&self, block: usize) -> Result<Vec<u8>, ExecError>;
+}
+
 /// The rows of a procedure that the server answers.
 pub type ServerRows = Result<Vec<Vec<Value>>, ExecError>;
 
@@ -209,6 +235,16 @@ pub trait ServerServices: Send + Sync {
     /// common limit.
     fn shared_memory(&self) -> Option<&dyn SharedMemory> {
         self.inner()?.shared_memory()
+    }
+
+    /// Returns None if a statement has only its own thread.
+    fn spare_cores(&self) -> Option<&dyn SpareCores> {
+        self.inner()?.spare_cores()
+    }
+
+    /// Returns None if statements may not write rows to disk.
+    fn spill_space(&self) -> Option<&dyn SpillSpace> {
+        self.inner()?.spill_space()
     }
 
     /// Opens a file for LOAD CSV.

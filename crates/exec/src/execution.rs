@@ -1,18 +1,14 @@
 //! Runs a plan: `Execution::open` binds it to a graph, `next` returns the rows batch by batch,
 //! `finish` returns the effects.
 
-use std::sync::Arc;
-
 use samyama_graph::{Effect, Value};
 
 use crate::expression::{Context, value_bytes};
-use crate::operators::{Builder, ProfileEntry, Source, Statement};
-use crate::plan::{More, Operator, ProduceResults};
-use crate::shared_memory::Share;
+use crate::runner::Runner;
 use crate::stack::with_room;
 use crate::{
     Access, Batch, CancelFlag, ClockAndSeed, Counters, ExecError, Limits, Parameters, Plan, PlanMode, Read,
-    ReadSet, ServerServices, WaitLimits,
+    ReadSet, ServerServices, profile,
 };
 
 /// Rows of the first batch. Later batches grow up to `BATCH_ROWS_MAX`; a small first batch keeps the
@@ -40,7 +36,7 @@ pub struct Finished {
 pub struct Execution<'a> {
     plan: &'a Plan,
     context: Context<'a>,
-    source: Source,
+    runner: Runner<'a>,
     /// The row that all operators share, one value per slot.
     row: Vec<Value>,
     /// The slots that hold the result columns.
@@ -72,41 +68,24 @@ impl<'a> Execution<'a> {
             return Err(ExecError::missing_parameter(name));
         }
         let is_write = matches!(access, Access::Write(_));
+        let access = match access {
+            // Such a plan only reads, and the column runtime borrows values from the graph.
+            Access::Write(draft) if plan.chunks().is_some() => Access::Read(draft),
+            access => access,
+        };
         let mut context = Context::new(access, parameters, clock_and_seed, limits, cancel);
-        if let Some(memory) = services.shared_memory() {
-            let share = Share::new(memory, WaitLimits::of(&context), context.limits.budget.is_some());
-            context.memory.join(share);
-        }
-        let mut builder = Builder {
-            tokens: std::mem::take(&mut context.tokens),
-            parameters,
-            subplans: Vec::new(),
-            is_profile: plan.mode() == PlanMode::Profile,
-            // ProduceResults, the root, has the number 0. Operators below it are numbered from 1.
-            operators: 1,
-        };
-        let ProduceResults { input, slots, .. } = plan.root();
-        let source = with_room(plan.levels(), || builder.build(input))?;
-        context.tokens = builder.tokens;
-        context.subplans = builder
-            .subplans
-            .into_iter()
-            .map(|s| s.map(|s| s as Box<dyn crate::expression::RowSubplan>))
-            .collect();
-        context.statement = Statement {
-            reads: is_write.then(ReadSet::default),
-            services: Some(services),
-            ..Statement::default()
-        };
+        context.use_services(services);
+        context.statement.reads = is_write.then(ReadSet::default);
+        let runner = with_room(plan.levels(), || Runner::open(plan, &mut context))?;
         if is_write && context.graph().is_restricted() {
             context.depend_on(|| Read::AllLabels);
         }
         Ok(Execution {
             plan,
             context,
-            source,
+            runner,
             row: vec![Value::Null; plan.slots()],
-            slots: slots.iter().map(|slot| *slot as usize).collect(),
+            slots: plan.root().slots.iter().map(|slot| *slot as usize).collect(),
             batch_rows: BATCH_ROWS_FIRST,
             rows: 0,
             is_finished: false,
@@ -161,7 +140,7 @@ impl<'a> Execution<'a> {
     /// Writes the next row into the shared row. Returns false at the end, after the checks that belong to
     /// the end of the statement.
     fn next_row(&mut self) -> Result<bool, ExecError> {
-        if self.source.next(&mut self.row, &mut self.context)? {
+        if self.runner.next(&mut self.row, &mut self.context)? {
             return Ok(true);
         }
         self.is_finished = true;
@@ -171,7 +150,7 @@ impl<'a> Execution<'a> {
 
     /// Runs a statement without result columns to its end. It returns no rows.
     fn run_out(&mut self) -> Result<Option<Batch>, ExecError> {
-        while self.source.next(&mut self.row, &mut self.context)? {
+        while self.runner.next(&mut self.row, &mut self.context)? {
             self.rows += 1;
         }
         self.is_finished = true;
@@ -194,7 +173,8 @@ impl<'a> Execution<'a> {
 
     /// Returns the effects, the read set, the counters and the profile.
     pub fn finish(self) -> Finished {
-        let profile = (self.plan.mode() == PlanMode::Profile).then(|| self.profile());
+        let profile = (self.plan.mode() == PlanMode::Profile)
+            .then(|| profile::describe(self.plan, self.rows, self.runner.has_columns(), &self.context));
         let statement = self.context.statement;
         Finished {
             effects: statement.effects,
@@ -202,60 +182,5 @@ impl<'a> Execution<'a> {
             counters: statement.counters,
             profile,
         }
-    }
-
-    /// Returns the plan with the measurements of each operator: rows, database hits, time and
-    /// memory. Hits and time exclude those of the operator's children. The root also shows the peak
-    /// memory of the whole execution.
-    fn profile(&self) -> Value {
-        let entries = &self.context.statement.profile;
-        let of = |number: usize| entries.get(number).cloned().unwrap_or_default();
-        let mut children = Vec::new();
-        number_children(&self.plan.root().input, &mut 1, &mut children);
-        self.plan.describe_with(&mut |number| {
-            let own = if number == 0 {
-                ProfileEntry { rows: self.rows, ..ProfileEntry::default() }
-            } else {
-                let mut own = of(number);
-                for child in
-                    children.iter().filter(|(parent, _)| *parent == number).map(|(_, child)| of(*child))
-                {
-                    own.hits = own.hits.saturating_sub(child.hits);
-                    own.time = own.time.saturating_sub(child.time);
-                }
-                own
-            };
-            let memory = &self.context.memory;
-            // Drivers read these values from `entries`, cypher-shell reads them from `arguments`.
-            let mut arguments = vec![
-                (Arc::from("Memory"), Value::Integer(memory.operator_peak_bytes(number) as i64)),
-                (Arc::from("Rows"), Value::Integer(own.rows as i64)),
-                (Arc::from("DbHits"), Value::Integer(own.hits as i64)),
-                (Arc::from("Time"), Value::Integer(own.time.as_nanos() as i64)),
-            ];
-            if number == 0 {
-                arguments.push((Arc::from("GlobalMemory"), Value::Integer(memory.peak_bytes() as i64)));
-            }
-            let entries = vec![
-                (Arc::from("rows"), Value::Integer(own.rows as i64)),
-                (Arc::from("dbHits"), Value::Integer(own.hits as i64)),
-                (Arc::from("time"), Value::Integer(own.time.as_nanos() as i64)),
-                (Arc::from("pageCacheHits"), Value::Integer(0)),
-                (Arc::from("pageCacheMisses"), Value::Integer(0)),
-                (Arc::from("pageCacheHitRatio"), Value::Float(0.0)),
-            ];
-            More { entries, arguments }
-        })
-    }
-}
-
-/// Collects the (parent, child) pairs of the operators. The numbers are those that `Builder` and
-/// `Plan::describe_with` use.
-fn number_children(operator: &Operator, next: &mut usize, pairs: &mut Vec<(usize, usize)>) {
-    let own = *next;
-    *next += 1;
-    for child in operator.children() {
-        pairs.push((own, *next));
-        number_children(child, next, pairs);
     }
 }

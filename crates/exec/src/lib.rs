@@ -4,8 +4,11 @@
 //! on a view (reads) or on a draft (writes); the caller fetches the rows batch by batch. The executor does
 //! what the plan says: it never decides what a query means, and it does not optimise. For the same plan,
 //! graph, parameters and [`ClockAndSeed`] (clock and random seed) the result is always the same.
+//!
+//! There are two runtimes. `operators` runs any plan row by row, and `columns` runs large reads in chunks.
 
 mod batch;
+mod columns;
 mod context;
 mod error;
 mod execution;
@@ -15,7 +18,9 @@ pub mod limits;
 mod operators;
 mod parameters;
 pub mod plan;
+mod profile;
 mod reads;
+mod runner;
 pub mod schema_graph;
 mod search;
 mod shared_memory;
@@ -24,7 +29,7 @@ mod stack;
 pub use batch::Batch;
 pub use context::{
     Access, CancelFlag, ClockAndSeed, CompiledText, Counters, GraphQuery, GraphRows, Limits, ServerRows,
-    ServerServices, WaitLimits,
+    ServerServices, SpareCores, SpillFile, SpillSpace, WaitLimits,
 };
 pub use error::{ErrorKind, ExecError};
 pub use execution::{Execution, Finished};

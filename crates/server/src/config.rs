@@ -188,6 +188,8 @@ pub struct Limits {
     /// 0 means a share of what the machine or container has.
     pub memory_bytes_max: u64,
     pub query_memory_bytes_max: usize,
+    /// 0 means that queries do not use the disk.
+    pub spill_bytes_max: u64,
     /// 0 means no timeout.
     pub query_timeout_ms: u64,
     pub transactions_max: usize,

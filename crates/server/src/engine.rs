@@ -2,6 +2,7 @@
 //! [`run_read`] streams the rows of a read.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use samyama_exec::{
@@ -13,8 +14,10 @@ use samyama_raft::failpoints::{self, Place};
 use samyama_raft::panics;
 
 use crate::contained::error_unchanged;
+use crate::cores::CORES;
 use crate::host::{self, Host};
 use crate::keys::Keys;
+use crate::limits::INLINE_READ_BUDGET;
 use crate::naps::{Napping, Naps};
 use crate::plan_cache::Prepared;
 use crate::security::{Acting, Authority, FirstUser};
@@ -76,6 +79,14 @@ impl Statement {
     /// Returns true if the client wants a profile, for which the statement has to run to its end.
     pub fn is_profiled(&self) -> bool {
         self.program.plan().is_some_and(|plan| plan.mode() == PlanMode::Profile)
+    }
+
+    /// Returns the flag that says whether the last run was long, if the plan is one that may read much.
+    fn was_long(&self) -> Option<&AtomicBool> {
+        match &self.program {
+            Program::Prepared(prepared) if prepared.plan.chunks().is_some() => Some(&prepared.was_long),
+            _ => None,
+        }
     }
 
     fn limits(&self, run_on: RunOn) -> Limits {
@@ -232,10 +243,21 @@ pub fn run_read(
     run_on: RunOn,
     sink: impl FnMut(Batch) -> bool,
 ) -> Result<ReadDone, ExecError> {
+    let timed = match (statement.was_long(), run_on) {
+        // The work on a serving thread would be thrown away again.
+        (Some(was_long), RunOn::SharedThreadUntil(_)) if was_long.load(Ordering::Relaxed) => {
+            return Err(ExecError::budget_spent());
+        }
+        (Some(was_long), RunOn::Pool) => Some((was_long, Instant::now())),
+        _ => None,
+    };
     let ran = panics::contained(|| {
         failpoints::pass(if matches!(run_on, RunOn::Pool) { Place::ReadOnPool } else { Place::Read });
         execute_read(statement, &statement.authority.sees(view), run_on, sink)
     });
+    if let Some((was_long, began)) = timed {
+        was_long.store(began.elapsed() > INLINE_READ_BUDGET / 2, Ordering::Relaxed);
+    }
     ran.unwrap_or_else(|id| Err(error_unchanged(id)))
 }
 
@@ -256,7 +278,11 @@ fn execute_read(
         statement.cancel.clone(),
         &services,
     )?;
-    while let Some(batch) = execution.next()? {
+    let mut next = || {
+        let _busy = matches!(run_on, RunOn::Pool).then(|| CORES.occupy());
+        execution.next()
+    };
+    while let Some(batch) = next()? {
         if !sink(batch) {
             break;
         }

@@ -269,6 +269,7 @@ async fn serve(
         registry: Arc::clone(&registry),
         sources: Arc::new(Sources::new(&config.load).map_err(io::Error::other)?),
         memory: Arc::clone(&memory),
+        spill: crate::spill::Space::new(config),
         raft: raft.clone(),
     };
     let uuid = consensus.status().cluster_id.into();

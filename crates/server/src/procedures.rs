@@ -4,11 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use samyama_exec::{
-    CompiledText, ExecError, Parameters, ServerRows, ServerServices, SharedMemory, WaitLimits,
+    CompiledText, ExecError, Parameters, ServerRows, ServerServices, SharedMemory, SpareCores, SpillSpace,
+    WaitLimits,
 };
 use samyama_graph::{Graph, Map, Value, View};
 
 use crate::consensus::{Consensus, role_name};
+use crate::cores::CORES;
 use crate::database::Database;
 use crate::databases::shown;
 use crate::memory::MemoryKeeper;
@@ -18,6 +20,7 @@ use crate::process::Process;
 use crate::registry::{OwnTransaction, Registry};
 use crate::security::Asker;
 use crate::sources::Sources;
+use crate::spill::Space;
 
 /// A row with all columns of its procedure, by name.
 pub type Row = Vec<(&'static str, Value)>;
@@ -32,6 +35,7 @@ pub struct ServerProcedures {
     registry: Arc<Registry>,
     sources: Arc<Sources>,
     memory: Arc<MemoryKeeper>,
+    spill: Option<Space>,
 }
 
 impl ServerProcedures {
@@ -42,8 +46,9 @@ impl ServerProcedures {
         registry: Arc<Registry>,
         sources: Arc<Sources>,
         memory: Arc<MemoryKeeper>,
+        spill: Option<Space>,
     ) -> Self {
-        Self { name: name.into(), raft, uuid, settings, registry, sources, memory }
+        Self { name: name.into(), raft, uuid, settings, registry, sources, memory, spill }
     }
 
     /// Returns the rows of a procedure, or None if the procedure is not one of these.
@@ -107,6 +112,14 @@ impl ServerServices for ServerProcedures {
 
     fn shared_memory(&self) -> Option<&dyn SharedMemory> {
         Some(&*self.memory)
+    }
+
+    fn spare_cores(&self) -> Option<&dyn SpareCores> {
+        Some(&*CORES)
+    }
+
+    fn spill_space(&self) -> Option<&dyn SpillSpace> {
+        Some(self.spill.as_ref()?)
     }
 
     fn open_csv(

@@ -281,6 +281,14 @@ class Limits(_Section, frozen=True):
     query_memory_bytes_max: Annotated[Bytes, Meta(description="Memory of one query.")] = (
         256 * 1024 * 1024
     )
+    spill_bytes_max: Annotated[
+        int,
+        Meta(
+            ge=0,
+            description="Space in the data directory for sorts and groupings that do not fit into the memory of their"
+            " query, for all queries together. They always leave 1 GiB of the disk free. 0: such queries fail.",
+        ),
+    ] = 4 * 1024 * 1024 * 1024
     query_timeout_ms: Annotated[
         int,
         Meta(

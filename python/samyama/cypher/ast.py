@@ -797,3 +797,5 @@ class Statement(Node):
     stripped: StrippedLiterals = field(default_factory=StrippedLiterals)
     #: The database after USE, in lower case.
     database: str | None = None
+    #: The value of ``CYPHER runtime=...``, in lower case.
+    runtime: str = ""

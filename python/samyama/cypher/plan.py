@@ -1221,6 +1221,15 @@ class UsedGraph(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     is_dynamic: bool
 
 
+class Chunks(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """How the column runtime runs a plan."""
+
+    #: The number of rows of a full chunk.
+    rows: int
+    #: When spare cores are used: never, if the work turns out to be large, or from the start.
+    threads: Lit["one", "if_large", "at_once"]
+
+
 class Plan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A compiled statement."""
 
@@ -1255,6 +1264,9 @@ class Plan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     #: The graphs that USE names further on. The plan is right only if all of them are its own database.
     #: Nearly all plans have none, and leave the field out.
     graphs: list[UsedGraph] | msgspec.UnsetType = msgspec.UNSET
+    #: A plan without this field runs row by row. So does one that writes, that has more than 128
+    #: slots, or that nests more than 100 levels deep.
+    chunks: Chunks | msgspec.UnsetType = msgspec.UNSET
 
 
 _encoder = msgspec.msgpack.Encoder()

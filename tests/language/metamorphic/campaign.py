@@ -22,6 +22,7 @@ from tests.language.generators.reduce import reduce_graph, reduce_query
 from tests.language.metamorphic.bench import Bench
 from tests.language.metamorphic.catalogue import CHECKS
 from tests.language.metamorphic.check import Check, Fault, NoVerdict
+from tests.language.metamorphic.other_plans import small_chunks
 
 __all__ = ["CASES_PER_ROUND", "CHECKS_PER_GRAPH", "Campaign", "Finding", "Tally"]
 
@@ -144,7 +145,8 @@ class Campaign:
 
     def _attempt(self, check: Check, query: Query, choices: Choices) -> Fault | None:
         try:
-            return check.run(self.bench, query, choices)
+            with small_chunks():
+                return check.run(self.bench, query, choices)
         except (NoVerdict, TooSlow):
             raise NoVerdict from None
         except Exception as error:

@@ -22,6 +22,7 @@ from tests.language.metamorphic.relations.restricted import Restricted
 from tests.language.metamorphic.relations.restricted_calls import RestrictedCalls
 from tests.language.metamorphic.relations.restricted_nodes import RestrictedNodes
 from tests.language.metamorphic.relations.reversed_paths import ReversedPaths
+from tests.language.metamorphic.relations.runtimes import Runtimes
 from tests.language.metamorphic.relations.shuffled_graph import ShuffledGraph
 from tests.language.metamorphic.relations.split_match import SplitMatch
 from tests.language.metamorphic.relations.subqueries import Subqueries
@@ -50,6 +51,7 @@ RELATIONS: tuple[Check, ...] = (
     RestrictedCalls(),
     RestrictedNodes(),
     ReversedPaths(),
+    Runtimes(),
     ShuffledGraph(),
     SplitMatch(),
     Subqueries(),

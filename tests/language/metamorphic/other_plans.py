@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import random
 import sys
+import zlib
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
@@ -16,9 +17,11 @@ import msgspec
 
 import samyama.cypher.compile  # noqa: F401 - the module; the package has a function of its name
 from samyama.cypher.catalog import Catalog
-from samyama.cypher.plan import Plan
+from samyama.cypher.plan import Chunks, Operator, Plan
+from samyama.cypher.planner import runtime
+from samyama.cypher.planner.context import Context
 
-__all__ = ["other_plans", "with_lies"]
+__all__ = ["other_plans", "small_chunks", "with_lies"]
 
 _COMPILE = sys.modules["samyama.cypher.compile"]
 #: By how much a count is wrong.
@@ -65,3 +68,24 @@ def other_plans(without: frozenset[str], seed: int) -> Iterator[None]:
         yield
     finally:
         _COMPILE.compile_plan = real  # type: ignore[attr-defined]
+
+
+@contextmanager
+def small_chunks() -> Iterator[None]:
+    """Makes most reading plans of this process run in the column runtime, with chunks of a few rows.
+
+    The graphs of tests are small. Without this, they would never reach that runtime or the end of a chunk.
+    """
+    real = runtime.choose
+
+    def choose(context: Context, source: Operator, asked: str) -> Chunks | None:
+        size, kind = divmod(zlib.crc32(context.text.encode()) % 20, 4)
+        asked = asked or ("slotted", "pipelined", "pipelined", "parallel")[kind]
+        chunks = real(context, source, asked)
+        return chunks and Chunks((1, 2, 3, 9, chunks.rows)[size], chunks.threads)
+
+    runtime.choose = choose
+    try:
+        yield
+    finally:
+        runtime.choose = real

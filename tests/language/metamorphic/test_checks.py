@@ -30,6 +30,7 @@ PLANTED = {
     "plan_cache": "drops a row",
     "indexed": "drops a row",
     "replanned": "drops a row",
+    "runtimes": "drops a row",
     "components": "counts wrong",
     "subqueries": "drops a row",
     "distinct": "drops a row",

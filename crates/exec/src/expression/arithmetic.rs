@@ -45,7 +45,8 @@ fn integers(operator: BinaryOperator, x: i64, y: i64) -> Result<Value, ExecError
     result.map(Value::Integer).ok_or_else(|| overflow(x, sign, y))
 }
 
-fn floats(operator: BinaryOperator, x: f64, y: f64) -> f64 {
+#[inline]
+pub(crate) fn floats(operator: BinaryOperator, x: f64, y: f64) -> f64 {
     match operator {
         BinaryOperator::Sub => x - y,
         BinaryOperator::Mul => x * y,

@@ -12,7 +12,8 @@ use samyama_graph::{Graph, KeyId, RelationshipEnds, RelationshipId, Value};
 use super::membership::Lists;
 use super::memory::Memory;
 use super::tokens::{KeyRef, Tokens};
-use crate::{Access, CancelFlag, ClockAndSeed, ExecError, Limits, Parameters};
+use crate::shared_memory::Share;
+use crate::{Access, CancelFlag, ClockAndSeed, ExecError, Limits, Parameters, ServerServices, WaitLimits};
 
 /// A plan inside an expression, which runs for one row. The operators implement this trait.
 pub trait RowSubplan {
@@ -31,7 +32,7 @@ pub struct Context<'a> {
     pub memory: Memory<'a>,
     pub tokens: Tokens,
     /// The subplans of expressions. An entry is None while its subplan runs.
-    pub subplans: Vec<Option<Box<dyn RowSubplan + 'a>>>,
+    pub subplans: Vec<Option<Box<dyn RowSubplan>>>,
     /// End nodes and types of the relationships that this statement deleted. `type(r)` still works for them.
     pub deleted_relationships: FxHashMap<RelationshipId, RelationshipEnds>,
     /// The state that only operators use.
@@ -42,6 +43,38 @@ pub struct Context<'a> {
     regex: Option<(Arc<str>, regex::Regex)>,
     /// The lists about which `IN` has asked last.
     lists: Lists,
+    /// On a helper thread, this flag says that its work is not needed any more.
+    stop: Option<CancelFlag>,
+}
+
+/// Everything from which other threads of a read make contexts of their own.
+pub(crate) struct Fork<'a> {
+    graph: &'a Graph,
+    parameters: &'a Parameters,
+    clock_and_seed: ClockAndSeed,
+    limits: Limits,
+    cancel: CancelFlag,
+    services: Option<&'a dyn ServerServices>,
+    /// Raising this flag ends the work in all these contexts.
+    pub(crate) stop: CancelFlag,
+}
+
+impl<'a> Fork<'a> {
+    pub(crate) fn context(&self) -> Context<'a> {
+        let (clock_and_seed, limits) = (self.clock_and_seed.clone(), self.limits.clone());
+        let mut context = Context::new(
+            Access::Read(self.graph),
+            self.parameters,
+            clock_and_seed,
+            limits,
+            self.cancel.clone(),
+        );
+        context.stop = Some(self.stop.clone());
+        if let Some(services) = self.services {
+            context.use_services(services);
+        }
+        context
+    }
 }
 
 impl<'a> Context<'a> {
@@ -63,12 +96,44 @@ impl<'a> Context<'a> {
             random: None,
             regex: None,
             lists: Lists::default(),
+            stop: None,
             clock_and_seed,
             limits,
             cancel,
         }
     }
 
+    pub(crate) fn use_services(&mut self, services: &'a dyn ServerServices) {
+        self.statement.services = Some(services);
+        if let Some(memory) = services.shared_memory() {
+            self.memory.join(Share::new(memory, WaitLimits::of(self), self.limits.budget.is_some()));
+        }
+    }
+
+    /// Prepares further contexts. Together they may use half of the memory that this one has left.
+    pub(crate) fn fork(&self, graph: &'a Graph, contexts: usize) -> Fork<'a> {
+        let left_bytes = self.limits.memory_bytes_max.saturating_sub(self.memory.used_bytes());
+        Fork {
+            graph,
+            parameters: self.parameters,
+            clock_and_seed: self.clock_and_seed.clone(),
+            limits: Limits { memory_bytes_max: left_bytes / 2 / contexts, ..self.limits.clone() },
+            cancel: self.cancel.clone(),
+            services: self.statement.services,
+            stop: CancelFlag::default(),
+        }
+    }
+
+    /// Forgets what the operators have kept and measured, before new operators run the plan again.
+    pub(crate) fn begin_again(&mut self) {
+        self.subplans.clear();
+        self.lists = Lists::default();
+        self.memory.release_all();
+        self.statement.profile.clear();
+        (self.statement.helpers, self.statement.waits_for_columns) = (0, false);
+    }
+
+    #[inline]
     pub fn graph(&self) -> &Graph {
         self.access.graph()
     }
@@ -86,7 +151,7 @@ impl<'a> Context<'a> {
     /// Returns an error if the statement was cancelled or has used up its time. Called at every batch, and
     /// about every thousand iterations of a loop.
     pub fn check(&self) -> Result<(), ExecError> {
-        if self.cancel.is_raised() {
+        if self.cancel.is_raised() || self.stop.as_ref().is_some_and(CancelFlag::is_raised) {
             return Err(ExecError::cancelled());
         }
         if self.limits.deadline.is_none() && self.limits.budget.is_none() {
@@ -116,7 +181,7 @@ impl<'a> Context<'a> {
     }
 
     /// Computes `value IN list`. None stands for null.
-    pub(super) fn is_in(&mut self, value: &Value, list: &Value) -> Option<bool> {
+    pub(crate) fn is_in(&mut self, value: &Value, list: &Value) -> Option<bool> {
         self.lists.contain(value, list, &mut self.memory)
     }
 

@@ -249,7 +249,7 @@ fn compare_chain(
     Ok(result)
 }
 
-fn apply_binary(
+pub(crate) fn apply_binary(
     operator: BinaryOperator,
     a: Value,
     b: Value,

@@ -41,7 +41,7 @@ pub(super) fn xor(a: Option<bool>, b: Option<bool>) -> Option<bool> {
 }
 
 /// Compares two values with an operator. None stands for null.
-pub(super) fn compare(operator: ComparisonOperator, a: &Value, b: &Value) -> Option<bool> {
+pub(crate) fn compare(operator: ComparisonOperator, a: &Value, b: &Value) -> Option<bool> {
     let by = |holds: fn(Ordering) -> bool| match compare::compare(a, b) {
         Comparison::Ordered(ordering) => Some(holds(ordering)),
         Comparison::Unordered => Some(false),

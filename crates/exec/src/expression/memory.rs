@@ -111,16 +111,27 @@ impl<'a> Memory<'a> {
 
     /// Returns an error if `bytes` more would exceed the limit, or are not left for all statements together.
     /// Charges nothing to this one.
+    #[inline]
     pub fn ensure(&self, bytes: usize) -> Result<(), ExecError> {
         match self.used_bytes.checked_add(bytes) {
             Some(total) if total <= self.max_bytes.min(self.covered_bytes.get()) => Ok(()),
             Some(total) if total <= self.max_bytes => self.cover(total),
-            _ => Err(ExecError::memory_limit(format!(
-                "The query needs more than the {} bytes of memory it is allowed. Raise the limit of memory per query, or \
-                 return less at a time.",
-                self.max_bytes
-            ))),
+            _ => Err(self.exceeded()),
         }
+    }
+
+    #[cold]
+    pub(crate) fn exceeded(&self) -> ExecError {
+        ExecError::memory_limit(format!(
+            "The query needs more than the {} bytes of memory it is allowed. Raise the limit of memory per query, or \
+             return less at a time.",
+            self.max_bytes
+        ))
+    }
+
+    pub(crate) fn release_all(&mut self) {
+        self.used_bytes = 0;
+        self.operators.clear();
     }
 
     /// Charges `bytes`, until they are released.

@@ -6,7 +6,7 @@
 //! evaluation, a comprehension writes the slots of its variables into the row.
 //!
 //! All arithmetic and comparison of Cypher values is in this module and in `samyama_graph::compare`.
-//! Expressions are evaluated row by row; there is no vectorised evaluation.
+//! `crate::columns` has loops for the most common types, and calls this module for all others.
 
 mod arithmetic;
 mod compile;
@@ -27,9 +27,13 @@ use std::sync::Arc;
 
 use samyama_graph::Value;
 
+pub(crate) use arithmetic::floats as float_arithmetic;
 pub use compile::Compiler;
+pub(crate) use context::Fork;
 pub use context::{Context, RowSubplan};
 pub(crate) use elements::Elements;
+pub(crate) use evaluate::apply_binary;
+pub(crate) use logic::compare as compare_values;
 pub use logic::{is_true, truth};
 pub use memory::{Memory, value_bytes};
 pub use tokens::{KeyRef, LabelRef, Tokens, TypeRef};

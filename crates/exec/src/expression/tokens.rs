@@ -55,6 +55,7 @@ impl Tokens {
         TypeRef(place(&mut self.types, name))
     }
 
+    #[inline]
     pub fn key(&mut self, key: KeyRef, graph: &Graph) -> Option<KeyId> {
         self.refresh(graph);
         self.keys[key.0 as usize].1
@@ -65,6 +66,7 @@ impl Tokens {
         self.labels[label.0 as usize].1
     }
 
+    #[inline]
     pub fn relationship_type(&mut self, type_ref: TypeRef, graph: &Graph) -> Option<TypeId> {
         self.refresh(graph);
         self.types[type_ref.0 as usize].1
@@ -83,14 +85,17 @@ impl Tokens {
     }
 
     /// Looks up all ids again if the schema has changed.
+    #[inline]
     fn refresh(&mut self, graph: &Graph) {
-        let epoch = graph.schema_epoch();
-        if self.epoch == Some(epoch) {
-            return;
+        if self.epoch != Some(graph.schema_epoch()) {
+            self.look_up(graph);
         }
+    }
+
+    fn look_up(&mut self, graph: &Graph) {
         self.keys.iter_mut().for_each(|(name, id)| *id = graph.property_key(name));
         self.labels.iter_mut().for_each(|(name, id)| *id = graph.label(name));
         self.types.iter_mut().for_each(|(name, id)| *id = graph.relationship_type(name));
-        self.epoch = Some(epoch);
+        self.epoch = Some(graph.schema_epoch());
     }
 }

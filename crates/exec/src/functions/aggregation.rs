@@ -8,12 +8,12 @@ use std::cmp::Ordering;
 
 use rustc_hash::FxHashSet;
 use samyama_graph::compare::order;
-use samyama_graph::{Duration, Equivalent, Value};
+use samyama_graph::{Equivalent, Value};
 
-use super::temporal;
+use super::sum::Sum;
 use crate::ExecError;
 use crate::expression::{Context, value_bytes};
-use crate::plan::{AggregateFunction, BinaryOperator};
+use crate::plan::AggregateFunction;
 
 /// The state of one aggregate over one group.
 #[derive(Debug)]
@@ -28,7 +28,7 @@ pub struct Accumulator {
 enum AggregateState {
     Count(i64),
     Sum(Sum),
-    Avg(Sum, i64),
+    Avg(Sum),
     /// The smallest or greatest value. The ordering is `Less` for `min` and `Greater` for `max`.
     Extreme(Ordering, Option<Value>),
     Collect(Vec<Value>),
@@ -46,22 +46,13 @@ enum AggregateState {
     },
 }
 
-#[derive(Debug)]
-enum Sum {
-    /// No value yet. The first value decides whether numbers or durations are added.
-    Nothing,
-    Integer(i128),
-    Float(f64),
-    Duration(Duration),
-}
-
 impl Accumulator {
     pub fn new(function: AggregateFunction, distinct: bool) -> Self {
         use AggregateFunction as F;
         let state = match function {
             F::CountStar | F::Count => AggregateState::Count(0),
-            F::Sum => AggregateState::Sum(Sum::Nothing),
-            F::Avg => AggregateState::Avg(Sum::Nothing, 0),
+            F::Sum => AggregateState::Sum(Sum::default()),
+            F::Avg => AggregateState::Avg(Sum::default()),
             F::Min => AggregateState::Extreme(Ordering::Less, None),
             F::Max => AggregateState::Extreme(Ordering::Greater, None),
             F::Collect => AggregateState::Collect(Vec::new()),
@@ -99,10 +90,7 @@ impl Accumulator {
         match &mut self.state {
             AggregateState::Count(count) => *count += 1,
             AggregateState::Sum(sum) => sum.add("sum", value)?,
-            AggregateState::Avg(sum, count) => {
-                sum.add("avg", value)?;
-                *count += 1;
-            }
+            AggregateState::Avg(sum) => sum.add("avg", value)?,
             AggregateState::Extreme(wanted, best) => {
                 if best.as_ref().is_none_or(|best| order(value, best) == *wanted) {
                     *best = Some(value.clone());
@@ -150,14 +138,8 @@ impl Accumulator {
         context.memory.release(self.charged_bytes);
         Ok(match self.state {
             AggregateState::Count(count) => Value::Integer(count),
-            AggregateState::Sum(sum) => sum.value()?,
-            AggregateState::Avg(_, 0) | AggregateState::Avg(Sum::Nothing, _) => Value::Null,
-            AggregateState::Avg(Sum::Integer(sum), count) => Value::Float(sum as f64 / count as f64),
-            AggregateState::Avg(Sum::Float(sum), count) => Value::Float(sum / count as f64),
-            AggregateState::Avg(Sum::Duration(sum), count) => {
-                let sum = Value::Duration(std::sync::Arc::new(sum));
-                temporal::arithmetic(BinaryOperator::Div, &sum, &Value::Integer(count))?
-            }
+            AggregateState::Sum(sum) => sum.total()?,
+            AggregateState::Avg(sum) => sum.average()?,
             AggregateState::Extreme(_, best) => best.unwrap_or_default(),
             AggregateState::Collect(values) => Value::from(values),
             AggregateState::Percentile { values, percentile, continuous } => {
@@ -186,41 +168,11 @@ fn number(function: &str, value: &Value) -> Result<f64, ExecError> {
     }
 }
 
-fn not_aggregated(function: &str, value: &Value) -> ExecError {
+pub(super) fn not_aggregated(function: &str, value: &Value) -> ExecError {
     ExecError::type_error(
         "InvalidArgumentValue",
         format!("{function}() takes only numbers or durations of one kind, got {}", value.type_name()),
     )
-}
-
-impl Sum {
-    /// Adds a value. Integers are added in 128 bits, so only the final sum must fit into 64 bits,
-    /// whatever the order of the rows.
-    fn add(&mut self, function: &str, value: &Value) -> Result<(), ExecError> {
-        match (&mut *self, value) {
-            (Sum::Nothing, Value::Integer(i)) => *self = Sum::Integer(i128::from(*i)),
-            (Sum::Nothing, Value::Float(f)) => *self = Sum::Float(*f),
-            (Sum::Nothing, Value::Duration(duration)) => *self = Sum::Duration(**duration),
-            (Sum::Integer(sum), Value::Integer(i)) => *sum += i128::from(*i),
-            (Sum::Integer(sum), Value::Float(f)) => *self = Sum::Float(*sum as f64 + f),
-            (Sum::Float(sum), Value::Integer(i)) => *sum += *i as f64,
-            (Sum::Float(sum), Value::Float(f)) => *sum += f,
-            (Sum::Duration(sum), Value::Duration(duration)) => *sum = temporal::add_durations(sum, duration)?,
-            (_, other) => return Err(not_aggregated(function, other)),
-        }
-        Ok(())
-    }
-
-    fn value(self) -> Result<Value, ExecError> {
-        match self {
-            Sum::Nothing => Ok(Value::Integer(0)),
-            Sum::Integer(sum) => i64::try_from(sum).map(Value::Integer).map_err(|_| {
-                ExecError::integer_overflow(format!("The sum {sum} cannot be represented as an integer"))
-            }),
-            Sum::Float(sum) => Ok(Value::Float(sum)),
-            Sum::Duration(sum) => Ok(Value::Duration(std::sync::Arc::new(sum))),
-        }
-    }
 }
 
 fn checked_percentile(value: Option<&Value>) -> Result<f64, ExecError> {

@@ -15,6 +15,7 @@ mod math;
 mod scalar;
 mod space;
 mod string;
+pub(crate) mod sum;
 pub(crate) mod temporal;
 pub(crate) mod text;
 pub(crate) mod validate;

@@ -1,9 +1,13 @@
 //! Groups rows and computes aggregates. Keys are compared by equivalence. Groups are returned in the order in
 //! which they first appear, with the key values of their first row.
+//!
+//! When the groups outgrow their share of the memory, no more are created. Rows with other keys are then sorted
+//! by their keys, on disk if necessary, and their groups are computed one after the other.
 
 use rustc_hash::FxHashMap;
 use samyama_graph::{Equivalent, Value};
 
+use super::sorter::{Sorter, should_spill};
 use super::{Operate, Source};
 use crate::ExecError;
 use crate::expression::{Context, Expression, value_bytes};
@@ -29,6 +33,8 @@ pub(super) struct Aggregation {
     /// The rows of the finished groups in reverse order, because they are taken from the end. None
     /// before the input is read.
     pub(super) results: Option<Vec<Vec<Value>>>,
+    /// The rows of the groups that did not fit into memory. Each begins with the number of the group's first row.
+    pub(super) spilled: Option<Sorter>,
 }
 
 impl Aggregation {
@@ -38,45 +44,87 @@ impl Aggregation {
         }
         let mut places = Groups::default();
         let mut groups: Vec<(Vec<Equivalent>, Vec<Accumulator>)> = Vec::new();
-        let (mut charged, mut arguments) = (0, Vec::new());
+        let (mut charged, mut key, mut arguments) = (0, Vec::new(), Vec::new());
+        let (mut others, mut number, used_bytes) = (None, 0, context.memory.used_bytes());
         while self.input.next(row, context)? {
             context.step()?;
-            let mut key = Vec::with_capacity(self.keys.len());
+            key.clear();
             for expression in &self.keys {
                 key.push(Equivalent(expression.evaluate(row, context)?));
             }
+            arguments.clear();
+            for expression in self.aggregates.iter().flat_map(|aggregate| &aggregate.arguments) {
+                arguments.push(expression.evaluate(row, context)?);
+            }
+            let own_bytes =
+                if groups.is_empty() { 0 } else { context.memory.used_bytes().saturating_sub(used_bytes) };
             let place = match places.get(&key) {
                 Some(place) => *place,
+                None if others.is_some() || should_spill(own_bytes, context)? => {
+                    number += 1;
+                    let sorter =
+                        others.get_or_insert_with(|| Sorter::new(vec![false; key.len()], usize::MAX));
+                    let record = key.drain(..).map(|key| key.0).chain([Value::Integer(number)]);
+                    sorter.push(record.chain(arguments.drain(..)).collect(), context)?;
+                    continue;
+                }
                 None => {
                     let bytes = 128 * (1 + self.aggregates.len())
                         + key.iter().map(|k| 2 * value_bytes(&k.0)).sum::<usize>();
                     context.memory.charge(bytes)?;
                     charged += bytes;
                     places.insert(key.clone(), groups.len());
-                    groups.push((key, self.accumulators()));
+                    groups.push((key.clone(), self.accumulators()));
                     groups.len() - 1
                 }
             };
-            for (aggregate, accumulator) in self.aggregates.iter().zip(&mut groups[place].1) {
-                arguments.clear();
-                for expression in &aggregate.arguments {
-                    arguments.push(expression.evaluate(row, context)?);
-                }
-                accumulator.add(&arguments, context)?;
-            }
+            self.add(&mut groups[place].1, &arguments, context)?;
         }
+        self.spilled = others.map(|rows| self.group_sorted(rows, context)).transpose()?;
         if groups.is_empty() && self.keys.is_empty() {
             groups.push((Vec::new(), self.accumulators()));
         }
         let mut results = Vec::with_capacity(groups.len());
         for (key, accumulators) in groups {
-            let mut values: Vec<_> = key.into_iter().map(|key| key.0).collect();
-            for accumulator in accumulators {
-                values.push(accumulator.finish(context)?);
-            }
-            results.push(values);
+            results.push(finished(key.into_iter().map(|key| key.0).collect(), accumulators, context)?);
         }
         context.memory.release(charged);
+        Ok(results)
+    }
+
+    /// Adds a row to a group. `arguments` has the arguments of all aggregates, one after the other.
+    fn add(
+        &self,
+        group: &mut [Accumulator],
+        mut arguments: &[Value],
+        context: &mut Context<'_>,
+    ) -> Result<(), ExecError> {
+        for (aggregate, accumulator) in self.aggregates.iter().zip(group) {
+            let (own, rest) = arguments.split_at(aggregate.arguments.len());
+            accumulator.add(own, context)?;
+            arguments = rest;
+        }
+        Ok(())
+    }
+
+    /// Computes the groups of records that consist of a key, the number of a row, and the arguments.
+    fn group_sorted(&self, mut records: Sorter, context: &mut Context<'_>) -> Result<Sorter, ExecError> {
+        records.finish(context)?;
+        let (width, mut results) = (self.keys.len(), Sorter::new(vec![false], usize::MAX));
+        let mut next = records.pop()?;
+        while let Some(mut first) = next.clone() {
+            let mut group = self.accumulators();
+            while let Some(record) = next.take_if(|record| record[..width] == first[..width]) {
+                context.step()?;
+                self.add(&mut group, &record[width + 1..], context)?;
+                next = records.pop()?;
+            }
+            first.truncate(width + 1);
+            first.rotate_right(1);
+            results.push(finished(first, group, context)?, context)?;
+        }
+        records.release(context);
+        results.finish(context)?;
         Ok(results)
     }
 
@@ -103,10 +151,25 @@ impl Aggregation {
     }
 }
 
+/// Appends the results of a group to its key.
+fn finished(
+    mut values: Vec<Value>,
+    group: Vec<Accumulator>,
+    context: &mut Context<'_>,
+) -> Result<Vec<Value>, ExecError> {
+    for accumulator in group {
+        values.push(accumulator.finish(context)?);
+    }
+    Ok(values)
+}
+
 impl Operate for Aggregation {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
         self.results = None;
+        if let Some(mut sorter) = self.spilled.take() {
+            sorter.release(context);
+        }
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
@@ -115,7 +178,11 @@ impl Operate for Aggregation {
             results.reverse();
             self.results = Some(results);
         }
-        let Some(values) = self.results.as_mut().and_then(Vec::pop) else { return Ok(false) };
+        let values = match (self.results.as_mut().and_then(Vec::pop), &mut self.spilled) {
+            (None, Some(sorter)) => sorter.pop()?.map(|mut record| record.split_off(1)),
+            (values, _) => values,
+        };
+        let Some(values) = values else { return Ok(false) };
         let slots = self.key_slots.iter().copied().chain(self.aggregates.iter().map(|a| a.slot));
         for (slot, value) in slots.zip(values) {
             row[slot] = value;

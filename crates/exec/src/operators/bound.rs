@@ -86,10 +86,7 @@ impl Bound {
         for id in ids {
             context.note(|| Read::Relationship(*id));
             let ends = context.graph().relationship(*id)?;
-            if !self.walk.takes(at, ends, context) {
-                return None;
-            }
-            at = self.walk.other_end(at, ends)?;
+            at = self.walk.sides(context).other_end(at, ends)?;
         }
         Some(at)
     }

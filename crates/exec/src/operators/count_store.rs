@@ -48,10 +48,7 @@ impl CountStore {
             }
             None => type_id.map_or_else(|| graph.relationship_count(), |type_id| graph.type_count(type_id)),
         };
-        match types {
-            None => of_type(None),
-            Some(ids) => ids.into_iter().map(|id| of_type(Some(id))).sum(),
-        }
+        types.into_iter().map(of_type).sum()
     }
 }
 

@@ -2,7 +2,7 @@
 
 use samyama_graph::{NodeId, Value};
 
-use super::walk::{Step, Walk, is_used, node_at};
+use super::walk::{Step, Walk, add_relationships, is_used, node_at};
 use super::{Operate, Source};
 use crate::expression::Context;
 use crate::{ExecError, Read};
@@ -48,18 +48,22 @@ impl Expand {
         Ok(())
     }
 
-    /// Finds the relationships between two bound nodes. Starts at the node that has fewer relationships.
+    /// Finds the relationships between two bound nodes.
     fn steps_into(&mut self, from: NodeId, to: NodeId, context: &mut Context<'_>) {
-        let reverse = Walk { types: self.walk.types.clone(), direction: self.walk.direction.reversed() };
-        let forward = self.walk.expected_steps(from, context).unwrap_or(0);
-        let backward = reverse.expected_steps(to, context).unwrap_or(u64::MAX);
-        if forward <= backward {
-            self.walk.steps_from(from, context, &mut self.steps);
-            self.steps.retain(|step| step.neighbour == to);
+        let sides = self.walk.sides(context);
+        let graph = context.graph();
+        sides.for_each_between(graph, from, to, |entries| {
+            self.steps.extend(
+                entries.iter().map(|entry| Step { relationship: entry.relationship(), neighbour: to }),
+            );
+        });
+        // A change between the two nodes changes both. The one with fewer relationships causes fewer conflicts.
+        if context.statement.reads.is_some()
+            && sides.reversed().entries(graph, to) < sides.entries(graph, from)
+        {
+            self.walk.note(to, sides.direction.reversed().sides(), context);
         } else {
-            reverse.steps_from(to, context, &mut self.steps);
-            self.steps.retain(|step| step.neighbour == from);
-            self.steps.iter_mut().for_each(|step| step.neighbour = to);
+            self.walk.note(from, sides.direction.sides(), context);
         }
     }
 }
@@ -98,48 +102,21 @@ impl Operate for Expand {
     /// If possible, adds up the degrees of the nodes and subtracts the relationships
     /// that must not be used again.
     fn count(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<u64, ExecError> {
-        if self.into
-            || self.at < self.steps.len()
-            || self.walk.direction == crate::plan::PatternDirection::Both
-        {
+        if self.into || self.at < self.steps.len() {
             let mut rows = 0;
             while self.next(row, context)? {
                 rows += 1;
             }
             return Ok(rows);
         }
-        let mut rows = 0;
+        let (mut rows, mut used) = (0, Vec::new());
         while let Some(from) = self.pull(row, context)? {
             let Some(from) = from else { continue };
-            let degree = self.walk.degree(from, context).unwrap_or(0);
-            rows += degree - self.used_from(from, row, context);
+            used.clear();
+            self.exclude.iter().for_each(|slot| add_relationships(&row[*slot], &mut used));
+            self.walk.note(from, self.walk.direction.sides(), context);
+            rows += self.walk.sides(context).count(context.graph(), from, &used);
         }
         Ok(rows)
-    }
-}
-
-impl Expand {
-    /// Returns how many of the excluded relationships the degree of `from` contains.
-    fn used_from(&self, from: NodeId, row: &[Value], context: &mut Context<'_>) -> u64 {
-        let mut used = Vec::new();
-        for slot in &self.exclude {
-            match &row[*slot] {
-                Value::Relationship(id) => used.push(*id),
-                Value::List(items) => used.extend(items.iter().filter_map(|item| match item {
-                    Value::Relationship(id) => Some(*id),
-                    _ => None,
-                })),
-                _ => {}
-            }
-        }
-        used.sort_unstable();
-        used.dedup();
-        let mut count = 0;
-        for id in used {
-            if let Some(ends) = context.graph().relationship(id) {
-                count += u64::from(self.walk.takes(from, ends, context));
-            }
-        }
-        count
     }
 }

@@ -1,4 +1,4 @@
-//! The operators of an execution. They form a tree, and each one returns its rows one at a time.
+//! The row runtime. Its operators form a tree, and each one returns its rows one at a time.
 //!
 //! All operators of an execution share one row, which has a value per slot. An operator writes the slots that
 //! it owns and leaves the others as its input set them, so nothing is copied between operators. This is safe
@@ -11,7 +11,7 @@
 //! [`Operate::count`] returns the number of remaining rows. Some operators compute it without producing the
 //! rows; an expansion, for example, adds up the degrees of the nodes.
 //!
-//! There are no column batches and no parallel operators, and operators do not write to disk.
+//! Sorts and groupings that outgrow their memory use the disk (`sorter.rs`).
 
 mod accounts;
 mod aggregation;
@@ -49,7 +49,9 @@ mod select_paths;
 mod set;
 mod shortest;
 mod show;
+mod sides;
 mod sort;
+mod sorter;
 mod statement;
 mod subgraph;
 mod subplan;
@@ -61,14 +63,17 @@ use samyama_graph::Value;
 
 pub(crate) use build::Builder;
 pub use procedure_table::all as procedures;
+pub(crate) use rows::row_count;
+pub(crate) use sides::{Sides, type_ids};
+pub use statement::Statement;
 pub(crate) use statement::is_simple;
-pub use statement::{ProfileEntry, Statement};
+pub(crate) use walk::{add_relationships, node_of};
 
 use crate::ExecError;
 use crate::expression::Context;
 
 /// How many steps of a loop may pass before the clock and the cancel flag are checked again.
-pub(crate) const STEPS_PER_CHECK: u32 = 1_024;
+pub(crate) const STEPS_PER_CHECK: usize = 1_024;
 
 /// An operator that runs. It writes its rows into the shared row.
 pub(crate) trait Operate {

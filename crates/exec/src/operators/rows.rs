@@ -105,7 +105,7 @@ impl Operate for Distinct {
 }
 
 /// Evaluates the number of SKIP, LIMIT or SHORTEST, and checks that it is a non-negative integer.
-pub(super) fn row_count(
+pub(crate) fn row_count(
     expression: &Expression,
     clause: &str,
     row: &mut [Value],

@@ -153,16 +153,14 @@ impl RelationshipScan {
             self.found.clear();
             self.at = 0;
             let types = self.types.resolve(context);
-            let type_id = types.as_ref().and_then(|ids| ids.get(place).copied());
-            let count = types.as_ref().map_or(1, Vec::len);
-            if place >= count {
+            let Some(&type_id) = types.get(place) else {
                 self.next = None;
                 break;
-            }
+            };
             let more = context.graph().relationships_from(type_id, from, CHUNK, &mut self.found);
             self.next = match more {
                 Some(from) => Some((place, from)),
-                None => (place + 1 < count).then_some((place + 1, RelationshipId(0))),
+                None => (place + 1 < types.len()).then_some((place + 1, RelationshipId(0))),
             };
             if !self.found.is_empty() {
                 return Ok(true);

@@ -9,6 +9,7 @@
 
 use rustc_hash::FxHashMap;
 use samyama_graph::{NodeId, RelationshipId, Value};
+use smallvec::SmallVec;
 
 use super::longer::{HopConditions, Longer};
 use super::walk::{Hop, Walk, node_at, relationship_list};
@@ -48,7 +49,7 @@ pub(super) struct Shortest {
 const WAY_BYTES: usize = 88;
 
 /// For each reached node, the layer and the relationships that lead to it, each with the node before.
-type Reached = FxHashMap<NodeId, (u64, Vec<(RelationshipId, NodeId)>)>;
+type Reached = FxHashMap<NodeId, (u64, SmallVec<[(RelationshipId, NodeId); 1]>)>;
 
 impl Shortest {
     /// Finds the shortest paths for one input row.
@@ -251,12 +252,15 @@ impl Search<'_> {
                     if far.reached.contains_key(&step.neighbour) {
                         meeting.push(step.neighbour);
                     }
-                    (depth, Vec::new())
+                    (depth, SmallVec::new())
                 });
                 if entry.0 == depth && (self.all || entry.1.is_empty()) {
                     context.memory.charge(WAY_BYTES)?;
                     *charged += WAY_BYTES;
                     entry.1.push((step.relationship, node));
+                }
+                if !self.all && !meeting.is_empty() {
+                    return Ok(meeting);
                 }
             }
         }
@@ -278,7 +282,7 @@ struct Side {
 impl Side {
     fn new(root: NodeId, walk: Walk) -> Self {
         let mut reached = Reached::default();
-        reached.insert(root, (0, Vec::new()));
+        reached.insert(root, (0, SmallVec::new()));
         Side { root, walk, reached, layer: vec![root], depth: 0 }
     }
 

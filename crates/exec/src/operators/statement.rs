@@ -10,6 +10,7 @@ use samyama_graph::{
 
 use super::schema_errors;
 use crate::expression::{Context, value_bytes};
+use crate::profile::ProfileEntry;
 use crate::shared_memory::growth_of;
 use crate::{Access, Counters, ExecError, Read, ReadSet, ServerServices};
 
@@ -40,9 +41,21 @@ pub struct Statement<'a> {
     /// How often the statement accessed the store, for PROFILE.
     pub hits: u64,
     /// Steps since the clock and the cancel flag were last checked.
-    pub(crate) steps: u32,
+    pub(crate) steps: usize,
     /// The measurements of each operator, by its number. They include those of its children.
     pub profile: Vec<ProfileEntry>,
+    /// The largest number of helper threads that worked at one time.
+    pub(crate) helpers: usize,
+    /// How much sorts and groupings have written to disk.
+    pub(crate) spilled_bytes: u64,
+    /// The plan is meant for the column runtime, and runs row by row only to record its reads.
+    pub(crate) waits_for_columns: bool,
+}
+
+impl Statement<'_> {
+    pub(crate) fn can_have_columns(&self) -> bool {
+        self.waits_for_columns && self.reads.as_ref().is_some_and(ReadSet::is_everything)
+    }
 }
 
 /// A relationship whose end node was deleted first. It was removed from the graph together with that
@@ -56,23 +69,23 @@ pub(crate) struct Dangling {
     pub properties: Vec<(KeyId, Value)>,
 }
 
-/// What PROFILE measures for one operator.
-#[derive(Clone, Debug, Default)]
-pub struct ProfileEntry {
-    pub rows: u64,
-    pub hits: u64,
-    pub time: std::time::Duration,
-}
-
 impl Context<'_> {
     /// Called for every row and every step of a loop. Checks the clock and the cancel flag from time to time.
+    #[inline]
     pub(crate) fn step(&mut self) -> Result<(), ExecError> {
-        self.statement.steps += 1;
-        if self.statement.steps >= super::STEPS_PER_CHECK {
-            self.statement.steps = 0;
-            self.check()?;
-        }
-        Ok(())
+        self.steps(1)
+    }
+
+    #[inline]
+    pub(crate) fn steps(&mut self, count: usize) -> Result<(), ExecError> {
+        self.statement.steps += count;
+        if self.statement.steps < super::STEPS_PER_CHECK { Ok(()) } else { self.pause() }
+    }
+
+    fn pause(&mut self) -> Result<(), ExecError> {
+        self.statement.steps = 0;
+        // `crate::runner` takes this error as the signal to change the runtime.
+        if self.statement.can_have_columns() { Err(ExecError::budget_spent()) } else { self.check() }
     }
 
     /// Counts an access to the store, and records in the read set what the result depends on.

@@ -14,7 +14,8 @@ use crate::{ExecError, Read};
 pub(super) struct VarLength {
     pub(super) input: Source,
     pub(super) from: usize,
-    pub(super) relationships: usize,
+    /// The slot for the list of relationships. None if nobody reads it.
+    pub(super) relationships: Option<usize>,
     pub(super) to: usize,
     pub(super) walk: Walk,
     pub(super) min: u64,
@@ -29,8 +30,10 @@ pub(super) struct VarLength {
 /// The state of the search for one input row.
 #[derive(Default)]
 pub(super) struct Search {
-    /// One frame per depth: the steps from the node at that depth, and the position of the next one.
-    frames: Vec<(Vec<Step>, usize)>,
+    /// The steps that are still to be taken. The next one is the last.
+    steps: Vec<Step>,
+    /// For each depth, where its steps begin in `steps`.
+    frames: Vec<usize>,
     /// The relationships of the current path.
     trail: Vec<RelationshipId>,
     /// The start node, if it still has to be returned as a path without relationships (`min` is 0).
@@ -40,9 +43,19 @@ pub(super) struct Search {
     ends_at: usize,
 }
 
+impl Search {
+    fn clear(&mut self) {
+        self.steps.clear();
+        self.frames.clear();
+        self.trail.clear();
+        self.ends.clear();
+        (self.start, self.ends_at) = (None, 0);
+    }
+}
+
 impl VarLength {
     fn open(&mut self, from: NodeId, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
-        self.search = Search::default();
+        self.search.clear();
         if self.distinct_ends && self.min <= 1 {
             let reach = Reach {
                 walk: &self.walk,
@@ -63,9 +76,10 @@ impl VarLength {
     }
 
     fn push_frame(&mut self, from: NodeId, context: &mut Context<'_>) {
-        let mut steps = Vec::new();
-        self.walk.steps_from(from, context, &mut steps);
-        self.search.frames.push((steps, 0));
+        let begin = self.search.steps.len();
+        self.walk.steps_from(from, context, &mut self.search.steps);
+        self.search.steps[begin..].reverse();
+        self.search.frames.push(begin);
     }
 
     /// Searches for the next path that is long enough, and returns its last node.
@@ -80,14 +94,14 @@ impl VarLength {
         loop {
             context.step()?;
             let depth = self.search.frames.len();
-            let Some((steps, at)) = self.search.frames.last_mut() else { return Ok(None) };
+            let Some(begin) = self.search.frames.last() else { return Ok(None) };
             // `trail` must hold only the relationships that lead to the node of the last frame.
             self.search.trail.truncate(depth - 1);
-            let Some(step) = steps.get(*at).copied() else {
+            let Some(step) = self.search.steps[*begin..].last().copied() else {
                 self.search.frames.pop();
                 continue;
             };
-            *at += 1;
+            self.search.steps.pop();
             let again = self.search.trail.contains(&step.relationship)
                 || (!self.exclude.is_empty() && is_used(step.relationship, &self.exclude, row));
             if again || !Hop::allows(&self.hop, step.relationship, row, context)? {
@@ -98,10 +112,6 @@ impl VarLength {
             if length < self.max {
                 context.memory.ensure(length as usize * 64)?;
                 self.push_frame(step.neighbour, context);
-            } else {
-                // The path has its greatest length. An empty frame keeps the number of frames one above the
-                // length of `trail`, so that `truncate` above removes this relationship.
-                self.search.frames.push((Vec::new(), 0));
             }
             if length >= self.min {
                 return Ok(Some(step.neighbour));
@@ -125,7 +135,7 @@ impl VarLength {
 impl Operate for VarLength {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
-        self.search = Search::default();
+        self.search.clear();
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
@@ -139,15 +149,17 @@ impl Operate for VarLength {
                     context.note(|| Read::Node(end));
                     row[self.to] = Value::Node(end);
                 }
-                self.search.trail.iter().for_each(|id| context.depend_on(|| Read::Relationship(*id)));
-                row[self.relationships] = relationship_list(&self.search.trail);
+                if let Some(slot) = self.relationships {
+                    self.search.trail.iter().for_each(|id| context.depend_on(|| Read::Relationship(*id)));
+                    row[slot] = relationship_list(&self.search.trail);
+                }
                 return Ok(true);
             }
             if !self.input.next(row, context)? {
                 return Ok(false);
             }
             match node_at(self.from, row)? {
-                None => self.search = Search::default(),
+                None => self.search.clear(),
                 Some(from) => self.open(from, row, context)?,
             }
         }

@@ -3,8 +3,9 @@
 
 use std::sync::Arc;
 
-use samyama_graph::{Direction, NodeId, RelationshipEnds, RelationshipId, TypeId, Value};
+use samyama_graph::{Direction, NodeId, RelationshipId, Value};
 
+use super::sides::{Sides, TypeIds, sorted_types};
 use crate::expression::{Context, Expression, Tokens, TypeRef};
 use crate::plan::PatternDirection;
 use crate::{ExecError, Read, Side};
@@ -35,18 +36,11 @@ impl Types {
         }
     }
 
-    /// Returns the ids of the types, or None if any type matches. The list is empty if the graph has none of
-    /// the types, so that nothing can match.
-    pub(super) fn resolve(&self, context: &mut Context<'_>) -> Option<Vec<TypeId>> {
-        if self.refs.is_empty() {
-            return None;
-        }
+    /// Returns the ids of the types. The list is empty if the graph has none of them.
+    #[inline]
+    pub(super) fn resolve(&self, context: &mut Context<'_>) -> TypeIds {
         let graph = context.access.graph();
-        let mut ids: Vec<_> =
-            self.refs.iter().filter_map(|name| context.tokens.relationship_type(*name, graph)).collect();
-        ids.sort_unstable();
-        ids.dedup();
-        Some(ids)
+        sorted_types(self.refs.iter().map(|name| context.tokens.relationship_type(*name, graph)))
     }
 }
 
@@ -65,85 +59,39 @@ pub(super) struct Walk {
 }
 
 impl Walk {
-    fn sides(&self) -> &'static [Direction] {
-        match self.direction {
-            PatternDirection::Out => &[Direction::Outgoing],
-            PatternDirection::In => &[Direction::Incoming],
-            PatternDirection::Both => &[Direction::Outgoing, Direction::Incoming],
+    #[inline]
+    pub(super) fn sides(&self, context: &mut Context<'_>) -> Sides {
+        Sides { types: self.types.resolve(context), direction: self.direction }
+    }
+
+    /// Records that the relationships of a node are read on these sides.
+    #[inline]
+    pub(super) fn note(&self, node: NodeId, sides: &[Direction], context: &mut Context<'_>) {
+        for &direction in sides {
+            context.note(|| Read::Adjacency(Side { node, direction, types: self.types.names.clone() }));
         }
     }
 
     /// Appends the relationships of a node to `steps`. With direction `Both`, a
     /// self-loop is appended only once.
     pub(super) fn steps_from(&self, from: NodeId, context: &mut Context<'_>, steps: &mut Vec<Step>) {
-        let types = self.types.resolve(context);
-        for &side in self.sides() {
-            context.note(|| self.read_of(from, side));
-            let graph = context.access.graph();
-            let both = self.direction == PatternDirection::Both;
-            let mut add = |type_id: Option<TypeId>| {
-                for chunk in graph.adjacency(from, side, type_id) {
-                    let found = chunk
-                        .iter()
-                        .filter(|entry| !(both && side == Direction::Incoming && entry.neighbour() == from))
-                        .map(|entry| Step {
-                            relationship: entry.relationship(),
-                            neighbour: entry.neighbour(),
-                        });
-                    steps.extend(found);
-                }
-            };
-            match &types {
-                None => add(None),
-                Some(ids) => ids.iter().for_each(|id| add(Some(*id))),
-            }
-        }
+        self.note(from, self.direction.sides(), context);
+        self.sides(context).for_each(context.graph(), from, |entries| {
+            steps.extend(
+                entries
+                    .iter()
+                    .map(|entry| Step { relationship: entry.relationship(), neighbour: entry.neighbour() }),
+            );
+        });
     }
+}
 
-    fn read_of(&self, node: NodeId, direction: Direction) -> Read {
-        Read::Adjacency(Side { node, direction, types: self.types.names.clone() })
-    }
-
-    /// Returns how many relationships `steps_from` would append, without visiting them. Returns
-    /// None with direction `Both`.
-    pub(super) fn degree(&self, from: NodeId, context: &mut Context<'_>) -> Option<u64> {
-        if self.direction != PatternDirection::Both {
-            context.note(|| self.read_of(from, self.sides()[0]));
-        }
-        self.expected_steps(from, context)
-    }
-
-    /// Like `degree`, but does not record a read. Only for decisions that do not change the result, such as
-    /// the end at which to start.
-    pub(super) fn expected_steps(&self, from: NodeId, context: &mut Context<'_>) -> Option<u64> {
-        if self.direction == PatternDirection::Both {
-            return None; // a self-loop would count twice
-        }
-        let types = self.types.resolve(context);
-        let side = self.sides()[0];
-        let graph = context.access.graph();
-        Some(match &types {
-            None => graph.degree(from, side, None),
-            Some(ids) => ids.iter().map(|id| graph.degree(from, side, Some(*id))).sum(),
-        })
-    }
-
-    /// Returns whether `steps_from` would append this relationship.
-    pub(super) fn takes(&self, from: NodeId, ends: RelationshipEnds, context: &mut Context<'_>) -> bool {
-        let types = self.types.resolve(context);
-        types.is_none_or(|ids| ids.contains(&ends.type_id)) && self.other_end(from, ends).is_some()
-    }
-
-    /// Returns the node to which a relationship leads from `from`. Returns None if it does not lead away
-    /// in the wanted direction.
-    pub(super) fn other_end(&self, from: NodeId, ends: RelationshipEnds) -> Option<NodeId> {
-        let out = (ends.start == from).then_some(ends.end);
-        let into = (ends.end == from).then_some(ends.start);
-        match self.direction {
-            PatternDirection::Out => out,
-            PatternDirection::In => into,
-            PatternDirection::Both => out.or(into),
-        }
+/// Appends the relationship that a value is, or those that it has as a list.
+pub(crate) fn add_relationships(value: &Value, ids: &mut Vec<RelationshipId>) {
+    match value {
+        Value::Relationship(id) => ids.push(*id),
+        Value::List(items) => items.iter().for_each(|item| add_relationships(item, ids)),
+        _ => {}
     }
 }
 
@@ -165,7 +113,12 @@ fn holds(value: &Value, relationship: RelationshipId) -> bool {
 /// # Errors
 /// The slot holds another value.
 pub(super) fn node_at(slot: usize, row: &[Value]) -> Result<Option<NodeId>, ExecError> {
-    match &row[slot] {
+    node_of(&row[slot])
+}
+
+#[inline]
+pub(crate) fn node_of(value: &Value) -> Result<Option<NodeId>, ExecError> {
+    match value {
         Value::Node(id) => Ok(Some(*id)),
         Value::Null => Ok(None),
         other => Err(ExecError::type_error(

@@ -15,6 +15,11 @@ pub struct More {
     pub arguments: Vec<(Arc<str>, Value)>,
 }
 
+/// Returns the name that Neo4j has for its runtime of the same kind.
+pub(crate) fn runtime_name(has_columns: bool) -> &'static str {
+    if has_columns { "PIPELINED" } else { "SLOTTED" }
+}
+
 impl Plan {
     /// Returns the plan as Bolt's `plan` shows it.
     pub fn describe(&self) -> Value {
@@ -29,8 +34,11 @@ impl Plan {
         let mut number = 0;
         let ProduceResults { info, input, .. } = self.root();
         let mut more_of_root = more(number);
-        for (key, value) in [("planner", "COST"), ("runtime", "SAMYAMA"), ("version", "5")] {
-            more_of_root.arguments.push((Arc::from(key), Value::from(value)));
+        for (key, value) in
+            [("planner", "COST"), ("runtime", runtime_name(self.chunks.is_some())), ("version", "5")]
+        {
+            // A profile knows which runtime was really used, so its entries win.
+            more_of_root.arguments.insert(0, (Arc::from(key), Value::from(value)));
         }
         let mut map = entry("ProduceResults", info, more_of_root);
         number += 1;

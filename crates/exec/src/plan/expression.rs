@@ -221,6 +221,12 @@ impl Expression {
         deepest + 1
     }
 
+    pub(crate) fn has_subplan(&self) -> bool {
+        let mut found = matches!(self, Expression::Subplan { .. });
+        self.for_each_child(&mut |child| found |= child.has_subplan());
+        found
+    }
+
     /// Calls `visit` on every direct sub-expression. Expressions inside the operators of a
     /// subplan are not visited.
     pub fn for_each_child<'a>(&'a self, visit: &mut dyn FnMut(&'a Expression)) {

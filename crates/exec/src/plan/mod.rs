@@ -20,9 +20,11 @@ mod passwords;
 mod read;
 mod rows;
 mod schema;
+mod slots;
 mod validate;
 mod write;
 
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use serde::Deserialize;
@@ -32,6 +34,7 @@ use samyama_graph::Requirement;
 pub(crate) use accounts::number;
 pub use accounts::*;
 pub use describe::More;
+pub(crate) use describe::runtime_name;
 pub use expression::{
     BinaryOperator, ComparisonOperator, Expression, LabelExpression, QuantifierKind, SubplanKind,
     UnaryOperator,
@@ -42,6 +45,7 @@ pub use passwords::{CURRENT_PASSWORD, password_parameter};
 pub use read::*;
 pub use rows::*;
 pub use schema::*;
+pub(crate) use slots::SlotSet;
 pub use write::*;
 
 use crate::limits::{PLAN_BYTES_MAX, PLAN_DEPTH_MAX, SHOWN_OPERATORS_MAX};
@@ -79,6 +83,27 @@ pub enum PlanMode {
     Explain,
     Profile,
 }
+
+/// How the column runtime runs a plan.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Chunks {
+    /// The number of rows of a full chunk.
+    pub rows: NonZeroUsize,
+    pub threads: Threads,
+}
+
+/// When a read uses spare cores.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Threads {
+    One,
+    IfLarge,
+    AtOnce,
+}
+
+/// The column runtime takes plans up to this depth, which fit on the stack of any thread.
+const CHUNKS_LEVELS_MAX: usize = 100;
 
 /// A piece of a column's name: text, or the number of a literal that the plan cache removed from the query
 /// text. The literal's source text is inserted there.
@@ -168,6 +193,8 @@ struct Document {
     database: Option<Arc<str>>,
     #[serde(default)]
     graphs: Vec<UsedGraph>,
+    #[serde(default)]
+    chunks: Option<Chunks>,
 }
 
 /// A graph that a USE names, as the query writes it.
@@ -266,6 +293,7 @@ pub struct Plan {
     batched: Option<Batched>,
     database: Option<Arc<str>>,
     graphs: Vec<UsedGraph>,
+    chunks: Option<Chunks>,
 }
 
 impl Plan {
@@ -297,8 +325,13 @@ impl Plan {
                  Ask for a part of it."
             )));
         }
+        let levels = root.input.levels();
+        let fits_columns = document.kind == PlanKind::Read
+            && levels <= CHUNKS_LEVELS_MAX
+            && document.slots as usize <= SlotSet::SLOTS_MAX;
         Ok(Plan {
-            levels: root.input.levels(),
+            levels,
+            chunks: document.chunks.filter(|_| fits_columns),
             kind: document.kind,
             mode: document.mode,
             slots: document.slots as usize,
@@ -333,6 +366,11 @@ impl Plan {
     /// Returns the plans that run before this one, if the query runs in several transactions.
     pub fn batched(&self) -> Option<&Batched> {
         self.batched.as_ref()
+    }
+
+    /// Returns None if the plan runs row by row.
+    pub fn chunks(&self) -> Option<Chunks> {
+        self.chunks
     }
 
     /// Returns the database that the statement names with USE.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use serde::Deserialize;
+use smallvec::{SmallVec, smallvec};
 
 use super::Expression;
 use super::accounts::*;
@@ -53,7 +54,7 @@ operators! {
 
 impl Operator {
     /// Returns the operators from which this one reads rows, in the order in which EXPLAIN shows them.
-    pub fn children(&self) -> Vec<&Operator> {
+    pub fn children(&self) -> SmallVec<[&Operator; 2]> {
         use Operator as O;
         match self {
             O::Argument(_)
@@ -61,45 +62,55 @@ impl Operator {
             | O::DropIndex(_)
             | O::CreateConstraint(_)
             | O::DropConstraint(_)
-            | O::Administer(_) => vec![],
-            O::AllNodesScan(o) => vec![&o.input],
-            O::NodeByLabelScan(o) => vec![&o.input],
-            O::NodeByIdSeek(o) => vec![&o.input],
-            O::NodeIndexSeek(o) => vec![&o.input],
-            O::RelationshipIndexSeek(o) => vec![&o.input],
-            O::RelationshipScan(o) => vec![&o.input],
-            O::Expand(o) => vec![&o.input],
-            O::VarLengthExpand(o) => vec![&o.input],
-            O::BoundRelationships(o) => vec![&o.input],
-            O::ShortestPath(o) => vec![&o.input],
-            O::Repeat(o) => vec![&o.input, &o.body],
-            O::SelectPaths(o) => vec![&o.input],
-            O::Filter(o) => vec![&o.input],
-            O::Projection(o) => vec![&o.input],
-            O::Aggregation(o) => vec![&o.input],
-            O::Distinct(o) => vec![&o.input],
-            O::Sort(o) => vec![&o.input],
-            O::Skip(o) => vec![&o.input],
-            O::Limit(o) => vec![&o.input],
-            O::Unwind(o) => vec![&o.input],
+            | O::Administer(_) => smallvec![],
+            O::AllNodesScan(o) => smallvec![&o.input],
+            O::NodeByLabelScan(o) => smallvec![&o.input],
+            O::NodeByIdSeek(o) => smallvec![&o.input],
+            O::NodeIndexSeek(o) => smallvec![&o.input],
+            O::RelationshipIndexSeek(o) => smallvec![&o.input],
+            O::RelationshipScan(o) => smallvec![&o.input],
+            O::Expand(o) => smallvec![&o.input],
+            O::VarLengthExpand(o) => smallvec![&o.input],
+            O::BoundRelationships(o) => smallvec![&o.input],
+            O::ShortestPath(o) => smallvec![&o.input],
+            O::Repeat(o) => smallvec![&o.input, &o.body],
+            O::SelectPaths(o) => smallvec![&o.input],
+            O::Filter(o) => smallvec![&o.input],
+            O::Projection(o) => smallvec![&o.input],
+            O::Aggregation(o) => smallvec![&o.input],
+            O::Distinct(o) => smallvec![&o.input],
+            O::Sort(o) => smallvec![&o.input],
+            O::Skip(o) => smallvec![&o.input],
+            O::Limit(o) => smallvec![&o.input],
+            O::Unwind(o) => smallvec![&o.input],
             O::Union(o) => o.inputs.iter().collect(),
-            O::Apply(o) => vec![&o.input, &o.right],
-            O::SemiApply(o) => vec![&o.input, &o.right],
-            O::OptionalApply(o) => vec![&o.input, &o.right],
-            O::CartesianProduct(o) => vec![&o.input, &o.right],
-            O::HashJoin(o) => vec![&o.input, &o.right],
-            O::Eager(o) => vec![&o.input],
-            O::Create(o) => vec![&o.input],
-            O::Merge(o) => vec![&o.input, &o.right],
-            O::Set(o) => vec![&o.input],
-            O::Delete(o) => vec![&o.input],
-            O::Foreach(o) => vec![&o.input, &o.body],
-            O::ProcedureCall(o) => vec![&o.input],
-            O::LoadCsv(o) => vec![&o.input],
-            O::RunOnGraph(o) => vec![&o.input],
-            O::CountStore(o) => vec![&o.input],
-            O::ProduceResults(o) => vec![&o.input],
+            O::Apply(o) => smallvec![&o.input, &o.right],
+            O::SemiApply(o) => smallvec![&o.input, &o.right],
+            O::OptionalApply(o) => smallvec![&o.input, &o.right],
+            O::CartesianProduct(o) => smallvec![&o.input, &o.right],
+            O::HashJoin(o) => smallvec![&o.input, &o.right],
+            O::Eager(o) => smallvec![&o.input],
+            O::Create(o) => smallvec![&o.input],
+            O::Merge(o) => smallvec![&o.input, &o.right],
+            O::Set(o) => smallvec![&o.input],
+            O::Delete(o) => smallvec![&o.input],
+            O::Foreach(o) => smallvec![&o.input, &o.body],
+            O::ProcedureCall(o) => smallvec![&o.input],
+            O::LoadCsv(o) => smallvec![&o.input],
+            O::RunOnGraph(o) => smallvec![&o.input],
+            O::CountStore(o) => smallvec![&o.input],
+            O::ProduceResults(o) => smallvec![&o.input],
         }
+    }
+
+    /// Returns the first child.
+    pub(crate) fn input(&self) -> Option<&Operator> {
+        self.children().first().copied()
+    }
+
+    /// Returns the number of operators from this one down, including itself.
+    pub(crate) fn size(&self) -> usize {
+        self.children().into_iter().map(Operator::size).sum::<usize>() + 1
     }
 
     /// Returns how deep operators and their expressions nest.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use samyama_graph::Direction;
 use serde::Deserialize;
 
 use super::{Expression, Info, Operator};
@@ -17,6 +18,16 @@ pub enum PatternDirection {
 }
 
 impl PatternDirection {
+    /// Returns the sides of the node's adjacency that have these relationships.
+    #[inline]
+    pub(crate) fn sides(self) -> &'static [Direction] {
+        match self {
+            PatternDirection::Out => &[Direction::Outgoing],
+            PatternDirection::In => &[Direction::Incoming],
+            PatternDirection::Both => &[Direction::Outgoing, Direction::Incoming],
+        }
+    }
+
     /// Returns the direction of the same relationships, seen from the other node.
     pub fn reversed(self) -> Self {
         match self {

@@ -117,6 +117,11 @@ impl ReadSet {
         self.reads.get_or_insert_default().add(read);
     }
 
+    /// Returns whether the set has become [`Read::Everything`].
+    pub(crate) fn is_everything(&self) -> bool {
+        self.reads.as_ref().is_some_and(|reads| reads.everything)
+    }
+
     pub fn extend(&mut self, other: &ReadSet) {
         if let Some(more) = &other.reads {
             self.reads.get_or_insert_default().extend(more);

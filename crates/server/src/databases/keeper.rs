@@ -21,6 +21,7 @@ use crate::process::Process;
 use crate::registry::Registry;
 use crate::shared::Shared;
 use crate::sources::Sources;
+use crate::spill::Space;
 
 /// How often the keeper looks whether members have come or gone.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -37,6 +38,7 @@ pub struct Parts {
     pub registry: Arc<Registry>,
     pub sources: Arc<Sources>,
     pub memory: Arc<MemoryKeeper>,
+    pub spill: Option<Space>,
     /// None if nothing is kept on disk.
     pub raft: Option<RaftProcess>,
 }
@@ -56,6 +58,7 @@ impl Parts {
             Arc::clone(&self.registry),
             Arc::clone(&self.sources),
             Arc::clone(&self.memory),
+            self.spill.clone(),
         );
         let planner = self.planner.clone();
         Database::new((name, group, uuid), consensus, shared, planner, &self.config, Arc::new(procedures))

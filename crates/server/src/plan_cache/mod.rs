@@ -22,7 +22,7 @@ mod tests;
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use rustc_hash::FxBuildHasher;
@@ -51,6 +51,8 @@ pub struct Prepared {
     /// The plan's warnings, with their positions in this text.
     pub notifications: Arc<[Notification]>,
     pub source: PlanSource,
+    /// Whether the last run took too long for a serving thread. The next one then begins on the pool.
+    pub was_long: Arc<AtomicBool>,
 }
 
 impl Prepared {
@@ -85,6 +87,7 @@ struct SharedPlan {
     plan: Arc<Plan>,
     document: Arc<[u8]>,
     places: Arc<[notifications::Place]>,
+    was_long: Arc<AtomicBool>,
 }
 
 /// Whether a query has found its plan in the cache, or has waited for Python.
@@ -283,7 +286,7 @@ impl PlanCache {
                 let places = notifications::places(plan.notifications(), &stripped.tokens);
                 // The decoded plan takes several times as much memory as its document, and both are kept.
                 let bytes = document.len() * 7;
-                let shared = SharedPlan { plan, document, places };
+                let shared = SharedPlan { plan, document, places, was_long: Arc::default() };
                 let prepared = Arc::new(assemble(&shared, text, &stripped, PlanSource::Compiled));
                 if shared.plan.cacheable() {
                     if shared.plan.fits_other_literals() {
@@ -387,7 +390,15 @@ fn assemble(shared: &SharedPlan, text: &str, stripped: &strip::Stripped, source:
     let (plan, document) = (Arc::clone(&shared.plan), Arc::clone(&shared.document));
     let notifications = notifications::placed(plan.notifications(), &shared.places, text, &stripped.tokens);
     let fields = plan.columns().iter().map(|pieces| column_name(pieces, text, stripped)).collect();
-    Prepared { plan, document, fields, literals: stripped.values.clone().into(), notifications, source }
+    Prepared {
+        plan,
+        document,
+        fields,
+        literals: stripped.values.clone().into(),
+        notifications,
+        source,
+        was_long: Arc::clone(&shared.was_long),
+    }
 }
 
 /// Returns the name of a column: the text of its expression, with the literals of this query.

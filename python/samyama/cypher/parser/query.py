@@ -21,16 +21,12 @@ class Parser(Commands):
     """The complete parser."""
 
     def statement(self) -> ast.Statement:
-        """Parses one statement. A prefix such as ``CYPHER 5 planner=cost`` is accepted and ignored."""
-        start, mode = self.start(), "run"
-        while self.is_word("CYPHER") and not self.is_op("(", 1):
-            self.at += 1
-            if self.kinds[self.at] == 2:
-                self.at += 1
-            while self.is_name() and self.is_op("=", 1):
-                self.at += 3
+        """Parses one statement. Of a prefix such as ``CYPHER 5 planner=cost``, only ``runtime`` has an effect."""
+        start, mode, runtime = self.start(), "run", ""
         while True:
-            if self.accept_word("EXPLAIN"):
+            if self.is_word("CYPHER") and not self.is_op("(", 1):
+                runtime = self._prefix() or runtime
+            elif self.accept_word("EXPLAIN"):
                 mode = "explain"
             elif self.accept_word("PROFILE"):
                 mode = "profile"
@@ -46,7 +42,22 @@ class Parser(Commands):
         if self.kinds[self.at] != EOF:
             self.fail_expected("a clause or the end of the query")
         database = None if use is None else use.name
-        return ast.Statement(start, self.end(), mode, body, self.stripped, database)
+        return ast.Statement(start, self.end(), mode, body, self.stripped, database, runtime)
+
+    def _prefix(self) -> str:
+        """Parses CYPHER with its options. Returns the runtime that they name, or an empty text."""
+        runtime = ""
+        self.at += 1
+        if self.kinds[self.at] == 2:
+            self.at += 1
+        while self.is_name() and self.is_op("=", 1):
+            is_runtime = self.is_word("RUNTIME")
+            self.at += 2
+            if is_runtime or self.kinds[self.at] == EOF:
+                runtime = self.expect_name("the value of the option").lower()
+            else:
+                self.at += 1
+        return runtime
 
     def _use(self) -> ast.Use | None:
         """Parses USE, if it stands here."""

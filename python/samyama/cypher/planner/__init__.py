@@ -14,6 +14,7 @@
 - ``expressions.py`` translates expressions, for all of these.
 - ``rules/`` contains the optimisations. Some make a choice while a pattern is planned, the others
   rewrite the finished plan.
+- ``runtime.py`` decides whether the plan runs row by row or in chunks.
 - ``annotations.py`` adds the descriptions and estimated rows that EXPLAIN shows.
 
 ``context.py`` holds what these modules share during one compilation.
@@ -25,7 +26,7 @@ and without it.
 
 The planner evaluates no expression and does not read the graph; it knows only the counts of the
 catalogue. The only errors it reports are about what is not supported. It does not search all join
-orders by dynamic programming, has no statistics about values, and makes no parallel plans.
+orders by dynamic programming, and has no statistics about values.
 ``docs/architecture/planner.md`` lists all rules.
 """
 

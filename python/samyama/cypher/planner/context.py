@@ -48,6 +48,8 @@ class Context:
         self.writes = False
         #: The statement calls a function that gives a new value for every row, such as rand().
         self.draws = False
+        #: The statement reads a file or calls a procedure, so it must not read ahead or run twice.
+        self.calls_out = False
         self.notifications: list[p.Notification] = []
         #: What a user must be allowed to do; see ``Plan.requires``.
         self.requires: list[tuple[str, str]] = []

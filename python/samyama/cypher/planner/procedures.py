@@ -59,6 +59,7 @@ def _plan_call(
         bound = [(variable, slots[column], None) for column, variable in clause.yields]
     else:
         context.writes = context.writes or procedure.is_write
+        context.calls_out = context.calls_out or not procedure.name.startswith("db.index.fulltext.")
         bound = [(variable, context.new_slot(), None) for _, variable in clause.yields]
         source = p.ProcedureCall(
             input=source,

@@ -124,6 +124,7 @@ class Part:
 
     def _load_csv(self, clause: ast.LoadCsv) -> None:
         self.context.require(*COMMANDS["LOAD CSV"])
+        self.context.calls_out = True
         lowering = Lowering(self.context, self.names, Patterns)
         url, delimiter = lowering.lower(clause.url), lowering.optional(clause.delimiter)
         self.source = p.LoadCsv(

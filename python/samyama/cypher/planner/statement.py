@@ -10,6 +10,7 @@ from samyama.cypher import ast
 from samyama.cypher import plan as p
 from samyama.cypher.catalog import Catalog
 from samyama.cypher.explain import Names
+from samyama.cypher.planner import runtime
 from samyama.cypher.planner.accounts import plan_account_command, secrets
 from samyama.cypher.planner.annotations import annotate
 from samyama.cypher.planner.batches import find_batched, plan_batches
@@ -62,6 +63,8 @@ def plan_statement(
         source, columns, kind = _schema(context, statement.body), [], "s"
     source = improved(context, source)
     root = p.ProduceResults(input=source, slots=[slot for _, slot, _ in columns])
+    is_read = kind == "r" and isinstance(statement.body, ast.Query) and not catalog.composite
+    chunks = runtime.choose(context, source, statement.runtime) if is_read else None
     return p.Plan(
         version=p.IR_VERSION,
         kind=kind,  # type: ignore[arg-type]
@@ -78,6 +81,7 @@ def plan_statement(
         fits_other_literals=not statement.stripped.are_compared,
         database=statement.database,
         graphs=[p.UsedGraph(*graph) for graph in analysis.graphs] or msgspec.UNSET,
+        chunks=chunks or msgspec.UNSET,
     )
 
 

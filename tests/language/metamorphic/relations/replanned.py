@@ -16,7 +16,7 @@ from tests.language.metamorphic.relations.indexed import Indexed
 
 from samyama.cypher.planner.rules import RULES
 
-__all__ = ["Replanned"]
+__all__ = ["Replanned", "shaped"]
 
 
 #: Shapes that rules are made for and that chance seldom makes. Ordered by keys of one kind, so that equals look equal.

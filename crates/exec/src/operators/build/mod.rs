@@ -26,18 +26,18 @@ use super::subplan::Subplan;
 use super::walk::{Types, Walk};
 use super::{Operate, Source};
 use crate::expression::{Compiler, Context, Expression, RowSubplan, Tokens};
-use crate::plan::{self, Operator as Plan, PatternDirection};
+use crate::plan::{self, Operator as Plan, PatternDirection, SlotSet};
 use crate::{ExecError, Parameters};
 
 /// Builds the operators of one execution. The subplans of expressions are collected in `subplans`.
 pub(crate) struct Builder<'p> {
-    pub(crate) tokens: Tokens,
-    pub(crate) parameters: &'p Parameters,
-    pub(crate) subplans: Vec<Option<Box<dyn RowSubplan>>>,
-    /// Whether to measure the rows, hits and time of each operator.
-    pub(crate) is_profile: bool,
-    /// The number of the next operator.
-    pub(crate) operators: usize,
+    tokens: Tokens,
+    parameters: &'p Parameters,
+    subplans: Vec<Option<Box<dyn RowSubplan>>>,
+    /// The number of the next operator, if the rows, hits and time of each operator are measured.
+    number: Option<usize>,
+    /// An operator that the column runtime runs. An Argument takes its place.
+    fed: Option<&'p Plan>,
 }
 
 fn slot(slot: u32) -> usize {
@@ -48,8 +48,36 @@ fn slots(list: &[u32]) -> Vec<usize> {
     list.iter().map(|slot| *slot as usize).collect()
 }
 
-impl Builder<'_> {
-    fn compile(&mut self, expression: &plan::Expression) -> Result<Expression, ExecError> {
+impl<'p> Builder<'p> {
+    /// Calls `work` with a builder whose tokens and subplans are those of the context.
+    pub(crate) fn within<T>(
+        context: &mut Context<'p>,
+        number: Option<usize>,
+        work: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        let (tokens, subplans) = (std::mem::take(&mut context.tokens), std::mem::take(&mut context.subplans));
+        let mut builder = Builder { tokens, parameters: context.parameters, subplans, number, fed: None };
+        let built = work(&mut builder);
+        (context.tokens, context.subplans) = (builder.tokens, builder.subplans);
+        built
+    }
+
+    /// Builds an operator for a stage of the column runtime, which provides the rows of `input` and reads only the
+    /// slots in `needed`.
+    pub(crate) fn build_stage(
+        &mut self,
+        operator: &Plan,
+        input: Option<&'p Plan>,
+        needed: SlotSet,
+    ) -> Result<Source, ExecError> {
+        self.fed = input;
+        match operator {
+            Plan::VarLengthExpand(o) => self.var_length(o, needed.has(o.relationships)),
+            _ => self.build_bare(operator),
+        }
+    }
+
+    pub(crate) fn compile(&mut self, expression: &plan::Expression) -> Result<Expression, ExecError> {
         let Builder { tokens, parameters, subplans, .. } = self;
         let parameters: &Parameters = parameters;
         let mut bind = |kind, input: &Arc<Plan>, slot: Option<u32>, tokens: &mut Tokens| {
@@ -57,8 +85,8 @@ impl Builder<'_> {
                 tokens: std::mem::take(tokens),
                 parameters,
                 subplans: std::mem::take(subplans),
-                is_profile: false,
-                operators: 0,
+                number: None,
+                fed: None,
             };
             let source = inner.build(input);
             *tokens = inner.tokens;
@@ -109,10 +137,14 @@ impl Builder<'_> {
 
     /// Builds an operator with everything below it.
     pub(crate) fn build(&mut self, operator: &Plan) -> Result<Source, ExecError> {
-        let number = self.operators;
-        self.operators += 1;
+        let number = self.number;
+        if self.fed.is_some_and(|fed| std::ptr::eq(fed, operator)) {
+            self.number = number.map(|number| number + operator.size());
+            return Ok(Box::new(Argument { is_given: false }));
+        }
+        self.number = number.map(|number| number + 1);
         let source = self.build_bare(operator)?;
-        Ok(if self.is_profile { Box::new(Profiled { number, source }) } else { source })
+        Ok(if let Some(number) = number { Box::new(Profiled { number, source }) } else { source })
     }
 
     fn build_bare(&mut self, operator: &Plan) -> Result<Source, ExecError> {
@@ -247,7 +279,6 @@ impl Builder<'_> {
                 descending: o.descending.clone(),
                 limit: self.optional(&o.limit)?,
                 sorted: None,
-                charged_bytes: 0,
                 input: self.build(&o.input)?,
             }),
             Plan::Skip(o) => Box::new(Skip {
@@ -322,6 +353,7 @@ impl Builder<'_> {
             keys: self.compile_all(&o.keys)?,
             aggregates,
             results: None,
+            spilled: None,
             input: self.build(&o.input)?,
         }))
     }
@@ -341,36 +373,11 @@ impl Builder<'_> {
     }
 }
 
-/// Measures an operator. The measurements include everything below the operator; `Execution::finish`
+/// Measures an operator. The measurements include everything below the operator; `crate::profile`
 /// subtracts those of its children.
 struct Profiled {
     number: usize,
     source: Source,
-}
-
-impl Profiled {
-    fn measure<T>(
-        &mut self,
-        row: &mut [samyama_graph::Value],
-        context: &mut Context<'_>,
-        work: impl FnOnce(&mut Source, &mut [samyama_graph::Value], &mut Context<'_>) -> Result<T, ExecError>,
-        rows: impl FnOnce(&T) -> u64,
-    ) -> Result<T, ExecError> {
-        let (hits, began) = (context.statement.hits, std::time::Instant::now());
-        let before = context.memory.run_as(Some(self.number));
-        let result = work(&mut self.source, row, context);
-        context.memory.run_as(before);
-        let hits = context.statement.hits - hits;
-        let profile = &mut context.statement.profile;
-        if profile.len() <= self.number {
-            profile.resize(self.number + 1, Default::default());
-        }
-        let own = &mut profile[self.number];
-        own.hits += hits;
-        own.time += began.elapsed();
-        own.rows += result.as_ref().map_or(0, rows);
-        result
-    }
 }
 
 impl Operate for Profiled {
@@ -385,12 +392,7 @@ impl Operate for Profiled {
         row: &mut [samyama_graph::Value],
         context: &mut Context<'_>,
     ) -> Result<bool, ExecError> {
-        self.measure(
-            row,
-            context,
-            |source, row, context| source.next(row, context),
-            |there| u64::from(*there),
-        )
+        context.measure(self.number, |context| self.source.next(row, context), |there| u64::from(*there))
     }
 
     fn count(
@@ -398,6 +400,6 @@ impl Operate for Profiled {
         row: &mut [samyama_graph::Value],
         context: &mut Context<'_>,
     ) -> Result<u64, ExecError> {
-        self.measure(row, context, |source, row, context| source.count(row, context), |rows| *rows)
+        context.measure(self.number, |context| self.source.count(row, context), |rows| *rows)
     }
 }

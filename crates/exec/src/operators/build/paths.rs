@@ -14,7 +14,7 @@ use crate::plan::{self, Operator as Plan};
 impl Builder<'_> {
     pub(super) fn build_path(&mut self, operator: &Plan) -> Result<Source, ExecError> {
         Ok(match operator {
-            Plan::VarLengthExpand(o) => self.var_length(o)?,
+            Plan::VarLengthExpand(o) => self.var_length(o, true)?,
             Plan::BoundRelationships(o) => Box::new(Bound {
                 relationship: slot(o.relationship),
                 is_list: o.is_list,
@@ -81,10 +81,14 @@ impl Builder<'_> {
         })
     }
 
-    fn var_length(&mut self, o: &plan::VarLengthExpand) -> Result<Source, ExecError> {
+    pub(super) fn var_length(
+        &mut self,
+        o: &plan::VarLengthExpand,
+        writes_list: bool,
+    ) -> Result<Source, ExecError> {
         Ok(Box::new(VarLength {
             from: slot(o.from),
-            relationships: slot(o.relationships),
+            relationships: writes_list.then_some(slot(o.relationships)),
             to: slot(o.to),
             walk: self.walk(&o.types, o.direction),
             min: o.min,

@@ -1,0 +1,150 @@
+//! Rows that one operator of the column runtime passes to the next.
+
+use std::ops::Range;
+
+use samyama_graph::Value;
+
+use super::column::{Column, NULLS, pick};
+use crate::plan::SlotSet;
+
+/// A chunk that is passed on has at least one row. A slot without a column is null.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Chunk<'a> {
+    pub(super) rows: usize,
+    pub(super) columns: Vec<(u32, Column<'a>)>,
+    /// How many equal rows each row stands for. None means one. An expansion whose relationships are only
+    /// counted returns weights instead of rows.
+    pub(super) weights: Option<Vec<u64>>,
+    /// Inside a subquery, each row names the row of the outer chunk from which it comes.
+    pub(super) origins: Option<Vec<u32>>,
+}
+
+/// Returns the positions below `rows` for which a condition holds. It does not branch on the condition.
+#[inline]
+pub(super) fn select(rows: usize, mut holds: impl FnMut(usize) -> bool) -> Vec<u32> {
+    let (mut selected, mut count) = (vec![0; rows], 0);
+    for row in 0..rows {
+        selected[count] = row as u32;
+        count += usize::from(holds(row));
+    }
+    selected.truncate(count);
+    selected
+}
+
+pub(super) fn positions(rows: Range<usize>) -> Vec<u32> {
+    (rows.start as u32..rows.end as u32).collect()
+}
+
+impl<'a> Chunk<'a> {
+    pub(super) fn new(rows: usize) -> Self {
+        Chunk { rows, ..Chunk::default() }
+    }
+
+    pub(super) fn column(&self, slot: u32) -> &Column<'a> {
+        self.columns.iter().find(|(own, _)| *own == slot).map_or(&NULLS, |(_, column)| column)
+    }
+
+    /// Yields the columns that the chunk has for these slots.
+    #[inline]
+    pub(super) fn columns_of(&self, slots: SlotSet) -> impl Iterator<Item = &(u32, Column<'a>)> {
+        self.columns.iter().filter(move |(slot, _)| slots.has(*slot))
+    }
+
+    pub(super) fn set(&mut self, slot: u32, column: Column<'a>) {
+        self.columns.retain(|(own, _)| *own != slot);
+        self.columns.push((slot, column));
+    }
+
+    /// Drops all other columns.
+    pub(super) fn only(mut self, slots: SlotSet) -> Self {
+        self.columns.retain(|(slot, _)| slots.has(*slot));
+        self
+    }
+
+    #[inline]
+    pub(super) fn weight(&self, row: usize) -> u64 {
+        self.weights.as_ref().map_or(1, |weights| weights[row])
+    }
+
+    pub(super) fn total_weight(&self) -> u64 {
+        self.weights
+            .as_ref()
+            .map_or(self.rows as u64, |weights| weights.iter().copied().fold(0, u64::saturating_add))
+    }
+
+    /// Multiplies the weight of each row by a factor.
+    pub(super) fn weigh(&mut self, mut factors: Vec<u64>) {
+        for (factor, weight) in factors.iter_mut().zip(self.weights.iter().flatten()) {
+            *factor = factor.saturating_mul(*weight);
+        }
+        self.weights = Some(factors);
+    }
+
+    fn with_columns(&self, rows: &[u32], slots: SlotSet, make: impl Fn(&Column<'a>) -> Column<'a>) -> Self {
+        Chunk {
+            rows: rows.len(),
+            columns: self.columns_of(slots).map(|(slot, column)| (*slot, make(column))).collect(),
+            weights: self.weights.as_ref().map(|weights| pick(weights, rows)),
+            origins: self.origins.as_ref().map(|origins| pick(origins, rows)),
+        }
+    }
+
+    /// Returns the rows at the positions `rows`, with the columns of `slots`.
+    pub(super) fn pick(&self, rows: &[u32], slots: SlotSet) -> Self {
+        self.with_columns(rows, slots, |column| column.pick(rows))
+    }
+
+    /// Does the same as `pick` for ascending positions. If they are all equal, each value is stored once.
+    pub(super) fn repeat(&self, rows: &[u32], slots: SlotSet) -> Self {
+        match rows {
+            [first, .., last] if first == last => {
+                self.with_columns(rows, slots, |column| Column::Same(column.value(*first as usize)))
+            }
+            _ => self.pick(rows, slots),
+        }
+    }
+
+    /// Keeps the rows of a selection. Returns None if it is empty.
+    pub(super) fn narrow(self, selection: &[u32], slots: SlotSet) -> Option<Self> {
+        match selection.len() {
+            0 => None,
+            rows if rows == self.rows => Some(self.only(slots)),
+            _ => Some(self.pick(selection, slots)),
+        }
+    }
+
+    /// Returns these rows as the input of a subquery.
+    pub(super) fn as_arguments(&self, slots: SlotSet) -> Self {
+        let columns = self.columns_of(slots).cloned().collect();
+        Chunk { rows: self.rows, columns, weights: None, origins: Some(positions(0..self.rows)) }
+    }
+
+    /// Copies values into a row of the row runtime.
+    #[inline]
+    pub(super) fn load(&self, at: usize, slots: SlotSet, row: &mut [Value]) {
+        for (slot, column) in self.columns_of(slots) {
+            row[*slot as usize] = column.value(at);
+        }
+    }
+
+    /// Returns a chunk without rows, to which rows can be appended.
+    pub(super) fn empty(slots: SlotSet) -> Self {
+        Chunk { columns: slots.iter().map(|slot| (slot, Column::default())).collect(), ..Chunk::default() }
+    }
+
+    /// Appends some rows of another chunk, and returns their memory in bytes.
+    pub(super) fn append(&mut self, other: &Chunk<'a>, rows: &[u32]) -> usize {
+        self.rows += rows.len();
+        self.columns.iter_mut().map(|(slot, own)| append(own, other.column(*slot), rows)).sum()
+    }
+}
+
+/// Appends some values of one column to another, and returns their memory in bytes.
+pub(super) fn append<'a>(own: &mut Column<'a>, other: &Column<'a>, rows: &[u32]) -> usize {
+    let mut bytes = 0;
+    for row in rows {
+        own.push_from(other, *row as usize);
+        bytes += other.bytes(*row as usize);
+    }
+    bytes
+}

@@ -1,0 +1,159 @@
+//! A hash table that gives each different key a number, in the order in which the keys first appear. A key has
+//! one value from each of some columns. Keys are compared by equivalence.
+
+use std::collections::hash_map::Entry;
+
+use rustc_hash::FxHashMap;
+use samyama_graph::Value;
+use smallvec::SmallVec;
+
+use super::cell::NONE;
+use super::column::Column;
+
+/// The memory of a key in the map.
+const ENTRY_BYTES: usize = 24;
+/// An odd number whose bits look random.
+const MIXER: u64 = 0x9e37_79b9_7f4a_7c15;
+
+#[derive(Default)]
+pub(super) struct Keys<'a> {
+    /// The number for each code. A key whose code is taken by another key tries the `next_code`.
+    numbers: FxHashMap<u64, u32>,
+    /// The keys, by number.
+    pub(super) columns: Vec<Column<'a>>,
+    /// The form that all keys have had so far, if their codes identify them.
+    exact: Option<Form>,
+}
+
+/// The types of a key that fits into 64 bits.
+type Form = SmallVec<[Plain; 2]>;
+
+#[derive(Clone, Copy, PartialEq)]
+enum Plain {
+    Node,
+    Relationship,
+    Integer,
+}
+
+/// Returns the form of the keys if different keys have different codes, so that no values have to be compared.
+fn exact_form(columns: &[&Column<'_>]) -> Option<Form> {
+    let plain = |column: &&Column<'_>| match column {
+        Column::Nodes(_) | Column::Same(Value::Node(_)) => Some(Plain::Node),
+        Column::Relationships(_) | Column::Same(Value::Relationship(_)) => Some(Plain::Relationship),
+        Column::Integers(_) | Column::Same(Value::Integer(_)) if columns.len() == 1 => Some(Plain::Integer),
+        _ => None,
+    };
+    if columns.len() <= 2 { columns.iter().map(plain).collect() } else { None }
+}
+
+fn codes(columns: &[&Column<'_>], rows: usize) -> Vec<u64> {
+    let mut codes = vec![0_u64; rows];
+    let factor = if columns.len() <= 2 { 1 } else { MIXER };
+    let add = |code: &mut u64, own: u64| *code = code.wrapping_mul(factor).rotate_left(32) ^ own;
+    for column in columns {
+        match column {
+            Column::Nodes(ids) => codes.iter_mut().zip(ids).for_each(|(code, id)| add(code, (*id).into())),
+            Column::Integers(numbers) => {
+                codes.iter_mut().zip(numbers).for_each(|(code, x)| add(code, *x as u64))
+            }
+            Column::Same(_) => {
+                let own = column.cell(0).code();
+                codes.iter_mut().for_each(|code| add(code, own));
+            }
+            _ => codes.iter_mut().enumerate().for_each(|(row, code)| add(code, column.cell(row).code())),
+        }
+    }
+    codes
+}
+
+fn next_code(code: u64) -> u64 {
+    code.wrapping_add(MIXER)
+}
+
+#[inline]
+fn is_same(known: &[Column<'_>], number: u32, columns: &[&Column<'_>], row: usize) -> bool {
+    known
+        .iter()
+        .zip(columns)
+        .all(|(known, column)| known.cell(number as usize).order(column.cell(row)).is_eq())
+}
+
+/// The result of [`Keys::insert`].
+pub(super) struct Inserted {
+    /// The number of the key of each row.
+    pub(super) numbers: Vec<u32>,
+    /// The rows whose keys were new.
+    pub(super) new: Vec<u32>,
+    /// The memory of the new keys.
+    pub(super) bytes: usize,
+}
+
+impl<'a> Keys<'a> {
+    pub(super) fn len(&self) -> usize {
+        self.numbers.len()
+    }
+
+    pub(super) fn insert(&mut self, columns: &[&Column<'a>], rows: usize) -> Inserted {
+        let form = exact_form(columns);
+        if self.numbers.is_empty() {
+            self.columns.resize_with(columns.len(), Column::default);
+            self.numbers.reserve(rows.min(256));
+            self.exact = form;
+        } else if self.exact != form {
+            self.exact = None;
+        }
+        let is_exact = self.exact.is_some();
+        let (mut numbers, mut new, mut bytes) = (Vec::with_capacity(rows), Vec::new(), 0);
+        for (row, mut code) in codes(columns, rows).into_iter().enumerate() {
+            let count = self.numbers.len() as u32;
+            numbers.push(loop {
+                match self.numbers.entry(code) {
+                    Entry::Occupied(found)
+                        if is_exact || is_same(&self.columns, *found.get(), columns, row) =>
+                    {
+                        break *found.get();
+                    }
+                    Entry::Occupied(_) => code = next_code(code),
+                    Entry::Vacant(free) => {
+                        for (own, column) in self.columns.iter_mut().zip(columns) {
+                            own.push_from(column, row);
+                            bytes += column.bytes(row);
+                        }
+                        new.push(row as u32);
+                        break *free.insert(count);
+                    }
+                }
+            });
+        }
+        Inserted { bytes: bytes + new.len() * ENTRY_BYTES, numbers, new }
+    }
+
+    /// Returns the number of the key of each row, or [`NONE`] if the table does not have the key.
+    pub(super) fn find(&self, columns: &[&Column<'a>], rows: usize) -> Vec<u32> {
+        let is_exact = self.exact.is_some() && self.exact == exact_form(columns);
+        let number = |(row, mut code)| loop {
+            match self.numbers.get(&code) {
+                None => break NONE,
+                Some(number) if is_exact || is_same(&self.columns, *number, columns, row) => break *number,
+                Some(_) => code = next_code(code),
+            }
+        };
+        codes(columns, rows).into_iter().enumerate().map(number).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_with_one_code_stay_apart_and_equivalent_keys_do_not() {
+        let mut keys = Keys::default();
+        let mut insert = |column: Column<'static>| keys.insert(&[&column], 2).numbers;
+        assert_eq!(insert(Column::Integers(vec![1, NONE.into()])), [0, 1]);
+        assert_eq!(insert(Column::Nodes(vec![1, NONE])), [2, 3]);
+        assert_eq!(insert(Column::Floats(vec![1.0, f64::NAN])), [0, 4]);
+        assert_eq!(insert(Column::Values(vec![Value::Null, Value::Float(-f64::NAN)])), [3, 4]);
+        assert_eq!(keys.find(&[&Column::Relationships(vec![1, NONE])], 2), [NONE, 3]);
+    }
+}

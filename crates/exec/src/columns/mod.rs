@@ -1,0 +1,85 @@
+//! The column runtime: it runs a reading plan on chunks of about a thousand rows, with one column for each slot.
+//!
+//! It returns the same rows in the same order as the row runtime in `crate::operators`, on any number of threads.
+//! It reads ahead, so it can meet an error or a memory limit that the row runtime would not meet. The execution
+//! then runs the plan again row by row (`crate::runner`).
+//!
+//! - `cell`, `column` and `chunk` hold the data. Strings and lists are borrowed from the graph, not cloned.
+//! - `steps` decides which columns each operator has to return, and `pipeline` runs a chain of operators.
+//! - `stages` has the operators that pass chunks on, and `sinks` those that need all their input first.
+//! - `formula` evaluates expressions for whole chunks, and `keys` is the hash table of groups and joins.
+//!
+//! `docs/architecture/executor.md` describes the design.
+
+mod cell;
+mod chunk;
+mod column;
+mod formula;
+mod keys;
+mod pipeline;
+mod sinks;
+mod stages;
+mod steps;
+
+use samyama_graph::{Graph, Value};
+
+use self::chunk::Chunk;
+use self::pipeline::Pipeline;
+use self::steps::Need;
+use crate::expression::Context;
+use crate::plan::{Chunks, SlotSet};
+use crate::{ExecError, Plan, PlanMode};
+
+type Result<T> = std::result::Result<T, ExecError>;
+
+/// The first chunk of the result is small, so that a client does not wait long for its first rows.
+const FIRST_ROWS: usize = 32;
+
+/// The facts that all operators of one execution share.
+#[derive(Clone, Copy)]
+struct Setting<'a> {
+    graph: &'a Graph,
+    /// The number of slots of a row.
+    slots: usize,
+    chunks: Chunks,
+}
+
+/// A plan that runs in the column runtime.
+pub(crate) struct Columns<'a> {
+    pipeline: Pipeline<'a>,
+    /// The last chunk of the result. `at` is its next row.
+    chunk: Chunk<'a>,
+    at: usize,
+    /// How many rows the next chunk should have.
+    wanted: usize,
+    wanted_max: usize,
+}
+
+impl<'a> Columns<'a> {
+    pub(crate) fn open(
+        plan: &'a Plan,
+        chunks: Chunks,
+        graph: &'a Graph,
+        context: &mut Context<'a>,
+    ) -> Result<Self> {
+        let setting = Setting { graph, slots: plan.slots(), chunks };
+        let need = Need { slots: SlotSet::of(&plan.root().slots), takes_weights: false, takes_all: false };
+        let number = (plan.mode() == PlanMode::Profile).then_some(1);
+        let mut pipeline = Pipeline::of(&plan.root().input, number, need, setting, context)?;
+        pipeline.feed(Chunk::new(1));
+        let wanted_max = chunks.rows.get();
+        Ok(Columns { pipeline, chunk: Chunk::new(0), at: 0, wanted: FIRST_ROWS.min(wanted_max), wanted_max })
+    }
+
+    /// Writes the next row of the result. Returns false at the end.
+    pub(crate) fn next(&mut self, row: &mut [Value], context: &mut Context<'a>) -> Result<bool> {
+        if self.at == self.chunk.rows {
+            let Some(chunk) = self.pipeline.next(self.wanted, context)? else { return Ok(false) };
+            (self.chunk, self.at) = (chunk, 0);
+            self.wanted = (self.wanted * 2).min(self.wanted_max);
+        }
+        self.chunk.load(self.at, SlotSet::ALL, row);
+        self.at += 1;
+        Ok(true)
+    }
+}

@@ -1,0 +1,112 @@
+//! A chain of stages. Each stage is fed the chunks that the stage before it returns.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+
+use super::chunk::Chunk;
+use super::steps::{Need, Role, Step, chain};
+use super::{Result, Setting, stages};
+use crate::expression::Context;
+use crate::plan::Operator;
+
+/// An operator of the column runtime.
+pub(super) trait Stage<'a> {
+    /// Takes the next input. It is called only after `next` has returned None.
+    fn feed(&mut self, input: Chunk<'a>, context: &mut Context<'a>) -> Result<()>;
+
+    /// Returns about `wanted` rows, or None if the stage needs more input.
+    fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>>;
+
+    /// Returns how many more input rows can matter.
+    fn input_rows_max(&self) -> usize {
+        usize::MAX
+    }
+}
+
+pub(super) struct Pipeline<'a> {
+    pub(super) steps: Vec<Step<'a>>,
+    pub(super) setting: Setting<'a>,
+    stages: Vec<Box<dyn Stage<'a> + 'a>>,
+    /// The chunks that wait for the first stage.
+    pub(super) input: VecDeque<Chunk<'a>>,
+}
+
+impl<'a> Pipeline<'a> {
+    /// Builds the pipeline that ends with `operator`.
+    pub(super) fn of(
+        operator: &'a Operator,
+        number: Option<usize>,
+        need: Need,
+        setting: Setting<'a>,
+        context: &mut Context<'a>,
+    ) -> Result<Self> {
+        Self::new(chain(operator, number, need, setting.graph), setting, context)
+    }
+
+    pub(super) fn new(steps: Vec<Step<'a>>, setting: Setting<'a>, context: &mut Context<'a>) -> Result<Self> {
+        let stages = steps.iter().map(|step| stages::build(step, setting, context)).collect::<Result<_>>()?;
+        Ok(Pipeline { steps, setting, stages, input: VecDeque::new() })
+    }
+
+    pub(super) fn feed(&mut self, input: Chunk<'a>) {
+        self.input.push_back(input);
+    }
+
+    /// Returns about `wanted` rows, or None if all input is used up.
+    pub(super) fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+        let mut input = std::mem::take(&mut self.input);
+        let chunk = self.next_of(0..self.stages.len(), &mut input, wanted, context);
+        self.input = input;
+        chunk
+    }
+
+    /// Returns a chunk of full size, for a caller that reads all rows.
+    pub(super) fn next_full(&mut self, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+        self.next(self.setting.chunks.rows.get(), context)
+    }
+
+    /// Does the same as `next` with only some of the stages. The first of them reads `input`.
+    pub(super) fn next_of(
+        &mut self,
+        stages: Range<usize>,
+        input: &mut VecDeque<Chunk<'a>>,
+        wanted: usize,
+        context: &mut Context<'a>,
+    ) -> Result<Option<Chunk<'a>>> {
+        let Some(last) = stages.clone().next_back() else { return Ok(input.pop_front()) };
+        let mut asked = wanted;
+        loop {
+            if let Some(chunk) = self.run(last, context, |stage, context| stage.next(wanted, context))? {
+                context.steps(chunk.rows)?;
+                return Ok(Some(chunk));
+            }
+            asked = asked.min(self.stages[last].input_rows_max());
+            if asked == 0 {
+                return Ok(None);
+            }
+            let Some(chunk) = self.next_of(stages.start..last, input, asked, context)? else {
+                return Ok(None);
+            };
+            self.run(last, context, |stage, context| stage.feed(chunk, context).map(|()| None))?;
+            // If this input gives no row, the next one should be larger.
+            asked = (asked * 2).min(self.setting.chunks.rows.get());
+        }
+    }
+
+    /// Calls a stage, and measures the call if the plan is profiled.
+    fn run(
+        &mut self,
+        at: usize,
+        context: &mut Context<'a>,
+        work: impl FnOnce(&mut dyn Stage<'a>, &mut Context<'a>) -> Result<Option<Chunk<'a>>>,
+    ) -> Result<Option<Chunk<'a>>> {
+        let (step, stage) = (&self.steps[at], &mut *self.stages[at]);
+        let Some(number) = step.number else { return work(stage, context) };
+        context.profile_of(number).excludes_input = step.role() != Role::Source;
+        context.measure(
+            number,
+            |context| work(stage, context),
+            |chunk| chunk.as_ref().map_or(0, Chunk::total_weight),
+        )
+    }
+}

@@ -1,0 +1,215 @@
+//! The state of one aggregate function for all groups.
+//!
+//! Counts, extremes and sums of integers can be computed in parts and put together. All other results depend on
+//! the order of the rows, even a sum of floats. A part that is not the first therefore keeps their arguments, and
+//! they are added when the part is merged. So the result does not depend on the number of threads.
+
+use std::cmp::Ordering;
+
+use samyama_graph::Value;
+
+use crate::ExecError;
+use crate::columns::Result;
+use crate::columns::cell::Cell;
+use crate::columns::column::{Column, pick};
+use crate::columns::keys::Keys;
+use crate::expression::Context;
+use crate::functions::aggregation::Accumulator;
+use crate::functions::sum::Sum;
+use crate::plan::{self, AggregateFunction};
+
+/// Some rows for an aggregate: the group of each, and the values of the arguments.
+pub(super) struct Input<'a> {
+    pub(super) groups: Vec<u32>,
+    pub(super) arguments: Vec<Column<'a>>,
+}
+
+pub(super) struct Aggregate<'a> {
+    pub(super) plan: &'a plan::Aggregate,
+    states: States,
+    /// The pairs of a group and a value that a DISTINCT aggregate has had.
+    seen: Keys<'a>,
+    /// The rows that are added when this part is merged. None in the first part.
+    deferred: Option<Vec<Input<'a>>>,
+    charged_bytes: usize,
+}
+
+enum States {
+    Counts(Vec<u64>),
+    Sums(Vec<Sum>),
+    /// The ordering is `Less` for `min` and `Greater` for `max`.
+    Extremes(Vec<Value>, Ordering),
+    Others(Vec<Accumulator>),
+}
+
+impl<'a> Aggregate<'a> {
+    pub(super) fn new(plan: &'a plan::Aggregate, is_first: bool) -> Self {
+        use AggregateFunction as F;
+        let states = match plan.function {
+            F::CountStar | F::Count => States::Counts(Vec::new()),
+            F::Sum | F::Avg => States::Sums(Vec::new()),
+            F::Min => States::Extremes(Vec::new(), Ordering::Less),
+            F::Max => States::Extremes(Vec::new(), Ordering::Greater),
+            _ => States::Others(Vec::new()),
+        };
+        Aggregate {
+            plan,
+            states,
+            seen: Keys::default(),
+            deferred: (!is_first).then(Vec::new),
+            charged_bytes: 0,
+        }
+    }
+
+    fn charge(&mut self, bytes: usize, context: &mut Context<'a>) -> Result<()> {
+        self.charged_bytes += bytes;
+        context.memory.charge(bytes)
+    }
+
+    pub(super) fn add_groups(&mut self, count: usize, context: &mut Context<'a>) -> Result<()> {
+        fn grow<T>(states: &mut Vec<T>, count: usize, new: impl FnMut() -> T) -> usize {
+            states.resize_with(states.len() + count, new);
+            count * size_of::<T>()
+        }
+        let bytes = match &mut self.states {
+            States::Counts(counts) => grow(counts, count, || 0),
+            States::Sums(sums) => grow(sums, count, Sum::default),
+            States::Extremes(values, _) => grow(values, count, Value::default),
+            States::Others(others) => grow(others, count, || Accumulator::new(self.plan.function, false)),
+        };
+        self.charge(bytes, context)
+    }
+
+    pub(super) fn add(
+        &mut self,
+        mut input: Input<'a>,
+        mut weights: Option<&[u64]>,
+        context: &mut Context<'a>,
+    ) -> Result<()> {
+        let is_distinct = self.plan.distinct && !input.arguments.is_empty();
+        if is_distinct {
+            // A number of a group has 32 bits like an id, so a pair of a group and a node fits into one code.
+            let groups = Column::Nodes(input.groups.clone());
+            let inserted = self.seen.insert(&[&groups, &input.arguments[0]], input.groups.len());
+            if inserted.new.is_empty() {
+                return Ok(());
+            }
+            self.charge(inserted.bytes, context)?;
+            let arguments = input.arguments.iter().map(|column| column.pick(&inserted.new)).collect();
+            (input, weights) = (Input { groups: pick(&input.groups, &inserted.new), arguments }, None);
+        }
+        let rows = 0..input.groups.len();
+        let depends_on_earlier_rows = || match (&self.states, &input.arguments[..]) {
+            (States::Counts(_) | States::Extremes(..), _) | (States::Sums(_), [Column::Integers(_)]) => {
+                is_distinct
+            }
+            (States::Sums(_), [values]) => {
+                is_distinct
+                    || !rows.clone().all(|row| matches!(values.cell(row), Cell::Integer(_) | Cell::Null))
+            }
+            _ => true,
+        };
+        match &mut self.deferred {
+            Some(deferred) if depends_on_earlier_rows() => {
+                let bytes = rows.map(|row| input.arguments[0].bytes(row)).sum();
+                deferred.push(input);
+                self.charge(bytes, context)
+            }
+            _ => self.update(&input, weights, context),
+        }
+    }
+
+    fn update(
+        &mut self,
+        input: &Input<'a>,
+        weights: Option<&[u64]>,
+        context: &mut Context<'a>,
+    ) -> Result<()> {
+        let rows = input.groups.iter().map(|group| *group as usize).enumerate();
+        match (&mut self.states, &input.arguments[..]) {
+            (States::Counts(counts), []) if counts.len() == 1 && weights.is_none() => {
+                counts[0] = counts[0].saturating_add(input.groups.len() as u64);
+            }
+            (States::Counts(counts), arguments) => {
+                for (row, group) in
+                    rows.filter(|(row, _)| !arguments.first().is_some_and(|one| one.cell(*row).is_null()))
+                {
+                    counts[group] = counts[group].saturating_add(weights.map_or(1, |weights| weights[row]));
+                }
+            }
+            (States::Sums(sums), [Column::Integers(numbers)]) if sums.len() == 1 => {
+                sums[0].add_integers(
+                    numbers.iter().map(|number| i128::from(*number)).sum(),
+                    numbers.len() as i64,
+                );
+            }
+            (States::Sums(sums), arguments) => {
+                for (row, group) in rows {
+                    match arguments[0].cell(row) {
+                        Cell::Null => {}
+                        Cell::Integer(number) => sums[group].add_integers(number.into(), 1),
+                        Cell::Float(number) => sums[group].add_float(number),
+                        other => sums[group].add("sum", &other.as_value())?,
+                    }
+                }
+            }
+            (States::Extremes(values, wanted), arguments) => {
+                for (row, group) in rows {
+                    let (cell, best) = (arguments[0].cell(row), &mut values[group]);
+                    if !cell.is_null() && (best.is_null() || cell.order((&*best).into()) == *wanted) {
+                        *best = cell.to_value();
+                    }
+                }
+            }
+            (States::Others(others), arguments) => {
+                for (row, group) in rows {
+                    let second = arguments.get(1).map_or(Value::Null, |column| column.value(row));
+                    others[group].add(&[arguments[0].value(row), second], context)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a later part. `groups` has the number here for each of its groups.
+    pub(super) fn merge(
+        &mut self,
+        part: Aggregate<'a>,
+        groups: &[u32],
+        context: &mut Context<'a>,
+    ) -> Result<()> {
+        let whole = |arguments| Input { groups: groups.to_vec(), arguments };
+        match (&mut self.states, part.states) {
+            (_, States::Counts(counts)) => self.update(&whole(Vec::new()), Some(&counts), context)?,
+            (_, States::Extremes(values, _)) => {
+                self.update(&whole(vec![Column::Values(values)]), None, context)?
+            }
+            (States::Sums(own), States::Sums(sums)) => {
+                groups.iter().zip(sums).for_each(|(group, sum)| own[*group as usize].add_integers_of(&sum));
+            }
+            _ => {}
+        }
+        for input in part.deferred.into_iter().flatten() {
+            context.steps(input.groups.len())?;
+            self.add(Input { groups: pick(groups, &input.groups), ..input }, None, context)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the result of each group.
+    pub(super) fn finish(self, context: &mut Context<'a>) -> Result<Column<'a>> {
+        context.memory.release(self.charged_bytes);
+        match self.states {
+            States::Counts(counts) => {
+                let counts: Option<_> = counts.into_iter().map(|count| i64::try_from(count).ok()).collect();
+                counts.map(Column::Integers).ok_or_else(|| ExecError::integer_overflow("count(*)"))
+            }
+            States::Sums(sums) if self.plan.function == AggregateFunction::Avg => {
+                sums.into_iter().map(Sum::average).collect()
+            }
+            States::Sums(sums) => sums.into_iter().map(Sum::total).collect(),
+            States::Extremes(values, _) => Ok(values.into_iter().collect()),
+            States::Others(others) => others.into_iter().map(|one| one.finish(context)).collect(),
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! Groups rows by their keys, for an Aggregation or a Distinct.
+
+use super::Sink;
+use super::aggregate::{Aggregate, Input};
+use crate::columns::chunk::Chunk;
+use crate::columns::column::Column;
+use crate::columns::formula::Formula;
+use crate::columns::keys::Keys;
+use crate::columns::steps::{Need, Step};
+use crate::columns::{Result, Setting};
+use crate::expression::Context;
+use crate::plan::{self, AggregateFunction, Operator};
+
+pub(in crate::columns) struct Grouping<'a> {
+    key_slots: &'a [u32],
+    keys: Vec<Formula<'a>>,
+    /// The arguments of each aggregate.
+    arguments: Vec<Vec<Formula<'a>>>,
+    groups: Groups<'a>,
+    charged_bytes: usize,
+}
+
+pub(in crate::columns) struct Groups<'a> {
+    keys: Keys<'a>,
+    aggregates: Vec<Aggregate<'a>>,
+}
+
+fn aggregates_of(operator: &Operator) -> &[plan::Aggregate] {
+    if let Operator::Aggregation(o) = operator { &o.aggregates } else { &[] }
+}
+
+impl<'a> Grouping<'a> {
+    /// Returns the group of each row, and creates the groups that are new.
+    fn groups_of(&mut self, keys: &[Column<'a>], rows: usize, context: &mut Context<'a>) -> Result<Vec<u32>> {
+        if rows == 0 {
+            return Ok(Vec::new());
+        }
+        let is_one = keys.iter().all(|key| matches!(key, Column::Same(_)));
+        let inserted = self.groups.keys.insert(&Vec::from_iter(keys), if is_one { 1 } else { rows });
+        self.charged_bytes += inserted.bytes;
+        context.memory.charge(inserted.bytes)?;
+        for aggregate in &mut self.groups.aggregates {
+            aggregate.add_groups(inserted.new.len(), context)?;
+        }
+        Ok(if is_one { vec![inserted.numbers[0]; rows] } else { inserted.numbers })
+    }
+}
+
+impl<'a> Sink<'a> for Grouping<'a> {
+    type Part = Groups<'a>;
+
+    fn new(step: &Step<'a>, is_first: bool, setting: Setting<'a>, context: &mut Context<'a>) -> Result<Self> {
+        let (key_slots, keys) = match step.operator {
+            Operator::Aggregation(o) => (&o.key_slots, Formula::compile_all(&o.keys, setting, context)?),
+            Operator::Distinct(o) => {
+                (&o.slots, o.slots.iter().map(|slot| Formula::slot(*slot, setting)).collect())
+            }
+            other => unreachable!("{} does not group rows", other.name()),
+        };
+        let plans = aggregates_of(step.operator).iter();
+        let aggregates = plans.clone().map(|plan| Aggregate::new(plan, is_first)).collect();
+        let arguments = plans
+            .map(|plan| Formula::compile_all(&plan.arguments, setting, context))
+            .collect::<Result<_>>()?;
+        let groups = Groups { keys: Keys::default(), aggregates };
+        let mut grouping = Grouping { key_slots, keys, arguments, groups, charged_bytes: 0 };
+        if key_slots.is_empty() {
+            // Without keys there is one group, even without rows.
+            grouping.groups_of(&[], 1, context)?;
+        }
+        Ok(grouping)
+    }
+
+    fn need(step: &Step<'a>) -> Need {
+        use AggregateFunction as F;
+        // Weights lose the order of repeated rows. A list depends on it, and so does a sum of floats.
+        let ignores_order = |one: &plan::Aggregate| {
+            one.distinct || matches!(one.function, F::CountStar | F::Count | F::Min | F::Max)
+        };
+        let takes_weights = aggregates_of(step.operator).iter().all(ignores_order);
+        Need { slots: step.operator.slots_used(), takes_weights, takes_all: true }
+    }
+
+    fn add(&mut self, chunk: &Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
+        let keys = Formula::evaluate_all(&mut self.keys, chunk, context)?;
+        let groups = self.groups_of(&keys, chunk.rows, context)?;
+        for (aggregate, formulas) in self.groups.aggregates.iter_mut().zip(&mut self.arguments) {
+            let arguments = Formula::evaluate_all(formulas, chunk, context)?;
+            aggregate.add(Input { groups: groups.clone(), arguments }, chunk.weights.as_deref(), context)?;
+        }
+        Ok(())
+    }
+
+    fn into_part(self) -> Groups<'a> {
+        self.groups
+    }
+
+    fn merge(&mut self, part: Groups<'a>, context: &mut Context<'a>) -> Result<()> {
+        let groups = self.groups_of(&part.keys.columns, part.keys.len(), context)?;
+        let mut pairs = self.groups.aggregates.iter_mut().zip(part.aggregates);
+        pairs.try_for_each(|(own, other)| own.merge(other, &groups, context))
+    }
+
+    fn finish(self, context: &mut Context<'a>) -> Result<(Chunk<'a>, usize)> {
+        let mut result = Chunk::new(self.groups.keys.len());
+        self.key_slots
+            .iter()
+            .zip(self.groups.keys.columns)
+            .for_each(|(slot, column)| result.set(*slot, column));
+        for aggregate in self.groups.aggregates {
+            result.set(aggregate.plan.slot, aggregate.finish(context)?);
+        }
+        Ok((result, self.charged_bytes))
+    }
+}

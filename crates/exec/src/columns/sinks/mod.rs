@@ -1,0 +1,85 @@
+//! The operators of the column runtime that read all their input before they return a row.
+
+mod aggregate;
+mod grouping;
+mod parallel;
+mod sorting;
+
+pub(super) use self::grouping::Grouping;
+pub(super) use self::sorting::Sorting;
+use super::chunk::{Chunk, positions};
+use super::pipeline::{Pipeline, Stage};
+use super::stages::Built;
+use super::steps::{Need, Step};
+use super::{Result, Setting};
+use crate::expression::Context;
+use crate::plan::{Operator, SlotSet};
+
+/// Collects chunks. Several threads can each fill a sink with a stretch of the input.
+pub(super) trait Sink<'a>: Sized {
+    /// What a sink has collected, without its compiled expressions.
+    type Part: Send;
+
+    /// `is_first` is false if other rows come before those that this sink gets.
+    fn new(step: &Step<'a>, is_first: bool, setting: Setting<'a>, context: &mut Context<'a>) -> Result<Self>;
+
+    /// Returns what the sink needs from its input.
+    fn need(step: &Step<'a>) -> Need;
+
+    fn add(&mut self, chunk: &Chunk<'a>, context: &mut Context<'a>) -> Result<()>;
+
+    fn into_part(self) -> Self::Part;
+
+    /// Has the same result as adding the rows from which the part was made.
+    fn merge(&mut self, part: Self::Part, context: &mut Context<'a>) -> Result<()>;
+
+    /// Returns all rows of the result, and the memory that is still charged for them.
+    fn finish(self, context: &mut Context<'a>) -> Result<(Chunk<'a>, usize)>;
+}
+
+/// The stage that fills a sink, and then returns its result in chunks.
+struct Collected<'a, S> {
+    step: Step<'a>,
+    /// The input and the sink, until they have run.
+    work: Option<(Pipeline<'a>, S)>,
+    result: Chunk<'a>,
+    charged_bytes: usize,
+    at: usize,
+}
+
+pub(super) fn stage<'a, S: Sink<'a> + 'a>(
+    step: &Step<'a>,
+    input: &'a Operator,
+    setting: Setting<'a>,
+    context: &mut Context<'a>,
+) -> Built<'a> {
+    let input = Pipeline::of(input, step.number_of(0), S::need(step), setting, context)?;
+    let work = Some((input, S::new(step, true, setting, context)?));
+    Ok(Box::new(Collected { step: step.clone(), work, result: Chunk::default(), charged_bytes: 0, at: 0 }))
+}
+
+impl<'a, S: Sink<'a>> Stage<'a> for Collected<'a, S> {
+    fn feed(&mut self, input: Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
+        let Some((mut pipeline, mut sink)) = self.work.take() else {
+            unreachable!("a sink is never inside a subquery that runs for chunks, so it is fed once");
+        };
+        pipeline.feed(input);
+        parallel::fill(&mut sink, &self.step, &mut pipeline, context)?;
+        (self.result, self.charged_bytes) = sink.finish(context)?;
+        Ok(())
+    }
+
+    fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+        if self.at >= self.result.rows {
+            self.result = Chunk::default();
+            context.memory.release(std::mem::take(&mut self.charged_bytes));
+            return Ok(None);
+        }
+        if self.at == 0 && self.result.rows <= wanted {
+            return Ok(Some(std::mem::take(&mut self.result)));
+        }
+        let rows = positions(self.at..self.result.rows.min(self.at + wanted));
+        self.at += rows.len();
+        Ok(Some(self.result.pick(&rows, SlotSet::ALL)))
+    }
+}

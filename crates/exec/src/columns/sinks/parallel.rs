@@ -1,0 +1,284 @@
+//! Fills a sink from its pipeline, on several threads if the work is large and a core is free.
+//!
+//! The pipeline is cut in two. The statement's own thread runs the lower stages and divides their rows into
+//! *morsels*. It then runs the upper stages for the morsels from the first one on. A thread without work takes the
+//! second half of the morsels that another thread has left, and fills a sink of its own from them.
+//!
+//! At the end the sinks are merged in the order of their morsels, so the result is that of a single thread. If a
+//! helper fails, for whatever reason, the statement's own thread runs its morsels again.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use super::Sink;
+use crate::columns::chunk::{Chunk, positions};
+use crate::columns::column::Column;
+use crate::columns::pipeline::Pipeline;
+use crate::columns::steps::{Role, Step};
+use crate::columns::{Result, Setting};
+use crate::expression::{Context, Fork};
+use crate::plan::{Operator, SlotSet, Threads};
+use crate::profile::ProfileEntry;
+use crate::{CancelFlag, SpareCores};
+
+/// Rows are divided into at least this many morsels, so that threads end at about the same time.
+const MORSELS_MIN: usize = 64;
+/// The lower stages run ahead by at most this many chunks.
+const ROUND_CHUNKS_MAX: usize = 1_024;
+/// A chunk with computed values can be large, so it counts as this many.
+const COMPUTED_CHUNK_WEIGHT: usize = 128;
+/// A cheap filter is applied before the rows are divided if there are no more chunks than this.
+const FILTERED_CHUNKS_MAX: usize = 16;
+/// Starting a thread is worth its price if the morsels that are left would take this long.
+const WORK_MIN: Duration = Duration::from_micros(600);
+
+pub(super) fn fill<'a, S: Sink<'a>>(
+    sink: &mut S,
+    step: &Step<'a>,
+    pipeline: &mut Pipeline<'a>,
+    context: &mut Context<'a>,
+) -> Result<()> {
+    let (chunks, stages) = (pipeline.setting.chunks, pipeline.steps.len());
+    let may_share = context.limits.may_wait && chunks.threads != Threads::One;
+    let mut input = std::mem::take(&mut pipeline.input);
+    let Some(cores) =
+        context.statement.services.filter(|_| may_share).and_then(|services| services.spare_cores())
+    else {
+        return run(sink, pipeline, 0, input, context);
+    };
+    let mut lower =
+        0..pipeline.steps.iter().rposition(|step| step.role() != Role::EachRow).map_or(0, |at| at + 1);
+    loop {
+        let (mut round, mut weight) = (Vec::new(), 0);
+        while weight < ROUND_CHUNKS_MAX
+            && let Some(chunk) = pipeline.next_of(lower.clone(), &mut input, chunks.rows.get(), context)?
+        {
+            let is_computed = |column: &Column<'_>| match column {
+                Column::Same(_) => column.bytes(0) > 1_024,
+                _ => matches!(column, Column::Values(_)),
+            };
+            weight += if chunk.columns.iter().any(|(_, column)| is_computed(column)) {
+                COMPUTED_CHUNK_WEIGHT
+            } else {
+                1
+            };
+            round.push(chunk);
+        }
+        let (rows, is_last) =
+            (round.iter().map(|chunk| chunk.rows).sum::<usize>(), weight < ROUND_CHUNKS_MAX);
+        if is_last && lower.end < stages {
+            let is_filtered = matches!(pipeline.steps[lower.end].operator, Operator::Filter(o) if !o.predicate.has_subplan());
+            // Too few rows cannot be divided evenly. The next stage may make more of them.
+            if rows <= chunks.rows.get().div_ceil(32) || (is_filtered && round.len() <= FILTERED_CHUNKS_MAX) {
+                (input, lower) = (round.into(), lower.end..lower.end + 1);
+                continue;
+            }
+        }
+        Round { morsels: morsels(round, rows), step, cut: lower.end, cores }.run(sink, pipeline, context)?;
+        if is_last {
+            return Ok(());
+        }
+    }
+}
+
+/// Runs the stages from `cut` on for some input, and adds their rows to the sink.
+fn run<'a, S: Sink<'a>>(
+    sink: &mut S,
+    pipeline: &mut Pipeline<'a>,
+    cut: usize,
+    mut input: VecDeque<Chunk<'a>>,
+    context: &mut Context<'a>,
+) -> Result<()> {
+    let wanted = pipeline.setting.chunks.rows.get();
+    while let Some(chunk) = pipeline.next_of(cut..pipeline.steps.len(), &mut input, wanted, context)? {
+        context.steps(chunk.rows)?;
+        sink.add(&chunk, context)?;
+    }
+    Ok(())
+}
+
+fn morsels(chunks: Vec<Chunk<'_>>, rows: usize) -> Vec<Chunk<'_>> {
+    let (size, mut morsels) = (rows.div_ceil(MORSELS_MIN), Vec::new());
+    for chunk in chunks {
+        if chunk.rows <= size {
+            morsels.push(chunk);
+        } else {
+            morsels.extend(positions(0..chunk.rows).chunks(size).map(|rows| chunk.pick(rows, SlotSet::ALL)));
+        }
+    }
+    morsels
+}
+
+/// The morsels that the lower stages have made at one time.
+struct Round<'r, 'a> {
+    morsels: Vec<Chunk<'a>>,
+    /// The step of the sink.
+    step: &'r Step<'a>,
+    /// The position of the first upper stage.
+    cut: usize,
+    cores: &'a dyn SpareCores,
+}
+
+/// What the threads of a round share.
+struct Shared<'a, P> {
+    fork: Fork<'a>,
+    steps: Vec<Step<'a>>,
+    setting: Setting<'a>,
+    /// The stretches of morsels that are still to be done. Each belongs to one sink.
+    stretches: Mutex<Vec<Range<usize>>>,
+    done: Mutex<Vec<Done<P>>>,
+}
+
+/// A sink that was filled from a stretch of morsels.
+struct Done<P> {
+    morsels: Range<usize>,
+    part: P,
+    hits: u64,
+    profile: Vec<ProfileEntry>,
+}
+
+/// No code that can panic runs while one of these locks is held.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl<P> Shared<'_, P> {
+    fn next_morsel(&self, stretch: usize) -> Option<usize> {
+        lock(&self.stretches)[stretch].next()
+    }
+
+    /// Makes a new stretch of the second half of the longest one, and returns its number.
+    fn split(&self) -> Option<usize> {
+        let mut stretches = lock(&self.stretches);
+        let longest = stretches
+            .iter_mut()
+            .max_by_key(|stretch| stretch.len())
+            .filter(|stretch| stretch.start < stretch.end)?;
+        let half = longest.start + longest.len() / 2..longest.end;
+        longest.end = half.start;
+        stretches.push(half);
+        Some(stretches.len() - 1)
+    }
+}
+
+/// Ends the helpers if the statement's own thread fails or panics.
+struct StopOnDrop(CancelFlag);
+
+impl Drop for StopOnDrop {
+    fn drop(&mut self) {
+        self.0.raise();
+    }
+}
+
+impl<'a> Round<'_, 'a> {
+    fn run<S: Sink<'a>>(
+        &self,
+        sink: &mut S,
+        pipeline: &mut Pipeline<'a>,
+        context: &mut Context<'a>,
+    ) -> Result<()> {
+        let (began, count, mut at) = (Instant::now(), self.morsels.len(), 0);
+        while at < count {
+            let is_large = pipeline.setting.chunks.threads == Threads::AtOnce
+                || (began.elapsed() > WORK_MIN / 8
+                    && began.elapsed() * (count - at) as u32 > WORK_MIN * at as u32);
+            if is_large && let helpers @ 1.. = self.cores.free().min(count - at - 1) {
+                return self.share(at, helpers, sink, pipeline, context);
+            }
+            self.run_here(at..at + 1, sink, pipeline, context)?;
+            at += 1;
+        }
+        Ok(())
+    }
+
+    fn run_here<S: Sink<'a>>(
+        &self,
+        morsels: Range<usize>,
+        sink: &mut S,
+        pipeline: &mut Pipeline<'a>,
+        context: &mut Context<'a>,
+    ) -> Result<()> {
+        run(sink, pipeline, self.cut, self.morsels[morsels].iter().cloned().collect(), context)
+    }
+
+    /// Runs the morsels from `at` on together with some helpers.
+    fn share<S: Sink<'a>>(
+        &self,
+        mut at: usize,
+        helpers: usize,
+        sink: &mut S,
+        pipeline: &mut Pipeline<'a>,
+        context: &mut Context<'a>,
+    ) -> Result<()> {
+        let shared = &Shared {
+            fork: context.fork(pipeline.setting.graph, helpers + 1),
+            steps: pipeline.steps[self.cut..].to_vec(),
+            setting: pipeline.setting,
+            stretches: Mutex::new(std::iter::once(at..self.morsels.len()).collect()),
+            done: Mutex::default(),
+        };
+        let times: Vec<Duration> = std::thread::scope(|scope| -> Result<_> {
+            let _stop = StopOnDrop(shared.fork.stop.clone());
+            let start = |stretch| {
+                let thread = std::thread::Builder::new().name("samyama-helper".into());
+                thread
+                    .spawn_scoped(scope, move || self.cores.run(&|| self.help::<S>(Some(stretch), shared)))
+                    .ok()
+            };
+            let threads: Vec<_> = (0..helpers).filter_map(|_| start(shared.split()?)).collect();
+            while let Some(morsel) = shared.next_morsel(0) {
+                at = morsel + 1;
+                self.run_here(morsel..at, sink, pipeline, context)?;
+            }
+            self.help::<S>(shared.split(), shared);
+            Ok(threads.into_iter().filter_map(|thread| thread.join().ok()?).collect())
+        })?;
+        context.statement.helpers = context.statement.helpers.max(times.len());
+        if let Some(number) = self.step.number {
+            context.profile_of(number).time += times.into_iter().sum();
+        }
+        let mut parts = std::mem::take(&mut *lock(&shared.done));
+        parts.sort_unstable_by_key(|done| done.morsels.start);
+        for done in parts {
+            self.run_here(at..done.morsels.start, sink, pipeline, context)?;
+            sink.merge(done.part, context)?;
+            context.add_measurements(done.hits, &done.profile);
+            at = done.morsels.end;
+        }
+        self.run_here(at..self.morsels.len(), sink, pipeline, context)
+    }
+
+    /// Fills sinks from one stretch after the other, until none is left or one fails.
+    fn help<S: Sink<'a>>(&self, mut stretch: Option<usize>, shared: &Shared<'a, S::Part>) {
+        let mut context = shared.fork.context();
+        while let Some(own) = stretch
+            && self.fill_part::<S>(own, shared, &mut context).is_ok()
+        {
+            stretch = shared.split();
+        }
+    }
+
+    fn fill_part<S: Sink<'a>>(
+        &self,
+        stretch: usize,
+        shared: &Shared<'a, S::Part>,
+        context: &mut Context<'a>,
+    ) -> Result<()> {
+        let mut pipeline = Pipeline::new(shared.steps.clone(), shared.setting, context)?;
+        let mut sink = S::new(self.step, false, shared.setting, context)?;
+        let mut morsels = None;
+        while let Some(morsel) = shared.next_morsel(stretch) {
+            run(&mut sink, &mut pipeline, 0, [self.morsels[morsel].clone()].into(), context)?;
+            morsels.get_or_insert(morsel..morsel).end += 1;
+        }
+        if let Some(morsels) = morsels {
+            let (hits, profile) =
+                (std::mem::take(&mut context.statement.hits), std::mem::take(&mut context.statement.profile));
+            let done = Done { morsels, part: sink.into_part(), hits, profile };
+            lock(&shared.done).push(done);
+        }
+        Ok(())
+    }
+}

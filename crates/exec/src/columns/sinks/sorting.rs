@@ -1,0 +1,160 @@
+//! Sorts rows, stably. With a limit, rows that cannot be among the first ones are dropped as they come.
+
+use std::cmp::Ordering;
+
+use samyama_graph::Value;
+
+use super::Sink;
+use crate::columns::cell::Cell;
+use crate::columns::chunk::{Chunk, append, positions, select};
+use crate::columns::column::Column;
+use crate::columns::formula::Formula;
+use crate::columns::stages::count;
+use crate::columns::steps::{Need, Step};
+use crate::columns::{Result, Setting};
+use crate::expression::Context;
+use crate::plan::{Operator, SlotSet};
+
+pub(in crate::columns) struct Sorting<'a> {
+    formulas: Vec<Formula<'a>>,
+    descending: &'a [bool],
+    limit: usize,
+    slots: SlotSet,
+    kept: Kept<'a>,
+    /// `limit` rows are known whose first key is not behind this value.
+    bound: Option<Value>,
+    charged_bytes: usize,
+}
+
+/// Rows with their sort keys.
+pub(in crate::columns) struct Kept<'a> {
+    rows: Chunk<'a>,
+    keys: Vec<Column<'a>>,
+}
+
+impl Kept<'_> {
+    fn new(slots: SlotSet, keys: usize) -> Self {
+        Kept { rows: Chunk::empty(slots), keys: vec![Column::default(); keys] }
+    }
+}
+
+/// Returns a number for each value, so that a value with a smaller number comes first. Only values with equal
+/// numbers still have to be compared.
+fn ranks(column: &Column<'_>, rows: usize) -> Vec<u64> {
+    let of_integer = |number: i64| number as u64 ^ 1 << 63;
+    let of_string = |row| match column.cell(row) {
+        Cell::String(text) => {
+            Some(u64::from_be_bytes(std::array::from_fn(|at| text.as_bytes().get(at).copied().unwrap_or(0))))
+        }
+        Cell::Null => Some(u64::MAX),
+        _ => None,
+    };
+    match column {
+        Column::Integers(numbers) => numbers.iter().map(|number| of_integer(*number)).collect(),
+        _ => (0..rows).map(of_string).collect::<Option<_>>().unwrap_or_else(|| vec![0; rows]),
+    }
+}
+
+impl<'a> Sorting<'a> {
+    /// Returns the positions of the first `limit` rows, in sorted order.
+    fn first_rows(&self, keys: &[Column<'a>], rows: usize) -> Vec<u32> {
+        let Some(first) = keys.first() else { return positions(0..rows.min(self.limit)) };
+        let flip = if self.descending[0] { u64::MAX } else { 0 };
+        let mut ranked: Vec<_> =
+            ranks(first, rows).into_iter().map(|rank| rank ^ flip).zip(0_u32..).collect();
+        let by_keys = |a: u32, b: u32| {
+            let mut orderings = keys.iter().zip(self.descending).map(|(key, descending)| {
+                let ordering = key.cell(a as usize).order(key.cell(b as usize));
+                if *descending { ordering.reverse() } else { ordering }
+            });
+            orderings.find(|ordering| ordering.is_ne()).unwrap_or(a.cmp(&b))
+        };
+        let compare = |a: &(u64, u32), b: &(u64, u32)| a.0.cmp(&b.0).then_with(|| by_keys(a.1, b.1));
+        if self.limit < rows {
+            ranked.select_nth_unstable_by(self.limit, compare);
+            ranked.truncate(self.limit);
+        }
+        ranked.sort_unstable_by(compare);
+        ranked.into_iter().map(|(_, row)| row).collect()
+    }
+
+    /// Keeps those of the rows that can be among the first ones.
+    fn keep(&mut self, rows: &Chunk<'a>, keys: &[Column<'a>], context: &mut Context<'a>) -> Result<()> {
+        let taken =
+            if rows.rows > self.limit { self.first_rows(keys, rows.rows) } else { positions(0..rows.rows) };
+        if let (Some(last), Some(key)) = (taken.last().filter(|_| rows.rows > self.limit), keys.first()) {
+            self.bound = Some(key.value(*last as usize));
+        }
+        let mut bytes = self.kept.rows.append(rows, &taken) + taken.len() * size_of::<(u64, u32)>();
+        bytes +=
+            self.kept.keys.iter_mut().zip(keys).map(|(own, key)| append(own, key, &taken)).sum::<usize>();
+        self.charged_bytes += bytes;
+        context.memory.charge(bytes)?;
+        if self.kept.rows.rows > self.limit.saturating_mul(2) {
+            let all = std::mem::replace(&mut self.kept, Kept::new(self.slots, keys.len()));
+            context.memory.release(std::mem::take(&mut self.charged_bytes));
+            return self.keep(&all.rows, &all.keys, context);
+        }
+        Ok(())
+    }
+}
+
+impl<'a> Sink<'a> for Sorting<'a> {
+    type Part = Kept<'a>;
+
+    fn new(step: &Step<'a>, _: bool, setting: Setting<'a>, context: &mut Context<'a>) -> Result<Self> {
+        let Operator::Sort(plan) = step.operator else { unreachable!("only a Sort sorts rows") };
+        let slots = step.slots_from(&plan.input);
+        Ok(Sorting {
+            formulas: Formula::compile_all(&plan.keys, setting, context)?,
+            descending: &plan.descending,
+            limit: plan
+                .limit
+                .as_ref()
+                .map_or(Ok(usize::MAX), |limit| count(limit, "LIMIT", setting, context))?,
+            slots,
+            kept: Kept::new(slots, plan.keys.len()),
+            bound: None,
+            charged_bytes: 0,
+        })
+    }
+
+    fn need(step: &Step<'a>) -> Need {
+        Need { slots: step.need.slots | step.operator.slots_used(), takes_weights: false, takes_all: true }
+    }
+
+    fn add(&mut self, chunk: &Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
+        let (Some(bound), [first, others @ ..]) = (&self.bound, &mut self.formulas[..]) else {
+            let keys = Formula::evaluate_all(&mut self.formulas, chunk, context)?;
+            return self.keep(chunk, &keys, context);
+        };
+        let first = first.evaluate(chunk, context)?;
+        let behind = if self.descending[0] { Ordering::Less } else { Ordering::Greater };
+        let candidates = match (&*first, Cell::from(bound)) {
+            (Column::Integers(numbers), Cell::Integer(bound)) => {
+                select(chunk.rows, |row| numbers[row].cmp(&bound) != behind)
+            }
+            (first, bound) => select(chunk.rows, |row| first.cell(row).order(bound) != behind),
+        };
+        if candidates.is_empty() {
+            return Ok(());
+        }
+        let rows = chunk.pick(&candidates, SlotSet::ALL);
+        let mut keys = Formula::evaluate_all(others, &rows, context)?;
+        keys.insert(0, first.pick(&candidates));
+        self.keep(&rows, &keys, context)
+    }
+
+    fn into_part(self) -> Kept<'a> {
+        self.kept
+    }
+
+    fn merge(&mut self, part: Kept<'a>, context: &mut Context<'a>) -> Result<()> {
+        self.keep(&part.rows, &part.keys, context)
+    }
+
+    fn finish(self, _: &mut Context<'a>) -> Result<(Chunk<'a>, usize)> {
+        let sorted = self.first_rows(&self.kept.keys, self.kept.rows.rows);
+        Ok((self.kept.rows.pick(&sorted, SlotSet::ALL), self.charged_bytes))
+    }
+}

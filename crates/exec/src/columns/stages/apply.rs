@@ -1,0 +1,114 @@
+//! Runs the right side of an Apply or OptionalApply for a whole chunk at once.
+
+use super::Built;
+use crate::columns::cell::NONE;
+use crate::columns::chunk::{Chunk, positions};
+use crate::columns::column::Column;
+use crate::columns::pipeline::{Pipeline, Stage};
+use crate::columns::steps::{Need, Step};
+use crate::columns::{Result, Setting};
+use crate::expression::Context;
+use crate::plan::{Operator, SlotSet};
+
+struct Apply<'a> {
+    right: Pipeline<'a>,
+    is_optional: bool,
+    /// The slots that the right side gets, those that it returns, and those that go past it.
+    used: SlotSet,
+    written: SlotSet,
+    passed: SlotSet,
+    input: Chunk<'a>,
+    /// All input rows before this one have been returned at least once.
+    unanswered: u32,
+}
+
+/// With `optional`, an input row without a match is returned once, with null in these slots.
+pub(super) fn build<'a>(
+    right: &'a Operator,
+    optional: Option<&[u32]>,
+    step: &Step<'a>,
+    setting: Setting<'a>,
+    context: &mut Context<'a>,
+) -> Built<'a> {
+    let written =
+        optional.map_or_else(|| step.slots_from(right), |slots| SlotSet::of(slots) & step.need.slots);
+    Ok(Box::new(Apply {
+        right: Pipeline::of(
+            right,
+            step.number_of(1),
+            Need { slots: written, ..step.need },
+            setting,
+            context,
+        )?,
+        is_optional: optional.is_some(),
+        used: right.over_tree(Operator::slots_used) | written,
+        written,
+        passed: step.need.slots - written,
+        input: Chunk::default(),
+        unanswered: 0,
+    }))
+}
+
+impl<'a> Apply<'a> {
+    /// Adds a row of nulls for each input row that the matches have passed over.
+    fn with_nulls(&mut self, matches: Chunk<'a>) -> Chunk<'a> {
+        let (mut origins, mut rows) = (Vec::with_capacity(matches.rows), Vec::with_capacity(matches.rows));
+        for (row, origin) in matches.origins.iter().flatten().enumerate() {
+            for without_match in self.unanswered..*origin {
+                origins.push(without_match);
+                rows.push(NONE);
+            }
+            origins.push(*origin);
+            rows.push(row as u32);
+            self.unanswered = origin + 1;
+        }
+        if rows.len() == matches.rows {
+            return matches;
+        }
+        let weigh = |weights: &Vec<u64>| {
+            rows.iter().map(|row| weights.get(*row as usize).copied().unwrap_or(1)).collect()
+        };
+        Chunk {
+            rows: rows.len(),
+            columns: matches
+                .columns
+                .iter()
+                .map(|(slot, column)| (*slot, column.pick_or_null(&rows)))
+                .collect(),
+            weights: matches.weights.as_ref().map(weigh),
+            origins: Some(origins),
+        }
+    }
+
+    /// Returns rows of nulls for the input rows behind the last match.
+    fn last_nulls(&mut self) -> Chunk<'a> {
+        let origins = positions(self.unanswered as usize..self.input.rows);
+        self.unanswered = self.input.rows as u32;
+        let columns =
+            self.written.iter().map(|slot| (slot, Column::Nodes(vec![NONE; origins.len()]))).collect();
+        Chunk { rows: origins.len(), columns, weights: None, origins: Some(origins) }
+    }
+}
+
+impl<'a> Stage<'a> for Apply<'a> {
+    fn feed(&mut self, input: Chunk<'a>, _: &mut Context<'a>) -> Result<()> {
+        self.right.feed(input.as_arguments(self.used));
+        (self.input, self.unanswered) = (input, 0);
+        Ok(())
+    }
+
+    fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+        let mut right = match self.right.next(wanted, context)?.map(|chunk| chunk.only(self.written)) {
+            Some(matches) if self.is_optional => self.with_nulls(matches),
+            Some(matches) => matches,
+            None if self.is_optional && (self.unanswered as usize) < self.input.rows => self.last_nulls(),
+            None => return Ok(None),
+        };
+        let mut chunk = self.input.repeat(&right.origins.unwrap_or_default(), self.passed);
+        chunk.columns.append(&mut right.columns);
+        if let Some(weights) = right.weights {
+            chunk.weigh(weights);
+        }
+        Ok(Some(chunk))
+    }
+}

@@ -1,0 +1,222 @@
+//! Follows one relationship from each node of a column.
+//!
+//! If nobody needs the relationships or the nodes that they lead to, they are only counted, and the number
+//! becomes the weight of the input row.
+
+use samyama_graph::{Adjacent, Graph, NodeId, RelationshipId};
+
+use crate::columns::Result;
+use crate::columns::cell::{Cell, NONE};
+use crate::columns::chunk::Chunk;
+use crate::columns::column::Column;
+use crate::columns::pipeline::Stage;
+use crate::columns::steps::Need;
+use crate::expression::Context;
+use crate::operators::{Sides, add_relationships, type_ids};
+use crate::plan::{self, SlotSet};
+
+/// The neighbours of a node are marked if at least this many rows in a row ask about the node.
+const RUN_ROWS_MIN: usize = 8;
+/// Marking this many neighbours takes as long as one search.
+const MARKS_PER_SEARCH: u64 = 32;
+
+pub(super) struct Expand<'a> {
+    plan: &'a plan::Expand,
+    graph: &'a Graph,
+    sides: Sides,
+    needed: SlotSet,
+    is_counted: bool,
+    input: Chunk<'a>,
+    /// The nodes of the input. `to` is empty unless both ends are bound.
+    from: Vec<u32>,
+    to: Vec<u32>,
+    /// The next input row.
+    at: usize,
+    /// The relationships that the current input row must not use again.
+    used: Vec<RelationshipId>,
+    /// The relationships that were found, and the input row of each. `returned` of them were passed on.
+    found: Vec<Adjacent>,
+    parents: Vec<u32>,
+    returned: usize,
+    marks: Marks,
+}
+
+/// A bitmap that has a bit for each neighbour of one node. Several ids share a bit.
+///
+/// A query for cycles asks about many pairs of nodes with one node in common. Few of them are neighbours, and
+/// the bitmap rules out the others without a search.
+#[derive(Default)]
+struct Marks {
+    words: Vec<u64>,
+    /// The node, and whether it is the one in `from`.
+    of: Option<(u32, bool)>,
+}
+
+impl Marks {
+    const WORDS: usize = 256;
+
+    #[inline]
+    fn place(id: u64) -> (usize, u64) {
+        ((id / 64) as usize % Self::WORDS, 1 << (id % 64))
+    }
+
+    fn fill(&mut self, node: NodeId, sides: &Sides, graph: &Graph) {
+        self.words.clear();
+        self.words.resize(Self::WORDS, 0);
+        sides.for_each(graph, node, |entries| {
+            for (word, bit) in entries.iter().map(|entry| Self::place(entry.neighbour().0)) {
+                self.words[word] |= bit;
+            }
+        });
+    }
+}
+
+impl<'a> Expand<'a> {
+    pub(super) fn new(plan: &'a plan::Expand, need: Need, graph: &'a Graph) -> Self {
+        let is_unused = !need.slots.has(plan.relationship) && !need.slots.has(plan.to);
+        Expand {
+            plan,
+            graph,
+            sides: Sides { types: type_ids(&plan.types, graph), direction: plan.direction },
+            needed: need.slots,
+            is_counted: need.takes_weights && is_unused && !plan.into,
+            input: Chunk::default(),
+            from: Vec::new(),
+            to: Vec::new(),
+            at: 0,
+            used: Vec::new(),
+            found: Vec::new(),
+            parents: Vec::new(),
+            returned: 0,
+            marks: Marks::default(),
+        }
+    }
+
+    #[inline]
+    fn read_used(&mut self, row: usize) {
+        self.used.clear();
+        for slot in &self.plan.exclude {
+            match self.input.column(*slot).cell(row) {
+                Cell::Relationship(id) => self.used.push(RelationshipId(id.into())),
+                Cell::Other(value) => add_relationships(value, &mut self.used),
+                _ => {}
+            }
+        }
+    }
+
+    /// Returns the input rows that have relationships, weighted by their number.
+    fn count(&mut self) -> Option<Chunk<'a>> {
+        let (mut rows, mut degrees) =
+            (Vec::with_capacity(self.input.rows), Vec::with_capacity(self.input.rows));
+        for row in 0..self.input.rows {
+            self.read_used(row);
+            let degree = self.sides.count(self.graph, NodeId(self.from[row].into()), &self.used);
+            if degree > 0 {
+                rows.push(row as u32);
+                degrees.push(degree);
+            }
+        }
+        let mut chunk = std::mem::take(&mut self.input).narrow(&rows, self.needed)?;
+        chunk.weigh(degrees);
+        Some(chunk)
+    }
+
+    /// Finds the relationships of one input row.
+    #[inline]
+    fn follow(&mut self, row: usize) {
+        let (from, before) = (NodeId(self.from[row].into()), self.found.len());
+        let found = &mut self.found;
+        let add = |entries: &[Adjacent]| match entries {
+            [one] => found.push(*one),
+            _ => found.extend_from_slice(entries),
+        };
+        if self.plan.into {
+            self.sides.for_each_between(self.graph, from, NodeId(self.to[row].into()), add);
+        } else {
+            self.sides.for_each(self.graph, from, add);
+        }
+        if !self.plan.exclude.is_empty() && self.found.len() > before {
+            self.read_used(row);
+            for used in &self.used {
+                if let Some(at) = self.found[before..].iter().position(|entry| entry.relationship() == *used)
+                {
+                    self.found.remove(before + at);
+                }
+            }
+        }
+        self.parents.resize(self.found.len(), row as u32);
+    }
+
+    /// Sets one end to null in rows whose two nodes are certainly no neighbours. Looks at runs of rows that have
+    /// the same node in `from`, or in `to`.
+    fn rule_out(&mut self, of_from: bool) {
+        let sides = if of_from { self.sides.clone() } else { self.sides.reversed() };
+        let (shared, others) = if of_from { (&self.from, &mut self.to) } else { (&self.to, &mut self.from) };
+        let mut begin = 0;
+        for run in shared.chunk_by(|a, b| a == b) {
+            let (node, others) = (NodeId(run[0].into()), &mut others[begin..begin + run.len()]);
+            begin += run.len();
+            if self.marks.of != Some((run[0], of_from)) {
+                if run.len() < RUN_ROWS_MIN
+                    || sides.entries(self.graph, node) > MARKS_PER_SEARCH * run.len() as u64
+                {
+                    continue;
+                }
+                self.marks.fill(node, &sides, self.graph);
+                self.marks.of = Some((run[0], of_from));
+            }
+            for other in others {
+                let (word, bit) = Marks::place((*other).into());
+                *other = if self.marks.words[word] & bit == 0 { NONE } else { *other };
+            }
+        }
+    }
+}
+
+impl<'a> Stage<'a> for Expand<'a> {
+    fn feed(&mut self, input: Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
+        context.statement.hits += (input.rows * self.plan.direction.sides().len()) as u64;
+        self.from = input.column(self.plan.from).nodes(input.rows)?;
+        if self.plan.into {
+            self.to = input.column(self.plan.to).nodes(input.rows)?;
+            let changes = |ids: &[u32]| ids.iter().zip(&ids[1..]).filter(|(a, b)| a != b).count();
+            self.rule_out(changes(&self.from) <= changes(&self.to));
+        }
+        (self.input, self.at) = (input, 0);
+        Ok(())
+    }
+
+    fn next(&mut self, wanted: usize, _: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+        if self.is_counted {
+            return Ok(self.count());
+        }
+        if self.returned == self.found.len() {
+            self.found.clear();
+            self.parents.clear();
+            self.returned = 0;
+            while self.at < self.input.rows && self.found.len() < wanted {
+                if self.from[self.at] != NONE && self.to.get(self.at) != Some(&NONE) {
+                    self.follow(self.at);
+                }
+                self.at += 1;
+            }
+        }
+        let rows = match self.found.len() - self.returned {
+            0 => return Ok(None),
+            left if left < 2 * wanted => left,
+            _ => wanted,
+        };
+        let part = self.returned..self.returned + rows;
+        self.returned += rows;
+        let mut chunk = self.input.repeat(&self.parents[part.clone()], self.needed);
+        let found = self.found[part].iter();
+        if self.needed.has(self.plan.relationship) {
+            let ids = found.clone().map(|entry| entry.relationship().0 as u32);
+            chunk.set(self.plan.relationship, Column::Relationships(ids.collect()));
+        }
+        if self.needed.has(self.plan.to) && !self.plan.into {
+            chunk.set(self.plan.to, Column::Nodes(found.map(|entry| entry.neighbour().0 as u32).collect()));
+        }
+        Ok(Some(chunk))
+    }
+}

@@ -1,0 +1,114 @@
+//! Joins chunks with a right side that is read once and kept. Without keys, all pairs of rows match.
+
+use samyama_graph::compare::equals;
+
+use super::Built;
+use crate::columns::cell::{Cell, NONE};
+use crate::columns::chunk::{Chunk, select};
+use crate::columns::formula::Formula;
+use crate::columns::keys::Keys;
+use crate::columns::pipeline::{Pipeline, Stage};
+use crate::columns::steps::{Need, Step, used_by};
+use crate::columns::{Result, Setting};
+use crate::expression::Context;
+use crate::plan::{Expression, Operator, SlotSet};
+
+struct Join<'a> {
+    /// The right side with its keys, until it has been read.
+    right: Option<(Pipeline<'a>, Vec<Formula<'a>>)>,
+    kept: Chunk<'a>,
+    keys: Keys<'a>,
+    /// The first kept row for each number of a key, and for each kept row the next one with the same key.
+    first: Vec<u32>,
+    after: Vec<u32>,
+    left_keys: Vec<Formula<'a>>,
+    passed: SlotSet,
+    input: Chunk<'a>,
+    /// The next kept row that matches each input row.
+    matches: Vec<u32>,
+    at: usize,
+}
+
+pub(super) fn build<'a>(
+    right: &'a Operator,
+    right_slots: &[u32],
+    [left_keys, right_keys]: [&'a [Expression]; 2],
+    step: &Step<'a>,
+    setting: Setting<'a>,
+    context: &mut Context<'a>,
+) -> Built<'a> {
+    let written = SlotSet::of(right_slots) & step.need.slots;
+    let need = Need { slots: written | used_by(right_keys), takes_weights: false, takes_all: true };
+    let pipeline = Pipeline::of(right, step.number_of(1), need, setting, context)?;
+    Ok(Box::new(Join {
+        right: Some((pipeline, Formula::compile_all(right_keys, setting, context)?)),
+        kept: Chunk::empty(written),
+        keys: Keys::default(),
+        first: Vec::new(),
+        after: Vec::new(),
+        left_keys: Formula::compile_all(left_keys, setting, context)?,
+        passed: step.need.slots - written,
+        input: Chunk::default(),
+        matches: Vec::new(),
+        at: 0,
+    }))
+}
+
+/// Null, NaN and lists that contain them equal nothing. For all other values, `=` is the same as equivalence.
+fn equals_itself(cell: Cell<'_>) -> bool {
+    match cell {
+        Cell::Null => false,
+        Cell::Float(number) => !number.is_nan(),
+        Cell::Other(value) => equals(value, value) == Some(true),
+        _ => true,
+    }
+}
+
+impl<'a> Join<'a> {
+    fn read_right(&mut self, context: &mut Context<'a>) -> Result<()> {
+        let Some((mut right, mut formulas)) = self.right.take() else { return Ok(()) };
+        right.feed(Chunk::new(1));
+        let mut numbers = Vec::new();
+        while let Some(chunk) = right.next_full(context)? {
+            let keys = Formula::evaluate_all(&mut formulas, &chunk, context)?;
+            let rows = select(chunk.rows, |row| keys.iter().all(|key| equals_itself(key.cell(row))));
+            let inserted = self.keys.insert(&Vec::from_iter(&keys), chunk.rows);
+            numbers.extend(rows.iter().map(|row| inserted.numbers[*row as usize]));
+            context.memory.charge(inserted.bytes + self.kept.append(&chunk, &rows) + 8 * rows.len())?;
+        }
+        (self.first, self.after) = (vec![NONE; self.keys.len()], vec![NONE; numbers.len()]);
+        for (row, number) in numbers.into_iter().enumerate().rev() {
+            self.after[row] = std::mem::replace(&mut self.first[number as usize], row as u32);
+        }
+        Ok(())
+    }
+}
+
+impl<'a> Stage<'a> for Join<'a> {
+    fn feed(&mut self, input: Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
+        self.read_right(context)?;
+        let keys = Formula::evaluate_all(&mut self.left_keys, &input, context)?;
+        let numbers = self.keys.find(&Vec::from_iter(&keys), input.rows);
+        self.matches =
+            numbers.iter().map(|number| self.first.get(*number as usize).copied().unwrap_or(NONE)).collect();
+        (self.input, self.at) = (input, 0);
+        Ok(())
+    }
+
+    fn next(&mut self, wanted: usize, _: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+        let (mut lefts, mut rights) = (Vec::new(), Vec::new());
+        while lefts.len() < wanted
+            && let Some(right) = self.matches.get_mut(self.at)
+        {
+            if *right == NONE {
+                self.at += 1;
+            } else {
+                lefts.push(self.at as u32);
+                rights.push(std::mem::replace(right, self.after[*right as usize]));
+            }
+        }
+        let mut chunk = self.input.repeat(&lefts, self.passed);
+        chunk.columns.extend(self.kept.pick(&rights, SlotSet::ALL).columns);
+        Ok((chunk.rows > 0).then_some(chunk))
+    }
+}

@@ -1,0 +1,51 @@
+//! The operators of the column runtime that pass chunks on, and the choice of a stage for each operator.
+
+mod apply;
+mod by_row;
+mod expand;
+mod join;
+mod scan;
+mod simple;
+mod union;
+
+pub(super) use self::simple::count;
+use super::pipeline::Stage;
+use super::steps::{Role, Step, runs_for_chunks};
+use super::{Result, Setting, sinks};
+use crate::expression::Context;
+use crate::plan::Operator;
+
+pub(super) type Built<'a> = Result<Box<dyn Stage<'a> + 'a>>;
+
+/// Builds the stage of a step. An operator without a stage of its own runs row by row inside a stage.
+pub(super) fn build<'a>(step: &Step<'a>, setting: Setting<'a>, context: &mut Context<'a>) -> Built<'a> {
+    use Operator as O;
+    let needed = step.need.slots;
+    match step.operator {
+        O::Argument(_) => Ok(simple::argument()),
+        O::AllNodesScan(o) => Ok(scan::nodes(o.slot, None, needed, setting.graph)),
+        O::NodeByLabelScan(o) => Ok(scan::nodes(o.slot, Some(&o.label), needed, setting.graph)),
+        O::RelationshipScan(o) => Ok(scan::relationships(o, needed, setting.graph)),
+        O::Expand(o) => Ok(Box::new(expand::Expand::new(o, step.need, setting.graph))),
+        O::Filter(_) => simple::filter(step, setting, context),
+        O::Projection(o) => simple::projection(o, needed, setting, context),
+        O::Distinct(o) if step.role() == Role::Source => {
+            sinks::stage::<sinks::Grouping>(step, &o.input, setting, context)
+        }
+        O::Distinct(o) => Ok(simple::distinct(o, needed)),
+        O::Skip(o) => simple::skip(o, setting, context),
+        O::Limit(o) => simple::limit(o, setting, context),
+        O::Aggregation(o) => sinks::stage::<sinks::Grouping>(step, &o.input, setting, context),
+        O::Sort(o) => sinks::stage::<sinks::Sorting>(step, &o.input, setting, context),
+        O::Union(o) => union::build(o, step, setting, context),
+        O::Apply(o) if runs_for_chunks(&o.right) => apply::build(&o.right, None, step, setting, context),
+        O::OptionalApply(o) if runs_for_chunks(&o.right) => {
+            apply::build(&o.right, Some(&o.slots), step, setting, context)
+        }
+        O::HashJoin(o) => {
+            join::build(&o.right, &o.right_slots, [&o.left_keys, &o.right_keys], step, setting, context)
+        }
+        O::CartesianProduct(o) => join::build(&o.right, &o.right_slots, [&[], &[]], step, setting, context),
+        _ => by_row::build(step, setting, context),
+    }
+}

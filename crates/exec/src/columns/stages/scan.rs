@@ -1,0 +1,109 @@
+//! Scans of nodes and relationships. Each input row gets a scan of its own.
+
+use samyama_graph::{Graph, NodeId, RelationshipId};
+
+use crate::columns::Result;
+use crate::columns::chunk::Chunk;
+use crate::columns::column::Column;
+use crate::columns::pipeline::Stage;
+use crate::expression::Context;
+use crate::operators::type_ids;
+use crate::plan::{self, PatternDirection, SlotSet};
+
+/// Where a scan goes on: the position in its list of types, and the next id.
+type Place = (usize, u64);
+
+struct Scan<'a, F> {
+    /// Reads a number of entities from a place on. Returns them, and the next place unless they were the last.
+    read: F,
+    needed: SlotSet,
+    input: Chunk<'a>,
+    at: usize,
+    place: Place,
+}
+
+impl<'a, F: FnMut(Place, usize) -> (Chunk<'a>, Option<Place>)> Stage<'a> for Scan<'a, F> {
+    fn feed(&mut self, input: Chunk<'a>, _: &mut Context<'a>) -> Result<()> {
+        (self.input, self.at) = (input, 0);
+        Ok(())
+    }
+
+    fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+        while self.at < self.input.rows {
+            let (found, next) = (self.read)(self.place, wanted);
+            let mut chunk = self.input.repeat(&vec![self.at as u32; found.rows], self.needed);
+            self.at += usize::from(next.is_none());
+            self.place = next.unwrap_or_default();
+            context.statement.hits += found.rows as u64 + u64::from(next.is_none());
+            if found.rows > 0 {
+                found.columns.into_iter().for_each(|(slot, column)| chunk.set(slot, column));
+                return Ok(Some(chunk));
+            }
+            context.check()?;
+        }
+        Ok(None)
+    }
+}
+
+fn scan<'a>(
+    needed: SlotSet,
+    read: impl FnMut(Place, usize) -> (Chunk<'a>, Option<Place>) + 'a,
+) -> Box<dyn Stage<'a> + 'a> {
+    Box::new(Scan { read, needed, input: Chunk::default(), at: 0, place: Place::default() })
+}
+
+pub(super) fn nodes<'a>(
+    slot: u32,
+    label: Option<&str>,
+    needed: SlotSet,
+    graph: &'a Graph,
+) -> Box<dyn Stage<'a> + 'a> {
+    let (label, mut ids) = (label.map(|name| graph.label(name)), Vec::new());
+    scan(needed, move |(_, from), wanted| {
+        ids.clear();
+        let next = match label {
+            None => graph.nodes_from(NodeId(from), wanted, &mut ids),
+            Some(label) => {
+                label.and_then(|label| graph.nodes_with_label_from(label, NodeId(from), wanted, &mut ids))
+            }
+        };
+        let mut found = Chunk::new(ids.len());
+        found.set(slot, Column::Nodes(ids.iter().map(|id| id.0 as u32).collect()));
+        (found, next.map(|id| (0, id.0)))
+    })
+}
+
+pub(super) fn relationships<'a>(
+    plan: &'a plan::RelationshipScan,
+    needed: SlotSet,
+    graph: &'a Graph,
+) -> Box<dyn Stage<'a> + 'a> {
+    let (types, mut ids) = (type_ids(&plan.types, graph), Vec::new());
+    scan(needed, move |(place, from), wanted| {
+        let Some(type_id) = types.get(place) else { return (Chunk::default(), None) };
+        ids.clear();
+        let next = graph.relationships_from(*type_id, RelationshipId(from), wanted, &mut ids);
+        let [mut own, mut firsts, mut seconds] = [(); 3].map(|()| Vec::with_capacity(ids.len()));
+        for id in &ids {
+            let Some(ends) = graph.relationship(*id) else { continue };
+            let mut add = |first: NodeId, second: NodeId| {
+                own.push(id.0 as u32);
+                firsts.push(first.0 as u32);
+                seconds.push(second.0 as u32);
+            };
+            match plan.direction {
+                PatternDirection::In => add(ends.end, ends.start),
+                PatternDirection::Both if ends.start != ends.end => {
+                    add(ends.start, ends.end);
+                    add(ends.end, ends.start);
+                }
+                _ => add(ends.start, ends.end),
+            }
+        }
+        let mut found = Chunk::new(own.len());
+        found.set(plan.relationship, Column::Relationships(own));
+        found.set(plan.start, Column::Nodes(firsts));
+        found.set(plan.end, Column::Nodes(seconds));
+        (found.only(needed), Some(next.map_or((place + 1, 0), |id| (place, id.0))))
+    })
+}

@@ -1,0 +1,137 @@
+//! Stages that return at most one chunk for each chunk of their input.
+
+use samyama_graph::Value;
+
+use super::Built;
+use crate::columns::chunk::{Chunk, positions, select};
+use crate::columns::formula::Formula;
+use crate::columns::keys::Keys;
+use crate::columns::pipeline::Stage;
+use crate::columns::steps::{Step, computed};
+use crate::columns::{Result, Setting};
+use crate::expression::Context;
+use crate::operators::{Builder, row_count};
+use crate::plan::{self, SlotSet};
+
+/// A stage that applies a function to each chunk.
+struct Mapped<'a, F> {
+    function: F,
+    output: Option<Chunk<'a>>,
+}
+
+impl<'a, F> Stage<'a> for Mapped<'a, F>
+where
+    F: FnMut(Chunk<'a>, &mut Context<'a>) -> Result<Option<Chunk<'a>>>,
+{
+    fn feed(&mut self, input: Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
+        self.output = (self.function)(input, context)?;
+        Ok(())
+    }
+
+    fn next(&mut self, _: usize, _: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+        Ok(self.output.take())
+    }
+}
+
+fn mapped<'a>(
+    function: impl FnMut(Chunk<'a>, &mut Context<'a>) -> Result<Option<Chunk<'a>>> + 'a,
+) -> Box<dyn Stage<'a> + 'a> {
+    Box::new(Mapped { function, output: None })
+}
+
+pub(super) fn argument<'a>() -> Box<dyn Stage<'a> + 'a> {
+    mapped(|chunk, _| Ok(Some(chunk)))
+}
+
+/// Each condition is tested only on the rows that the conditions before it have left.
+pub(super) fn filter<'a>(step: &Step<'a>, setting: Setting<'a>, context: &mut Context<'a>) -> Built<'a> {
+    let (mut conditions, mut needed) = (Vec::new(), step.need.slots);
+    for condition in step.conditions.iter().rev() {
+        conditions.push((Formula::compile(condition, setting, context)?, needed));
+        needed |= condition.slots_used();
+    }
+    Ok(mapped(move |mut chunk, context| {
+        for (condition, needed) in conditions.iter_mut().rev() {
+            let truths = condition.truths(&chunk, context)?;
+            let selection = select(truths.len(), |row| truths[row] == Some(true));
+            let Some(rest) = chunk.narrow(&selection, *needed) else { return Ok(None) };
+            chunk = rest;
+        }
+        Ok(Some(chunk))
+    }))
+}
+
+pub(super) fn projection<'a>(
+    plan: &'a plan::Projection,
+    needed: SlotSet,
+    setting: Setting<'a>,
+    context: &mut Context<'a>,
+) -> Built<'a> {
+    let (slots, expressions): (Vec<_>, Vec<_>) = computed(plan, needed).unzip();
+    let mut formulas = Formula::compile_all(expressions, setting, context)?;
+    Ok(mapped(move |mut chunk, context| {
+        // All expressions must see the input, so the slots are written afterwards.
+        let columns = Formula::evaluate_all(&mut formulas, &chunk, context)?;
+        slots.iter().zip(columns).for_each(|(slot, column)| chunk.set(*slot, column));
+        Ok(Some(chunk.only(needed)))
+    }))
+}
+
+pub(super) fn distinct<'a>(plan: &'a plan::Distinct, needed: SlotSet) -> Box<dyn Stage<'a> + 'a> {
+    let mut seen = Keys::default();
+    mapped(move |mut chunk, context| {
+        let columns: Vec<_> = plan.slots.iter().map(|slot| chunk.column(*slot)).collect();
+        let inserted = seen.insert(&columns, chunk.rows);
+        context.memory.charge(inserted.bytes)?;
+        chunk.weights = None;
+        Ok(chunk.narrow(&inserted.new, needed))
+    })
+}
+
+/// Evaluates the number of SKIP or LIMIT.
+pub(in crate::columns) fn count(
+    expression: &plan::Expression,
+    clause: &str,
+    setting: Setting<'_>,
+    context: &mut Context<'_>,
+) -> Result<usize> {
+    let expression = Builder::within(context, None, |builder| builder.compile(expression))?;
+    let count = row_count(&expression, clause, &mut vec![Value::Null; setting.slots], context)?;
+    Ok(usize::try_from(count).unwrap_or(usize::MAX))
+}
+
+pub(super) fn skip<'a>(plan: &plan::Skip, setting: Setting<'a>, context: &mut Context<'a>) -> Built<'a> {
+    let mut left = count(&plan.count, "SKIP", setting, context)?;
+    Ok(mapped(move |chunk, _| {
+        let skipped = left.min(chunk.rows);
+        left -= skipped;
+        let rest = positions(skipped..chunk.rows);
+        Ok(chunk.narrow(&rest, SlotSet::ALL))
+    }))
+}
+
+struct Limit<'a> {
+    left: usize,
+    output: Option<Chunk<'a>>,
+}
+
+pub(super) fn limit<'a>(plan: &plan::Limit, setting: Setting<'a>, context: &mut Context<'a>) -> Built<'a> {
+    Ok(Box::new(Limit { left: count(&plan.count, "LIMIT", setting, context)?, output: None }))
+}
+
+impl<'a> Stage<'a> for Limit<'a> {
+    fn feed(&mut self, input: Chunk<'a>, _: &mut Context<'a>) -> Result<()> {
+        let rows = self.left.min(input.rows);
+        self.left -= rows;
+        self.output = input.narrow(&positions(0..rows), SlotSet::ALL);
+        Ok(())
+    }
+
+    fn next(&mut self, _: usize, _: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+        Ok(self.output.take())
+    }
+
+    fn input_rows_max(&self) -> usize {
+        self.left
+    }
+}

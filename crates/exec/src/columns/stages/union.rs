@@ -1,0 +1,46 @@
+//! Returns the rows of several pipelines, one after the other.
+
+use super::Built;
+use crate::columns::chunk::Chunk;
+use crate::columns::pipeline::{Pipeline, Stage};
+use crate::columns::steps::{Need, Step};
+use crate::columns::{Result, Setting};
+use crate::expression::Context;
+use crate::plan::{self, SlotSet};
+
+struct Union<'a> {
+    plan: &'a plan::Union,
+    inputs: Vec<Pipeline<'a>>,
+}
+
+pub(super) fn build<'a>(
+    plan: &'a plan::Union,
+    step: &Step<'a>,
+    setting: Setting<'a>,
+    context: &mut Context<'a>,
+) -> Built<'a> {
+    let mut inputs = Vec::new();
+    for (at, (input, mapping)) in plan.inputs.iter().zip(&plan.mappings).enumerate() {
+        let need = Need { slots: SlotSet::of(mapping), ..step.need };
+        inputs.push(Pipeline::of(input, step.number_of(at), need, setting, context)?);
+    }
+    Ok(Box::new(Union { plan, inputs }))
+}
+
+impl<'a> Stage<'a> for Union<'a> {
+    fn feed(&mut self, input: Chunk<'a>, _: &mut Context<'a>) -> Result<()> {
+        self.inputs.iter_mut().for_each(|pipeline| pipeline.feed(input.clone()));
+        Ok(())
+    }
+
+    fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+        for (input, mapping) in self.inputs.iter_mut().zip(&self.plan.mappings) {
+            if let Some(chunk) = input.next(wanted, context)? {
+                let columns = mapping.iter().map(|slot| chunk.column(*slot).clone());
+                let columns = self.plan.slots.iter().copied().zip(columns).collect();
+                return Ok(Some(Chunk { columns, ..chunk }));
+            }
+        }
+        Ok(None)
+    }
+}

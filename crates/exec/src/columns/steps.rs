@@ -1,0 +1,180 @@
+//! Cuts a chain of operators out of a plan, and works out from the top down what each of them has to return.
+
+use std::sync::Arc;
+
+use samyama_graph::{Direction, Graph};
+
+use crate::plan::{Expression, LabelExpression, Operator, PatternDirection, SlotSet};
+
+/// What the operators above need from the rows of an operator.
+#[derive(Clone, Copy)]
+pub(super) struct Need {
+    pub(super) slots: SlotSet,
+    /// Equal rows may come as one row with a weight.
+    pub(super) takes_weights: bool,
+    /// All rows will be read, and nobody waits for the first one.
+    pub(super) takes_all: bool,
+}
+
+/// An operator with everything that is needed to build its stage. Each thread builds its own stage from it.
+#[derive(Clone)]
+pub(super) struct Step<'a> {
+    pub(super) operator: &'a Operator,
+    /// The number of the operator, if the plan is profiled.
+    pub(super) number: Option<usize>,
+    pub(super) need: Need,
+    /// The conditions that a filter has to test.
+    pub(super) conditions: Vec<&'a Expression>,
+}
+
+/// How the stage of an operator depends on its input.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Role {
+    /// The stage runs everything below it by itself, so a pipeline begins with it.
+    Source,
+    /// The stage treats each input row on its own, so several threads can share the rows.
+    EachRow,
+    /// The stage remembers something from one input row to the next.
+    Remembers,
+}
+
+fn role(operator: &Operator) -> Role {
+    use Operator as O;
+    match operator {
+        O::Argument(_)
+        | O::Aggregation(_)
+        | O::Sort(_)
+        | O::Union(_)
+        | O::SelectPaths(_)
+        | O::Eager(_)
+        | O::RunOnGraph(_)
+        | O::LoadCsv(_) => Role::Source,
+        O::Distinct(_) | O::Skip(_) | O::Limit(_) | O::HashJoin(_) | O::CartesianProduct(_) => {
+            Role::Remembers
+        }
+        _ => Role::EachRow,
+    }
+}
+
+/// Returns whether a subquery treats each row on its own, so that it can run for a whole chunk at once.
+pub(super) fn runs_for_chunks(operator: &Operator) -> bool {
+    matches!(operator, Operator::Argument(_))
+        || (role(operator) == Role::EachRow && operator.input().is_some_and(runs_for_chunks))
+}
+
+impl Step<'_> {
+    pub(super) fn role(&self) -> Role {
+        match self.operator {
+            // Such a DISTINCT runs as a grouping without aggregates, which several threads can share.
+            Operator::Distinct(o) if self.need.takes_all => {
+                let others = self.slots_from(&o.input) - SlotSet::of(&o.slots);
+                if others == SlotSet::NONE && !o.slots.is_empty() { Role::Source } else { Role::Remembers }
+            }
+            operator => role(operator),
+        }
+    }
+
+    /// Returns the needed slots that a child writes, or an operator below it.
+    pub(super) fn slots_from(&self, child: &Operator) -> SlotSet {
+        self.need.slots & child.over_tree(Operator::slots_written)
+    }
+
+    /// Returns the number of a child, if the plan is profiled. The input is child 0.
+    pub(super) fn number_of(&self, child: usize) -> Option<usize> {
+        Some(self.number? + 1 + self.operator.children()[..child].iter().map(|one| one.size()).sum::<usize>())
+    }
+
+    /// Returns what this operator needs from its input.
+    fn need_below(&self) -> Need {
+        let used = match self.operator {
+            Operator::Filter(_) => used_by(self.conditions.iter().copied()),
+            Operator::Projection(o) => {
+                used_by(computed(o, self.need.slots).map(|(_, expression)| expression))
+            }
+            operator => operator.above_input(Operator::slots_used),
+        };
+        let need = Need { slots: self.need.slots | used, ..self.need };
+        match self.operator {
+            Operator::Distinct(_) => Need { takes_weights: true, ..need },
+            Operator::Skip(_) => Need { takes_weights: false, ..need },
+            Operator::Limit(_) => Need { takes_weights: false, takes_all: false, ..need },
+            _ => need,
+        }
+    }
+}
+
+pub(super) fn used_by<'e>(expressions: impl IntoIterator<Item = &'e Expression>) -> SlotSet {
+    expressions.into_iter().fold(SlotSet::NONE, |set, expression| set | expression.slots_used())
+}
+
+/// Yields the items of a projection, except those that nobody needs and that cannot fail.
+pub(super) fn computed(
+    projection: &crate::plan::Projection,
+    needed: SlotSet,
+) -> impl Iterator<Item = (u32, &Expression)> {
+    projection.slots.iter().copied().zip(&projection.expressions).filter(move |(slot, expression)| {
+        needed.has(*slot) || !matches!(expression, Expression::Slot { .. } | Expression::PathBuild { .. })
+    })
+}
+
+/// Returns the steps from the nearest source up to `operator`.
+pub(super) fn chain<'a>(
+    operator: &'a Operator,
+    number: Option<usize>,
+    need: Need,
+    graph: &Graph,
+) -> Vec<Step<'a>> {
+    let mut conditions = Vec::new();
+    if let Operator::Filter(filter) = operator {
+        add_conjuncts(&filter.predicate, &mut conditions);
+        conditions.retain(|condition| !is_certain(condition, &filter.input, graph));
+    }
+    let step = Step { operator, number, need, conditions };
+    let mut steps = match operator.input() {
+        Some(input) if step.role() != Role::Source => {
+            chain(input, step.number_of(0), step.need_below(), graph)
+        }
+        _ => Vec::with_capacity(8),
+    };
+    steps.push(step);
+    steps
+}
+
+fn add_conjuncts<'a>(predicate: &'a Expression, conjuncts: &mut Vec<&'a Expression>) {
+    match predicate {
+        Expression::And { operands } => operands.iter().for_each(|one| add_conjuncts(one, conjuncts)),
+        other => conjuncts.push(other),
+    }
+}
+
+/// Returns whether the counts of the store prove a test for a label.
+///
+/// For example, if all `KNOWS` relationships end at a `Person`, then `-[:KNOWS]->(b:Person)` needs no test. The
+/// planner cannot decide this, because its plan is also used after the graph has changed.
+fn is_certain(condition: &Expression, input: &Operator, graph: &Graph) -> bool {
+    let Expression::HasLabels { entity, labels: LabelExpression::LabelName { name } } = condition else {
+        return false;
+    };
+    let Expression::Slot { slot } = **entity else { return false };
+    let (types, direction) = match input {
+        Operator::Filter(o) => return is_certain(condition, &o.input, graph),
+        Operator::Expand(o) if o.to == slot => (&o.types, o.direction),
+        Operator::VarLengthExpand(o) if o.to == slot && o.min > 0 => (&o.types, o.direction),
+        Operator::RelationshipScan(o) if o.end == slot => (&o.types, o.direction),
+        Operator::RelationshipScan(o) if o.start == slot => (&o.types, o.direction.reversed()),
+        _ => return false,
+    };
+    // A restricted graph has no counts ready.
+    !graph.is_restricted()
+        && !types.is_empty()
+        && types.iter().all(|one| all_lead_to(one, direction, name, graph))
+}
+
+fn all_lead_to(type_name: &Arc<str>, direction: PatternDirection, label: &str, graph: &Graph) -> bool {
+    let (Some(type_id), Some(label)) = (graph.relationship_type(type_name), graph.label(label)) else {
+        return false;
+    };
+    let all_have_label =
+        |side: &Direction| graph.pattern_count(label, *side, Some(type_id)) == graph.type_count(type_id);
+    direction.reversed().sides().iter().all(all_have_label)
+}

@@ -1,0 +1,134 @@
+//! Reads the relationships of a node that a pattern matches. Both runtimes use it, so their orders agree.
+
+use std::sync::Arc;
+
+use samyama_graph::{Adjacent, Direction, Graph, NodeId, RelationshipEnds, RelationshipId, TypeId};
+use smallvec::{SmallVec, smallvec};
+
+use crate::plan::PatternDirection;
+
+/// Relationship types in ascending order. A single None stands for all types.
+pub(crate) type TypeIds = SmallVec<[Option<TypeId>; 4]>;
+
+/// Among this many relationships a neighbour is found at once, so the other node need not be looked at.
+const FEW_ENTRIES: u64 = 256;
+
+/// Looks up the types of a pattern. A pattern without types matches all.
+pub(crate) fn type_ids(names: &[Arc<str>], graph: &Graph) -> TypeIds {
+    sorted_types(names.iter().map(|name| graph.relationship_type(name)))
+}
+
+/// Sorts the types of a pattern, and leaves out those that the graph does not have.
+#[inline]
+pub(super) fn sorted_types(found: impl ExactSizeIterator<Item = Option<TypeId>>) -> TypeIds {
+    if found.len() == 0 {
+        return smallvec![None];
+    }
+    let mut ids = TypeIds::new();
+    for id in found.filter(Option::is_some) {
+        if let Err(at) = ids.binary_search(&id) {
+            ids.insert(at, id);
+        }
+    }
+    ids
+}
+
+/// The types and the direction of a pattern. With direction `Both`, a self-loop matches only once.
+#[derive(Clone)]
+pub(crate) struct Sides {
+    pub(crate) types: TypeIds,
+    pub(crate) direction: PatternDirection,
+}
+
+/// Returns where the entries with this neighbour are.
+#[inline]
+fn leading_to(entries: &[Adjacent], neighbour: NodeId) -> std::ops::Range<usize> {
+    let begin = entries.partition_point(|entry| entry.neighbour() < neighbour);
+    begin..begin + entries[begin..].iter().take_while(|entry| entry.neighbour() == neighbour).count()
+}
+
+impl Sides {
+    pub(crate) fn reversed(&self) -> Sides {
+        Sides { types: self.types.clone(), direction: self.direction.reversed() }
+    }
+
+    /// Visits the relationships of a node, as slices.
+    #[inline]
+    pub(crate) fn for_each<'g>(&self, graph: &'g Graph, node: NodeId, mut visit: impl FnMut(&'g [Adjacent])) {
+        for (number, side) in self.direction.sides().iter().enumerate() {
+            for type_id in &self.types {
+                for mut entries in graph.adjacency(node, *side, *type_id) {
+                    // The first side has had the self-loops already.
+                    if number == 1
+                        && let loops = leading_to(entries, node)
+                        && !loops.is_empty()
+                    {
+                        visit(&entries[..loops.start]);
+                        entries = &entries[loops.end..];
+                    }
+                    visit(entries);
+                }
+            }
+        }
+    }
+
+    /// Visits the relationships between two nodes. The neighbour in the entries can be either node.
+    pub(crate) fn for_each_between(
+        &self,
+        graph: &Graph,
+        from: NodeId,
+        to: NodeId,
+        mut visit: impl FnMut(&[Adjacent]),
+    ) {
+        let sides = self.direction.sides();
+        for side in if from == to { &sides[..1] } else { sides } {
+            let opposite =
+                if *side == Direction::Outgoing { Direction::Incoming } else { Direction::Outgoing };
+            for type_id in &self.types {
+                let degree = graph.degree(from, *side, *type_id);
+                let is_turned = degree > FEW_ENTRIES && graph.degree(to, opposite, *type_id) < degree;
+                let (node, side, other) = if is_turned { (to, opposite, from) } else { (from, *side, to) };
+                for entries in graph.adjacency(node, side, *type_id) {
+                    visit(&entries[leading_to(entries, other)]);
+                }
+            }
+        }
+    }
+
+    /// Returns the number of entries in the adjacency. A self-loop has one on each side.
+    #[inline]
+    pub(crate) fn entries(&self, graph: &Graph, node: NodeId) -> u64 {
+        let of_side =
+            |side: &Direction| self.types.iter().map(|id| graph.degree(node, *side, *id)).sum::<u64>();
+        self.direction.sides().iter().map(of_side).sum()
+    }
+
+    /// Returns the number of relationships of a node that are not among `used`.
+    #[inline]
+    pub(crate) fn count(&self, graph: &Graph, node: NodeId, used: &[RelationshipId]) -> u64 {
+        let mut count = 0;
+        if self.direction == PatternDirection::Both {
+            self.for_each(graph, node, |entries| count += entries.len() as u64);
+        } else {
+            count = self.entries(graph, node);
+        }
+        for (at, id) in used.iter().enumerate() {
+            let is_counted = graph.relationship(*id).is_some_and(|ends| self.other_end(node, ends).is_some());
+            count -= u64::from(is_counted && !used[..at].contains(id));
+        }
+        count
+    }
+
+    /// Returns the node to which a relationship leads from `from`, or None if the relationship does not match.
+    #[inline]
+    pub(super) fn other_end(&self, from: NodeId, ends: RelationshipEnds) -> Option<NodeId> {
+        let out = (ends.start == from).then_some(ends.end);
+        let into = (ends.end == from).then_some(ends.start);
+        let end = match self.direction {
+            PatternDirection::Out => out,
+            PatternDirection::In => into,
+            PatternDirection::Both => out.or(into),
+        };
+        end.filter(|_| self.types.iter().any(|own| own.is_none_or(|own| own == ends.type_id)))
+    }
+}

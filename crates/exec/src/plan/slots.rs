@@ -1,0 +1,157 @@
+//! Finds the slots that operators and expressions use. The column runtime keeps only columns that are used later.
+
+use std::ops::{BitAnd, BitOr, BitOrAssign, Sub};
+
+use super::{Expression, Operator};
+
+/// A set of slots below [`SlotSet::SLOTS_MAX`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct SlotSet(u128);
+
+impl SlotSet {
+    pub(crate) const SLOTS_MAX: usize = 128;
+    pub(crate) const NONE: SlotSet = SlotSet(0);
+    pub(crate) const ALL: SlotSet = SlotSet(u128::MAX);
+
+    pub(crate) fn of<'s>(slots: impl IntoIterator<Item = &'s u32>) -> Self {
+        SlotSet(slots.into_iter().fold(0, |set, slot| set | 1 << slot))
+    }
+
+    #[inline]
+    pub(crate) fn has(self, slot: u32) -> bool {
+        self.0 >> slot & 1 == 1
+    }
+
+    pub(crate) fn iter(self) -> impl Iterator<Item = u32> {
+        (0..u128::BITS - self.0.leading_zeros()).filter(move |slot| self.has(*slot))
+    }
+}
+
+impl BitOr for SlotSet {
+    type Output = Self;
+    fn bitor(self, other: Self) -> Self {
+        SlotSet(self.0 | other.0)
+    }
+}
+
+impl BitOrAssign for SlotSet {
+    fn bitor_assign(&mut self, other: Self) {
+        self.0 |= other.0;
+    }
+}
+
+impl BitAnd for SlotSet {
+    type Output = Self;
+    fn bitand(self, other: Self) -> Self {
+        SlotSet(self.0 & other.0)
+    }
+}
+
+impl Sub for SlotSet {
+    type Output = Self;
+    fn sub(self, other: Self) -> Self {
+        SlotSet(self.0 & !other.0)
+    }
+}
+
+impl Expression {
+    /// Returns all slots that the expression may read, also in its subplans.
+    pub(crate) fn slots_used(&self) -> SlotSet {
+        let mut used = match self {
+            Expression::Slot { slot } | Expression::Once { slot, .. } => SlotSet::of([slot]),
+            Expression::PathBuild { slots } => SlotSet::of(slots),
+            Expression::Subplan { input, slot, .. } => {
+                input.over_tree(Operator::slots_used) | SlotSet::of(slot)
+            }
+            _ => SlotSet::NONE,
+        };
+        self.for_each_child(&mut |child| used |= child.slots_used());
+        used
+    }
+}
+
+impl Operator {
+    /// Returns all slots that this operator of a reading plan may write, without those of its children.
+    pub(crate) fn slots_written(&self) -> SlotSet {
+        use Operator as O;
+        match self {
+            O::AllNodesScan(o) => SlotSet::of([&o.slot]),
+            O::NodeByLabelScan(o) => SlotSet::of([&o.slot]),
+            O::NodeByIdSeek(o) => SlotSet::of([&o.slot]),
+            O::NodeIndexSeek(o) => SlotSet::of([&o.slot]),
+            O::CountStore(o) => SlotSet::of([&o.slot]),
+            O::Unwind(o) => SlotSet::of([&o.slot]),
+            O::LoadCsv(o) => SlotSet::of([&o.slot]),
+            O::RelationshipIndexSeek(o) => SlotSet::of(&[o.relationship, o.start, o.end]),
+            O::RelationshipScan(o) => SlotSet::of(&[o.relationship, o.start, o.end]),
+            O::BoundRelationships(o) => SlotSet::of(&[o.start, o.end]),
+            O::Expand(o) => SlotSet::of(&[o.relationship, o.to]),
+            O::VarLengthExpand(o) => SlotSet::of(&[o.relationships, o.to]),
+            O::ShortestPath(o) => SlotSet::of([&o.relationships]),
+            O::Repeat(o) => {
+                SlotSet::of(&[o.to, o.inner_start, o.used, o.relationships]) | SlotSet::of(&o.groups)
+            }
+            O::Projection(o) => SlotSet::of(&o.slots),
+            O::Aggregation(o) => SlotSet::of(o.aggregates.iter().map(|a| &a.slot).chain(&o.key_slots)),
+            O::Union(o) => SlotSet::of(&o.slots),
+            O::OptionalApply(o) => SlotSet::of(&o.slots),
+            O::CartesianProduct(o) => SlotSet::of(&o.right_slots),
+            O::HashJoin(o) => SlotSet::of(&o.right_slots),
+            O::ProcedureCall(o) => SlotSet::of(&o.yield_slots),
+            O::RunOnGraph(o) => SlotSet::of(&o.slots),
+            // These operators only pass rows on.
+            O::Argument(_)
+            | O::SelectPaths(_)
+            | O::Filter(_)
+            | O::Distinct(_)
+            | O::Sort(_)
+            | O::Skip(_)
+            | O::Limit(_)
+            | O::Apply(_)
+            | O::SemiApply(_)
+            | O::Eager(_)
+            | O::ProduceResults(_) => SlotSet::NONE,
+            // These operators occur only in plans that write.
+            O::Create(_)
+            | O::Merge(_)
+            | O::Set(_)
+            | O::Delete(_)
+            | O::Foreach(_)
+            | O::CreateIndex(_)
+            | O::DropIndex(_)
+            | O::CreateConstraint(_)
+            | O::DropConstraint(_)
+            | O::Administer(_) => SlotSet::NONE,
+        }
+    }
+
+    /// Returns all slots that this operator may read or write, without those of its children.
+    pub(crate) fn slots_used(&self) -> SlotSet {
+        use Operator as O;
+        let mut used = match self {
+            O::Expand(o) => SlotSet::of(o.exclude.iter().chain([&o.from])),
+            O::VarLengthExpand(o) => SlotSet::of(o.exclude.iter().chain([&o.from])),
+            O::BoundRelationships(o) => SlotSet::of(o.exclude.iter().chain([&o.relationship])),
+            O::ShortestPath(o) => SlotSet::of(&[o.from, o.to]),
+            O::Repeat(o) => {
+                SlotSet::of(o.inner.iter().chain(&o.inner_relationships).chain(&[o.from, o.inner_end]))
+            }
+            O::SelectPaths(o) => SlotSet::of(&o.partition),
+            O::Distinct(o) => SlotSet::of(&o.slots),
+            O::Union(o) => SlotSet::of(o.mappings.iter().flatten()),
+            _ => SlotSet::NONE,
+        };
+        self.for_each_expression(&mut |expression| used |= expression.slots_used());
+        used | self.slots_written()
+    }
+
+    /// Unites the `slots` of this operator and of all operators below it.
+    pub(crate) fn over_tree(&self, slots: fn(&Operator) -> SlotSet) -> SlotSet {
+        self.children().into_iter().fold(slots(self), |set, child| set | child.over_tree(slots))
+    }
+
+    /// Does the same as `over_tree`, but leaves out the input and everything below the input.
+    pub(crate) fn above_input(&self, slots: fn(&Operator) -> SlotSet) -> SlotSet {
+        self.children().into_iter().skip(1).fold(slots(self), |set, child| set | child.over_tree(slots))
+    }
+}

@@ -1,0 +1,112 @@
+//! Measures operators for PROFILE, and adds the measurements to the description of the plan.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use samyama_graph::Value;
+
+use crate::expression::Context;
+use crate::plan::{More, Operator, runtime_name};
+use crate::{ExecError, Plan};
+
+/// What PROFILE measures for one operator. Hits and time include those of its children.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ProfileEntry {
+    pub rows: u64,
+    pub hits: u64,
+    pub time: Duration,
+    /// The first child is not included, because it feeds the operator instead of being called by it.
+    pub excludes_input: bool,
+}
+
+impl Context<'_> {
+    pub(crate) fn profile_of(&mut self, number: usize) -> &mut ProfileEntry {
+        let profile = &mut self.statement.profile;
+        profile.resize(profile.len().max(number + 1), ProfileEntry::default());
+        &mut profile[number]
+    }
+
+    /// Measures a call of an operator. `rows` says how many rows the result of the call stands for.
+    pub(crate) fn measure<T>(
+        &mut self,
+        number: usize,
+        work: impl FnOnce(&mut Self) -> Result<T, ExecError>,
+        rows: impl FnOnce(&T) -> u64,
+    ) -> Result<T, ExecError> {
+        let (hits, began) = (self.statement.hits, Instant::now());
+        let before = self.memory.run_as(Some(number));
+        let result = work(self);
+        self.memory.run_as(before);
+        let hits = self.statement.hits - hits;
+        let own = self.profile_of(number);
+        own.hits += hits;
+        own.time += began.elapsed();
+        own.rows = own.rows.saturating_add(result.as_ref().map_or(0, rows));
+        result
+    }
+
+    /// Adds what another thread has measured.
+    pub(crate) fn add_measurements(&mut self, hits: u64, profile: &[ProfileEntry]) {
+        self.statement.hits += hits;
+        for (number, other) in profile.iter().enumerate() {
+            let own = self.profile_of(number);
+            own.rows = own.rows.saturating_add(other.rows);
+            own.hits += other.hits;
+            own.time += other.time;
+            own.excludes_input |= other.excludes_input;
+        }
+    }
+}
+
+/// Appends the measurements of an operator and of those below it to `own`, each without those of its children.
+/// Returns the hits and the time of all of them together.
+fn separate(operator: &Operator, measured: &[ProfileEntry], own: &mut Vec<ProfileEntry>) -> (u64, Duration) {
+    let number = own.len();
+    let entry = measured.get(number).copied().unwrap_or_default();
+    own.push(entry);
+    let mut total = (entry.hits, entry.time);
+    for (at, child) in operator.children().into_iter().enumerate() {
+        let (hits, time) = separate(child, measured, own);
+        if at == 0 && entry.excludes_input {
+            total = (total.0 + hits, total.1 + time);
+        } else {
+            own[number].hits = own[number].hits.saturating_sub(hits);
+            own[number].time = own[number].time.saturating_sub(time);
+        }
+    }
+    total
+}
+
+/// Returns the plan with the rows, database hits, time and memory of each operator. The root also shows the
+/// runtime, the number of threads and the peak memory of the whole execution.
+pub(crate) fn describe(plan: &Plan, rows: u64, has_columns: bool, context: &Context<'_>) -> Value {
+    let mut all = vec![ProfileEntry { rows, ..ProfileEntry::default() }];
+    separate(&plan.root().input, &context.statement.profile, &mut all);
+    let integer = |name: &str, value: u64| (Arc::from(name), Value::Integer(value as i64));
+    plan.describe_with(&mut |number| {
+        let (own, memory) = (all[number], &context.memory);
+        let time_ns = own.time.as_nanos() as u64;
+        // Drivers read these values from `entries`, cypher-shell reads them from `arguments`.
+        let mut arguments = vec![
+            integer("Memory", memory.operator_peak_bytes(number) as u64),
+            integer("Rows", own.rows),
+            integer("DbHits", own.hits),
+            integer("Time", time_ns),
+        ];
+        if number == 0 {
+            arguments.push(integer("GlobalMemory", memory.peak_bytes() as u64));
+            arguments.push(integer("Threads", 1 + context.statement.helpers as u64));
+            arguments.push(integer("SpilledBytes", context.statement.spilled_bytes));
+            arguments.push((Arc::from("runtime"), runtime_name(has_columns).into()));
+        }
+        let entries = vec![
+            integer("rows", own.rows),
+            integer("dbHits", own.hits),
+            integer("time", time_ns),
+            integer("pageCacheHits", 0),
+            integer("pageCacheMisses", 0),
+            (Arc::from("pageCacheHitRatio"), Value::Float(0.0)),
+        ];
+        More { entries, arguments }
+    })
+}

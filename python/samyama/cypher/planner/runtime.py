@@ -1,0 +1,60 @@
+"""Chooses the runtime of a plan: row by row, or in chunks of columns.
+
+The column runtime is several times as fast for each row, and can use several cores. It takes a few
+microseconds longer to start, so statements that read little run row by row. Both return the same
+rows in the same order.
+
+A query can choose with Neo4j's prefix: ``CYPHER runtime=slotted`` runs row by row, ``pipelined`` in
+chunks on one thread, and ``parallel`` in chunks on all spare cores.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from samyama.cypher import plan as p
+from samyama.cypher.planner.context import Context
+
+__all__ = ["choose"]
+
+#: The columns of a chunk of this size fit into the processor's nearest cache.
+CHUNK_ROWS = 1_024
+#: A graph with fewer nodes and relationships than this is always read row by row.
+ENTITIES_MIN = 500
+
+_ROW_RUNTIMES = ("slotted", "interpreted", "legacy")
+_SCANS = (p.AllNodesScan, p.NodeByLabelScan, p.RelationshipScan, p.VarLengthExpand, p.Repeat)
+_SEEKS = (p.NodeIndexSeek, p.RelationshipIndexSeek)
+
+
+def choose(context: Context, source: p.Operator, asked: str) -> p.Chunks | None:
+    """Returns how a reading plan runs in chunks, or None if it runs row by row.
+
+    ``asked`` is the runtime that the query names, in lower case. It is empty if there is none.
+    """
+    if asked in _ROW_RUNTIMES or context.draws or context.calls_out:
+        return None
+    if asked in ("pipelined", "parallel"):
+        return p.Chunks(CHUNK_ROWS, "one" if asked == "pipelined" else "at_once")
+    is_small = context.catalog.nodes + context.catalog.relationships < ENTITIES_MIN
+    return None if is_small or not _may_read_much(source) else p.Chunks(CHUNK_ROWS, "if_large")
+
+
+def _operators(operator: Any) -> Iterator[p.Operator]:
+    """Yields an operator and those below it."""
+    waiting = [operator]
+    while waiting:
+        yield (one := waiting.pop())
+        waiting += [getattr(one, name) for name in ("input", "right") if hasattr(one, name)]
+        waiting += getattr(one, "inputs", ())
+
+
+def _may_read_much(source: p.Operator) -> bool:
+    """Returns False for a plan that finds nodes by key and follows at most one relationship."""
+    steps = 0
+    for operator in _operators(source):
+        if isinstance(operator, _SCANS) or (isinstance(operator, _SEEKS) and not operator.equal):
+            return True
+        steps += isinstance(operator, p.Expand) + 2 * isinstance(operator, p.Aggregation | p.Sort)
+    return steps >= 2
