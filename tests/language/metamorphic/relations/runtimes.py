@@ -1,0 +1,30 @@
+"""The column runtime returns the rows of the row runtime in the same order, on any number of threads."""
+
+from __future__ import annotations
+
+from tests.language.generators.choices import Choices
+from tests.language.generators.queries import Query, generate_query
+from tests.language.metamorphic.bench import Bench
+from tests.language.metamorphic.check import Fault, NoVerdict
+from tests.language.metamorphic.relations.replanned import shaped
+
+__all__ = ["Runtimes"]
+
+
+class Runtimes:
+    name, weight = "runtimes", 16
+
+    def make(self, choices: Choices) -> Query:
+        return shaped(choices) if choices.chance(30) else generate_query(choices)
+
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+        engine = bench.indexed if choices.chance(30) else bench.engine
+        names = (choices.one(("pipelined", "parallel")), "slotted")
+        texts = [f"CYPHER runtime={name} {query.text}" for name in names]
+        columns, rows = answers = [engine.ask(text) for text in texts]
+        if rows.error:
+            # The column runtime may leave out what cannot change the rows, and so miss an error.
+            raise NoVerdict
+        if columns.error is None and columns.rows == rows.rows:
+            return None
+        return Fault("rows", list(zip(texts, answers, strict=True)))
