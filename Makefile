@@ -89,6 +89,12 @@ shipped: $(VENV)/.dev wheel
 	@rm -rf $(SHIPPED)
 	@$(PIP) install --quiet --no-deps --target $(SHIPPED) "$$(ls -t dist/*.whl | head -1)"
 
+SIZES ?= 1M 10M
+
+bench-neo4j: shipped ## long: the same social network and queries in Samyama and in Neo4j (needs mvn and a JDK); SIZES, ONLY='hops|top'
+	@for size in $(SIZES); do PYTHONPATH=$(SHIPPED) $(BIN)/python -m tools.bench_neo4j \
+		--size $$size --warm-up-s 6 --measure-s 1.5 --only '$(ONLY)' --report target/bench-neo4j/report-$$size || exit; done
+
 bench-etcd: shipped ## long: the same loads against three nodes of Samyama and three of etcd, and the first design's promises; needs Go
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python tools/bench_etcd.py
 

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 import subprocess
 import tempfile
+from collections.abc import Sequence
 from pathlib import Path
 
 from tests.paths import ROOT
 
 from samyama.testing.ports import PortBlock
 
-__all__ = ["Neo4j", "NotThere"]
+__all__ = ["Neo4j", "NotThere", "bulk_import"]
 
 HERE = Path(__file__).parent
 #: Nothing of Neo4j is kept in the repository: ``make clean`` removes it.
@@ -21,6 +23,8 @@ _OPTIONS = (
     "-XX:+UseSerialGC",
     # The second compiler of Java costs more than it gives in a run of minutes.
     "-XX:TieredStopAtLevel=1",
+)
+_OPENS = (
     "--add-opens=java.base/java.nio=ALL-UNNAMED",
     "--add-opens=java.base/sun.nio.ch=ALL-UNNAMED",
     "--add-opens=java.base/java.lang=ALL-UNNAMED",
@@ -32,16 +36,20 @@ class NotThere(Exception):
 
 
 class Neo4j:
-    """A context manager; ``address`` is where it speaks Bolt."""
+    """A context manager; ``address`` is where it speaks Bolt.
 
-    def __init__(self) -> None:
+    ``home`` holds the store and is kept; None means an empty, temporary one. ``options`` are for Java.
+    """
+
+    def __init__(self, home: Path | None = None, options: Sequence[str] = _OPTIONS) -> None:
         self._ports = PortBlock(1)
         port = self._ports.ports[0]
         self.address = f"127.0.0.1:{port}"
         self._data = Path(tempfile.mkdtemp(prefix="neo4j-"))
         self._process: subprocess.Popen[str] | None = None
         try:
-            self._process = _start(self._data, port)
+            self._process = _start(home or self._data, port, options)
+            self.pid = self._process.pid
         except BaseException:
             self.close()
             raise
@@ -52,6 +60,12 @@ class Neo4j:
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    def stop(self) -> None:
+        """Let the server write its store and end."""
+        if self._process is not None:
+            self._process.communicate()
+            self._process = None
+
     def close(self) -> None:
         if self._process is not None:
             # The server ends when its standard input does; one that hangs is killed.
@@ -61,13 +75,37 @@ class Neo4j:
         shutil.rmtree(self._data, ignore_errors=True)
 
 
-def _start(data: Path, port: int) -> subprocess.Popen[str]:
+def bulk_import(home: Path, arguments: Sequence[str]) -> None:
+    """Make a store in ``home`` with ``neo4j-admin database import full``."""
+    (home / "conf").mkdir()
+    (home / "conf" / "neo4j.conf").write_text("db.tx_log.preallocate=false\n")
+    command = [
+        *_java(["-Xmx2g", "-XX:+UseParallelGC", "-XX:TieredStopAtLevel=1"]),
+        "org.neo4j.cli.AdminTool",
+    ]
+    done = subprocess.run(
+        [*command, "database", "import", "full", "neo4j", *arguments],
+        env=os.environ | {"NEO4J_HOME": str(home), "NEO4J_CONF": str(home / "conf")},
+        cwd=home,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    if done.returncode != 0:
+        raise NotThere(f"Neo4j's import has failed:\n{done.stdout[-2000:]}{done.stderr}")
+
+
+def _java(options: Sequence[str]) -> list[str]:
     for tool in ("java", "javac", "mvn"):
         if shutil.which(tool) is None:
             raise NotThere(f"`{tool}` is missing: install a JDK of version 17 or newer, and Maven")
     libraries = _fetched()
     classes = _compiled(libraries)
-    command = ["java", *_OPTIONS, "-cp", f"{classes}:{libraries}/*", "ComparisonServer"]
+    return ["java", *options, *_OPENS, "-cp", f"{classes}:{libraries}/*"]
+
+
+def _start(data: Path, port: int, options: Sequence[str]) -> subprocess.Popen[str]:
+    command = [*_java(options), "ComparisonServer"]
     log = (data.parent / f"{data.name}.log").open("w+")
     process = subprocess.Popen(
         [*command, str(data), str(port)],

@@ -9,8 +9,9 @@ import org.neo4j.dbms.api.DatabaseManagementServiceBuilder;
 /**
  * Runs Neo4j Community with a Bolt connector on a loopback port, without authentication.
  *
- * <p>Arguments: an empty data directory, and the port. The program prints "ready" when clients can connect, and
- * ends when its standard input is closed, so it never outlives the test that started it.
+ * <p>Arguments: a data directory, and the port. The program prints "ready" when clients can connect, and
+ * ends when its standard input is closed, so it never outlives the test that started it. The system
+ * property pageCacheMiB sets the size of the page cache.
  */
 public final class ComparisonServer {
     public static void main(String[] arguments) throws Exception {
@@ -22,7 +23,7 @@ public final class ComparisonServer {
                 .setConfig(BoltConnector.advertised_address, new SocketAddress("127.0.0.1", port))
                 .setConfig(GraphDatabaseSettings.auth_enabled, false)
                 .setConfig(GraphDatabaseSettings.transaction_timeout, Duration.ofMinutes(5))
-                .setConfig(GraphDatabaseSettings.pagecache_memory, 64L * 1024 * 1024)
+                .setConfig(GraphDatabaseSettings.pagecache_memory, Long.getLong("pageCacheMiB", 64) * 1024 * 1024)
                 .build();
         service.database("neo4j").isAvailable(60_000);
         System.out.println("ready");

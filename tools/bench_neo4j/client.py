@@ -1,0 +1,48 @@
+"""A Bolt client that costs a few microseconds for each request, so that a measured time is the server's."""
+
+from __future__ import annotations
+
+import time
+from typing import Any
+
+from samyama.testing.bolt import BoltConnection
+from samyama.testing.bolt.connection import PULL, RECORD, RUN, SUCCESS, chunked
+from samyama.testing.bolt.packstream import Structure, pack
+
+
+def encode(text: str, parameters: dict[str, Any]) -> bytes:
+    """Return RUN and PULL, which a driver also sends together."""
+    messages = Structure(RUN, [text, parameters, {}]), Structure(PULL, [{"n": -1}])
+    return b"".join(chunked(pack(message)) for message in messages)
+
+
+class TimingConnection(BoltConnection):
+    def seconds(self, request: bytes) -> float:
+        """Send an encoded request, and return the time until the last byte of its answer. Rows are not decoded.
+
+        Raises: BoltFailure, ConnectionError.
+        """
+        data = bytearray()
+        at = tag = summaries = 0
+        started = arrived = time.perf_counter()
+        self._socket.sendall(request)
+        while summaries < 2:
+            piece = self._socket.recv(65536)
+            arrived = time.perf_counter()
+            if not piece:
+                raise ConnectionError(f"{self.address} has closed the connection")
+            data += piece
+            while at + 2 <= len(data):
+                size = data[at] << 8 | data[at + 1]
+                if at + 2 + size > len(data):
+                    break
+                if size == 0:
+                    summaries += tag == SUCCESS
+                    tag = 0
+                elif tag == 0:
+                    tag = data[at + 3]
+                    if tag not in (SUCCESS, RECORD):
+                        self._incoming += data[at:]
+                        self.summary()  # This decodes the failure and raises it.
+                at += 2 + size
+        return arrived - started
