@@ -64,6 +64,24 @@ impl Column {
         }
     }
 
+    /// Returns the values by slot, if every slot has an integer.
+    #[inline]
+    pub(crate) fn all_integers(&self) -> Option<&[i64; SLOTS]> {
+        match &self.values {
+            Values::Integers(all) if self.present == u64::MAX => all.first_chunk(),
+            _ => None,
+        }
+    }
+
+    /// Returns the values by slot, if every slot has a float.
+    #[inline]
+    pub(crate) fn all_floats(&self) -> Option<&[f64; SLOTS]> {
+        match &self.values {
+            Values::Floats(all) if self.present == u64::MAX => all.first_chunk(),
+            _ => None,
+        }
+    }
+
     /// Adds or replaces a value, which must not be null.
     pub(crate) fn set(&mut self, slot: usize, value: Value) {
         let present = self.present;

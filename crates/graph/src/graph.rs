@@ -252,6 +252,11 @@ impl Graph {
         Slices { chunks: self.sides[direction as usize].chunks(id, type_id), restricted, rest: &[] }
     }
 
+    /// Brings the relationships of these nodes into the processor's cache, and has no other effect.
+    pub fn prefetch_adjacency(&self, ids: &[u32], direction: Direction, type_id: Option<TypeId>) {
+        self.sides[direction as usize].prefetch(ids, type_id);
+    }
+
     #[inline]
     pub fn degree(&self, id: NodeId, direction: Direction, type_id: Option<TypeId>) -> u64 {
         match self.relationship_sight() {
@@ -414,6 +419,28 @@ impl Graph {
             let found = out.split_off(before);
             out.extend(found.into_iter().filter(|id| self.sees_values(entity, *id, keys)));
         }
+    }
+
+    /// Returns the first `count` entities between the bounds of a range, from either end. The index has one key.
+    pub fn first_in_index(
+        &self,
+        index: IndexId,
+        range: &IndexRange,
+        descending: bool,
+        count: usize,
+    ) -> Vec<u64> {
+        let mut found = Vec::new();
+        if let Some(index) = self.index(index) {
+            index.walk(range, descending, |id| {
+                if self.sight.is_none()
+                    || self.sees_values(index.definition.entity, id, &index.definition.keys)
+                {
+                    found.push(id);
+                }
+                found.len() < count
+            });
+        }
+        found
     }
 
     /// Visits the occurrences of words in a full-text index in the order of the words, starting at the word

@@ -202,6 +202,25 @@ impl Index {
         });
     }
 
+    /// Visits the entities between the bounds of a range on the only key, until `visit` returns false.
+    pub(crate) fn walk(&self, range: &IndexRange, descending: bool, mut visit: impl FnMut(u64) -> bool) {
+        let [lower, upper] = [&range.lower, &range.upper].map(|bound| match bound {
+            Bound::Included(value) | Bound::Excluded(value) => Some(Equivalent(value.clone())),
+            Bound::Unbounded => None,
+        });
+        let step = |key: &[Equivalent], id| match within(&key[0].0, range) {
+            Within::Yes => visit(id),
+            _ if descending => key >= lower.as_slice(),
+            outside => matches!(outside, Within::NotYet),
+        };
+        if descending {
+            // Null sorts behind all other values.
+            self.entries.scan_back(&[upper.unwrap_or_default()], step);
+        } else {
+            self.entries.scan(lower.as_slice(), step);
+        }
+    }
+
     /// Answers the most common lookups in an index on one property. Returns false for all others.
     fn seek_directly(&self, range: &IndexRange, out: &mut Vec<u64>) -> bool {
         match (&range.equal[..], &range.prefix) {

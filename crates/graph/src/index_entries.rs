@@ -4,6 +4,7 @@
 //! small and quick to compare. A third set has all other keys. Equivalent keys are always in the same set: a
 //! float that equals an integer is stored as that integer. A scan merges the three sets.
 
+use std::cmp::Ordering;
 use std::ops::{Deref, RangeInclusive};
 use std::sync::Arc;
 
@@ -110,6 +111,14 @@ fn as_integer(value: &Value) -> Option<i64> {
     }
 }
 
+fn string(entry: &StringEntry) -> ([Equivalent; 1], u32) {
+    ([Equivalent(entry.key.clone().map_or(Value::Null, Value::String))], entry.id)
+}
+
+fn integer(entry: &IntegerEntry) -> ([Equivalent; 1], u32) {
+    ([Equivalent(Value::Integer(entry.key))], entry.id)
+}
+
 impl Entries {
     pub(crate) fn insert(&mut self, key: &[Equivalent], id: u64) {
         match Entry::new(key, id) {
@@ -171,17 +180,35 @@ impl Entries {
     }
 
     /// Visits all entries from the key `start` on, in order, until `visit` returns false.
-    pub(crate) fn scan(&self, start: &[Equivalent], mut visit: impl FnMut(&[Equivalent], u64) -> bool) {
-        let string = |entry: &StringEntry| {
-            ([Equivalent(entry.key.clone().map_or(Value::Null, Value::String))], entry.id)
-        };
-        let integer = |entry: &IntegerEntry| ([Equivalent(Value::Integer(entry.key))], entry.id);
+    pub(crate) fn scan(&self, start: &[Equivalent], visit: impl FnMut(&[Equivalent], u64) -> bool) {
         let strings = self.strings.after(|entry| string(entry).0[..] < *start).map(string);
         let integers = self.integers.after(|entry| integer(entry).0[..] < *start).map(integer);
-        let mut others = self.others_from(start).peekable();
         // All strings sort before all numbers.
-        let is_unfinished = strings.chain(integers).all(|(key, id)| {
-            let mut earlier = std::iter::from_fn(|| others.next_if(|(other, _)| other[..] < key[..]));
+        Self::merge(strings.chain(integers), self.others_from(start), Ordering::Less, visit);
+    }
+
+    /// Does the same as `scan` in descending order.
+    pub(crate) fn scan_back(&self, start: &[Equivalent], visit: impl FnMut(&[Equivalent], u64) -> bool) {
+        Self::merge(
+            (self.integers.before(&|entry| integer(entry).0[..] <= *start).map(integer))
+                .chain(self.strings.before(&|entry| string(entry).0[..] <= *start).map(string)),
+            self.others.before(&|entry| *entry.key <= *start).map(|entry| (&entry.key, entry.id.into())),
+            Ordering::Greater,
+            visit,
+        );
+    }
+
+    /// Visits the entries of two sorted sequences. `first` is how a key compares with one that is visited later.
+    fn merge<'a>(
+        mut plain: impl Iterator<Item = ([Equivalent; 1], u32)>,
+        others: impl Iterator<Item = (&'a Key, u64)>,
+        first: Ordering,
+        mut visit: impl FnMut(&[Equivalent], u64) -> bool,
+    ) {
+        let mut others = others.peekable();
+        let is_unfinished = plain.all(|(key, id)| {
+            let mut earlier =
+                std::iter::from_fn(|| others.next_if(|(other, _)| other[..].cmp(&key[..]) == first));
             earlier.all(|(key, id)| visit(key, id)) && visit(&key, id.into())
         });
         if is_unfinished {

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use crate::column::Column;
+use crate::column::{Column, SLOTS};
 use crate::id_set::IdSet;
 use crate::properties::{PropertyStore, place, position};
 use crate::{Graph, KeyId, LabelId, NodeId, RelationshipId, Value};
@@ -70,6 +70,18 @@ impl<'a> PropertyReader<'a> {
         PropertyReader { store, key, restricted, of_nodes, page: NO_PAGE, column: None, position: 0 }
     }
 
+    #[inline(always)]
+    fn turn_to(&mut self, page: u64) {
+        let columns = self.store.columns(page);
+        self.page = page;
+        self.column = columns.get(self.position).filter(|column| column.key == self.key);
+        if self.column.is_none()
+            && let Some(at) = position(columns, self.key)
+        {
+            (self.position, self.column) = (at, columns.get(at));
+        }
+    }
+
     /// Returns null if the entity does not exist or does not have the property.
     #[inline(always)]
     pub fn get(&mut self, id: u64) -> ValueRef<'a> {
@@ -79,19 +91,58 @@ impl<'a> PropertyReader<'a> {
                 // This leaves `self.page` at `NO_PAGE`, so every id is checked.
                 return get_restricted(graph, self.of_nodes, id, self.key);
             }
-            let columns = self.store.columns(page);
-            self.page = page;
-            self.column = columns.get(self.position).filter(|column| column.key == self.key);
-            if self.column.is_none()
-                && let Some(at) = position(columns, self.key)
-            {
-                (self.position, self.column) = (at, columns.get(at));
-            }
+            self.turn_to(page);
         }
         match self.column {
             Some(column) => column.get(slot),
             None => ValueRef::Null,
         }
+    }
+
+    /// Appends the values of these entities to `out`, up to the first one that is not an integer. This is faster
+    /// than calling `get` for each.
+    pub fn integers(&mut self, ids: &[u32], out: &mut Vec<i64>) {
+        self.numbers(ids, out, Column::all_integers, |value| {
+            if let ValueRef::Integer(one) = value { Some(one) } else { None }
+        });
+    }
+
+    /// Does the same as `integers` for floats.
+    pub fn floats(&mut self, ids: &[u32], out: &mut Vec<f64>) {
+        self.numbers(ids, out, Column::all_floats, |value| {
+            if let ValueRef::Float(one) = value { Some(one) } else { None }
+        });
+    }
+
+    fn numbers<T: Copy + 'a>(
+        &mut self,
+        mut ids: &[u32],
+        out: &mut Vec<T>,
+        all_of: impl Fn(&'a Column) -> Option<&'a [T; SLOTS]>,
+        number_of: impl Fn(ValueRef<'a>) -> Option<T>,
+    ) {
+        out.reserve(ids.len());
+        // The values are located first and read afterwards in a short loop, so that their cache misses overlap.
+        let mut places: Vec<&T> = Vec::with_capacity(ids.len());
+        while let Some(&id) = ids.first() {
+            let page = place(id.into()).0;
+            let (same, rest) =
+                ids.split_at(ids.iter().take_while(|id| place((**id).into()).0 == page).count());
+            ids = rest;
+            if self.restricted.is_none() {
+                self.turn_to(page);
+            }
+            if let Some(all) = self.column.and_then(&all_of) {
+                places.extend(same.iter().map(|id| &all[*id as usize % SLOTS]));
+                continue;
+            }
+            out.extend(places.drain(..).copied());
+            for id in same {
+                let Some(number) = number_of(self.get((*id).into())) else { return };
+                out.push(number);
+            }
+        }
+        out.extend(places);
     }
 }
 
@@ -140,5 +191,29 @@ impl Graph {
     pub fn label_reader(&self, label: LabelId) -> LabelReader<'_> {
         let (nodes, restricted) = (self.by_label.get(usize::from(label.0)), self.node_sight().map(|_| self));
         LabelReader { nodes, restricted, page: NO_PAGE, word: 0 }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn batches_of_numbers_end_at_the_first_other_value() {
+        // The pages are full, have a gap, have mixed types, are full again, and have only floats.
+        let mut graph = Graph::default();
+        for id in (0..320).filter(|id| *id != 70) {
+            let value = if id == 130 || id >= 256 { Value::Float(id as f64) } else { Value::Integer(id) };
+            graph.node_properties.insert(id as u64, [(KeyId(1), value)].into_iter());
+        }
+        let mut reader = graph.node_property_reader(KeyId(1));
+        for last in [70, 130, 300, 320, u32::MAX] {
+            let mut found = Vec::new();
+            reader.integers(&[5, 3, 200, 69, 0, 131, 255, last, 1], &mut found);
+            assert_eq!(found, [5, 3, 200, 69, 0, 131, 255]);
+        }
+        let mut found = Vec::new();
+        reader.floats(&[319, 130, 256], &mut found);
+        assert_eq!(found, [319.0, 130.0, 256.0]);
     }
 }

@@ -165,6 +165,18 @@ impl<T: Ord + Clone + Default, const N: usize> Tree<T, N> {
         true
     }
 
+    /// Yields the items for which `is_before` is true, in descending order.
+    fn before<'t>(&'t self, is_before: &'t dyn Fn(&T) -> bool) -> Box<dyn Iterator<Item = &'t T> + 't> {
+        match self {
+            Tree::Empty => Box::new(std::iter::empty()),
+            Tree::Leaf(row) => Box::new(row.all()[..count_before(row.all(), is_before)].iter().rev()),
+            Tree::Inner(inner) => {
+                let children = &inner.children.all()[..=count_before(&inner.bounds.all()[1..], is_before)];
+                Box::new(children.iter().rev().flat_map(move |child| child.before(is_before)))
+            }
+        }
+    }
+
     /// Returns the last leaf for whose bound `is_before` is true, and the bound of the next leaf.
     #[inline]
     fn descend(&self, is_before: impl Fn(&T) -> bool) -> (&[T], Option<&T>) {
@@ -208,6 +220,11 @@ impl<T: Ord + Clone + Default, const N: usize> SortedSet<T, N> {
     /// Removes an item. Returns false if it was not there.
     pub(crate) fn remove(&mut self, item: &T) -> bool {
         self.root.remove(item)
+    }
+
+    /// Yields the items in descending order, from the last one for which `is_before` is true.
+    pub(crate) fn before<'t>(&'t self, is_before: &'t dyn Fn(&T) -> bool) -> impl Iterator<Item = &'t T> {
+        self.root.before(is_before)
     }
 
     /// Yields the items in ascending order, from the first one for which `is_before` is false.

@@ -49,12 +49,13 @@ impl Map {
 
     /// Builds a map from pairs in any order. If a key occurs twice, the later pair wins.
     pub fn from_pairs(pairs: impl IntoIterator<Item = (Arc<str>, Value)>) -> Self {
-        let pairs = pairs.into_iter();
-        let mut map = Self::with_capacity(pairs.size_hint().0);
-        for (key, value) in pairs {
-            map.insert(key, value);
+        let mut entries: Vec<_> = pairs.into_iter().collect();
+        if !entries.is_sorted_by(|(a, _), (b, _)| a.bytes().lt(b.bytes())) {
+            entries.reverse();
+            entries.sort_by(|(a, _), (b, _)| a.cmp(b));
+            entries.dedup_by(|(a, _), (b, _)| a == b);
         }
-        map
+        Self { entries }
     }
 
     pub fn insert(&mut self, key: Arc<str>, value: Value) {
@@ -70,6 +71,10 @@ impl Map {
     }
 
     pub fn get(&self, key: &str) -> Option<&Value> {
+        if self.entries.len() <= 8 {
+            // Most keys differ in their length, so this search compares few of them.
+            return self.entries.iter().find(|(own, _)| **own == *key).map(|(_, value)| value);
+        }
         let i = self.entries.binary_search_by(|(k, _)| k.as_ref().cmp(key)).ok()?;
         Some(&self.entries[i].1)
     }

@@ -80,7 +80,7 @@ pub fn encode(
 }
 
 /// Returns, by label and by relationship type, how many relationships start at nodes with the label, and how
-/// many end there. The empty type stands for any type. Only the labels that the query can name are included.
+/// many end there. The empty type stands for any type. A pair is included if the query can name its label or its type.
 fn patterns<'a>(
     graph: &'a Graph,
     labels: u32,
@@ -91,20 +91,25 @@ fn patterns<'a>(
     if labels.saturating_mul(types) > PATTERNS_MAX {
         return found;
     }
-    let labels = (0..labels).map(|id| LabelId(id as u16));
-    for label in labels.filter(|label| words.may_have(graph.label_name(*label))) {
+    let all: Vec<_> = (0..types).map(|id| TypeId(id as u16)).collect();
+    let named: Vec<_> =
+        all.iter().copied().filter(|id| words.may_have(graph.relationship_type_name(*id))).collect();
+    for label in (0..labels).map(|id| LabelId(id as u16)) {
+        let is_named = words.may_have(graph.label_name(label));
         let count = |type_id| {
             let of = |side| graph.pattern_count(label, side, type_id);
             (of(Direction::Outgoing), of(Direction::Incoming))
         };
         let mut by_type = BTreeMap::from([("", count(None))]);
-        for type_id in (0..types).map(|id| TypeId(id as u16)) {
+        for &type_id in if is_named { &all } else { &named } {
             let counts = count(Some(type_id));
             if counts != (0, 0) {
                 by_type.insert(graph.relationship_type_name(type_id).as_ref(), counts);
             }
         }
-        found.insert(graph.label_name(label).as_ref(), by_type);
+        if is_named || by_type.len() > 1 {
+            found.insert(graph.label_name(label).as_ref(), by_type);
+        }
     }
     found
 }

@@ -47,7 +47,7 @@ class Catalog(msgspec.Struct, frozen=True):
     indexes: list[IndexInfo] = []
     #: By label and relationship type: the number of relationships that start at nodes with this
     #: label, and the number that end there. The type "" stands for all types. The engine leaves out
-    #: labels that the statement does not name, and all labels if the graph has too many names.
+    #: pairs of which the statement names neither part, and all pairs if the graph has too many names.
     patterns: dict[str, dict[str, tuple[int, int]]] = {}
     #: The name of the database if that is a composite one, which has no graph of its own. Otherwise empty.
     composite: str = ""

@@ -128,6 +128,8 @@ def _seek(operator: p.NodeIndexSeek | p.RelationshipIndexSeek) -> str:
         texts.append(f"{key} >{'=' if operator.lower_included else ''} {_text(operator.lower)}")
     if operator.upper is not None:
         texts.append(f"{key} <{'=' if operator.upper_included else ''} {_text(operator.upper)}")
+    if isinstance(operator, p.NodeIndexSeek) and isinstance(operator.descending, bool):
+        texts.append("descending" if operator.descending else "ascending")
     return ", ".join(texts)
 
 

@@ -344,6 +344,8 @@ class NodeIndexSeek(Operator_, tag="NodeIndexSeek", frozen=True):
     upper: Expression | None = None
     upper_included: bool = False
     prefix: Expression | None = None
+    #: If this is given, the nodes come in the order of their keys. Only for a range on a single key.
+    descending: bool | msgspec.UnsetType = msgspec.UNSET
 
 
 class RelationshipIndexSeek(Operator_, tag="RelationshipIndexSeek", frozen=True):
@@ -578,6 +580,8 @@ class Sort(Operator_, tag="Sort", frozen=True):
     keys: list[Expression]
     descending: list[bool]
     limit: Expression | None = None
+    #: The input is in the order of the first key already, so it need not be read to its end.
+    presorted: bool | msgspec.UnsetType = msgspec.UNSET
 
 
 class Skip(Operator_, tag="Skip", frozen=True):

@@ -21,6 +21,9 @@ top: each operator takes rows from those below it. Look for the operator with th
 - `EstimatedRows` is what the planner expected. If `rows` is very different, the planner may have chosen a bad order.
   `USING INDEX` and `USING SCAN` choose where it begins.
 
+The top operator also names the [runtime](../architecture/executor.md). In a profile it has the number of `Threads`, and
+the `SpilledBytes` that went to disk. The times of all threads are added up.
+
 This page is generated from the code.
 
 ## Operators

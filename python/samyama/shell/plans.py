@@ -37,7 +37,16 @@ def print_plan(console: Console, plan: dict[str, Any]) -> None:
             ]
         table.add_row(*map(Text, cells))
     console.print(table)
-    stations = plan.get("args", {}).get("Consensus")
+    top = plan.get("args", {})
+    if top.get("runtime") == "PIPELINED":
+        console.print(
+            f"in chunks of columns, threads: {top['Threads']}"
+            if "Threads" in top
+            else "in chunks of columns"
+        )
+    if top.get("SpilledBytes"):
+        console.print(f"{top['SpilledBytes']:,} bytes went to disk")
+    stations = top.get("Consensus")
     if stations:
         console.print(_way(stations))
 

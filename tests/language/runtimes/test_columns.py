@@ -79,8 +79,8 @@ def test_the_profile_counts_threads(database: samyama.Database) -> None:
 def test_all_rows_before_an_error_arrive_once(database: samyama.Database) -> None:
     found: list[int] = []
     with pytest.raises(SamyamaError, match="by zero"):
-        found.extend(row[0] for row in database.execute("MATCH (a:A) RETURN a.i, 1 / (a.i - 2500)"))
-    assert found == list(range(2500))
+        found.extend(row[0] for row in database.execute("MATCH (a:A) RETURN a.i, 1 / (a.i - 2000)"))
+    assert found == list(range(2000))
 
 
 def test_an_error_behind_the_limit_is_not_reported(database: samyama.Database) -> None:
@@ -95,7 +95,7 @@ def test_an_error_of_a_helper_thread_is_reported(database: samyama.Database) -> 
 
 
 def test_large_values_are_computed_one_at_a_time(database: samyama.Database) -> None:
-    query = "MATCH (b:B) WITH range(b.i, b.i + 999) AS list RETURN sum(size(list))"
+    query = "CYPHER runtime=pipelined MATCH (b:B) WITH range(b.i, b.i + 999) AS list RETURN sum(size(list))"
     rows, profile = profiled(database.execute, query)
     assert (rows, profile["args"]["runtime"]) == (["(750000,)"], "SLOTTED")
 

@@ -82,7 +82,7 @@ impl<'c> Cell<'c> {
     }
 
     /// Compares by Cypher's orderability.
-    #[inline]
+    #[inline(always)]
     pub(super) fn order(self, other: Cell<'_>) -> Ordering {
         match (self, other) {
             (Cell::Integer(a), Cell::Integer(b)) => a.cmp(&b),
@@ -99,7 +99,7 @@ impl<'c> Cell<'c> {
     }
 
     /// Returns a number that is the same for equivalent values. For an integer or an id it is the value itself.
-    #[inline]
+    #[inline(always)]
     pub(super) fn code(self) -> u64 {
         let mut hasher = FxHasher::default();
         match self {

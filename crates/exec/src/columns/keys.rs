@@ -1,8 +1,6 @@
 //! A hash table that gives each different key a number, in the order in which the keys first appear. A key has
 //! one value from each of some columns. Keys are compared by equivalence.
 
-use std::collections::hash_map::Entry;
-
 use rustc_hash::FxHashMap;
 use samyama_graph::Value;
 use smallvec::SmallVec;
@@ -56,6 +54,9 @@ fn codes(columns: &[&Column<'_>], rows: usize) -> Vec<u64> {
             Column::Integers(numbers) => {
                 codes.iter_mut().zip(numbers).for_each(|(code, x)| add(code, *x as u64))
             }
+            Column::Cells(cells) => {
+                codes.iter_mut().zip(cells).for_each(|(code, cell)| add(code, cell.code()))
+            }
             Column::Same(_) => {
                 let own = column.cell(0).code();
                 codes.iter_mut().for_each(|code| add(code, own));
@@ -70,12 +71,20 @@ fn next_code(code: u64) -> u64 {
     code.wrapping_add(MIXER)
 }
 
-#[inline]
+#[inline(always)]
 fn is_same(known: &[Column<'_>], number: u32, columns: &[&Column<'_>], row: usize) -> bool {
-    known
-        .iter()
-        .zip(columns)
-        .all(|(known, column)| known.cell(number as usize).order(column.cell(row)).is_eq())
+    for (at, column) in columns.iter().enumerate() {
+        let is_equal = match (&known[at], column) {
+            (Column::Nodes(own), Column::Nodes(ids)) => own[number as usize] == ids[row],
+            (Column::Integers(own), Column::Integers(numbers)) => own[number as usize] == numbers[row],
+            (Column::Cells(own), Column::Cells(cells)) => own[number as usize].order(cells[row]).is_eq(),
+            (own, _) => own.cell(number as usize).order(column.cell(row)).is_eq(),
+        };
+        if !is_equal {
+            return false;
+        }
+    }
+    true
 }
 
 /// The result of [`Keys::insert`].
@@ -107,20 +116,17 @@ impl<'a> Keys<'a> {
         for (row, mut code) in codes(columns, rows).into_iter().enumerate() {
             let count = self.numbers.len() as u32;
             numbers.push(loop {
-                match self.numbers.entry(code) {
-                    Entry::Occupied(found)
-                        if is_exact || is_same(&self.columns, *found.get(), columns, row) =>
-                    {
-                        break *found.get();
-                    }
-                    Entry::Occupied(_) => code = next_code(code),
-                    Entry::Vacant(free) => {
+                match self.numbers.get(&code).copied() {
+                    Some(found) if is_exact || is_same(&self.columns, found, columns, row) => break found,
+                    Some(_) => code = next_code(code),
+                    None => {
                         for (own, column) in self.columns.iter_mut().zip(columns) {
                             own.push_from(column, row);
                             bytes += column.bytes(row);
                         }
                         new.push(row as u32);
-                        break *free.insert(count);
+                        self.numbers.insert(code, count);
+                        break count;
                     }
                 }
             });

@@ -46,7 +46,6 @@ fn role(operator: &Operator) -> Role {
         | O::Sort(_)
         | O::Union(_)
         | O::SelectPaths(_)
-        | O::Eager(_)
         | O::RunOnGraph(_)
         | O::LoadCsv(_) => Role::Source,
         O::Distinct(_) | O::Skip(_) | O::Limit(_) | O::HashJoin(_) | O::CartesianProduct(_) => {

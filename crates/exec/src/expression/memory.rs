@@ -205,7 +205,7 @@ fn copied_bytes(copied: &Copied) -> usize {
 }
 
 /// Returns an error if a list or map that contains `item` would nest too deeply.
-pub(super) fn check_depth(item: &Value) -> Result<(), ExecError> {
+pub(crate) fn check_depth(item: &Value) -> Result<(), ExecError> {
     if matches!(item, Value::List(_) | Value::Map(_)) && depth(item) >= VALUE_DEPTH_MAX {
         return Err(ExecError::too_deep(format!(
             "A list or map nests more than {VALUE_DEPTH_MAX} levels deep."

@@ -35,6 +35,7 @@ pub(crate) use elements::Elements;
 pub(crate) use evaluate::apply_binary;
 pub(crate) use logic::compare as compare_values;
 pub use logic::{is_true, truth};
+pub(crate) use memory::check_depth;
 pub use memory::{Memory, value_bytes};
 pub use tokens::{KeyRef, LabelRef, Tokens, TypeRef};
 

@@ -127,6 +127,11 @@ fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecEr
     if delimiters.contains(&"") {
         return Ok(Value::from(text.chars().map(|c| Value::from(c.to_string())).collect::<Vec<_>>()));
     }
+    if let [delimiter] = delimiters[..]
+        && let [byte] = delimiter.as_bytes()
+    {
+        return Ok(Value::from(text.split(char::from(*byte)).map(Value::from).collect::<Vec<_>>()));
+    }
     let mut parts = Vec::new();
     let (mut part_start, mut at) = (0, 0);
     while let Some(c) = text[at..].chars().next() {

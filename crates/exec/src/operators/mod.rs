@@ -32,6 +32,7 @@ mod load_json;
 mod longer;
 mod merge;
 mod names;
+mod ordered_seek;
 mod procedure;
 mod procedure_table;
 mod reach;

@@ -75,17 +75,31 @@ impl Reach<'_> {
         let mut ways = FxHashMap::default();
         ways.insert(from, Way { depth: 0, branch: None, last: None });
         let (mut layer, mut next, mut steps) = (vec![from], Vec::new(), Vec::new());
+        let mut earlier = Vec::new();
         for depth in 1..=self.max {
+            // In a large search most steps lead to known nodes, and a bitmap tells that faster than the map.
+            let words = context.graph().next_node_id().0.div_ceil(64) as usize;
+            if earlier.is_empty() && layer.len() > 16 + words / 64 && context.memory.charge(8 * words).is_ok()
+            {
+                *charged += 8 * words;
+                earlier.resize(words, 0_u64);
+            }
             for node in layer.drain(..) {
                 let way = ways[&node];
                 steps.clear();
                 self.walk.steps_from(node, context, &mut steps);
+                context.steps(steps.len())?;
                 for step in &steps {
-                    context.step()?;
+                    let (word, bit) =
+                        (earlier.get_mut(step.neighbour.0 as usize / 64), 1 << (step.neighbour.0 % 64));
+                    if !back && word.as_ref().is_some_and(|word| **word & bit != 0) {
+                        continue;
+                    }
                     let is_used = !self.exclude.is_empty() && is_used(step.relationship, self.exclude, row);
                     if is_used || !Hop::allows(self.hop, step.relationship, row, context)? {
                         continue;
                     }
+                    word.into_iter().for_each(|word| *word |= bit);
                     let branch = way.branch.or(Some(step.relationship));
                     let known = ways.get(&step.neighbour).copied();
                     if known.is_none() {

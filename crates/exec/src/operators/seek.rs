@@ -85,7 +85,7 @@ impl Predicates {
 }
 
 impl IndexSeek {
-    fn open(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
+    pub(super) fn open(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         self.found.clear();
         self.at = 0;
         let ranges = self.predicates.ranges(row, context)?;
@@ -123,7 +123,7 @@ impl IndexSeek {
         Ok(())
     }
 
-    fn note(&self, range: &IndexRange, context: &mut Context<'_>) {
+    pub(super) fn note(&self, range: &IndexRange, context: &mut Context<'_>) {
         context.note(|| {
             let lookup = Lookup { keys: Arc::clone(&self.keys), equal: range.equal.clone() };
             Read::Index { label: Arc::clone(&self.label), lookup }

@@ -14,6 +14,7 @@ pub(super) struct Sort {
     pub(super) keys: Vec<Expression>,
     pub(super) descending: Vec<bool>,
     pub(super) limit: Option<Expression>,
+    pub(super) presorted: bool,
     /// Each record has the sort keys, and then the whole row.
     pub(super) sorted: Option<Sorter>,
 }
@@ -29,11 +30,18 @@ impl Sort {
             },
         };
         let sorter = self.sorted.insert(Sorter::new(self.descending.clone(), limit));
+        let (mut rows, mut last_key) = (0, Value::Null);
         while self.input.next(row, context)? {
             context.step()?;
             let mut record = Vec::with_capacity(self.keys.len() + row.len());
             for key in &self.keys {
                 record.push(key.evaluate(row, context)?);
+            }
+            if let Some(key) = record.first().filter(|_| self.presorted) {
+                if rows >= limit && *key != last_key {
+                    break;
+                }
+                (rows, last_key) = (rows + 1, key.clone());
             }
             record.extend_from_slice(row);
             sorter.push(record, context)?;

@@ -141,6 +141,7 @@ pub(super) struct Hop {
 
 impl Hop {
     /// Returns whether the relationship fulfils the condition, or true if there is none.
+    #[inline]
     pub(super) fn allows(
         hop: &Option<Hop>,
         relationship: RelationshipId,

@@ -114,6 +114,9 @@ pub struct NodeIndexSeek {
     /// A string with which the value of the next key must begin.
     #[serde(default)]
     pub prefix: Option<Expression>,
+    /// If this is given, the nodes come in the order of their keys. Only for a range on an index with one key.
+    #[serde(default)]
+    pub descending: Option<bool>,
 }
 
 /// Like [`NodeIndexSeek`], for relationships of one type and with their end nodes. With direction `Both` it

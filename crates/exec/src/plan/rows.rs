@@ -92,6 +92,9 @@ pub struct Sort {
     pub descending: Vec<bool>,
     #[serde(default)]
     pub limit: Option<Expression>,
+    /// The input is in the order of the first key already.
+    #[serde(default)]
+    pub presorted: bool,
 }
 
 /// Skips the first `count` rows.

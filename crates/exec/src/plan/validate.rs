@@ -76,6 +76,9 @@ impl Check {
                 let others =
                     [o.in_list.is_some(), o.lower.is_some() || o.upper.is_some(), o.prefix.is_some()];
                 seek_shape(name, o.keys.len(), o.equal.len(), others)?;
+                if o.descending.is_some() && (o.keys.len() != 1 || !others[1]) {
+                    return Err(format!("{name} has an order, but no range on a single key"));
+                }
                 self.slot(name, o.slot)
             }
             O::RelationshipIndexSeek(o) => {

@@ -106,6 +106,12 @@ impl Block {
         Block { type_id, present, content: allocate(header, &entries, capacity_for(entries.len())) }
     }
 
+    /// Returns the common array from the entries of a node on.
+    #[inline]
+    pub(super) fn entries_from(&self, slot: usize) -> &[Adjacent] {
+        &self.content.slice[self.content.header.range(slot).start..]
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.present == 0
     }

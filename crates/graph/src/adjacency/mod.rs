@@ -6,6 +6,8 @@
 mod block;
 mod group;
 
+use std::hint::black_box;
+
 use triomphe::Arc;
 
 use self::block::{Block, Entries, SLOTS};
@@ -142,6 +144,21 @@ impl Adjacency {
     #[inline]
     pub(crate) fn degree(&self, node: NodeId, type_id: Option<TypeId>) -> u64 {
         self.blocks(node, type_id).iter().map(|block| block.degree(slot(node))).sum()
+    }
+
+    /// Reads the way to the entries of many nodes, one level at a time. The loads of one level do not depend on
+    /// each other, so the processor waits for many cache misses at once.
+    pub(crate) fn prefetch(&self, ids: &[u32], type_id: Option<TypeId>) {
+        let nodes = ids.iter().map(|id| NodeId((*id).into()));
+        let pages: Vec<_> = nodes.clone().map(|node| self.blocks(node, None)).collect();
+        black_box(pages.iter().filter_map(|all| Some(all.first()?.type_id.0 ^ all.last()?.type_id.0)).max());
+        let mut blocks = Vec::with_capacity(ids.len());
+        for (all, node) in pages.into_iter().zip(nodes) {
+            let block = type_id.map_or(all.first(), |type_id| all.get(position(all, type_id)?));
+            blocks.extend(block.map(|block| (block, slot(node))));
+        }
+        let starts: Vec<_> = blocks.iter().map(|(block, slot)| block.entries_from(*slot)).collect();
+        black_box(starts.iter().filter_map(|entries| Some(entries.first()?.neighbour)).max());
     }
 
     /// Yields each type that occurs at a node, with its number of relationships.

@@ -13,7 +13,8 @@ from collections.abc import Iterable, Sequence
 
 from samyama.cypher import plan as p
 from samyama.cypher.catalog import Catalog
-from samyama.cypher.planner.query_graph import Predicate, QueryGraph, Relationship
+from samyama.cypher.planner.access import Access
+from samyama.cypher.planner.query_graph import QueryGraph, Relationship
 
 __all__ = [
     "FILE_GUESS",
@@ -57,21 +58,47 @@ class Estimates:
         #: Results of ``expand_direction``: the cost of a relationship, by its slot and by whether
         #: it is followed from its left end.
         self.costs: dict[tuple[int, bool], float] = {}
-        for predicate in graph.predicates:
-            if len(predicate.needs) == 1:
-                (slot,) = predicate.needs
-                self._note(slot, predicate.expression)
+        single = [(min(q.needs), q.expression) for q in graph.predicates if len(q.needs) == 1]
+        for slot, expression in single:
+            if (label := label_of(expression, slot)) is not None:
+                self._note_label(slot, label)
+        if len(graph.relationships) > 1:
+            self._infer_labels(graph.relationships)
+        for slot, expression in single:
+            if label_of(expression, slot) is None:
+                self.shares[slot] = self.shares.get(slot, 1.0) * self._share(slot, expression)
 
-    def _note(self, slot: int, expression: p.Expression) -> None:
-        label = label_of(expression, slot)
-        if label is not None:
-            # Keep the rarest label, because it gives the best estimate.
-            known = self.labels.get(slot)
-            count = self.catalog.labels.get(label, 0)
-            if known is None or count < self.catalog.labels.get(known, 0):
-                self.labels[slot] = label
-            return
-        self.shares[slot] = self.shares.get(slot, 1.0) * share_of(expression)
+    def _note_label(self, slot: int, label: str) -> None:
+        """Keeps the rarest label of a node, because it gives the best estimate."""
+        known, counts = self.labels.get(slot), self.catalog.labels
+        if known is None or counts.get(label, 0) < counts.get(known, 0):
+            self.labels[slot] = label
+
+    def _infer_labels(self, relationships: Iterable[Relationship]) -> None:
+        """Assumes a label for a node without one, if all relationships of a type have it at that end."""
+        labelled = set(self.labels)
+        for one in relationships:
+            if not one.types or (one.length and one.length[0] == 0):
+                continue
+            for end in {one.left, one.right} - labelled:
+                for label in self.catalog.patterns:
+                    if self._share_of_ends(one, end, label) == 1.0:
+                        self._note_label(end, label)
+
+    def _share(self, slot: int, expression: p.Expression) -> float:
+        """Returns the share of nodes that fulfil a predicate. For an equality, an index knows it."""
+        if isinstance(expression, p.Comparison) and expression.operators == ["="]:
+            for index in self.catalog.indexes:
+                is_own = (index.entity, index.label) == ("node", self.labels.get(slot))
+                if (
+                    is_own
+                    and index.kind == "range"
+                    and index.distinct
+                    and len(index.keys) == 1
+                    and p.Property(p.Slot(slot), index.keys[0]) in expression.operands
+                ):
+                    return 1 / index.distinct
+        return share_of(expression)
 
     def fan_out(self, relationship: Relationship, start: int) -> float:
         """Returns the rows for each node in ``start``, before the predicates on the other end."""
@@ -132,23 +159,33 @@ class Estimates:
         label = self.labels.get(end)
         if label is None:
             return share
-        total = self._total(relationship.types)
-        if label in self.catalog.patterns and relationship.length is None and total:
-            ends = sum(
-                self._sides(label, name, relationship, end == relationship.left)
-                for name in relationship.types or ("",)
-            )
-            both = 2 if relationship.direction == "both" else 1
-            return share * min(1.0, ends / (total * both))
+        if label in self.catalog.patterns:
+            ends = self._share_of_ends(relationship, end, label)
+            if relationship.length is None or ends == 1.0:
+                return share * ends
         return share * self.catalog.labels.get(label, 0) / max(1, self.catalog.nodes)
 
-    def share_of_rest(self, slots: set[int], covers: Iterable[Predicate]) -> float:
+    def _share_of_ends(self, relationship: Relationship, end: int, label: str) -> float:
+        """Returns the share of all such relationships that have the label at this end."""
+        total = self._total(relationship.types) * (2 if relationship.direction == "both" else 1)
+        is_left, types = end == relationship.left, relationship.types or ("",)
+        ends = sum(self._sides(label, name, relationship, is_left) for name in types)
+        return min(1.0, ends / max(1, total))
+
+    def share_between(self, relationship: Relationship) -> float:
+        """Returns the share of rows whose two bound nodes have the relationship."""
+        ends = self.catalog.labels.get(self.labels.get(relationship.right, ""), self.catalog.nodes)
+        return min(1.0, self.fan_out(relationship, relationship.left) / max(1, ends))
+
+    def share_of_rest(self, access: Access) -> float:
         """Returns the share of an access's rows that fulfil the predicates it does not cover."""
         share = 1.0
-        covered = [q.expression for q in covers]
-        for slot in slots:
+        covered = [q.expression for q in access.covers]
+        for slot in access.binds:
             label = self.labels.get(slot)
-            if label is not None and not any(label_of(q, slot) for q in covered):
+            if access.relationship is not None and label in self.catalog.patterns:
+                share *= self._share_of_ends(access.relationship, slot, label)
+            elif label is not None and not any(label_of(q, slot) for q in covered):
                 share *= self.catalog.labels.get(label, 0) / max(1, self.catalog.nodes)
             if not any(label_of(q, slot) is None for q in covered):
                 share *= self.shares.get(slot, 1.0)

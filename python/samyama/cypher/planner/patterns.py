@@ -238,7 +238,7 @@ class Patterns:
         if joined is not None:
             return joined
         self.rows *= max(access.cost, 0.0)
-        self.rows *= self.estimates.share_of_rest(access.binds, access.covers)
+        self.rows *= self.estimates.share_of_rest(access)
         for predicate in access.covers:
             graph.predicates.remove(predicate)
         if access.relationship is not None:

@@ -35,10 +35,14 @@ def choose(context: Context, source: p.Operator, asked: str) -> p.Chunks | None:
     """
     if asked in _ROW_RUNTIMES or context.draws or context.calls_out:
         return None
+    operators = list(_operators(source))
+    # Only the row runtime lets a sort stop early.
+    if any(isinstance(operator, p.Sort) and operator.presorted for operator in operators):
+        return None
     if asked in ("pipelined", "parallel"):
         return p.Chunks(CHUNK_ROWS, "one" if asked == "pipelined" else "at_once")
     is_small = context.catalog.nodes + context.catalog.relationships < ENTITIES_MIN
-    return None if is_small or not _may_read_much(source) else p.Chunks(CHUNK_ROWS, "if_large")
+    return None if is_small or not _may_read_much(operators) else p.Chunks(CHUNK_ROWS, "if_large")
 
 
 def _operators(operator: Any) -> Iterator[p.Operator]:
@@ -50,10 +54,10 @@ def _operators(operator: Any) -> Iterator[p.Operator]:
         waiting += getattr(one, "inputs", ())
 
 
-def _may_read_much(source: p.Operator) -> bool:
+def _may_read_much(operators: list[p.Operator]) -> bool:
     """Returns False for a plan that finds nodes by key and follows at most one relationship."""
     steps = 0
-    for operator in _operators(source):
+    for operator in operators:
         if isinstance(operator, _SCANS) or (isinstance(operator, _SEEKS) and not operator.equal):
             return True
         steps += isinstance(operator, p.Expand) + 2 * isinstance(operator, p.Aggregation | p.Sort)

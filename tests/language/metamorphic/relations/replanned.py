@@ -47,6 +47,8 @@ SHAPES = (
     ),
     ("MATCH (a:$L)$B[:$T*$N..4]$E(b:$M) WHERE b.$K = $V", "a.$P AS x, b.$P AS y"),
     # Nodes have the same order by id in all engines.
+    ("MATCH (a:$L) WHERE a.$K <= $V", "a.$K AS x, a.$P AS y ORDER BY x DESC, id(a) LIMIT 2"),
+    ("MATCH (a:$L)$B[]$E() WHERE a.$K > $V", "a.$P AS y ORDER BY a.$K, id(a) SKIP 1 LIMIT 2"),
     ("MATCH (a:$L)", "a.$K AS x, a.$P AS y, COUNT { (a)--() } AS z ORDER BY id(a) SKIP 1 LIMIT 3"),
     ("MATCH (a:$L) WITH a, a.$K AS k ORDER BY id(a) DESC LIMIT 3", "k AS x, a.$P AS y"),
     ("MATCH (a:$L|$M) WHERE a:$M OR a.i = 1", "a.$K AS x"),

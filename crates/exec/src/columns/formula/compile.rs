@@ -56,6 +56,7 @@ fn kind<'a>(expression: &'a Expression, setting: Setting<'a>, context: &mut Cont
         E::Comparison { operands, operators } => {
             Kind::Compare(Formula::compile_all(operands, setting, context)?, operators)
         }
+        E::MapLiteral { keys, values } => Kind::Map(keys, Formula::compile_all(values, setting, context)?),
         E::And { operands } => Kind::Connective(Formula::compile_all(operands, setting, context)?, false),
         E::Or { operands } => Kind::Connective(Formula::compile_all(operands, setting, context)?, true),
         E::Case { subject: None, whens, thens, otherwise } => Kind::Case(
@@ -88,20 +89,21 @@ fn by_row(expression: &Expression, setting: Setting<'_>, context: &mut Context<'
 }
 
 /// A pipeline finds all rows of a subplan, although EXISTS needs only the first. So EXISTS uses one only if it
-/// follows a single relationship.
+/// follows a single relationship to new nodes, which takes no longer than to list them.
 fn is_counted_for_chunks(kind: SubplanKind, input: &Operator) -> bool {
     match kind {
         SubplanKind::Count => runs_for_chunks(input),
-        SubplanKind::Exists => {
-            matches!(below_filters(input), Operator::Expand(o) if matches!(below_filters(&o.input), Operator::Argument(_)))
-        }
+        SubplanKind::Exists => is_near(input, true),
         SubplanKind::Collect => false,
     }
 }
 
-fn below_filters(operator: &Operator) -> &Operator {
+fn is_near(operator: &Operator, may_expand: bool) -> bool {
     match operator {
-        Operator::Filter(o) if !o.predicate.has_subplan() => below_filters(&o.input),
-        other => other,
+        Operator::Argument(_) => true,
+        Operator::Filter(o) => !o.predicate.has_subplan() && is_near(&o.input, may_expand),
+        Operator::Expand(o) if o.into => is_near(&o.input, may_expand),
+        Operator::Expand(o) => may_expand && is_near(&o.input, false),
+        _ => false,
     }
 }

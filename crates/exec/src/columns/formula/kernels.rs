@@ -14,26 +14,17 @@ use crate::plan::{BinaryOperator, ComparisonOperator};
 
 /// Reads a property of some entities. If all values are integers, or all are floats, the column is typed.
 pub(super) fn read<'a>(mut reader: PropertyReader<'a>, ids: &[u32]) -> Column<'a> {
-    let integer = |value| if let ValueRef::Integer(number) = value { Some(number) } else { None };
-    let float = |value| if let ValueRef::Float(number) = value { Some(number) } else { None };
-    let typed = match reader.get(ids[0].into()) {
-        ValueRef::Integer(_) => read_typed(&mut reader, ids, integer).map(Column::Integers),
-        ValueRef::Float(_) => read_typed(&mut reader, ids, float).map(Column::Floats),
-        _ => None,
-    };
-    typed.unwrap_or_else(|| Column::Cells(ids.iter().map(|id| reader.get((*id).into()).into()).collect()))
-}
-
-fn read_typed<'a, T: Copy + Default>(
-    reader: &mut PropertyReader<'a>,
-    ids: &[u32],
-    unpack: impl Fn(ValueRef<'a>) -> Option<T>,
-) -> Option<Vec<T>> {
-    let mut values = vec![T::default(); ids.len()];
-    for (value, id) in values.iter_mut().zip(ids) {
-        *value = unpack(reader.get((*id).into()))?;
+    let (mut integers, mut floats) = (Vec::new(), Vec::new());
+    match reader.get(ids[0].into()) {
+        ValueRef::Integer(_) => reader.integers(ids, &mut integers),
+        ValueRef::Float(_) => reader.floats(ids, &mut floats),
+        _ => {}
     }
-    Some(values)
+    match ids.len() {
+        rows if rows == integers.len() => Column::Integers(integers),
+        rows if rows == floats.len() => Column::Floats(floats),
+        _ => Column::Cells(ids.iter().map(|id| reader.get((*id).into()).into()).collect()),
+    }
 }
 
 /// Evaluates a chain such as `a < b <= c`.
@@ -113,7 +104,10 @@ pub(super) fn binary<'a>(
             Some(test_strings(a, rows, |text| regex.is_match(text)))
         }
         (B::In, _) => {
-            let is_in = |row| context.is_in(&a.cell(row).as_value(), &b.cell(row).as_value());
+            let is_in = |row| {
+                let (value, list) = (a.cell(row), b.cell(row));
+                is_in_short(value, list).or_else(|| context.is_in(&value.as_value(), &list.as_value()))
+            };
             Some(Column::Truths((0..rows).map(is_in).collect()))
         }
         (B::Add, _) => arithmetic(operator, a, b, rows, i64::checked_add),
@@ -129,6 +123,19 @@ pub(super) fn binary<'a>(
             apply_binary(operator, a.value(row), b.value(row), context)
         }),
     }
+}
+
+/// Searches a short list whose elements have the type of the value. Returns None for all other lists.
+#[inline]
+fn is_in_short(value: Cell<'_>, list: Cell<'_>) -> Option<bool> {
+    let Cell::Other(Value::List(items)) = list else { return None };
+    let mut items = Some(items.iter()).filter(|items| items.len() <= 24)?;
+    items.try_fold(false, |is_found, item| match (value, item) {
+        (Cell::Node(a), Value::Node(b)) => Some(is_found | (u64::from(a) == b.0)),
+        (Cell::Integer(a), Value::Integer(b)) => Some(is_found | (a == *b)),
+        (Cell::String(a), Value::String(b)) => Some(is_found || a == b),
+        _ => None,
+    })
 }
 
 fn test_strings<'a>(column: &Column<'_>, rows: usize, holds: impl Fn(&str) -> bool) -> Column<'a> {

@@ -11,7 +11,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use samyama_graph::compare::identical;
-use samyama_graph::{Graph, KeyId, LabelId, NodeId, Value};
+use samyama_graph::{Graph, KeyId, LabelId, Map, NodeId, Value};
 
 use super::Result;
 use super::cell::NONE;
@@ -19,7 +19,7 @@ use super::chunk::Chunk;
 use super::column::{Column, NEW_BYTES_MAX, new_bytes};
 use super::pipeline::Pipeline;
 use crate::ExecError;
-use crate::expression::{Context, Expression, property_by_name};
+use crate::expression::{Context, Expression, check_depth, property_by_name};
 use crate::functions::Function;
 use crate::plan::{BinaryOperator, ComparisonOperator, SlotSet, SubplanKind};
 
@@ -50,6 +50,7 @@ enum Kind<'a> {
     Case(Vec<Formula<'a>>, Vec<Formula<'a>>),
     Coalesce(Vec<Formula<'a>>),
     Function(&'static Function, Vec<Formula<'a>>),
+    Map(&'a [Arc<str>], Vec<Formula<'a>>),
     /// EXISTS or COUNT.
     Subplan(SubplanKind, Pipeline<'a>),
     /// An expression that is computed again only if its slots have changed, with its last value.
@@ -206,6 +207,9 @@ impl<'a> Formula<'a> {
                     function.call(&values, context)
                 })?
             }
+            Kind::Map(keys, values) => {
+                maps(keys, &Self::evaluate_all(values, chunk, context)?, rows, context)?
+            }
             Kind::Subplan(kind, pipeline) => subplan(*kind, pipeline, chunk.as_arguments(used), context)?,
             Kind::Once(by_row, last) => for_rows(rows, context, |row, context| match last {
                 Some(value) if by_row.had(chunk, row, used) => Ok(value.clone()),
@@ -234,6 +238,21 @@ fn property<'a>(
     };
     context.statement.hits += rows as u64;
     Ok(reader.map_or(Column::Same(Value::Null), |reader| kernels::read(reader, ids)))
+}
+
+fn maps<'a>(
+    keys: &[Arc<str>],
+    values: &[Column<'a>],
+    rows: usize,
+    context: &mut Context<'a>,
+) -> Result<Column<'a>> {
+    // Threads that shared the names of the plan would all write the same reference counts.
+    let keys: Vec<Arc<str>> = keys.iter().map(|key| Arc::from(&**key)).collect();
+    for_rows(rows, context, |row, _| {
+        let map = Map::from_pairs(keys.iter().cloned().zip(values.iter().map(|column| column.value(row))));
+        map.iter().try_for_each(|(_, value)| check_depth(value))?;
+        Ok(map.into())
+    })
 }
 
 fn subplan<'a>(

@@ -42,6 +42,14 @@ enum States {
     Others(Vec<Accumulator>),
 }
 
+/// Replaces the extreme of a group if the cell compares to it as wanted.
+#[inline(always)]
+fn improve(best: &mut Value, cell: Cell<'_>, wanted: Ordering) {
+    if !cell.is_null() && (matches!(best, Value::Null) || cell.order((&*best).into()) == wanted) {
+        *best = cell.to_value();
+    }
+}
+
 impl<'a> Aggregate<'a> {
     pub(super) fn new(plan: &'a plan::Aggregate, is_first: bool) -> Self {
         use AggregateFunction as F;
@@ -130,6 +138,11 @@ impl<'a> Aggregate<'a> {
             (States::Counts(counts), []) if counts.len() == 1 && weights.is_none() => {
                 counts[0] = counts[0].saturating_add(input.groups.len() as u64);
             }
+            (States::Counts(counts), [] | [Column::Integers(_) | Column::Floats(_)]) if weights.is_none() => {
+                for group in &input.groups {
+                    counts[*group as usize] = counts[*group as usize].saturating_add(1);
+                }
+            }
             (States::Counts(counts), arguments) => {
                 for (row, group) in
                     rows.filter(|(row, _)| !arguments.first().is_some_and(|one| one.cell(*row).is_null()))
@@ -143,6 +156,11 @@ impl<'a> Aggregate<'a> {
                     numbers.len() as i64,
                 );
             }
+            (States::Sums(sums), [Column::Integers(numbers)]) => {
+                for (row, group) in rows {
+                    sums[group].add_integers(numbers[row].into(), 1);
+                }
+            }
             (States::Sums(sums), arguments) => {
                 for (row, group) in rows {
                     match arguments[0].cell(row) {
@@ -153,12 +171,18 @@ impl<'a> Aggregate<'a> {
                     }
                 }
             }
+            (States::Extremes(values, wanted), [Column::Integers(numbers)]) if values.len() == 1 => {
+                let numbers = numbers.iter().copied();
+                let best = if wanted.is_lt() {
+                    numbers.fold(i64::MAX, i64::min)
+                } else {
+                    numbers.fold(i64::MIN, i64::max)
+                };
+                improve(&mut values[0], Cell::Integer(best), *wanted);
+            }
             (States::Extremes(values, wanted), arguments) => {
                 for (row, group) in rows {
-                    let (cell, best) = (arguments[0].cell(row), &mut values[group]);
-                    if !cell.is_null() && (best.is_null() || cell.order((&*best).into()) == *wanted) {
-                        *best = cell.to_value();
-                    }
+                    improve(&mut values[group], arguments[0].cell(row), *wanted);
                 }
             }
             (States::Others(others), arguments) => {

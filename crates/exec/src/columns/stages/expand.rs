@@ -19,6 +19,10 @@ use crate::plan::{self, SlotSet};
 const RUN_ROWS_MIN: usize = 8;
 /// Marking this many neighbours takes as long as one search.
 const MARKS_PER_SEARCH: u64 = 32;
+/// The relationships of at least this many scattered nodes are fetched into the cache together.
+const PREFETCH_ROWS_MIN: usize = 16;
+/// The adjacency of this many consecutive nodes stays in the cache by itself.
+const CACHED_NODES: u32 = 8_192;
 
 pub(super) struct Expand<'a> {
     plan: &'a plan::Expand,
@@ -144,7 +148,11 @@ impl<'a> Expand<'a> {
                 }
             }
         }
-        self.parents.resize(self.found.len(), row as u32);
+        match self.found.len() - before {
+            0 => {}
+            1 => self.parents.push(row as u32),
+            _ => self.parents.resize(self.found.len(), row as u32),
+        }
     }
 
     /// Sets one end to null in rows whose two nodes are certainly no neighbours. Looks at runs of rows that have
@@ -173,6 +181,13 @@ impl<'a> Expand<'a> {
     }
 }
 
+/// Returns whether the nodes are so far apart that their relationships are probably not in the cache.
+fn is_scattered(ids: &[u32]) -> bool {
+    let jumps = ids.iter().zip(&ids[1..]).filter(|(a, b)| a.abs_diff(**b) > 64).count();
+    let (low, high) = ids.iter().fold((NONE, 0), |(low, high), id| (low.min(*id), high.max(*id)));
+    jumps > ids.len() / 4 && high - low > CACHED_NODES
+}
+
 impl<'a> Stage<'a> for Expand<'a> {
     fn feed(&mut self, input: Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
         context.statement.hits += (input.rows * self.plan.direction.sides().len()) as u64;
@@ -181,6 +196,11 @@ impl<'a> Stage<'a> for Expand<'a> {
             self.to = input.column(self.plan.to).nodes(input.rows)?;
             let changes = |ids: &[u32]| ids.iter().zip(&ids[1..]).filter(|(a, b)| a != b).count();
             self.rule_out(changes(&self.from) <= changes(&self.to));
+        }
+        if self.from.len() >= PREFETCH_ROWS_MIN && !self.plan.into && is_scattered(&self.from) {
+            for side in self.plan.direction.sides() {
+                self.sides.types.iter().for_each(|id| self.graph.prefetch_adjacency(&self.from, *side, *id));
+            }
         }
         (self.input, self.at) = (input, 0);
         Ok(())

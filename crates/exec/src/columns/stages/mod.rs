@@ -22,7 +22,8 @@ pub(super) fn build<'a>(step: &Step<'a>, setting: Setting<'a>, context: &mut Con
     use Operator as O;
     let needed = step.need.slots;
     match step.operator {
-        O::Argument(_) => Ok(simple::argument()),
+        // Nothing writes in this runtime, so no row has to wait in an Eager.
+        O::Argument(_) | O::Eager(_) => Ok(simple::argument()),
         O::AllNodesScan(o) => Ok(scan::nodes(o.slot, None, needed, setting.graph)),
         O::NodeByLabelScan(o) => Ok(scan::nodes(o.slot, Some(&o.label), needed, setting.graph)),
         O::RelationshipScan(o) => Ok(scan::relationships(o, needed, setting.graph)),

@@ -18,6 +18,12 @@ pub(super) fn construct(kind: Kind, arguments: &[Value], context: &Context<'_>) 
         None => at(kind, now_ns, &ZoneName::Offset(0)),
         Some(Value::Null) => Ok(Value::Null),
         Some(Value::String(text)) => from_text(kind, text, now_ns),
+        Some(Value::Map(map))
+            if let (Kind::DateTime, 1, Some(Value::Integer(ms))) =
+                (kind, map.len(), map.get("epochMillis")) =>
+        {
+            at_instant(ms.div_euclid(1_000), ms.rem_euclid(1_000) as u32 * 1_000_000, &ZoneName::Offset(0))
+        }
         Some(Value::Map(map)) if map.get("year").is_some_and(Value::is_null) => Ok(Value::Null),
         Some(Value::Map(map)) if map.is_empty() => {
             Err(invalid("at least one part of the value must be given"))

@@ -15,6 +15,7 @@ use super::count_store::CountStore;
 use super::expand::Expand;
 use super::join::{Join, Keys};
 use super::load_csv::LoadCsv;
+use super::ordered_seek::OrderedSeek;
 use super::procedure::ProcedureCall;
 use super::relationship_seek::RelationshipIndexSeek;
 use super::rows::*;
@@ -229,7 +230,7 @@ impl<'p> Builder<'p> {
     fn index_seek(&mut self, o: &plan::NodeIndexSeek) -> Result<Source, ExecError> {
         let bounds = [(&o.lower, o.lower_included), (&o.upper, o.upper_included)];
         let predicates = self.predicates(&o.equal, &o.in_list, bounds, &o.prefix)?;
-        Ok(Box::new(IndexSeek {
+        let seek = IndexSeek {
             slot: slot(o.slot),
             label: Arc::clone(&o.label),
             keys: o.keys.as_slice().into(),
@@ -237,7 +238,11 @@ impl<'p> Builder<'p> {
             found: Vec::new(),
             at: 0,
             input: self.build(&o.input)?,
-        }))
+        };
+        Ok(match o.descending {
+            Some(descending) => Box::new(OrderedSeek { seek, descending, has_more: false }),
+            None => Box::new(seek),
+        })
     }
 
     fn relationship_seek(&mut self, o: &plan::RelationshipIndexSeek) -> Result<Source, ExecError> {
@@ -278,6 +283,7 @@ impl<'p> Builder<'p> {
                 keys: self.compile_all(&o.keys)?,
                 descending: o.descending.clone(),
                 limit: self.optional(&o.limit)?,
+                presorted: o.presorted,
                 sorted: None,
                 input: self.build(&o.input)?,
             }),

@@ -28,6 +28,7 @@ from samyama.cypher.planner.rules import (
     count_hops,
     count_store,
     drop_eager,
+    index_order,
     late_projection,
     limit_below_optional,
     pruned_search,
@@ -48,6 +49,7 @@ Rewrite = Callable[[Any, Catalog], Any]
 REWRITES: tuple[tuple[str, tuple[type, ...], Rewrite], ...] = (
     ("top_k", (p.Limit,), top_k.apply),
     ("limit_below_optional", (p.Limit, p.Sort), limit_below_optional.apply),
+    ("index_order", (p.Limit, p.Sort), index_order.apply),
     ("late_projection", (p.Limit, p.Sort), late_projection.apply),
     ("count_store", (p.Aggregation,), count_store.apply),
     ("count_hops", (p.Aggregation,), count_hops.apply),

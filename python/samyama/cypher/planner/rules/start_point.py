@@ -89,7 +89,7 @@ def followed(
     if access.relationship is not None:
         # Fetching a relationship with its two nodes costs more than fetching a node.
         total *= 2
-    rows *= estimates.share_of_rest(access.binds, access.covers)
+    rows *= estimates.share_of_rest(access)
     while (step := expand_direction.cheapest(left, bound, estimates)) is not None:
         left.remove(step)
         if not {step.left, step.right} <= bound:
@@ -97,5 +97,8 @@ def followed(
             rows *= estimates.fan_out(step, start)
             total += rows
             rows *= estimates.share_at(step, end)
+        else:
+            total += rows
+            rows *= estimates.share_between(step)
         bound |= {step.left, step.right, step.slot}
     return total, rows
