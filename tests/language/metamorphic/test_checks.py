@@ -15,7 +15,7 @@ from tests.language.regressions.cases import Regression
 
 SEED = 20_261_126
 #: With this one, every check has its turn within the slice.
-SLICE_SEED = 20_261_127
+SLICE_SEED = 20_261_128
 #: Checks whose findings are about the rows of reading queries.
 PLANTED = {
     "differential_reads": "drops a row",
