@@ -232,6 +232,7 @@ impl<'p> Builder<'p> {
         let predicates = self.predicates(&o.equal, &o.in_list, bounds, &o.prefix)?;
         let seek = IndexSeek {
             slot: slot(o.slot),
+            known_index: None,
             label: Arc::clone(&o.label),
             keys: o.keys.as_slice().into(),
             predicates,
