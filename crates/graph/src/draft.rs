@@ -157,6 +157,12 @@ impl Draft {
 impl Graph {
     /// Makes one change, without asking who makes it.
     fn change(&mut self, effect: &Effect) -> Result<(), ApplyError> {
+        self.change_content(effect)?;
+        self.update_vectors(effect);
+        Ok(())
+    }
+
+    fn change_content(&mut self, effect: &Effect) -> Result<(), ApplyError> {
         match effect {
             Effect::CreateToken { kind, id, name } => self.create_token(*kind, *id, name),
             Effect::CreateNode { id, labels, properties } => self.create_node(*id, labels, properties),

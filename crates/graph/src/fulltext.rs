@@ -12,63 +12,15 @@ use std::sync::Arc;
 
 use smallvec::smallvec;
 
+use crate::analyzer::{Analyzer, DEFAULT_ANALYZER};
 use crate::compare::Equivalent;
 use crate::index::IndexKey;
 use crate::record::Properties;
 use crate::{KeyId, Value};
 
-/// The names of all analyzers. The first one is the default.
-pub const ANALYZERS: [&str; 5] = ["standard-no-stop-words", "standard", "simple", "whitespace", "keyword"];
-
-/// Lucene's English stop words. The analyzer `standard` leaves them out.
-const STOP_WORDS: [&str; 33] = [
-    "a", "an", "and", "are", "as", "at", "be", "but", "by", "for", "if", "in", "into", "is", "it", "no",
-    "not", "of", "on", "or", "such", "that", "the", "their", "then", "there", "these", "they", "this", "to",
-    "was", "will", "with",
-];
-
-/// Splits a text into words with the given analyzer.
+/// Splits a text into words. An analyzer that only a later version knows is replaced by the default one.
 pub fn words(analyzer: &str, text: &str) -> Vec<String> {
-    match analyzer {
-        "keyword" => vec![text.to_owned()],
-        "whitespace" => text.split_whitespace().map(str::to_owned).collect(),
-        "simple" => runs(text, char::is_alphabetic),
-        "standard" => {
-            let mut words = runs(text, char::is_alphanumeric);
-            words.retain(|word| !STOP_WORDS.contains(&word.as_str()));
-            words
-        }
-        _ => runs(text, char::is_alphanumeric),
-    }
-}
-
-/// Splits a text into runs of characters for which `belongs` is true, in lower case. An ideograph is a word
-/// of its own. An apostrophe or underscore inside a word is part of the word.
-fn runs(text: &str, belongs: fn(char) -> bool) -> Vec<String> {
-    let mut words = Vec::new();
-    let mut word = String::new();
-    let mut characters = text.chars().peekable();
-    while let Some(character) = characters.next() {
-        let is_ideograph =
-            matches!(character, '\u{3040}'..='\u{30FF}' | '\u{3400}'..='\u{9FFF}' | '\u{F900}'..='\u{FAFF}');
-        let joins = matches!(character, '\'' | '’' | '_')
-            && !word.is_empty()
-            && characters.peek().is_some_and(|next| belongs(*next));
-        if (belongs(character) || joins) && !is_ideograph {
-            word.extend(character.to_lowercase());
-            continue;
-        }
-        if !word.is_empty() {
-            words.push(std::mem::take(&mut word));
-        }
-        if is_ideograph {
-            words.push(character.to_string());
-        }
-    }
-    if !word.is_empty() {
-        words.push(word);
-    }
-    words
+    Analyzer::named(analyzer).map_or_else(|| words(DEFAULT_ANALYZER, text), |analyzer| analyzer.words(text))
 }
 
 /// Returns the value itself if it is a string, or all strings in it if it is a list.

@@ -79,6 +79,8 @@ pub struct Graph {
     pub(crate) pattern_counts: OrdMap<PatternKey, u64>,
     /// All indexes. Their numbers in the collection are their ids.
     pub(crate) indexes: Covering<Index>,
+    /// The content of the vector indexes.
+    pub(crate) vectors: crate::vector::VectorIndexes,
     /// All constraints, including those that own an index.
     pub(crate) constraints: Covering<ConstraintDefinition>,
     /// The number of constraints on single entities, which are all constraints except uniqueness.

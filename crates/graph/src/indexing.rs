@@ -77,6 +77,7 @@ impl Graph {
         }
         let index = self.build_index(definition, constraint)?;
         self.indexes.insert(definition.id.0, index);
+        self.add_vector_index(definition);
         self.note_schema(index_fact(definition), true);
         self.next_index = definition.id.0 + 1;
         Ok(())
@@ -170,6 +171,7 @@ impl Graph {
     }
 
     fn forget_index(&mut self, id: IndexId) {
+        self.vectors.remove(id);
         if let Some(index) = self.indexes.remove(id.0) {
             self.note_schema(index_fact(&index.definition), false);
         }

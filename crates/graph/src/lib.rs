@@ -6,9 +6,11 @@
 //! functions that read.
 //!
 //! This crate is deterministic: it uses no clock, no randomness, no I/O and no threads, and no result depends
-//! on the iteration order of a hash map.
+//! on the iteration order of a hash map. The one exception is which neighbours an approximate search in
+//! [`vector`] misses: that depends on how far the caller has run the builders.
 
 mod adjacency;
+pub mod analyzer;
 mod codec;
 pub mod compare;
 mod copied;

@@ -26,8 +26,7 @@ pub enum IndexKind {
         others: Vec<EntityKind>,
         analyzer: Arc<str>,
     },
-    /// An index on lists of numbers of the same length. It stores nothing: a lookup scans all entities that
-    /// the index covers, and its results are exact.
+    /// An index on lists of numbers of the same length. The module [`crate::vector`] keeps its content.
     Vector {
         dimensions: Option<u32>,
         similarity: Similarity,

@@ -23,6 +23,7 @@ impl Graph {
         let mut fingerprint = self.verify_nodes()?;
         fingerprint = fingerprint.wrapping_add(self.verify_relationships()?);
         self.verify_indexes()?;
+        self.verify_vectors()?;
         self.verify_rules()?;
         for kind in [TokenKind::Label, TokenKind::RelationshipType, TokenKind::PropertyKey] {
             for (id, name) in (0..).zip(self.tokens.of(kind).iter()) {

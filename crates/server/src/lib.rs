@@ -101,6 +101,7 @@ mod sources;
 mod starting;
 mod statements;
 mod submit;
+mod vector_builds;
 mod web_pages;
 mod zones;
 

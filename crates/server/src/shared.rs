@@ -198,6 +198,7 @@ impl Shared {
     /// Publishes a view and the record of outcomes. Only the state machine calls this, after each batch.
     pub fn publish(&self, view: View, index: LogIndex, outcomes: &Outcomes) {
         *self.outcomes.lock() = outcomes.clone();
+        crate::vector_builds::follow(&view);
         let databases = view.databases().fingerprint();
         self.published.store(Arc::new(Published { view, index, leader: outcomes.last_leader }));
         self.changed.send_replace(index);

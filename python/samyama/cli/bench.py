@@ -186,6 +186,42 @@ def security(seconds: float, rounds: int) -> None:
 
 
 @command.command()
+@click.option("--count", default=100_000, type=click.IntRange(1), show_default=True, help="Of vectors.")
+@click.option("--dimensions", default=384, type=click.IntRange(1), show_default=True)
+@click.option("--clusters", default=100, type=click.IntRange(1), show_default=True)
+@click.option("--directions", default=24, type=click.IntRange(1), show_default=True, help="In which a cluster varies.")
+@click.option("--queries", default=200, type=click.IntRange(1), show_default=True)
+def vectors(count: int, dimensions: int, clusters: int, directions: int, queries: int) -> None:
+    """Measure recall and speed of a vector index against the scan, and against usearch if that is installed.
+
+    \b
+    Example: samyama bench vectors --count 20000
+    """
+    try:
+        from samyama.bench.vectors import Shape, measure_vectors
+    except ModuleNotFoundError as error:
+        raise click.UsageError(f"this needs a package: pip install {error.name}") from None
+    for line in measure_vectors(Shape(count, dimensions, clusters, directions), queries):
+        click.echo(line)
+
+
+@command.command()
+@click.option("--count", default=20_000, type=click.IntRange(1), show_default=True, help="Of texts.")
+def fulltext(count: int) -> None:
+    """Measure a full-text index against the library tantivy.
+
+    \b
+    Example: samyama bench fulltext --count 5000
+    """
+    try:
+        from samyama.bench.fulltext import measure_fulltext
+    except ModuleNotFoundError as error:
+        raise click.UsageError(f"this needs a package: pip install {error.name}") from None
+    for line in measure_fulltext(count):
+        click.echo(line)
+
+
+@command.command()
 @click.option("--sales", default=1_000_000, show_default=True, help="Nodes of the graph.")
 @click.option("--partitions", default=4, show_default=True)
 @click.option("--rounds", default=9, show_default=True, help="The median of so many counts.")

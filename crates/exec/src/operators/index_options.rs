@@ -3,15 +3,16 @@
 
 use std::sync::Arc;
 
+use samyama_graph::analyzer::DEFAULT_ANALYZER;
 use samyama_graph::vector::Similarity;
-use samyama_graph::{EntityKind, IndexKind, Map, Value, fulltext};
+use samyama_graph::{EntityKind, IndexKind, Map, Value};
 
 use crate::ExecError;
 use crate::plan::IndexType;
 
 const VECTOR_DIMENSIONS_MAX: i64 = 4_096;
-/// Prefixes of the settings that are ignored: the bounds of Neo4j's space-filling curve, its approximate
-/// vector search, and its background updates.
+/// Prefixes of the settings that are ignored: the bounds of Neo4j's space-filling curve, the tuning of
+/// its vector search, and its background updates.
 const IGNORED: [&str; 4] =
     ["spatial.", "vector.hnsw.", "vector.quantization.", "fulltext.eventually_consistent"];
 
@@ -33,7 +34,7 @@ pub(super) fn kind(
         IndexType::Range => IndexKind::Range,
         IndexType::Text => IndexKind::Text,
         IndexType::Point => IndexKind::Point,
-        IndexType::Fulltext => IndexKind::Fulltext { others, analyzer: Arc::from(fulltext::ANALYZERS[0]) },
+        IndexType::Fulltext => IndexKind::Fulltext { others, analyzer: Arc::from(DEFAULT_ANALYZER) },
         IndexType::Vector => IndexKind::Vector { dimensions: None, similarity: Similarity::Cosine },
         IndexType::Lookup => return Err(ExecError::internal("a lookup index is never made")),
     };
@@ -69,10 +70,7 @@ fn set(kind: &mut IndexKind, name: &str, value: &Value) -> Result<(), ExecError>
     }
     match (kind, name, value) {
         (IndexKind::Fulltext { analyzer, .. }, "fulltext.analyzer", Value::String(wanted)) => {
-            if !fulltext::ANALYZERS.contains(&wanted.as_ref()) {
-                let known = fulltext::ANALYZERS.join(", ");
-                return Err(invalid(format!("the analyzer `{wanted}` is not supported; there are {known}")));
-            }
+            crate::search::analyzer_named(wanted)?;
             *analyzer = Arc::clone(wanted);
         }
         (IndexKind::Vector { dimensions, .. }, "vector.dimensions", Value::Integer(wanted)) => {

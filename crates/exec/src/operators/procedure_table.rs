@@ -44,8 +44,14 @@ static TABLE: &[(&str, RowSource)] = &[
     ("apoc.schema.assert", Engine(schema_assert::assert)),
     ("apoc.util.sleep", Engine(sleep)),
     ("apoc.util.validate", Engine(|a, _| validate("procedure", "apoc.util.validate", a).map(|()| nothing()))),
-    ("db.awaitindex", Engine(|_, _| Ok(nothing()))),
-    ("db.awaitindexes", Engine(|_, _| Ok(nothing()))),
+    ("db.awaitindex", Engine(|a, c| search::await_indexes(a, c).map(|()| nothing()))),
+    ("db.awaitindexes", Engine(|a, c| search::await_indexes(a, c).map(|()| nothing()))),
+    ("db.create.setnodevectorproperty", Engine(write_procedures::set_vector)),
+    ("db.create.setrelationshipvectorproperty", Engine(write_procedures::set_vector)),
+    (
+        "db.index.fulltext.listavailableanalyzers",
+        Engine(|_, _| Ok((vec!["analyzer", "description", "stopwords"], search::analyzers()))),
+    ),
     ("db.index.fulltext.querynodes", Engine(|a, c| ranked("node", search::fulltext_search(a, true, c)))),
     (
         "db.index.fulltext.queryrelationships",

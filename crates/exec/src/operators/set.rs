@@ -56,7 +56,11 @@ fn entity_of(
     row: &mut [Value],
     context: &mut Context<'_>,
 ) -> Result<Option<Entity>, ExecError> {
-    match expression.evaluate(row, context)? {
+    entity_in(expression.evaluate(row, context)?, context)
+}
+
+pub(super) fn entity_in(value: Value, context: &mut Context<'_>) -> Result<Option<Entity>, ExecError> {
+    match value {
         Value::Null => Ok(None),
         Value::Node(id) if context.graph().node_exists(id) => {
             context.note(|| Read::Node(id));

@@ -175,7 +175,7 @@ pub(super) fn indexes(graph: &Graph) -> ProcedureResult {
             Value::Integer(i64::from(index.id.0) + 3),
             Value::String(Arc::clone(&index.name)),
             Value::from("ONLINE"),
-            Value::Float(100.0),
+            Value::Float((graph.index_progress(index.id) * 100.0).floor()),
             Value::from(kind_name(&index.kind)),
             entity_type,
             labels.into(),

@@ -14,7 +14,7 @@ use samyama_graph::{
 use super::ProcedureResult;
 use super::create::{create_node, create_relationship, storable};
 use super::schema::create_vector_index;
-use super::set::{Entity, add_labels, set_all};
+use super::set::{Entity, add_labels, entity_in, set_all};
 use super::walk::Step;
 use crate::expression::Context;
 use crate::functions::names_in;
@@ -212,6 +212,23 @@ pub(super) fn create_labels(
         add_labels(*id, &labels, context)?;
     }
     Ok((vec!["node"], ids.into_iter().map(|id| vec![Value::Node(id)]).collect()))
+}
+
+/// `db.create.setNodeVectorProperty` and `setRelationshipVectorProperty`, which round the numbers to 32 bits.
+pub(super) fn set_vector(
+    arguments: &[Value],
+    context: &mut Context<'_>,
+) -> Result<ProcedureResult, ExecError> {
+    let [entity, key, vector] = arguments else { return Err(miscounted()) };
+    let Value::String(key) = key else { return Err(wrong("the name of a property", key)) };
+    let Some(entity) = entity_in(entity.clone(), context)? else { return Ok((Vec::new(), Vec::new())) };
+    let mut rounded = Value::Null;
+    if !vector.is_null() {
+        let vector = crate::search::vector_of(vector)?;
+        rounded = vector.numbers().iter().map(|x| Value::Float(f64::from(*x))).collect::<Vec<_>>().into();
+    }
+    set_all(entity, &Map::from_pairs([(Arc::clone(key), rounded)]), false, context)?;
+    Ok((Vec::new(), Vec::new()))
 }
 
 /// `db.index.vector.createNodeIndex`.

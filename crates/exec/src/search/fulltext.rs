@@ -1,14 +1,15 @@
 //! Full-text search in an index. Each clause of the query gives entities with scores, and the
 //! clauses are then combined.
 
-use std::sync::Arc;
+use std::ops::{Bound, RangeBounds};
 
 use rustc_hash::FxHashMap;
-use samyama_graph::fulltext::{texts, words};
-use samyama_graph::{EntityKind, Graph, IndexDefinition, IndexKind, KeyId, NodeId, RelationshipId, Value};
+use samyama_graph::analyzer::Analyzer;
+use samyama_graph::fulltext::texts;
+use samyama_graph::{Graph, IndexDefinition, IndexKind, KeyId, Occurrence, Value};
 
 use super::query::{Clause, Occur, Query, parse};
-use super::{Ranked, find, note, rows, sort};
+use super::{Ranked, find, invalid, keep_best, note, property, rows};
 use crate::ExecError;
 use crate::expression::Context;
 
@@ -16,7 +17,12 @@ use crate::expression::Context;
 const K1: f64 = 1.2;
 const B: f64 = 0.75;
 
+/// After so many entries of a word that is not wanted, a search looks up the next word instead of reading on.
+const SKIPPED_MAX: usize = 32;
+
 type Scores = FxHashMap<u64, f64>;
+/// Tells whether a word of the index is wanted. Returns None if neither it nor any later word is.
+type Judge<'a> = &'a dyn Fn(&str) -> Option<bool>;
 
 /// Returns the rows of `db.index.fulltext.queryNodes(index, query, options)`, or of
 /// `queryRelationships` if `nodes` is false.
@@ -36,17 +42,46 @@ pub(crate) fn search(
         return Err(ExecError::type_error("InvalidArgumentType", what));
     };
     let (skip, limit) = (option(options, "skip")?.unwrap_or(0), option(options, "limit")?);
-    note(&index, context);
+    note(&index, &[], context);
     let IndexKind::Fulltext { analyzer, .. } = &index.kind else {
         return Err(ExecError::internal("a full-text index of another kind"));
     };
+    let of_texts = analyzer_named(analyzer)?;
+    let analyzer = query_analyzer(options)?.unwrap_or(of_texts);
     let query = parse(text)?;
-    let scores = IndexSearch { graph: context.graph(), index: &index, analyzer }.query(&query)?;
+    let scores = IndexSearch { graph: context.graph(), index: &index, analyzer, of_texts }.query(&query)?;
     context.check()?;
     let mut found: Ranked = scores.into_iter().collect();
-    sort(&mut found);
-    let found = found.into_iter().skip(skip).take(limit.unwrap_or(usize::MAX)).collect();
-    Ok(rows(found, nodes, context))
+    keep_best(&mut found, skip.saturating_add(limit.unwrap_or(usize::MAX)));
+    Ok(rows(found.into_iter().skip(skip).collect(), nodes, context))
+}
+
+pub(crate) fn analyzer_named(name: &str) -> Result<&'static Analyzer, ExecError> {
+    Analyzer::named(name).ok_or_else(|| {
+        let list = "db.index.fulltext.listAvailableAnalyzers()";
+        invalid(format!("the analyzer `{name}` is not supported; CALL {list} shows those that are"))
+    })
+}
+
+/// Returns the rows of `db.index.fulltext.listAvailableAnalyzers()`.
+pub(crate) fn analyzers() -> Vec<Vec<Value>> {
+    let row = |analyzer: &Analyzer| {
+        let stop_words: Vec<_> = analyzer.stop_words.iter().map(|word| Value::from(*word)).collect();
+        vec![analyzer.name.into(), analyzer.description().into(), stop_words.into()]
+    };
+    Analyzer::all().iter().map(row).collect()
+}
+
+/// Returns the analyzer that the options name for the words of the query.
+fn query_analyzer(options: &Value) -> Result<Option<&'static Analyzer>, ExecError> {
+    let Value::Map(options) = options else { return Ok(None) };
+    match options.get("analyzer") {
+        None | Some(Value::Null) => Ok(None),
+        Some(Value::String(name)) => analyzer_named(name).map(Some),
+        Some(other) => {
+            Err(invalid(format!("the name of an analyzer is a String, got {}", other.type_name())))
+        }
+    }
 }
 
 /// Reads a number from the options map. Returns None if it is not given.
@@ -65,32 +100,27 @@ fn option(options: &Value, name: &str) -> Result<Option<usize>, ExecError> {
     }
 }
 
-/// The words of the index that a search visits.
-#[derive(Clone, Copy)]
-enum Words<'a> {
-    One(&'a str),
-    /// All words that begin with this text.
-    From(&'a str),
-}
-
 /// A search in one index.
 struct IndexSearch<'a> {
     graph: &'a Graph,
     index: &'a IndexDefinition,
-    analyzer: &'a Arc<str>,
+    /// The analyzer of the query.
+    analyzer: &'a Analyzer,
+    /// The analyzer of the index.
+    of_texts: &'a Analyzer,
 }
 
 impl IndexSearch<'_> {
     fn query(&self, query: &Query) -> Result<Scores, ExecError> {
         Ok(match query {
             Query::Clauses(clauses) => self.clauses(clauses)?,
-            Query::All => self.all(),
+            Query::All => self.unranked(None, "", &|_| Some(true)),
             Query::Text { field, text } => {
                 let field = self.field(field.as_deref())?;
-                let words = words(self.analyzer, text);
+                let words = self.analyzer.words(text);
                 match &words[..] {
                     [] => Scores::default(),
-                    [word] => self.matching(field, Words::One(word), &|_| true),
+                    [word] => self.word(field, word),
                     // The analyzer may split one word of the query into several. They
                     // are searched as a phrase.
                     words => self.phrase(field, words),
@@ -98,18 +128,40 @@ impl IndexSearch<'_> {
             }
             Query::Pattern { field, pattern } => {
                 let field = self.field(field.as_deref())?;
+                let pattern = self.analyzer.normalize(pattern);
                 let start = pattern.split(['*', '?']).next().unwrap_or_default();
                 let pattern: Vec<char> = pattern.chars().collect();
-                let fits = |found: &str| fits(&pattern, &found.chars().collect::<Vec<_>>());
-                self.matching(field, Words::From(start), &fits).into_keys().map(|id| (id, 1.0)).collect()
+                let judge = |found: &str| {
+                    found.starts_with(start).then(|| fits(&pattern, &found.chars().collect::<Vec<_>>()))
+                };
+                self.unranked(field, start, &judge)
             }
             Query::Fuzzy { field, word, distance } => {
                 let field = self.field(field.as_deref())?;
-                let word: Vec<char> = word.chars().collect();
-                let near = |found: &str| within(&word, &found.chars().collect::<Vec<_>>(), *distance);
-                self.matching(field, Words::From(""), &near)
+                let word: Vec<char> = self.analyzer.normalize(word).chars().collect();
+                let near = |found: &str| Some(within(&word, &found.chars().collect::<Vec<_>>(), *distance));
+                self.ranked(field, "", &near)
+            }
+            Query::Range { field, lower, upper } => {
+                let ends = [lower, upper].map(|end| end.as_ref().map(|word| self.analyzer.normalize(word)));
+                let [lower, upper] = ends.each_ref().map(|end| end.as_ref().map(String::as_str));
+                let start = if let Bound::Included(word) | Bound::Excluded(word) = lower { word } else { "" };
+                let judge = |found: &str| {
+                    let is_below = RangeBounds::<str>::contains(&(Bound::Unbounded, upper), found);
+                    is_below.then(|| lower != Bound::Excluded(found))
+                };
+                self.unranked(self.field(field.as_deref())?, start, &judge)
             }
         })
+    }
+
+    /// Returns whether the analyzer leaves nothing of a query, for example of a stop word.
+    fn is_empty(&self, query: &Query) -> bool {
+        match query {
+            Query::Text { text, .. } => self.analyzer.words(text).is_empty(),
+            Query::Clauses(clauses) => clauses.iter().all(|clause| self.is_empty(&clause.query)),
+            _ => false,
+        }
     }
 
     /// Returns the position of a field among the keys of the index. Returns None if no name is
@@ -124,11 +176,12 @@ impl IndexSearch<'_> {
     }
 
     /// Combines clauses: an entity must match every `Must` and no `Not`. If there is no `Must`, it
-    /// needs to match one `Should`.
+    /// needs to match one `Should`. A clause without words requires nothing.
     fn clauses(&self, clauses: &[Clause]) -> Result<Scores, ExecError> {
-        let has_must = clauses.iter().any(|clause| clause.occur == Occur::Must);
         let mut scores: Option<Scores> = None;
-        for clause in clauses.iter().filter(|clause| clause.occur == Occur::Must) {
+        for clause in
+            clauses.iter().filter(|clause| clause.occur == Occur::Must && !self.is_empty(&clause.query))
+        {
             let found = self.query(&clause.query)?;
             scores = Some(match scores {
                 None => found.into_iter().map(|(id, score)| (id, score * clause.boost)).collect(),
@@ -139,9 +192,16 @@ impl IndexSearch<'_> {
                 }
             });
         }
+        let has_must = scores.is_some();
         let mut scores = scores.unwrap_or_default();
         for clause in clauses.iter().filter(|clause| clause.occur == Occur::Should) {
-            for (id, score) in self.query(&clause.query)? {
+            let found = self.query(&clause.query)?;
+            if !has_must && scores.is_empty() && clause.boost == 1.0 {
+                scores = found;
+                continue;
+            }
+            scores.reserve(if has_must { 0 } else { found.len() });
+            for (id, score) in found {
                 match scores.get_mut(&id) {
                     Some(sum) => *sum += score * clause.boost,
                     None if !has_must => drop(scores.insert(id, score * clause.boost)),
@@ -157,47 +217,68 @@ impl IndexSearch<'_> {
         Ok(scores)
     }
 
-    /// Returns the entities that contain one of the visited words for which `fits` is
-    /// true, with their BM25 scores.
-    fn matching(&self, field: Option<usize>, words: Words<'_>, fits: &dyn Fn(&str) -> bool) -> Scores {
-        let (Words::One(start) | Words::From(start)) = words;
+    /// Calls `take` for each wanted word from `start` on, with all its occurrences.
+    fn each_word(
+        &self,
+        field: Option<usize>,
+        start: &str,
+        judge: Judge<'_>,
+        mut take: impl FnMut(&[Occurrence<'_>]),
+    ) {
+        let (mut word, mut is_wanted, mut skipped) = (String::new(), false, 0);
+        let mut same = Vec::new();
+        let mut next = Some(start.to_owned());
+        while let Some(from) = next.take() {
+            self.graph.fulltext_words(self.index.id, &from, |found| {
+                if found.word != word {
+                    let Some(verdict) = judge(found.word) else { return false };
+                    if !same.is_empty() {
+                        take(&same);
+                        same.clear();
+                    }
+                    found.word.clone_into(&mut word);
+                    (is_wanted, skipped) = (verdict, 0);
+                }
+                if is_wanted && field.is_none_or(|field| field == found.field) {
+                    let Occurrence { entity, field, count, length, .. } = found;
+                    same.push(Occurrence { entity, field, count, length, word: "" });
+                }
+                skipped += usize::from(!is_wanted);
+                next = (skipped > SKIPPED_MAX).then(|| format!("{word}\0"));
+                next.is_none()
+            });
+        }
+        take(&same);
+    }
+
+    fn word(&self, field: Option<usize>, word: &str) -> Scores {
+        self.ranked(field, word, &|found| (found == word).then_some(true))
+    }
+
+    /// Returns the entities that contain a wanted word, with their BM25 scores.
+    fn ranked(&self, field: Option<usize>, start: &str, judge: Judge<'_>) -> Scores {
         let fields = self.graph.fulltext_fields(self.index.id);
         let mut scores = Scores::default();
-        // The index returns all occurrences of one word before those of the next. The occurrences of one
-        // word are scored together.
-        let mut same: Vec<(u64, usize, u64, u64)> = Vec::new();
-        let mut word = String::new();
-        let mut flush = |same: &mut Vec<(u64, usize, u64, u64)>| {
+        self.each_word(field, start, judge, |same| {
+            scores.reserve(same.len());
             for (place, statistics) in fields.iter().enumerate() {
                 let (count, words) = (statistics.entities as f64, statistics.words as f64);
-                let df = same.iter().filter(|one| one.1 == place).count() as f64;
+                let df = same.iter().filter(|one| one.field == place).count() as f64;
                 let idf = (1.0 + (count - df + 0.5) / (df + 0.5)).ln();
-                for (id, _, tf, length) in same.iter().filter(|one| one.1 == place) {
-                    let norm = K1 * (1.0 - B + B * *length as f64 * count / words);
-                    *scores.entry(*id).or_default() += idf * *tf as f64 / (*tf as f64 + norm);
+                for one in same.iter().filter(|one| one.field == place) {
+                    let (tf, norm) =
+                        (one.count as f64, K1 * (1.0 - B + B * one.length as f64 * count / words));
+                    *scores.entry(one.entity).or_default() += idf * tf / (tf + norm);
                 }
             }
-            same.clear();
-        };
-        self.graph.fulltext_words(self.index.id, start, |found| {
-            let goes_on = match words {
-                Words::One(wanted) => found.word == wanted,
-                Words::From(start) => found.word.starts_with(start),
-            };
-            if !goes_on {
-                return false;
-            }
-            if found.word != word {
-                flush(&mut same);
-                word.clear();
-                word.push_str(found.word);
-            }
-            if field.is_none_or(|field| field == found.field) && fits(found.word) {
-                same.push((found.entity, found.field, found.count, found.length));
-            }
-            true
         });
-        flush(&mut same);
+        scores
+    }
+
+    /// Returns the entities that contain a wanted word, each with the score 1.
+    fn unranked(&self, field: Option<usize>, start: &str, judge: Judge<'_>) -> Scores {
+        let mut scores = Scores::default();
+        self.each_word(field, start, judge, |same| scores.extend(same.iter().map(|one| (one.entity, 1.0))));
         scores
     }
 
@@ -206,7 +287,7 @@ impl IndexSearch<'_> {
     fn phrase(&self, field: Option<usize>, phrase: &[String]) -> Scores {
         let mut sums: Option<Scores> = None;
         for word in phrase {
-            let found = self.matching(field, Words::One(word), &|_| true);
+            let found = self.word(field, word);
             sums = Some(match sums {
                 None => found,
                 Some(mut sums) => {
@@ -224,27 +305,11 @@ impl IndexSearch<'_> {
     fn has_phrase(&self, id: u64, field: Option<usize>, phrase: &[String]) -> bool {
         let keys = self.index.keys.iter().enumerate().filter(|(place, _)| field.is_none_or(|f| f == *place));
         keys.into_iter().any(|(_, key)| {
-            let value = self.property(id, *key);
+            let value = property(self.graph, self.index.entity, id, *key);
             texts(&value)
                 .into_iter()
-                .any(|text| words(self.analyzer, text).windows(phrase.len()).any(|window| window == phrase))
+                .any(|text| self.of_texts.words(text).windows(phrase.len()).any(|window| window == phrase))
         })
-    }
-
-    fn property(&self, id: u64, key: KeyId) -> Value {
-        match self.index.entity {
-            EntityKind::Node(_) => self.graph.node_property(NodeId(id), key),
-            EntityKind::Relationship(_) => self.graph.relationship_property(RelationshipId(id), key),
-        }
-    }
-
-    fn all(&self) -> Scores {
-        let mut scores = Scores::default();
-        self.graph.fulltext_words(self.index.id, "", |found| {
-            scores.insert(found.entity, 1.0);
-            true
-        });
-        scores
     }
 }
 
@@ -279,16 +344,18 @@ fn within(a: &[char], b: &[char], limit: usize) -> bool {
     if a.len().abs_diff(b.len()) > limit {
         return false;
     }
-    let mut before: Vec<usize> = (0..=b.len()).collect();
+    let mut row: Vec<usize> = (0..=b.len()).collect();
     for (i, x) in a.iter().enumerate() {
-        let mut row = vec![i + 1];
+        let mut diagonal = std::mem::replace(&mut row[0], i + 1);
         for (j, y) in b.iter().enumerate() {
-            let replaced = before[j] + usize::from(x != y);
-            row.push(replaced.min(before[j + 1] + 1).min(row[j] + 1));
+            let distance = (diagonal + usize::from(x != y)).min(row[j + 1] + 1).min(row[j] + 1);
+            diagonal = std::mem::replace(&mut row[j + 1], distance);
         }
-        before = row;
+        if row.iter().all(|distance| *distance > limit) {
+            return false;
+        }
     }
-    before[b.len()] <= limit
+    row[b.len()] <= limit
 }
 
 #[cfg(test)]

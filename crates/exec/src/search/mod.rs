@@ -2,28 +2,49 @@
 //! and `db.index.vector.*`.
 //!
 //! `query.rs` reads the part of Lucene's query language that is supported, and BM25 ranks the results.
-//! Nearest vectors are found by a scan over all entities of the index: the result is exact, and the time
-//! grows linearly with their number.
+//! The graph itself finds the nearest vectors.
 
 mod fulltext;
 mod query;
 mod vector;
+mod vector_options;
 
 use std::sync::Arc;
 
-use samyama_graph::{EntityKind, Graph, IndexDefinition, IndexKind, NodeId, RelationshipId, Value};
+use samyama_graph::{EntityKind, Graph, IndexDefinition, IndexKind, KeyId, NodeId, RelationshipId, Value};
 
 use crate::expression::Context;
 use crate::{ExecError, Lookup, Read};
 
-pub(crate) use fulltext::search as fulltext_search;
-pub(crate) use vector::nearest;
+pub(crate) use fulltext::{analyzer_named, analyzers, search as fulltext_search};
+pub(crate) use vector::{await_indexes, nearest, vector_of};
 
 /// Entity ids with their scores, the best score first. Equal scores are ordered by id.
 type Ranked = Vec<(u64, f64)>;
 
-fn sort(found: &mut Ranked) {
-    found.sort_by(|(one, a), (other, b)| b.total_cmp(a).then(one.cmp(other)));
+/// Keeps the `count` best results, and sorts them.
+fn keep_best(found: &mut Ranked, count: usize) {
+    let order = |(one, a): &(u64, f64), (other, b): &(u64, f64)| b.total_cmp(a).then(one.cmp(other));
+    if count < found.len() {
+        found.select_nth_unstable_by(count, order);
+        found.truncate(count);
+    }
+    found.sort_unstable_by(order);
+}
+
+fn invalid(message: impl Into<String>) -> ExecError {
+    ExecError::argument_error("InvalidArgumentValue", message)
+}
+
+fn failed(why: String) -> ExecError {
+    ExecError { code: "Neo.ClientError.Procedure.ProcedureCallFailed", ..invalid(why) }
+}
+
+fn property(graph: &Graph, entity: EntityKind, id: u64, key: KeyId) -> Value {
+    match entity {
+        EntityKind::Node(_) => graph.node_property(NodeId(id), key),
+        EntityKind::Relationship(_) => graph.relationship_property(RelationshipId(id), key),
+    }
 }
 
 /// Returns the index with this name. Fails if there is none, or if it is not of the kind
@@ -44,27 +65,24 @@ fn find<'g>(
     };
     let is_node = |index: &IndexDefinition| matches!(index.entity, EntityKind::Node(_));
     let entities = if nodes { "nodes" } else { "relationships" };
-    let missing = |why: String| ExecError {
-        code: "Neo.ClientError.Procedure.ProcedureCallFailed",
-        ..ExecError::argument_error("InvalidArgumentValue", why)
-    };
     match graph.index_named(name) {
-        None => Err(missing(format!("There is no such {what} index: {name}"))),
-        Some(index) if !wanted(&index.kind) => Err(missing(format!("`{name}` is not a {what} index"))),
+        None => Err(failed(format!("There is no such {what} index: {name}"))),
+        Some(index) if !wanted(&index.kind) => Err(failed(format!("`{name}` is not a {what} index"))),
         Some(index) if is_node(index) != nodes => {
-            Err(missing(format!("`{name}` is an index on the other kind of entity, not on {entities}")))
+            Err(failed(format!("`{name}` is an index on the other kind of entity, not on {entities}")))
         }
         Some(index) => Ok(index),
     }
 }
 
-/// Records in the read set that the result depends on every entity that the index covers.
-fn note(index: &IndexDefinition, context: &mut Context<'_>) {
+/// Records in the read set that the result depends on every entity that the index covers, and on the
+/// properties `more_keys` of these entities.
+fn note(index: &IndexDefinition, more_keys: &[Arc<str>], context: &mut Context<'_>) {
     let mut reads = Vec::new();
     let graph = context.graph();
     for entity in index.entities() {
-        for key in &index.keys {
-            let lookup = Lookup::of_key(Arc::clone(graph.property_key_name(*key)));
+        for key in index.keys.iter().map(|key| graph.property_key_name(*key)).chain(more_keys) {
+            let lookup = Lookup::of_key(Arc::clone(key));
             reads.push(match entity {
                 EntityKind::Node(label) => Read::Index { label: Arc::clone(graph.label_name(label)), lookup },
                 EntityKind::Relationship(type_id) => {

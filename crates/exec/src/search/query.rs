@@ -2,12 +2,16 @@
 //!
 //! It supports words, `"phrases"`, `field:`, `+must`, `-not`, AND, OR, NOT, parentheses, `prefix*`, the
 //! wildcards `?` and `*`, `fuzzy~` with a distance of at most 2, `^boost`, and `\` before a character to take
-//! it literally. Ranges and regular expressions are refused with an error that names them.
+//! it literally. A range of words is `[a TO b]` with its ends, or `{a TO b}` without them; `*` is an open end.
+//! Regular expressions are refused with an error that names them.
+
+use std::ops::Bound;
 
 use crate::ExecError;
 
 /// Maximum nesting depth of parentheses.
 const DEPTH_MAX: usize = 32;
+const RANGE_FORM: &str = "a range is written [a TO b] or {a TO b}";
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Query {
@@ -25,6 +29,12 @@ pub(super) enum Query {
         field: Option<String>,
         word: String,
         distance: usize,
+    },
+    /// All words between two words, in the order of their characters.
+    Range {
+        field: Option<String>,
+        lower: Bound<String>,
+        upper: Bound<String>,
     },
     /// `*:*`, which matches every entity in the index.
     All,
@@ -156,23 +166,62 @@ impl Parser<'_> {
                 Ok(query)
             }
             Some('"') => self.phrase(field),
-            Some('[' | '{') => Err(refused("ranges are not supported; compare properties in WHERE")),
+            Some('[' | '{') => self.range(field),
             Some('/') => Err(refused("regular expressions are not supported; use =~ in WHERE")),
             _ => self.word(field),
         }
     }
 
-    fn phrase(&mut self, field: Option<&str>) -> Result<Query, ExecError> {
+    fn range(&mut self, field: Option<&str>) -> Result<Query, ExecError> {
+        let opening = self.rest.next();
+        let (lower, between, upper) = (self.range_word()?, self.range_word()?, self.range_word()?);
+        self.blanks();
+        let closing = self.rest.next();
+        if between.as_deref() != Some("TO") || !matches!(closing, Some(']' | '}')) {
+            return Err(refused(RANGE_FORM));
+        }
+        let bound = |word, bracket| match (word, bracket) {
+            (None, _) => Bound::Unbounded,
+            (Some(word), Some('[' | ']')) => Bound::Included(word),
+            (Some(word), _) => Bound::Excluded(word),
+        };
+        let field = field.map(str::to_owned);
+        Ok(Query::Range { field, lower: bound(lower, opening), upper: bound(upper, closing) })
+    }
+
+    /// Reads a word inside a range. Returns None for `*`.
+    fn range_word(&mut self) -> Result<Option<String>, ExecError> {
+        self.blanks();
+        let first = self.rest.peek().copied();
+        if first == Some('"') {
+            return self.quoted().map(Some);
+        }
+        let mut word = String::new();
+        while let Some(next) = self.rest.next_if(|c| !c.is_whitespace() && !matches!(c, ']' | '}')) {
+            word.extend(if next == '\\' { self.rest.next() } else { Some(next) });
+        }
+        match (first, word.as_str()) {
+            (_, "") => Err(refused(RANGE_FORM)),
+            (Some('*'), "*") => Ok(None),
+            _ => Ok(Some(word)),
+        }
+    }
+
+    fn quoted(&mut self) -> Result<String, ExecError> {
         self.rest.next();
         let mut text = String::new();
         loop {
             match self.rest.next() {
                 None => return Err(refused("a phrase is not closed")),
-                Some('"') => break,
+                Some('"') => return Ok(text),
                 Some('\\') => text.extend(self.rest.next()),
                 Some(other) => text.push(other),
             }
         }
+    }
+
+    fn phrase(&mut self, field: Option<&str>) -> Result<Query, ExecError> {
+        let text = self.quoted()?;
         if self.rest.next_if_eq(&'~').is_some() {
             return Err(refused("phrases with a distance are not supported"));
         }
@@ -210,10 +259,10 @@ impl Parser<'_> {
                 "0" => 0,
                 _ => return Err(refused("the distance of a fuzzy word is 0, 1 or 2")),
             };
-            return Ok(Query::Fuzzy { field, word: text.to_lowercase(), distance });
+            return Ok(Query::Fuzzy { field, word: text, distance });
         }
         if is_pattern {
-            return Ok(Query::Pattern { field, pattern: text.to_lowercase() });
+            return Ok(Query::Pattern { field, pattern: text });
         }
         Ok(Query::Text { field, text })
     }
@@ -257,7 +306,9 @@ mod tests {
 
     #[test]
     fn what_is_not_read_is_refused() {
-        for text in ["(a", "\"a", "[a TO b]", "/a.*/", "a^", "t:", "a)", "\"a b\"~2"] {
+        for text in
+            ["(a", "\"a", "[a TO b", "[a b c]", "[a TO ]", "{", "/a.*/", "a^", "t:", "a)", "\"a b\"~2"]
+        {
             assert!(parse(text).is_err(), "{text} was read");
         }
     }

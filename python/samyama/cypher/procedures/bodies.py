@@ -225,9 +225,6 @@ RETURN connectionId, toString(datetime.fromEpochMillis(connectMillis)) AS connec
   '' AS serverAddress, clientAddress
 """
 
-SET_NODE_VECTOR = "SET node[key] = [number IN vector | toFloat(number)]"
-SET_RELATIONSHIP_VECTOR = "SET relationship[key] = [number IN vector | toFloat(number)]"
-
 
 def _as_list(value: str) -> str:
     return f"CASE WHEN {value} IS :: LIST<ANY> THEN {value} ELSE [{value}] END"
@@ -288,19 +285,6 @@ CALL (node, others, mergeRels, relationshipMode, loops) {{
     DELETE other)
 }}
 RETURN node
-"""
-
-ANALYZERS = """
-UNWIND [
-  ['keyword', 'The whole text as one word.', []],
-  ['simple', 'Runs of letters, in lower case.', []],
-  ['standard', 'Runs of letters and digits, in lower case, without English stop words.',
-   ['a', 'an', 'and', 'are', 'as', 'at', 'be', 'but', 'by', 'for', 'if', 'in', 'into', 'is', 'it', 'no', 'not', 'of', 'on', 'or',
-    'such', 'that', 'the', 'their', 'then', 'there', 'these', 'they', 'this', 'to', 'was', 'will', 'with']],
-  ['standard-no-stop-words', 'Runs of letters and digits, in lower case. The default.', []],
-  ['whitespace', 'What stands between blanks, as it is.', []]
-] AS row
-RETURN row[0] AS analyzer, row[1] AS description, row[2] AS stopwords
 """
 
 #: The body of a procedure that does nothing and has no columns.

@@ -128,22 +128,20 @@ ALL: tuple[Procedure, ...] = (
     ),
     _row(
         "db.awaitIndex(indexName :: STRING, timeOutSeconds = 300 :: INTEGER) :: VOID",
-        "Indexes are built at once: returns.",
+        "Wait until vector searches have their full speed. All indexes answer at once.",
     ),
     _row(
         "db.awaitIndexes(timeOutSeconds = 300 :: INTEGER) :: VOID",
-        "Indexes are built at once: returns.",
+        "Wait until vector searches have their full speed. All indexes answer at once.",
     ),
     _row(
         "db.create.setNodeVectorProperty(node :: NODE, key :: STRING, vector :: LIST<FLOAT>) :: VOID",
-        "Set a vector property.",
-        bodies.SET_NODE_VECTOR,
+        "Set a vector property, rounded to 32-bit floats.",
         mode="WRITE",
     ),
     _row(
         "db.create.setRelationshipVectorProperty(relationship :: RELATIONSHIP, key :: STRING, vector :: LIST<FLOAT>) :: VOID",
-        "Set a vector property.",
-        bodies.SET_RELATIONSHIP_VECTOR,
+        "Set a vector property, rounded to 32-bit floats.",
         mode="WRITE",
     ),
     _row(
@@ -154,7 +152,6 @@ ALL: tuple[Procedure, ...] = (
     _row(
         "db.index.fulltext.listAvailableAnalyzers() :: (analyzer :: STRING, description :: STRING, stopwords :: LIST<STRING>)",
         "The analyzers of full-text indexes.",
-        bodies.ANALYZERS,
     ),
     _row(
         "db.index.fulltext.queryNodes(indexName :: STRING, queryString :: STRING, options = {} :: MAP) :: (node :: NODE, score :: FLOAT)",
@@ -170,12 +167,12 @@ ALL: tuple[Procedure, ...] = (
         mode="WRITE",
     ),
     _row(
-        "db.index.vector.queryNodes(indexName :: STRING, numberOfNearestNeighbours :: INTEGER, query :: LIST<FLOAT>) :: (node :: NODE, score :: FLOAT)",
-        "The nodes with the nearest vectors, nearest first: exact, by a scan of the label.",
+        "db.index.vector.queryNodes(indexName :: STRING, numberOfNearestNeighbours :: INTEGER, query :: LIST<FLOAT>, options = {} :: MAP) :: (node :: NODE, score :: FLOAT)",
+        "The nodes with the nearest vectors, nearest first. Options: exact, candidates, filter, among.",
     ),
     _row(
-        "db.index.vector.queryRelationships(indexName :: STRING, numberOfNearestNeighbours :: INTEGER, query :: LIST<FLOAT>) :: (relationship :: RELATIONSHIP, score :: FLOAT)",
-        "The relationships with the nearest vectors, nearest first: exact, by a scan.",
+        "db.index.vector.queryRelationships(indexName :: STRING, numberOfNearestNeighbours :: INTEGER, query :: LIST<FLOAT>, options = {} :: MAP) :: (relationship :: RELATIONSHIP, score :: FLOAT)",
+        "The relationships with the nearest vectors, nearest first. Options: exact, candidates, filter, among.",
     ),
     _row(
         "db.info() :: (id :: STRING, name :: STRING, creationDate :: STRING)",

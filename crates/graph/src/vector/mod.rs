@@ -1,7 +1,28 @@
-//! Computes how similar two vectors of the same length are, on Neo4j's scale of 0 to 1. A vector is a list of
-//! finite numbers.
+//! Vectors, their similarity on Neo4j's scale of 0 to 1, and the search for the nearest ones.
+//!
+//! A vector index has two parts. Its vectors (`entries.rs`) belong to a version of the graph, like the entries of
+//! every other index. Its HNSW graph (`hnsw.rs`) takes long to build, so it is a cache that follows the committed
+//! vectors in the background (`cache.rs`). A search (`nearest.rs`) asks the HNSW graph, and corrects the answer by
+//! the difference between the two parts.
+
+mod cache;
+mod chunks;
+mod entries;
+mod hnsw;
+mod nearest;
+mod numbers;
+#[cfg(test)]
+mod tests;
+
+pub use cache::{Builder, Progress};
+pub(crate) use entries::VectorIndexes;
+pub use nearest::Search;
+pub use numbers::Vector;
 
 use crate::Value;
+
+/// A search among fewer vectors than this compares all of them, and is exact.
+pub const APPROXIMATE_MIN: usize = 4_096;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Similarity {
@@ -21,13 +42,6 @@ pub fn components(value: &Value) -> Option<Vec<f64>> {
     items.iter().map(number).collect::<Option<Vec<_>>>().filter(|numbers| !numbers.is_empty())
 }
 
-/// Returns the similarity of a stored value to `query`, or None if the stored value is not a vector of the
-/// same length.
-pub fn score_of(similarity: Similarity, stored: &Value, query: &[f64]) -> Option<f64> {
-    let stored = components(stored).filter(|stored| stored.len() == query.len())?;
-    similarity.score(&stored, query)
-}
-
 impl Similarity {
     /// Returns the similarity: 1 for equal vectors, and closer to 0 the more they differ. Returns None for
     /// the cosine similarity with a vector that is all zeros.
@@ -44,20 +58,5 @@ impl Similarity {
                 (norms > 0.0).then(|| ((1.0 + dot(a, b) / norms) / 2.0).clamp(0.0, 1.0))
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn equal_vectors_score_one_and_opposite_ones_zero() {
-        assert_eq!(Similarity::Cosine.score(&[1.0, 0.0], &[2.0, 0.0]), Some(1.0));
-        assert_eq!(Similarity::Cosine.score(&[1.0, 0.0], &[-1.0, 0.0]), Some(0.0));
-        assert_eq!(Similarity::Cosine.score(&[1.0, 0.0], &[0.0, 3.0]), Some(0.5));
-        assert_eq!(Similarity::Cosine.score(&[0.0, 0.0], &[0.0, 3.0]), None);
-        assert_eq!(Similarity::Euclidean.score(&[1.0, 1.0], &[1.0, 1.0]), Some(1.0));
-        assert_eq!(Similarity::Euclidean.score(&[0.0], &[3.0]), Some(0.1));
     }
 }

@@ -1,0 +1,272 @@
+//! The analyzers of full-text indexes, which turn a text into words. They have the names that Neo4j gives them.
+//!
+//! An analyzer for a language leaves out its stop words, and reduces the other words to their stems with the
+//! Snowball algorithm of that language.
+
+use std::sync::LazyLock;
+
+use frostem::{Algorithm, Stemmer};
+use rustc_hash::FxHashSet;
+use unicode_normalization::UnicodeNormalization;
+use unicode_normalization::char::is_combining_mark;
+
+pub const DEFAULT_ANALYZER: &str = "standard-no-stop-words";
+
+/// Longer words are not stemmed, because the time for that can grow with the square of the length.
+const STEMMED_BYTES_MAX: usize = 255;
+
+/// Lucene's English stop words.
+const ENGLISH_STOP_WORDS: &[&str] = &[
+    "a", "an", "and", "are", "as", "at", "be", "but", "by", "for", "if", "in", "into", "is", "it", "no",
+    "not", "of", "on", "or", "such", "that", "the", "their", "then", "there", "these", "they", "this", "to",
+    "was", "will", "with",
+];
+
+/// The articles and pronouns that French and Italian join to the next word with an apostrophe.
+const ELIDED: &[&str] = &[
+    "agl", "all", "c", "coll", "d", "dagl", "dall", "degl", "dell", "gl", "j", "jusqu", "l", "lorsqu", "m",
+    "n", "negl", "nell", "puisqu", "qu", "quoiqu", "s", "sugl", "sull", "t", "un", "v",
+];
+
+/// The name, the ISO 639-1 code and the stemmer of each language.
+const LANGUAGES: [(&str, &str, Algorithm); 19] = [
+    ("arabic", "ar", Algorithm::Arabic),
+    ("brazilian", "pt", Algorithm::Portuguese),
+    ("danish", "da", Algorithm::Danish),
+    ("dutch", "nl", Algorithm::Dutch),
+    ("english", "en", Algorithm::English),
+    ("finnish", "fi", Algorithm::Finnish),
+    ("french", "fr", Algorithm::French),
+    ("german", "de", Algorithm::German),
+    ("greek", "el", Algorithm::Greek),
+    ("hungarian", "hu", Algorithm::Hungarian),
+    ("italian", "it", Algorithm::Italian),
+    ("norwegian", "no", Algorithm::Norwegian),
+    ("portuguese", "pt", Algorithm::Portuguese),
+    ("romanian", "ro", Algorithm::Romanian),
+    ("russian", "ru", Algorithm::Russian),
+    ("spanish", "es", Algorithm::Spanish),
+    ("swedish", "sv", Algorithm::Swedish),
+    ("tamil", "ta", Algorithm::Tamil),
+    ("turkish", "tr", Algorithm::Turkish),
+];
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Method {
+    Whole,
+    Whitespace,
+    Letters,
+    Standard,
+    Folding,
+    Stemming(Algorithm),
+}
+
+pub struct Analyzer {
+    pub name: &'static str,
+    pub stop_words: &'static [&'static str],
+    stop_set: FxHashSet<&'static str>,
+    method: Method,
+}
+
+static ANALYZERS: LazyLock<Vec<Analyzer>> = LazyLock::new(|| {
+    let plain = [
+        ("keyword", &[][..], Method::Whole),
+        ("simple", &[], Method::Letters),
+        ("standard", ENGLISH_STOP_WORDS, Method::Standard),
+        ("standard-folding", ENGLISH_STOP_WORDS, Method::Folding),
+        (DEFAULT_ANALYZER, &[], Method::Standard),
+        ("stop", ENGLISH_STOP_WORDS, Method::Letters),
+        ("unicode_whitespace", &[], Method::Whitespace),
+        ("whitespace", &[], Method::Whitespace),
+    ];
+    let languages = LANGUAGES.map(|(name, code, algorithm)| {
+        let stop_words = if code == "en" { ENGLISH_STOP_WORDS } else { stop_words::get(code) };
+        (name, stop_words, Method::Stemming(algorithm))
+    });
+    let all = plain.into_iter().chain(languages).map(|(name, stop_words, method)| Analyzer {
+        name,
+        stop_words,
+        stop_set: stop_words.iter().copied().collect(),
+        method,
+    });
+    let mut all: Vec<_> = all.collect();
+    all.sort_by_key(|analyzer| analyzer.name);
+    all
+});
+
+impl Analyzer {
+    /// Returns all analyzers in the order of their names.
+    pub fn all() -> &'static [Analyzer] {
+        &ANALYZERS
+    }
+
+    pub fn named(name: &str) -> Option<&'static Analyzer> {
+        Self::all().iter().find(|analyzer| analyzer.name == name)
+    }
+
+    pub fn description(&self) -> String {
+        let words = match self.method {
+            Method::Whole => "The whole text as one word".into(),
+            Method::Whitespace => "What stands between blanks, as it is".into(),
+            Method::Letters => "Runs of letters, in lower case".into(),
+            Method::Standard => "Runs of letters and digits, in lower case".into(),
+            Method::Folding => "Runs of letters and digits, in lower case, without accents".into(),
+            Method::Stemming(language) => format!("The stems of {language:?} words"),
+        };
+        let stop_words = if self.stop_words.is_empty() { "" } else { ", without stop words" };
+        format!("{words}{stop_words}.{}", if self.name == DEFAULT_ANALYZER { " The default." } else { "" })
+    }
+
+    /// Changes case and accents as in the words of the index, but neither splits nor stems the text. Wildcards,
+    /// fuzzy words and the ends of ranges are searched in this form.
+    pub fn normalize(&self, text: &str) -> String {
+        let lower = |text: &str| text.chars().flat_map(char::to_lowercase).collect::<String>();
+        match self.method {
+            Method::Whole | Method::Whitespace => text.to_owned(),
+            Method::Stemming(Algorithm::Turkish) => {
+                lower(&text.nfc().collect::<String>().replace('I', "ı").replace('İ', "i").replace('’', "'"))
+            }
+            _ if text.is_ascii() => text.to_ascii_lowercase(),
+            Method::Letters | Method::Standard => lower(text),
+            Method::Folding => fold(&lower(text)),
+            Method::Stemming(_) => text.to_lowercase().replace('’', "'").nfc().collect(),
+        }
+    }
+
+    pub fn words(&self, text: &str) -> Vec<String> {
+        let pieces = match self.method {
+            Method::Whole => vec![text],
+            Method::Whitespace => text.split_whitespace().collect(),
+            Method::Letters => runs(text, char::is_alphabetic),
+            Method::Standard => runs(text, char::is_alphanumeric),
+            Method::Folding | Method::Stemming(_) => {
+                runs(text, |c| c.is_alphanumeric() || is_combining_mark(c))
+            }
+        };
+        pieces.into_iter().filter_map(|piece| self.word(piece)).collect()
+    }
+
+    /// Returns None for a stop word.
+    fn word(&self, piece: &str) -> Option<String> {
+        let word = self.normalize(piece);
+        let Method::Stemming(language) = self.method else {
+            return (!self.stop_set.contains(word.as_str())).then_some(word);
+        };
+        let word = match (language, word.split_once('\'')) {
+            (Algorithm::French | Algorithm::Italian, Some((first, rest))) if ELIDED.contains(&first) => rest,
+            (Algorithm::English, Some((first, "s"))) | (Algorithm::Turkish, Some((first, _))) => first,
+            _ => &word,
+        };
+        (!self.stop_set.contains(word)).then(|| stem(language, word))
+    }
+}
+
+fn stem(language: Algorithm, word: &str) -> String {
+    if word.len() > STEMMED_BYTES_MAX {
+        return word.to_owned();
+    }
+    let stem = Stemmer::new(language).stem(word);
+    if stem.is_empty() { word.to_owned() } else { stem.into_owned() }
+}
+
+/// Removes the accents from a text in lower case, and writes other Latin letters with those of ASCII.
+fn fold(text: &str) -> String {
+    let mut folded = String::new();
+    for character in text.nfkd() {
+        match character {
+            '\u{300}'..='\u{36F}' => {}
+            'ß' => folded.push_str("ss"),
+            'æ' => folded.push_str("ae"),
+            'œ' => folded.push_str("oe"),
+            'þ' => folded.push_str("th"),
+            'ø' => folded.push('o'),
+            'đ' | 'ð' => folded.push('d'),
+            'ł' => folded.push('l'),
+            'ı' => folded.push('i'),
+            '’' => folded.push('\''),
+            other => folded.push(other),
+        }
+    }
+    folded.nfc().collect()
+}
+
+/// Splits a text into runs of characters for which `belongs` is true. An ideograph is a word of its own. An
+/// apostrophe or underscore inside a word is part of the word.
+fn runs(text: &str, belongs: impl Fn(char) -> bool) -> Vec<&str> {
+    let (mut words, mut start) = (Vec::new(), None);
+    for (at, character) in text.char_indices() {
+        let end = at + character.len_utf8();
+        let is_ideograph =
+            matches!(character, '\u{3040}'..='\u{30FF}' | '\u{3400}'..='\u{9FFF}' | '\u{F900}'..='\u{FAFF}');
+        let joins =
+            matches!(character, '\'' | '’' | '_') && start.is_some() && text[end..].starts_with(&belongs);
+        if (belongs(character) || joins) && !is_ideograph {
+            start.get_or_insert(at);
+            continue;
+        }
+        words.extend(start.take().map(|start| &text[start..at]));
+        if is_ideograph {
+            words.push(&text[at..end]);
+        }
+    }
+    words.extend(start.map(|start| &text[start..]));
+    words
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fulltext::words;
+
+    #[test]
+    fn two_forms_of_a_word_become_the_same_word() {
+        for (name, one, other) in [
+            ("arabic", "في الكتاب", "كتاب"),
+            ("brazilian", "os livros", "livro"),
+            ("danish", "og hestene", "hest"),
+            ("dutch", "de boeken", "boek"),
+            ("english", "it’s the Running", "runs"),
+            ("finnish", "ja talossa", "talo"),
+            ("french", "de l’École", "e\u{301}coles"),
+            ("german", "die Häuser", "Haus"),
+            ("greek", "και ΑΝΘΡΩΠΟΣ", "ανθρώπων"),
+            ("hungarian", "a házban", "ház"),
+            ("italian", "e dell'albero", "alberi"),
+            ("norwegian", "og hestene", "hest"),
+            ("portuguese", "os livros", "livro"),
+            ("romanian", "cu lupului", "lup"),
+            ("russian", "и книгами", "книга"),
+            ("spanish", "los libros", "libro"),
+            ("swedish", "och hästarna", "häst"),
+            ("tamil", "ஒரு பறவைகள்", "பறவை"),
+            ("turkish", "ve KITALAR", "kıta'da"),
+            ("standard-folding", "the Größe", "grosse"),
+            ("stop", "the 4th", "TH"),
+        ] {
+            assert_eq!(words(name, one), words(name, other), "{name}");
+            assert_eq!(words(name, one).len(), 1, "{name}");
+        }
+    }
+
+    /// Texts are analyzed while the log is applied, where a panic would end the node.
+    #[test]
+    fn no_word_makes_a_stemmer_panic() {
+        assert_eq!(words("greek", "ισαισα αντίθετε").len(), 2);
+        let mut state = 1_u64;
+        let mut below = |limit: usize| {
+            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            (state >> 33) as usize % limit
+        };
+        for analyzer in Analyzer::all() {
+            let letters: Vec<char> = (analyzer.stop_words.concat() + "a1'éẞ𐐀\u{301}").chars().collect();
+            for _ in 0..3_000 {
+                let word: String = (0..=below(9)).map(|_| letters[below(letters.len())]).collect();
+                assert!(
+                    std::panic::catch_unwind(|| analyzer.words(&word)).is_ok(),
+                    "{}: {word}",
+                    analyzer.name
+                );
+            }
+        }
+    }
+}
