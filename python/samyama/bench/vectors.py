@@ -31,8 +31,8 @@ SEARCH = f"CALL db.index.vector.queryNodes('near', {NEIGHBOURS}, $query, $option
 #: The options of each measured search. The property ``part`` has the values 0 to 99.
 CASES: dict[str, dict[str, Any]] = {
     "default": {},
-    "candidates: 24": {"candidates": 24},
-    "candidates: 200": {"candidates": 200},
+    "candidates: 20": {"candidates": 20},
+    "candidates: 100": {"candidates": 100},
     **{f"filter keeps {n}%": {"filter": {"part": {"lt": n}}} for n in (50, 10, 1)},
 }
 

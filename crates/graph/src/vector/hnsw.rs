@@ -181,7 +181,7 @@ impl Hnsw {
             let (word, bit) = (&mut visited[point as usize / 64], 1 << (point % 64));
             std::mem::replace(word, *word | bit) & bit == 0
         };
-        let (mut open, mut found) = (BinaryHeap::new(), BinaryHeap::new());
+        let (mut open, mut found) = (BinaryHeap::with_capacity(4 * beam.width), BinaryHeap::with_capacity(beam.width + 1));
         let is_too_far =
             |found: &BinaryHeap<Near>, near| found.len() >= beam.width && found.peek() < Some(&near);
         let mut fresh: Vec<u32> =

@@ -15,7 +15,7 @@ use super::{APPROXIMATE_MIN, Similarity, Vector};
 use crate::{Graph, IndexId};
 
 /// By default, a search in the HNSW graph keeps twice as many candidates as were asked for, and this many more.
-const EXTRA_CANDIDATES: usize = 28;
+const EXTRA_CANDIDATES: usize = 12;
 /// A search in the HNSW graph gives way to the scan once it has compared one of so many vectors. That happens
 /// if a filter accepts few entities, and then the scan has few vectors to compare.
 const VECTORS_PER_VISIT_MIN: usize = 8;

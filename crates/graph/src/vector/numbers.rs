@@ -98,6 +98,7 @@ impl Quantized {
     }
 
     /// Returns about the distance. It is exact for vectors that are too close for bytes to tell them apart.
+    #[inline]
     pub(super) fn distance(&self, other: &Quantized, similarity: Similarity) -> f64 {
         let product = self.unit * other.unit * byte_product(&self.bytes, &other.bytes);
         let distance = self.square + other.square - 2.0 * product;
@@ -108,6 +109,7 @@ impl Quantized {
         }
     }
 
+    #[inline]
     pub(super) fn prefetch_bytes(&self) {
         prefetch(&*self.bytes);
     }
@@ -117,7 +119,7 @@ impl Quantized {
 #[inline]
 pub(super) fn prefetch<T: ?Sized>(value: &T) {
     #[cfg(target_arch = "x86_64")]
-    for offset in (0..size_of_val(value).min(512)).step_by(64) {
+    for offset in (0..size_of_val(value).min(512) + 64_usize.saturating_sub(align_of_val(value))).step_by(64) {
         use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
         // SAFETY: Every x86-64 processor has this instruction, and it does not fault for any address.
         unsafe { _mm_prefetch::<_MM_HINT_T0>(std::ptr::from_ref(value).cast::<i8>().wrapping_add(offset)) };
@@ -144,21 +146,40 @@ fn sum(a: &[f32], b: &[f32], term: impl Fn(f64, f64) -> f64) -> f64 {
     )
 }
 
+/// Returns the dot product of two lists of the same length. No byte may be -128.
+#[inline]
 fn byte_product(a: &[i8], b: &[i8]) -> f64 {
-    with_simd(
-        #[inline(always)]
-        || {
-            let mut total = 0.0;
-            for (a, b) in a.chunks(PRODUCTS_MAX).zip(b.chunks(PRODUCTS_MAX)) {
-                let mut part = 0;
-                for (x, y) in a.iter().zip(b) {
-                    part += i32::from(*x) * i32::from(*y);
-                }
-                total += f64::from(part);
-            }
-            total
-        },
-    )
+    #[cfg(target_arch = "x86_64")]
+    if a.len() <= PRODUCTS_MAX && is_x86_feature_detected!("avx2") {
+        // SAFETY: The function only requires AVX2, which the processor has just reported.
+        return unsafe { byte_product_avx2(a, b) };
+    }
+    byte_product_portable(a, b)
+}
+
+#[inline]
+fn byte_product_portable(a: &[i8], b: &[i8]) -> f64 {
+    let part = |a: &[i8], b: &[i8]| a.iter().zip(b).map(|(x, y)| i32::from(*x) * i32::from(*y)).sum::<i32>();
+    a.chunks(PRODUCTS_MAX).zip(b.chunks(PRODUCTS_MAX)).map(|(a, b)| f64::from(part(a, b))).sum()
+}
+
+/// Multiplies 32 bytes at a time, where the compiler's own code multiplies 8.
+#[cfg(target_arch = "x86_64")]
+#[target_feature(enable = "avx2")]
+fn byte_product_avx2(a: &[i8], b: &[i8]) -> f64 {
+    use std::arch::x86_64::*;
+    let ((a, a_rest), (b, b_rest)) = (a.as_chunks::<32>(), b.as_chunks::<32>());
+    let mut sums = _mm256_setzero_si256();
+    for (a, b) in a.iter().zip(b) {
+        // SAFETY: Both arrays have the 32 bytes that are loaded, and the instruction needs no alignment.
+        let (a, b) = unsafe { (_mm256_loadu_si256(a.as_ptr().cast()), _mm256_loadu_si256(b.as_ptr().cast())) };
+        // The multiplication takes its first operand as unsigned, so the signs of `a` are moved to `b`.
+        let pairs = _mm256_maddubs_epi16(_mm256_abs_epi8(a), _mm256_sign_epi8(b, a));
+        sums = _mm256_add_epi32(sums, _mm256_madd_epi16(pairs, _mm256_set1_epi16(1)));
+    }
+    // SAFETY: Both types have 32 bytes, and any bits are valid integers.
+    let sums = unsafe { std::mem::transmute::<__m256i, [i32; 8]>(sums) };
+    f64::from(sums.iter().sum::<i32>()) + byte_product_portable(a_rest, b_rest)
 }
 
 /// Runs a version of `work` that is compiled for AVX2, if the processor has these instructions.
@@ -174,4 +195,20 @@ fn with_simd(work: impl FnOnce() -> f64) -> f64 {
         return unsafe { run(work) };
     }
     work()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn products_of_bytes_are_exact_for_every_length() {
+        for len in [1, 31, 32, 33, 384, PRODUCTS_MAX, 3 * PRODUCTS_MAX] {
+            let bytes = |step: usize| (0..len).map(|i| ((i * step % 255) as i32 - 127) as i8).collect::<Vec<_>>();
+            for (a, b) in [(bytes(7), bytes(101)), (bytes(0), bytes(0))] {
+                let expected: f64 = a.iter().zip(&b).map(|(x, y)| f64::from(*x) * f64::from(*y)).sum();
+                assert_eq!((byte_product(&a, &b), byte_product_portable(&a, &b)), (expected, expected));
+            }
+        }
+    }
 }
