@@ -119,7 +119,8 @@ impl Quantized {
 #[inline]
 pub(super) fn prefetch<T: ?Sized>(value: &T) {
     #[cfg(target_arch = "x86_64")]
-    for offset in (0..size_of_val(value).min(512) + 64_usize.saturating_sub(align_of_val(value))).step_by(64) {
+    for offset in (0..size_of_val(value).min(512) + 64_usize.saturating_sub(align_of_val(value))).step_by(64)
+    {
         use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
         // SAFETY: Every x86-64 processor has this instruction, and it does not fault for any address.
         unsafe { _mm_prefetch::<_MM_HINT_T0>(std::ptr::from_ref(value).cast::<i8>().wrapping_add(offset)) };
@@ -172,7 +173,8 @@ fn byte_product_avx2(a: &[i8], b: &[i8]) -> f64 {
     let mut sums = _mm256_setzero_si256();
     for (a, b) in a.iter().zip(b) {
         // SAFETY: Both arrays have the 32 bytes that are loaded, and the instruction needs no alignment.
-        let (a, b) = unsafe { (_mm256_loadu_si256(a.as_ptr().cast()), _mm256_loadu_si256(b.as_ptr().cast())) };
+        let (a, b) =
+            unsafe { (_mm256_loadu_si256(a.as_ptr().cast()), _mm256_loadu_si256(b.as_ptr().cast())) };
         // The multiplication takes its first operand as unsigned, so the signs of `a` are moved to `b`.
         let pairs = _mm256_maddubs_epi16(_mm256_abs_epi8(a), _mm256_sign_epi8(b, a));
         sums = _mm256_add_epi32(sums, _mm256_madd_epi16(pairs, _mm256_set1_epi16(1)));
@@ -204,7 +206,8 @@ mod tests {
     #[test]
     fn products_of_bytes_are_exact_for_every_length() {
         for len in [1, 31, 32, 33, 384, PRODUCTS_MAX, 3 * PRODUCTS_MAX] {
-            let bytes = |step: usize| (0..len).map(|i| ((i * step % 255) as i32 - 127) as i8).collect::<Vec<_>>();
+            let bytes =
+                |step: usize| (0..len).map(|i| ((i * step % 255) as i32 - 127) as i8).collect::<Vec<_>>();
             for (a, b) in [(bytes(7), bytes(101)), (bytes(0), bytes(0))] {
                 let expected: f64 = a.iter().zip(&b).map(|(x, y)| f64::from(*x) * f64::from(*y)).sum();
                 assert_eq!((byte_product(&a, &b), byte_product_portable(&a, &b)), (expected, expected));
