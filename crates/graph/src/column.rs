@@ -7,7 +7,7 @@
 use triomphe::Arc;
 
 use crate::pages::own_slice;
-use crate::{KeyId, Value, ValueRef};
+use crate::{FloatList, KeyId, Value, ValueRef};
 
 /// The number of entities in a page, which is the number of bits in a mask.
 pub(crate) const SLOTS: usize = 64;
@@ -25,6 +25,7 @@ enum Values {
     Integers(Arc<[i64]>),
     Floats(Arc<[f64]>),
     Strings(Arc<[Option<std::sync::Arc<str>>]>),
+    FloatLists(Arc<[Option<FloatList>]>),
     Any(Arc<[Value]>),
 }
 
@@ -35,6 +36,9 @@ impl Column {
             Value::Integer(number) => Values::Integers(Arc::from_iter([number])),
             Value::Float(number) => Values::Floats(Arc::from_iter([number])),
             Value::String(text) => Values::Strings(Arc::from_iter([Some(text)])),
+            other if let Some(list) = FloatList::pack(&other) => {
+                Values::FloatLists(Arc::from_iter([Some(list)]))
+            }
             other => Values::Any(Arc::from_iter([other])),
         };
         Column { key, present: 1 << slot, values }
@@ -60,6 +64,9 @@ impl Column {
             Values::Strings(all) => {
                 item(all, self.present, slot).as_ref().map_or(ValueRef::Null, ValueRef::String)
             }
+            Values::FloatLists(all) => {
+                item(all, self.present, slot).as_ref().map_or(ValueRef::Null, ValueRef::FloatList)
+            }
             Values::Any(all) => item(all, self.present, slot).into(),
         }
     }
@@ -71,6 +78,9 @@ impl Column {
             (Values::Integers(all), Value::Integer(number)) => *room_for(all, present, slot) = number,
             (Values::Floats(all), Value::Float(number)) => *room_for(all, present, slot) = number,
             (Values::Strings(all), Value::String(text)) => *room_for(all, present, slot) = Some(text),
+            (Values::FloatLists(all), value) if let Some(list) = FloatList::pack(&value) => {
+                *room_for(all, present, slot) = Some(list);
+            }
             (Values::Any(all), value) => *room_for(all, present, slot) = value,
             (_, value) => {
                 let mut all = slots_of(present).map(|slot| self.get(slot).to_value()).collect();
@@ -87,6 +97,7 @@ impl Column {
             Values::Integers(all) => clear(all, self.present, slot),
             Values::Floats(all) => clear(all, self.present, slot),
             Values::Strings(all) => clear(all, self.present, slot),
+            Values::FloatLists(all) => clear(all, self.present, slot),
             Values::Any(all) => clear(all, self.present, slot),
         }
         self.present &= !(1 << slot);

@@ -21,6 +21,7 @@ mod draft;
 mod effect;
 mod entities;
 mod fingerprint;
+mod float_list;
 pub mod fulltext;
 mod graph;
 mod id_set;
@@ -54,6 +55,7 @@ pub use databases::{Alias, DatabaseRecord, Databases, Founder, Placement, Topolo
 pub use draft::{Draft, View};
 pub use effect::{ApplyError, Effect};
 pub use fingerprint::Digest;
+pub use float_list::FloatList;
 pub use graph::{Adjacent, Graph, RelationshipEnds};
 pub use ids::{Direction, IndexId, KeyId, LabelId, NodeId, RelationshipId, TokenKind, TypeId};
 pub use index::{FieldStatistics, Occurrence};

@@ -17,6 +17,8 @@ pub enum ValueRef<'a> {
     Integer(i64),
     Float(f64),
     String(&'a Arc<str>),
+    /// A list that is stored in packed form. An equal list can also be `Other`.
+    FloatList(&'a crate::FloatList),
     Other(&'a Value),
 }
 
@@ -41,6 +43,7 @@ impl ValueRef<'_> {
             ValueRef::Integer(number) => Value::Integer(number),
             ValueRef::Float(number) => Value::Float(number),
             ValueRef::String(text) => Value::String(Arc::clone(text)),
+            ValueRef::FloatList(list) => list.to_value(),
             ValueRef::Other(value) => value.clone(),
         }
     }

@@ -6,7 +6,9 @@ use imbl::OrdMap;
 
 use super::cache::{Builder, Cache, Vectors};
 use super::{Similarity, Vector};
-use crate::{Effect, EntityKind, Graph, IndexDefinition, IndexId, IndexKind, KeyId, NodeId, RelationshipId};
+use crate::{
+    Effect, EntityKind, Graph, IndexDefinition, IndexId, IndexKind, KeyId, NodeId, RelationshipId, ValueRef,
+};
 
 /// The vectors of one length. An index that does not name its dimensions can have vectors of several lengths.
 #[derive(Clone, Default)]
@@ -81,7 +83,10 @@ impl VectorIndex {
             }
             _ => return None,
         };
-        let vector = Vector::from_value(&reader.get(id).to_value())?;
+        let vector = match reader.get(id) {
+            ValueRef::FloatList(list) => Vector::new(list.to_singles())?,
+            other => Vector::from_value(&other.to_value())?,
+        };
         let fits = self.dimensions.is_none_or(|wanted| wanted as usize == vector.numbers().len());
         (fits && vector.is_comparable(self.similarity)).then_some(vector)
     }
