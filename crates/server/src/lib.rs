@@ -103,6 +103,7 @@ mod spill;
 mod starting;
 mod statements;
 mod submit;
+mod vector_builds;
 mod web_pages;
 mod zones;
 
