@@ -95,6 +95,9 @@ bench-neo4j: shipped ## long: the same social network and queries in Samyama and
 	@for size in $(SIZES); do PYTHONPATH=$(SHIPPED) $(BIN)/python -m tools.bench_neo4j \
 		--size $$size --warm-up-s 6 --measure-s 1.5 --only '$(ONLY)' --report target/bench-neo4j/report-$$size || exit; done
 
+bench-import: shipped ## long: 10 M relationships are imported into three nodes: time, memory, and the copies
+	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m tools.bench_neo4j.importing
+
 bench-etcd: shipped ## long: the same loads against three nodes of Samyama and three of etcd, and the first design's promises; needs Go
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python tools/bench_etcd.py
 

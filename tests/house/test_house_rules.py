@@ -14,11 +14,12 @@ ALLOWED_ARROWS = {
     "bytes": set(),
     "graph": {"bytes"},
     "exec": {"graph"},
+    "import": {"graph", "exec"},
     "raft": {"bytes"},
     "bolt": {"graph"},
     "tls": set(),
     "server": {"bytes", "graph", "exec", "raft", "bolt", "tls"},
-    "py": {"graph", "exec", "raft", "bolt", "server", "tls"},
+    "py": {"graph", "exec", "import", "raft", "bolt", "server", "tls"},
     "sim": {"graph", "exec", "raft", "bolt", "server"},
 }
 
@@ -57,6 +58,7 @@ def test_the_engine_is_imported_where_it_may_be() -> None:
         "cli/server.py",
         "bench/load.py",
         "_remote.py",
+        "importer/seed.py",
         "shell/connection.py",
         "cluster/creation.py",
     }

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import hashlib
 import shutil
+import subprocess
 import sys
 import tempfile
 import time
@@ -19,6 +20,7 @@ from tools.bench_neo4j import network
 from tools.bench_neo4j.client import TimingConnection
 from tools.bench_neo4j.queries import SCHEMA
 
+import samyama
 from samyama.testing import Cluster
 
 #: Neo4j runs with both compilers of Java and the collector that it is shipped with. Its page cache holds the whole
@@ -124,34 +126,14 @@ def _load_neo4j(csv: Path, directory: Path) -> None:
             server.connection.run(statement)
 
 
+def import_command(csv: Path) -> list[str]:
+    return [sys.executable, "-m", "samyama", "import", *network.import_arguments(csv)]
+
+
 def _load_samyama(csv: Path, directory: Path) -> None:
-    import pyarrow.csv
-
-    import samyama
-
-    ids: dict[str, list[int]] = {}
-    with samyama.open(directory / "node-1" / "data") as database:
-        for file in sorted(csv.glob("*.csv")):
-            _, kind, names, _ = file.name.split(".")
-            table = pyarrow.csv.read_csv(file)
-            spaces = [name.partition("(")[2] for name in table.column_names]
-            keys = [name.partition(":")[0] for name in table.column_names]
-            values = ", ".join(
-                f"{key}: split(r[{at}], ';')"
-                if "[]" in table.column_names[at]
-                else f"{key}: r[{at}]"
-                for at, key in enumerate(keys)
-                if key
-            )
-            for batch in table.to_batches(20_000):
-                columns = [column.to_pylist() for column in batch.columns]
-                if kind == "nodes":
-                    text = f"CREATE (n:{names.replace('-', ':')} {{{values}}}) RETURN id(n)"
-                else:
-                    columns[:2] = [[ids[spaces[at]][id] for id in columns[at]] for at in (0, 1)]
-                    text = f"MATCH (a) WHERE id(a) = r[0] MATCH (b) WHERE id(b) = r[1] CREATE (a)-[:{names} {{{values}}}]->(b)"
-                rows = [list(row) for row in zip(*columns, strict=True)]
-                made = database.execute(f"UNWIND $rows AS r {text}", {"rows": rows})
-                ids.setdefault(spaces[0], []).extend(row[0] for row in made)
+    data = directory / "node-1" / "data"
+    data.parent.mkdir()
+    subprocess.run([*import_command(csv), "--to", str(data)], stdout=sys.stderr, check=True)
+    with samyama.open(data) as database:
         for statement in SCHEMA:
             database.execute(statement)

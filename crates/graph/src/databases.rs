@@ -15,7 +15,8 @@ pub struct DatabaseRecord {
     pub group: u32,
     /// The UUID of the database, which is part of every element id.
     pub uuid: Arc<str>,
-    /// The first members of its group. All of them write the same first entry, which contains them.
+    /// The first members of its group. All of them write the same first entry, which contains them. There are none
+    /// if the database begins with a seed: then the node that has the seed begins the group.
     pub founders: Vec<Founder>,
     /// How many members keep the database and vote, and how many keep it and do not. None if all members of the
     /// cluster keep it, and vote if they do so in the cluster.

@@ -36,7 +36,9 @@ mod value_type;
 pub mod vector;
 mod verify;
 
-pub use codec::{decode_effect, decode_value, encode_effect, encode_value, read_snapshot, write_snapshot};
+pub use codec::{
+    SnapshotBuilder, decode_effect, decode_value, encode_effect, encode_value, read_snapshot, write_snapshot,
+};
 pub use compare::Equivalent;
 pub use copied::{Copied, CopiedNode, CopiedRelationship};
 pub use databases::{Alias, DatabaseRecord, Databases, Founder, Placement, Topology};

@@ -8,6 +8,7 @@ mod client;
 mod convert;
 mod errors;
 mod frontend;
+mod import;
 mod issue;
 mod load;
 mod node;
@@ -67,6 +68,8 @@ mod _core {
     use super::client::Client;
     #[pymodule_export]
     use super::functions;
+    #[pymodule_export]
+    use super::import::GraphEncoder;
     #[pymodule_export]
     use super::issue::{make_authority, make_certificate};
     #[pymodule_export]

@@ -91,6 +91,8 @@ pub(crate) async fn serve<T: Runtime>(inner: Arc<Inner<T>>, mut asked: mpsc::Rec
                 let outcome = take(&inner, &change).await;
                 match &outcome {
                     Ok(()) => tracing::info!("done: {change}"),
+                    // This is repeated many times a second while a new member receives a large snapshot.
+                    Err(error @ ChangeError::NotNow(_)) => tracing::debug!("{change}: {error}"),
                     Err(error) => tracing::warn!("{change}: {error}"),
                 }
                 *inner.watched.change.lock() = None;

@@ -37,6 +37,7 @@ pub struct Machine {
     verify: bool,
     /// Set while [`Shared`] is being changed. A panic in that time cannot be undone.
     is_publishing: bool,
+    is_seeded: bool,
 }
 
 /// The result of applying the first ones of [`State::parts`].
@@ -53,7 +54,17 @@ impl Machine {
     /// the lane has built.
     pub fn new(shared: Arc<Shared>, verify: bool) -> Self {
         let (state, keyed) = (State::default(), Vec::new());
-        Self { shared, state, gathering: None, keyed, verify, is_publishing: false }
+        Self { shared, state, gathering: None, keyed, verify, is_publishing: false, is_seeded: false }
+    }
+
+    /// Lets a new database begin with this graph, if there is one.
+    #[must_use]
+    pub fn with_seed(mut self, seed: Option<View>) -> Self {
+        if let Some(view) = seed {
+            (self.state.view, self.is_seeded) = (view, true);
+            self.publish();
+        }
+        self
     }
 
     /// Goes back to the published state after a panic, as if the entry had never been proposed. This is only
@@ -339,6 +350,10 @@ impl StateMachine for Machine {
         self.shared.note_fingerprints(&fingerprints);
         self.publish();
         results
+    }
+
+    fn is_seeded(&self) -> bool {
+        self.is_seeded
     }
 
     fn snapshot_source(&self) -> Box<dyn SnapshotSource> {

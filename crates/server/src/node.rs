@@ -29,7 +29,7 @@ use tracing_subscriber::prelude::*;
 use crate::config::Config;
 use crate::consensus::{Alone, Consensus, random_uuid};
 use crate::database::Database;
-use crate::databases::{Keeper, Parts};
+use crate::databases::{Keeper, Parts, seeds};
 use crate::encryption::Encryption;
 use crate::files;
 use crate::forward::Relays;
@@ -100,11 +100,12 @@ impl Node {
     ) -> io::Result<Node> {
         let memory = MemoryKeeper::new(config.limits.memory_bytes_max);
         let encryption = Encryption::new(&config.tls).map_err(io::Error::other)?;
+        let seed = seeds::in_directory(&config.node.data_directory, &memory)?;
         let starting = Starting::new(memory, Arc::clone(&progress));
         let front = Arc::new(Front::new(starting, Arc::new(encryption)));
         let shared = Shared::new();
         let verify = std::env::var("SAMYAMA_VERIFY").is_ok_and(|level| level == "all");
-        let machine = Machine::new(Arc::clone(&shared), verify);
+        let machine = Machine::new(Arc::clone(&shared), verify).with_seed(seed);
         let inbound = Arc::new(Inbound::default());
         let serving = serving_runtime(config.is_alone(), progress.end_node())?;
         let mut http = None;

@@ -14,6 +14,7 @@ use tokio::sync::futures::Notified;
 
 use crate::config::{Config, ReadLevel};
 use crate::database::Database;
+use crate::databases::seeds::Seeds;
 use crate::databases::{Named, OpenDatabases};
 use crate::limits::{COMPOSITES_MAX, POOL_THREADS_MAX, STREAMS_WAITING_MAX};
 use crate::listen::ConnectionMetrics;
@@ -36,6 +37,7 @@ pub struct Process {
     /// The sessions of this node and what they run.
     pub registry: Arc<Registry>,
     pub connections: Arc<ConnectionMetrics>,
+    pub seeds: Seeds,
     pub slow: SlowStatements,
     /// The threads that compile queries.
     pub planner: Planner,
@@ -118,6 +120,7 @@ impl Process {
             progress,
             registry,
             connections: Arc::default(),
+            seeds: Seeds::default(),
             slow: SlowStatements::default(),
             planner,
             security,

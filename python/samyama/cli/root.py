@@ -26,6 +26,7 @@ COMMANDS = {
     "backup": "backup:backup",
     "restore": "backup:restore",
     "dump": "backup:dump",
+    "import": "import_command",
     "log": "log",
     "snapshot": "snapshot",
 }

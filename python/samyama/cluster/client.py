@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import base64
 import http.client
+from collections.abc import Iterable
 
 import msgspec
 
@@ -25,6 +26,7 @@ __all__ = [
     "fetch_fingerprints",
     "fetch_status",
     "fetch_text",
+    "send_seed",
     "take_step",
     "transfer_leadership",
 ]
@@ -139,6 +141,7 @@ class Fingerprints(msgspec.Struct, frozen=True, kw_only=True):
 class _Answer(msgspec.Struct, kw_only=True):
     leader: int | None = None
     error: str = ""
+    seed: str = ""
     http: str | None = None
 
 
@@ -159,12 +162,19 @@ def _connection(address: str, timeout_s: float) -> http.client.HTTPConnection:
 
 
 def _request(
-    method: str, address: str, path: str, timeout_s: float, body: bytes | None = None
+    method: str,
+    address: str,
+    path: str,
+    timeout_s: float,
+    body: bytes | Iterable[bytes] | None = None,
+    size_bytes: int | None = None,
 ) -> tuple[int, str]:
     connection = _connection(address, timeout_s)
     # Nodes require this header for changes, because a page in a browser cannot send it to another
     # site.
     headers = {"X-Samyama-Request": "1"} if method == "POST" else {}
+    if size_bytes is not None:
+        headers["Content-Length"] = str(size_bytes)
     if credentials := _credentials.current():
         pair = base64.b64encode(":".join(credentials).encode()).decode()
         headers["Authorization"] = f"Basic {pair}"
@@ -271,3 +281,20 @@ def take_step(address: str, step: str, body: dict[str, object], timeout_s: float
     if code in (409, 503, 504):
         raise NotNow(why)
     raise Refused(why)
+
+
+def send_seed(address: str, pieces: Iterable[bytes], size_bytes: int, timeout_s: float) -> str:
+    """Send the graph with which a new database will begin, and return the id that the node gives it.
+
+    Without any bytes, this only checks that the user may send one.
+
+    Raises: Refused, NodeUnreachable.
+    """
+    code, text = _request("POST", address, "/seed", timeout_s, pieces, size_bytes)
+    try:
+        answer = msgspec.json.decode(text, type=_Answer)
+    except msgspec.DecodeError:
+        raise Refused(f"{address}: {code} {text.strip()}") from None
+    if code != 200:
+        raise Refused(f"{address}: {answer.error}")
+    return answer.seed

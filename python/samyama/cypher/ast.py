@@ -748,6 +748,8 @@ class DefineDatabase(Command):
     is_read_only: bool | None = None
     #: The longest time to wait until the database can be used. None: not at all.
     wait_seconds: Expr | None = None
+    #: The id of the seed with which the new database begins.
+    seed: Expr | None = None
 
 
 @dataclass(slots=True)

@@ -1018,6 +1018,8 @@ class DefineDatabase(Node_, tag="DefineDatabase", frozen=True):
     is_read_only: bool | None = None
     #: How long the session waits afterwards until the database can be used. None: not at all.
     wait_seconds: Expression | None = None
+    #: The id of the seed with which the new database begins.
+    seed: Expression | None = None
 
 
 class DropDatabase(Node_, tag="DropDatabase", frozen=True):

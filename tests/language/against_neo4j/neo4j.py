@@ -112,6 +112,8 @@ def _start(data: Path, port: int, options: Sequence[str]) -> subprocess.Popen[st
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=log,
+        # Linux shares the processors between sessions, and each node of Samyama has its own, too.
+        start_new_session=True,
         text=True,
     )
     assert process.stdout is not None, "it was asked for"

@@ -43,7 +43,7 @@ fn invalid(message: impl Into<String>) -> ExecError {
     ExecError::argument_error("InvalidArgumentValue", message)
 }
 
-fn point(map: &Map) -> Result<Point, ExecError> {
+pub fn point(map: &Map) -> Result<Point, ExecError> {
     let part = |name: &str| map.get(name).map(|value| float_argument("point", value)).transpose();
     let geographic = !(map.contains_key("x") && map.contains_key("y"));
     let names = if geographic { ["longitude", "latitude"] } else { ["x", "y"] };

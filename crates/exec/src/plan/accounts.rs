@@ -132,6 +132,8 @@ pub struct DefineDatabase {
     pub secondaries: Option<Expression>,
     pub is_read_only: Option<bool>,
     pub wait_seconds: Option<Expression>,
+    /// The id of the seed with which the new database begins.
+    pub seed: Option<Expression>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -179,8 +181,13 @@ impl AccountCommand {
                 of_rows.chain(roles).collect()
             }
             AccountCommand::DefineDatabase(database) => {
-                let DefineDatabase { name, primaries, secondaries, wait_seconds, .. } = &**database;
-                std::iter::once(name).chain(primaries).chain(secondaries).chain(wait_seconds).collect()
+                let DefineDatabase { name, primaries, secondaries, wait_seconds, seed, .. } = &**database;
+                std::iter::once(name)
+                    .chain(primaries)
+                    .chain(secondaries)
+                    .chain(wait_seconds)
+                    .chain(seed)
+                    .collect()
             }
             AccountCommand::DropDatabase(database) => {
                 std::iter::once(&database.name).chain(&database.wait_seconds).collect()

@@ -2,11 +2,13 @@
 //! `docs/format/effects.md` and `docs/format/snapshot_content.md`.
 
 mod accounts;
+mod builder;
 mod databases;
 mod effect;
 mod snapshot;
 mod value;
 
+pub use builder::SnapshotBuilder;
 pub use effect::{decode_effect, encode_effect};
 pub use snapshot::{read_snapshot, write_snapshot};
 pub use value::{decode_value, encode_value};

@@ -15,22 +15,22 @@ use super::effect::*;
 use crate::record::Life;
 use crate::{Draft, Effect, Graph, KeyId, LabelId, NodeId, RelationshipId, TokenKind, TypeId, Value, View};
 
-const MAGIC: &[u8; 8] = b"SAMYGRPH";
-const VERSION: u16 = 1;
+pub(super) const MAGIC: &[u8; 8] = b"SAMYGRPH";
+pub(super) const VERSION: u16 = 1;
 /// A section is closed once it has grown past this size.
-const SECTION_BYTES: usize = 1 << 20;
+pub(super) const SECTION_BYTES: usize = 1 << 20;
 /// The largest section that is written or read. A section exceeds `SECTION_BYTES` only by its last record.
 const SECTION_BYTES_MAX: usize = 1 << 30;
 
 /// A section begins with its kind, its length and its checksum.
 const SECTION_HEAD_BYTES: usize = 1 + 4 + 4;
 
-const HEADER: u8 = 1;
-const TOKENS: u8 = 2;
-const NODES: u8 = 3;
-const RELATIONSHIPS: u8 = 4;
+pub(super) const HEADER: u8 = 1;
+pub(super) const TOKENS: u8 = 2;
+pub(super) const NODES: u8 = 3;
+pub(super) const RELATIONSHIPS: u8 = 4;
 const SCHEMA: u8 = 5;
-const END: u8 = 6;
+pub(super) const END: u8 = 6;
 /// Only written if a user or role was changed, so that earlier versions can read the other snapshots.
 const ACCOUNTS: u8 = 7;
 
@@ -176,7 +176,7 @@ impl Sections<'_> {
     }
 }
 
-fn section_crc(kind: u8, bytes: &[u8]) -> u32 {
+pub(super) fn section_crc(kind: u8, bytes: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&[kind]), bytes)
 }
 

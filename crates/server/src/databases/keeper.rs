@@ -130,7 +130,10 @@ impl Keeper {
 
     async fn open(&self, name: &Arc<str>, record: &DatabaseRecord) -> io::Result<()> {
         let shared = Shared::new();
-        let machine = Machine::new(Arc::clone(&shared), false);
+        let seed = self.process.seeds.take(&record.uuid);
+        let own =
+            seed.as_ref().map(|_| (self.process.settings.node, self.process.home().raft.status().address));
+        let machine = Machine::new(Arc::clone(&shared), false).with_seed(seed);
         let group = if record.is_composite { NO_GROUP } else { GroupId(record.group) };
         let consensus = match &self.parts.raft {
             Some(raft) if !record.is_composite => {
@@ -140,7 +143,7 @@ impl Keeper {
                     http: founder.http.to_string(),
                 };
                 let founders = record.founders.iter().map(|founder| (founder.node, address(founder)));
-                let founders = Some(founders.collect());
+                let founders = Some(founders.chain(own).collect());
                 Consensus::Raft(raft.open_group(group, founders, Box::new(machine)).await?)
             }
             _ => {
@@ -150,6 +153,7 @@ impl Keeper {
             }
         };
         let database = self.parts.database((name, group, Arc::clone(&record.uuid)), consensus, shared);
+        database.set_read_only(record.is_read_only);
         self.process.add(&database);
         tokio::spawn(end_with(database, Arc::clone(&self.process)));
         Ok(())

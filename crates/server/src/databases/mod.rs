@@ -4,6 +4,7 @@
 
 mod keeper;
 mod members;
+pub mod seeds;
 pub mod shown;
 
 use std::collections::BTreeMap;

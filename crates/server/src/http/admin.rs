@@ -1,5 +1,5 @@
 //! What operators may do over HTTP: `POST /leadership/transfer` and `POST /leadership/transfer/ID`, and
-//! `POST /members/add`, `/members/promote` and `/members/remove` (`members.rs`).
+//! `POST /members/add`, `/members/promote` and `/members/remove` (`members.rs`), and `POST /seed` (`seed.rs`).
 //!
 //! `access.rs` has checked who asks. In addition, a request needs the header `X-Samyama-Request`. A page of another
 //! origin may only send that header if the node allows it when the browser asks, and the node never does.
@@ -11,7 +11,7 @@ use hyper::{Request, Response, StatusCode};
 use samyama_raft::{ReadError, failpoints};
 use serde_json::json;
 
-use super::{Pages, json, members, refused, text};
+use super::{Pages, json, members, refused, seed, text};
 use crate::limits::TRANSFER_TIMEOUT;
 
 /// The header that says that the request was made on purpose.
@@ -24,6 +24,9 @@ pub async fn answer(pages: &Pages, request: Request<Incoming>) -> Response<Full<
     if !request.headers().contains_key(PURPOSE) {
         let why = "this changes the cluster: send the header X-Samyama-Request: 1 if it is meant\n";
         return text(StatusCode::FORBIDDEN, why.into());
+    }
+    if request.uri().path() == seed::PATH {
+        return seed::answer(pages, request.into_body()).await;
     }
     if let Some(step) = request.uri().path().strip_prefix(members::PATH) {
         let step = step.to_owned();
@@ -43,7 +46,7 @@ pub async fn answer(pages: &Pages, request: Request<Incoming>) -> Response<Full<
         None => text(
             StatusCode::NOT_FOUND,
             format!(
-                "POST is answered at {TRANSFER}, {TRANSFER}/ID and {}add, promote, remove only\n",
+                "POST is answered at /seed, {TRANSFER}, {TRANSFER}/ID and {}add, promote, remove only\n",
                 members::PATH
             ),
         ),

@@ -7,6 +7,7 @@ mod admin;
 mod console;
 mod members;
 mod metrics;
+mod seed;
 mod starting;
 mod status;
 pub mod usage;

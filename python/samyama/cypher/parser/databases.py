@@ -81,10 +81,21 @@ class Databases(Accounts):
         if is_altered and self.start() == at:
             self.fail("`ALTER DATABASE` requires at least one clause with SET")
         if self.accept_word("OPTIONS"):
-            self.fail("OPTIONS of a database are not supported", e.NOT_SUPPORTED, at)
+            command.seed = self._seed(command, at)
         command.wait_seconds = self._wait()
         command.end = self.end()
         return command
+
+    def _seed(self, command: ast.DefineDatabase, at: int) -> ast.Expr:
+        """Parses ``{seed: $id}``, which ``samyama import`` writes."""
+        options = self.atom()
+        if not isinstance(options, ast.MapLiteral) or options.keys != ["seed"]:
+            self.fail("OPTIONS of a database are not supported, except `seed`", e.NOT_SUPPORTED, at)
+        if command.mode != "create" or command.is_composite or command.primaries is not None:
+            self.fail("Only a plain CREATE DATABASE without a TOPOLOGY can have a seed", at=at)
+        if not isinstance(options.values[0], ast.Literal | ast.Parameter):
+            self.fail("The id of a seed is a string or a parameter", at=at)
+        return options.values[0]
 
     def _topology(self, command: ast.DefineDatabase) -> None:
         """Parses ``3 PRIMARIES 1 SECONDARY``, in any order."""

@@ -94,8 +94,13 @@ fn convert(kind: Kind, parts: &Parts, value: &Value) -> Result<Value, ExecError>
 }
 
 fn from_text(kind: Kind, text: &str, now_ns: i128) -> Result<Value, ExecError> {
+    from_text_in(kind, text, now_ns, ZoneName::Offset(0))
+}
+
+/// `zone` applies if the text names none.
+pub(super) fn from_text_in(kind: Kind, text: &str, now_ns: i128, zone: ZoneName) -> Result<Value, ExecError> {
     let parsed = parse::parse(text, kind)?;
-    let zone = parsed.zone.unwrap_or(ZoneName::Offset(0));
+    let zone = parsed.zone.unwrap_or(zone);
     let nanoseconds = parsed.nanoseconds.unwrap_or(0);
     let today = split((now_ns / i128::from(NS_PER_SECOND)) as i64, 0).0;
     if let (Some(offset), Some(days), Kind::DateTime) = (parsed.offset, parsed.days, kind) {

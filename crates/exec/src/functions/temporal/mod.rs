@@ -52,6 +52,24 @@ fn pattern(text: &str) -> Regex {
     Regex::new(&whole).unwrap_or_else(|error| panic!("a pattern of this module is wrong: {error}"))
 }
 
+/// Reads a text as the Cypher function with the name `type_name` does. `zone` applies if the text names none. A time
+/// of day in a named zone gets the offset of 1 January 1970.
+///
+/// # Errors
+/// The text is no such value.
+pub fn temporal_of_text(type_name: &str, text: &str, zone: Option<&str>) -> Result<Value, ExecError> {
+    let kind = match type_name {
+        "date" => Kind::Date,
+        "localtime" => Kind::LocalTime,
+        "time" => Kind::Time,
+        "localdatetime" => Kind::LocalDateTime,
+        "datetime" => Kind::DateTime,
+        "duration" => return duration_text::parse(text),
+        _ => return Err(invalid(format!("{type_name} is not a temporal type"))),
+    };
+    build::from_text_in(kind, text, 0, zone.map_or(Ok(zone::ZoneName::Offset(0)), zone::parse)?)
+}
+
 pub(crate) fn negate(duration: &Duration) -> Result<Value, ExecError> {
     duration::negated(duration).map(duration::value)
 }

@@ -167,10 +167,33 @@ pub(super) fn define(command: &DefineDatabase, context: &mut Context<'_>) -> Res
         Some(record) => record.as_ref().clone(),
         None => create(&servers, topology, command.is_composite, context),
     };
+    if let Some(seed) = &command.seed {
+        record.uuid = unused_seed(&what, &name, seed, context)?;
+        // No member may begin with an empty graph, and no write may be acknowledged while there is only one copy.
+        record.founders.clear();
+        record.is_read_only = true;
+    }
     record.topology = topology.or(record.topology);
     record.is_read_only = command.is_read_only.unwrap_or(record.is_read_only);
     set(&name, Some(record), context)?;
     Ok(1)
+}
+
+/// Returns the id of a seed, which becomes the UUID of its database.
+fn unused_seed(
+    what: &str,
+    name: &str,
+    seed: &Expression,
+    context: &Context<'_>,
+) -> Result<Arc<str>, ExecError> {
+    let refuse = |why: &str| failed(INVALID, "22N05", what, name, why);
+    let id =
+        uuid::Uuid::try_parse(&text(seed, context)?).map_err(|_| refuse("The id of a seed is a UUID."))?;
+    let id: Arc<str> = id.to_string().into();
+    if context.graph().databases().iter().any(|(_, record)| record.uuid == id) {
+        return Err(refuse("Another database has this seed."));
+    }
+    Ok(id)
 }
 
 /// Returns a new database.

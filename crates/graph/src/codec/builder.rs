@@ -1,0 +1,142 @@
+//! Writes a new graph in the format of `docs/format/snapshot_content.md`, record by record, without building the
+//! graph in memory. The header and the tokens come first in that format, but are known last, so
+//! [`SnapshotBuilder::start`] returns them separately.
+
+use samyama_bytes::WriteBytes;
+
+use super::effect::{put_properties, token_kind_tag};
+use super::snapshot::{
+    END, HEADER, MAGIC, NODES, RELATIONSHIPS, SECTION_BYTES, TOKENS, VERSION, section_crc,
+};
+use crate::fingerprint::{Fact, FactHasher};
+use crate::{KeyId, LabelId, NodeId, TokenKind, TypeId, Value};
+
+/// Takes all nodes, and then all relationships. It checks nothing: `read_snapshot` does.
+#[derive(Default)]
+pub struct SnapshotBuilder {
+    nodes: u64,
+    relationships: u64,
+    fingerprint: u128,
+    /// The records of the section that is being filled.
+    records: Vec<u8>,
+    /// The finished sections that were not taken yet.
+    sections: Vec<u8>,
+}
+
+impl SnapshotBuilder {
+    /// Returns the numbers of nodes and of relationships so far.
+    pub fn counts(&self) -> (u64, u64) {
+        (self.nodes, self.relationships)
+    }
+
+    /// Adds a node with the next id. Labels and keys are sorted and distinct, and no value is null.
+    pub fn add_node(&mut self, labels: &[LabelId], properties: &[(KeyId, Value)]) {
+        assert!(self.relationships == 0, "all nodes come before the first relationship");
+        let id = self.nodes;
+        self.nodes += 1;
+        self.note(FactHasher::new(Fact::Node).word(id));
+        self.records.put_uint(id);
+        self.records.push(1);
+        self.records.put_uint(labels.len() as u64);
+        for label in labels.iter().map(|label| u64::from(label.0)) {
+            self.records.put_uint(label);
+            self.note(FactHasher::new(Fact::Label).word(id).word(label));
+        }
+        self.end_record(Fact::NodeProperty, id, properties);
+    }
+
+    /// Adds a relationship with the next id. Keys are sorted and distinct, and no value is null.
+    pub fn add_relationship(
+        &mut self,
+        start: NodeId,
+        end: NodeId,
+        type_id: TypeId,
+        properties: &[(KeyId, Value)],
+    ) {
+        let (id, type_id) = (self.relationships, u64::from(type_id.0));
+        if id == 0 {
+            self.end_section();
+        }
+        self.relationships += 1;
+        self.note(FactHasher::new(Fact::Relationship).word(id).word(start.0).word(end.0).word(type_id));
+        self.records.put_uint(id);
+        self.records.push(1);
+        for number in [start.0, end.0, type_id] {
+            self.records.put_uint(number);
+        }
+        self.end_record(Fact::RelationshipProperty, id, properties);
+    }
+
+    /// Returns the sections with the records that were added since the last call.
+    pub fn take_sections(&mut self) -> Vec<u8> {
+        self.end_section();
+        std::mem::take(&mut self.sections)
+    }
+
+    /// Returns what precedes all sections, and the graph's fingerprint. `tokens` are the labels, the relationship
+    /// types and the property keys, each in the order of their ids.
+    pub fn start(&self, tokens: &[Vec<String>; 3]) -> (Vec<u8>, u128) {
+        let (mut fingerprint, mut records) = (self.fingerprint, Vec::new());
+        let kinds = [TokenKind::Label, TokenKind::RelationshipType, TokenKind::PropertyKey];
+        for (kind, names) in kinds.map(token_kind_tag).into_iter().zip(tokens) {
+            for (id, name) in (0..).zip(names) {
+                records.push(kind);
+                records.put_text(name);
+                let fact =
+                    FactHasher::new(Fact::Token).word(kind.into()).word(id).bytes(name.as_bytes()).finish();
+                fingerprint = fingerprint.wrapping_add(fact);
+            }
+        }
+        let mut header = Vec::new();
+        header.put_u128(fingerprint);
+        // The graph counts as the result of one transaction, so that nothing takes it for the empty graph.
+        let (transaction_number, schema_epoch, next_index) = (1, 1, 0);
+        let (nodes, relationships) = self.counts();
+        for number in
+            [transaction_number, schema_epoch, nodes, relationships, next_index, nodes, relationships]
+        {
+            header.put_uint(number);
+        }
+        let mut out = MAGIC.to_vec();
+        out.put_u16(VERSION);
+        put_section(&mut out, HEADER, &header);
+        put_section(&mut out, TOKENS, &records);
+        (out, fingerprint)
+    }
+
+    /// Returns what follows all sections.
+    pub fn end() -> Vec<u8> {
+        let mut out = Vec::new();
+        put_section(&mut out, END, &[]);
+        out
+    }
+
+    fn note(&mut self, fact: &FactHasher) {
+        self.fingerprint = self.fingerprint.wrapping_add(fact.finish());
+    }
+
+    fn end_record(&mut self, fact: Fact, id: u64, properties: &[(KeyId, Value)]) {
+        put_properties(&mut self.records, properties);
+        for (key, value) in properties {
+            self.note(FactHasher::new(fact).word(id).word(u64::from(key.0)).value(value));
+        }
+        if self.records.len() >= SECTION_BYTES {
+            self.end_section();
+        }
+    }
+
+    fn end_section(&mut self) {
+        if !self.records.is_empty() {
+            let kind = if self.relationships == 0 { NODES } else { RELATIONSHIPS };
+            put_section(&mut self.sections, kind, &self.records);
+            self.records.clear();
+        }
+    }
+}
+
+fn put_section(out: &mut Vec<u8>, kind: u8, records: &[u8]) {
+    out.put_u8(kind);
+    out.put_u32(records.len() as u32);
+    out.put_u32(section_crc(kind, records));
+    out.put_slice(records);
+}

@@ -1,0 +1,149 @@
+//! The part of `samyama import` that runs for each row: it converts values, finds nodes by their keys, and encodes
+//! records. `python/samyama/importer` reads the files and decides what their columns mean.
+//!
+//! A row that cannot be imported is rejected as a whole, and the rows after it are still imported.
+
+mod column;
+mod keys;
+mod text;
+
+use samyama_graph::limits::IDS_MAX;
+use samyama_graph::{KeyId, LabelId, NodeId, SnapshotBuilder, TypeId, Value};
+
+pub use column::{Cells, Column, Kind};
+use keys::{Key, Keys};
+
+/// Some rows of a file of nodes or of relationships.
+pub struct Rows<'a> {
+    pub count: usize,
+    /// The distinct sets of labels, or the distinct types, as sorted token ids.
+    pub names: Vec<Vec<u16>>,
+    /// For each row the position in `names`. None if all rows have the first.
+    pub name_positions: Option<Column<'a>>,
+    /// For nodes, all keys by which they can be found. For relationships, the keys of the start and of the end.
+    pub keys: Vec<KeyColumn<'a>>,
+    /// Sorted by key.
+    pub properties: Vec<(KeyId, Column<'a>)>,
+}
+
+/// A column whose values stand for nodes.
+pub struct KeyColumn<'a> {
+    /// The number of the ID space. Equal values in different spaces are different keys.
+    pub space: usize,
+    /// Whether each node must have a value of its own.
+    pub is_id: bool,
+    pub column: Column<'a>,
+}
+
+/// The positions of rejected rows, each with the reason.
+pub type Rejected = Vec<(usize, String)>;
+
+/// Takes all nodes, and then all relationships.
+pub struct Encoder {
+    pub snapshot: SnapshotBuilder,
+    spaces: Vec<Keys>,
+}
+
+impl Encoder {
+    pub fn new(spaces: usize) -> Self {
+        Self { snapshot: SnapshotBuilder::default(), spaces: (0..spaces).map(|_| Keys::default()).collect() }
+    }
+
+    pub fn add_nodes(&mut self, rows: &Rows<'_>) -> Rejected {
+        let labels: Vec<Vec<_>> =
+            rows.names.iter().map(|ids| ids.iter().copied().map(LabelId).collect()).collect();
+        let (mut properties, mut keys) = (Vec::new(), Vec::new());
+        rows.each(|row| {
+            let node = check_room(self.snapshot.counts().0)?;
+            rows.read_properties(row, &mut properties)?;
+            keys.clear();
+            for KeyColumn { space, is_id, column } in &rows.keys {
+                match column.key(row)? {
+                    Some(key) if *is_id && self.spaces[*space].get(key) != keys::MISSING => {
+                        return Err(format!("{}: an earlier node has the id {key}", column.name));
+                    }
+                    Some(key) => keys.push((*space, key)),
+                    None if *is_id => return Err(format!("{}: the id is missing", column.name)),
+                    None => {}
+                }
+            }
+            keys.iter().for_each(|(space, key)| self.spaces[*space].insert(*key, node));
+            self.snapshot.add_node(&labels[rows.name_position(row)], &properties);
+            Ok(())
+        })
+    }
+
+    pub fn add_relationships(&mut self, rows: &Rows<'_>) -> Rejected {
+        let found = [0, 1].map(|side| self.find_all(&rows.keys[side], rows.count));
+        let mut properties = Vec::new();
+        rows.each(|row| {
+            check_room(self.snapshot.counts().1)?;
+            let node = |side: usize| match found[side][row] {
+                keys::MISSING => Err(not_found(&rows.keys[side].column, row, "no node has")),
+                keys::SEVERAL => Err(not_found(&rows.keys[side].column, row, "several nodes have")),
+                id => Ok(NodeId(id.into())),
+            };
+            let (start, end) = (node(0)?, node(1)?);
+            let type_id = rows.names[rows.name_position(row)].first().ok_or("the type is missing")?;
+            rows.read_properties(row, &mut properties)?;
+            self.snapshot.add_relationship(start, end, TypeId(*type_id), &properties);
+            Ok(())
+        })
+    }
+
+    /// Looks up a whole column. The lookups have a loop of their own, so that their cache misses overlap.
+    fn find_all(&self, keys: &KeyColumn<'_>, count: usize) -> Vec<u32> {
+        const AT_ONCE: usize = 512;
+        let (space, mut found) = (&self.spaces[keys.space], Vec::with_capacity(count));
+        let mut parsed: Vec<Option<Key<'_>>> = Vec::with_capacity(AT_ONCE);
+        for first in (0..count).step_by(AT_ONCE) {
+            parsed.extend((first..count.min(first + AT_ONCE)).map(|row| keys.column.key(row).ok().flatten()));
+            found.extend(parsed.drain(..).map(|key| key.map_or(keys::MISSING, |key| space.get(key))));
+        }
+        found
+    }
+}
+
+/// Returns the next id, if there is one.
+fn check_room(count: u64) -> Result<u32, &'static str> {
+    if count < IDS_MAX.min(keys::SEVERAL.into()) {
+        Ok(count as u32)
+    } else {
+        Err("the graph has no more ids")
+    }
+}
+
+#[cold]
+fn not_found(column: &Column<'_>, row: usize, who_has: &str) -> String {
+    match column.key(row) {
+        Ok(Some(key)) => format!("{}: {who_has} the key {key}", column.name),
+        Ok(None) => format!("{}: the key is missing", column.name),
+        Err(why) => why,
+    }
+}
+
+impl Rows<'_> {
+    fn each(&self, mut add: impl FnMut(usize) -> Result<(), String>) -> Rejected {
+        (0..self.count).filter_map(|row| Some((row, add(row).err()?))).collect()
+    }
+
+    fn name_position(&self, row: usize) -> usize {
+        match &self.name_positions {
+            Some(Column { cells: Cells::Numbers(numbers), .. }) => u64::from_ne_bytes(numbers[row]) as usize,
+            _ => 0,
+        }
+    }
+
+    #[inline]
+    fn read_properties(&self, row: usize, properties: &mut Vec<(KeyId, Value)>) -> Result<(), String> {
+        properties.clear();
+        for (key, column) in &self.properties {
+            match column.value(row) {
+                Ok(Value::Null) => {}
+                Ok(value) => properties.push((*key, value)),
+                Err(why) => return Err(format!("{}: {why}", column.name)),
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,66 @@
+//! Converts the text of a cell to a value.
+
+use std::sync::Arc;
+
+use samyama_exec::functions::{point_of_map, temporal_of_text};
+use samyama_graph::{Map, Value};
+
+use crate::Kind;
+
+/// Parses the most common form of an integer: up to 18 digits, which cannot overflow.
+#[inline]
+pub fn digits(cell: &[u8]) -> Option<i64> {
+    if !(1..=18).contains(&cell.len()) {
+        return None;
+    }
+    cell.iter().try_fold(0_i64, |number, byte| {
+        byte.is_ascii_digit().then(|| number.wrapping_mul(10).wrapping_add(i64::from(byte & 0xF)))
+    })
+}
+
+#[inline]
+pub fn integer(cell: &[u8]) -> Result<i64, String> {
+    let number = digits(cell).or_else(|| str::from_utf8(cell).ok()?.trim().parse().ok());
+    number.ok_or_else(|| unreadable(cell, "an integer of 64 bits"))
+}
+
+#[cold]
+fn unreadable(cell: &[u8], what: &str) -> String {
+    format!("'{:.100}' is not {what}", String::from_utf8_lossy(cell))
+}
+
+/// `default` is the time zone or the coordinate system, if the text names none.
+pub fn value(cell: &[u8], kind: Kind, default: Option<&str>) -> Result<Value, String> {
+    let text = || str::from_utf8(cell).map_err(|_| unreadable(cell, "UTF-8"));
+    match kind {
+        Kind::String => text().map(Value::from),
+        Kind::Bytes => Ok(Value::Bytes(cell.into())),
+        _ if cell.is_empty() => Ok(Value::Null),
+        Kind::Integer => integer(cell).map(Value::Integer),
+        Kind::Float => text()?.trim().parse().map(Value::Float).map_err(|_| unreadable(cell, "a number")),
+        Kind::Boolean => match cell.trim_ascii() {
+            word if word.eq_ignore_ascii_case(b"true") => Ok(true.into()),
+            word if word.eq_ignore_ascii_case(b"false") => Ok(false.into()),
+            _ => Err(unreadable(cell, "true or false")),
+        },
+        Kind::Point => {
+            let mut map = map(text()?).ok_or_else(|| unreadable(cell, "a point such as {x: 1, y: 2}"))?;
+            if let Some(crs) = default.filter(|_| !map.contains_key("crs")) {
+                map.insert("crs".into(), crs.into());
+            }
+            point_of_map(&map).map(|point| Value::Point(Arc::new(point))).map_err(|error| error.to_string())
+        }
+        _ => temporal_of_text(kind.name(), text()?.trim(), default).map_err(|error| error.to_string()),
+    }
+}
+
+/// Parses `{x: 1, y: 2.5, crs: 'cartesian'}`. Quotes are optional.
+fn map(text: &str) -> Option<Map> {
+    let pairs = text.trim().strip_prefix('{')?.strip_suffix('}')?.split(',').map(|pair| {
+        let (key, value) = pair.split_once(':')?;
+        let [key, value] = [key, value].map(|part| part.trim().trim_matches(['\'', '"']));
+        let number = value.parse().map(Value::Integer).or_else(|_| value.parse().map(Value::Float));
+        Some((key.to_lowercase().into(), number.unwrap_or_else(|_| value.into())))
+    });
+    pairs.collect::<Option<Vec<_>>>().map(Map::from_pairs)
+}

@@ -1,0 +1,91 @@
+//! The Python class for the encoder of `samyama import`. Its arguments are defined in `samyama.importer.columns`.
+
+use parking_lot::Mutex;
+use pyo3::exceptions::PyValueError;
+use pyo3::prelude::*;
+use pyo3::pybacked::PyBackedBytes;
+use samyama_graph::{KeyId, SnapshotBuilder};
+use samyama_import::{Cells, Column, Encoder, KeyColumn, Kind, Rejected, Rows};
+
+use crate::errors::detached;
+
+#[derive(FromPyObject)]
+struct Buffers {
+    name: String,
+    kind: String,
+    default: Option<String>,
+    ticks_per_second: i64,
+    valid: Option<PyBackedBytes>,
+    offsets: Option<PyBackedBytes>,
+    data: PyBackedBytes,
+    items: Vec<Buffers>,
+}
+
+impl Buffers {
+    fn column(&self) -> PyResult<Column<'_>> {
+        let cells = match (self.offsets.as_ref().map(|offsets| offsets.as_chunks().0), self.items.first()) {
+            (None, _) => Cells::Numbers(self.data.as_chunks().0),
+            (Some(offsets), None) => Cells::Texts { offsets, bytes: &self.data },
+            (Some(offsets), Some(items)) => Cells::Lists { offsets, items: Box::new(items.column()?) },
+        };
+        Ok(Column {
+            name: &self.name,
+            kind: Kind::named(&self.kind)
+                .ok_or_else(|| PyValueError::new_err(format!("no type {}", self.kind)))?,
+            default: self.default.as_deref(),
+            ticks_per_second: self.ticks_per_second,
+            valid: self.valid.as_deref(),
+            cells,
+        })
+    }
+}
+
+#[derive(FromPyObject)]
+struct Batch {
+    of_nodes: bool,
+    count: usize,
+    names: Vec<Vec<u16>>,
+    name_positions: Option<Buffers>,
+    keys: Vec<(usize, bool, Buffers)>,
+    properties: Vec<(u32, Buffers)>,
+}
+
+/// Turns batches of rows into the content of a snapshot.
+#[pyclass(frozen, module = "samyama._core")]
+pub struct GraphEncoder(Mutex<Encoder>);
+
+#[pymethods]
+impl GraphEncoder {
+    #[new]
+    fn new(spaces: usize) -> Self {
+        Self(Mutex::new(Encoder::new(spaces)))
+    }
+
+    /// Returns the encoded rows, and the positions of the rejected ones with the reasons.
+    fn add(&self, py: Python<'_>, batch: Batch) -> PyResult<(Vec<u8>, Rejected)> {
+        let keys = batch.keys.iter().map(|(space, is_id, buffers)| {
+            Ok(KeyColumn { space: *space, is_id: *is_id, column: buffers.column()? })
+        });
+        let properties = batch.properties.iter().map(|(key, buffers)| Ok((KeyId(*key), buffers.column()?)));
+        let rows = Rows {
+            count: batch.count,
+            names: batch.names,
+            name_positions: batch.name_positions.as_ref().map(Buffers::column).transpose()?,
+            keys: keys.collect::<PyResult<_>>()?,
+            properties: properties.collect::<PyResult<_>>()?,
+        };
+        detached(py, || {
+            let mut encoder = self.0.lock();
+            let rejected =
+                if batch.of_nodes { encoder.add_nodes(&rows) } else { encoder.add_relationships(&rows) };
+            (encoder.snapshot.take_sections(), rejected)
+        })
+    }
+
+    /// Returns what precedes the encoded rows, what follows them, and the graph's fingerprint. `tokens` are the
+    /// labels, the relationship types and the property keys.
+    fn finish(&self, py: Python<'_>, tokens: [Vec<String>; 3]) -> PyResult<(Vec<u8>, Vec<u8>, String)> {
+        let (start, fingerprint) = detached(py, || self.0.lock().snapshot.start(&tokens))?;
+        Ok((start, SnapshotBuilder::end(), format!("{fingerprint:032x}")))
+    }
+}

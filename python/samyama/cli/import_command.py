@@ -1,0 +1,180 @@
+"""``samyama import``."""
+
+from __future__ import annotations
+
+import importlib.util
+import json
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import Any
+
+import click
+from rich.console import Console
+from rich.text import Text
+
+from samyama._remote import Address
+from samyama.cli.addresses import ca_option
+from samyama.cli.credentials import credentials_options
+from samyama.cluster.client import NodeUnreachable, Refused
+from samyama.errors import SamyamaError
+from samyama.exits import Exit
+from samyama.importer.header import BadInput
+from samyama.importer.rejects import Rejects
+from samyama.importer.targets import NewDatabase, NewDirectory, Unfinished
+
+__all__ = ["command"]
+
+#: Where there is no terminal, a line of progress is written this often.
+LINE_EVERY_S = 10
+
+
+def _character(_: click.Context, __: click.Parameter, text: str) -> str:
+    text = "\t" if text in ("TAB", "\\t") else text
+    if len(text.encode()) != 1 or text in "\r\n":
+        raise click.BadParameter("give one ASCII character, or TAB")
+    return text
+
+
+@click.command("import", context_settings={"show_default": True})
+@click.option(
+    "--nodes",
+    multiple=True,
+    required=True,
+    metavar="[LABELS=]FILES",
+    help="Files of nodes, separated by commas; the first has the header. Can be repeated.",
+)
+@click.option(
+    "--relationships",
+    multiple=True,
+    metavar="[TYPE=]FILES",
+    help="Files of relationships, in the same way.",
+)
+@click.option("--to", required=True, help="A data directory to be made, or the URI of a server.")
+@click.option("--database", help="With a URI: the name of the new database.")
+@click.option("--delimiter", default=",", callback=_character, help="Between the fields of CSV.")
+@click.option("--array-delimiter", default=";", callback=_character, help="Between list items.")
+@click.option("--quote", default='"', callback=_character, help="Around a field of CSV.")
+@click.option("--multiline-fields", is_flag=True, help="Quoted fields may have line breaks.")
+@click.option(
+    "--id-type",
+    type=click.Choice(["string", "integer"], case_sensitive=False),
+    default="string",
+    help="The type of :ID columns in CSV.",
+)
+@click.option(
+    "--bad-tolerance",
+    type=click.IntRange(0),
+    default=0,
+    help="Leave out up to this many bad rows. With more, nothing is imported.",
+)
+@click.option(
+    "--rejects",
+    "rejects_file",
+    type=click.Path(dir_okay=False, path_type=Path),
+    default="import-rejects.jsonl",
+    help="Bad rows are written here, with the reasons.",
+)
+@click.option(
+    "--timeout-s", type=click.IntRange(1), default=3600, help="How long to wait for the members."
+)
+@click.option("--json", "as_json", is_flag=True, help="One JSON object.")
+@credentials_options
+@ca_option
+def command(
+    nodes: tuple[str, ...],
+    relationships: tuple[str, ...],
+    to: str,
+    database: str | None,
+    bad_tolerance: int,
+    rejects_file: Path,
+    timeout_s: int,
+    as_json: bool,
+    **csv: Any,
+) -> None:
+    """Make a new database from CSV in neo4j-admin's form, Parquet or Arrow files.
+
+    Exit code 1: the files have mistakes, and nothing was made. 5: the database is not on all members yet.
+
+    \b
+    Example: samyama import --nodes Person=people.csv --relationships KNOWS=knows.parquet --to data
+    """
+    if importlib.util.find_spec("pyarrow") is None:
+        raise click.UsageError("this command needs pyarrow: pip install 'samyama-db[arrow]'")
+    from samyama.importer.files import Dialect
+    from samyama.importer.seed import build_seed
+    from samyama.importer.sources import parse_source
+
+    dialect, rejects = Dialect(**csv), Rejects(rejects_file, bad_tolerance)
+    with _told(), _progress() as progress, closing(rejects), tempfile.TemporaryFile() as records:
+        target = _target(to, database, timeout_s)
+        started, started_processor = time.monotonic(), time.process_time()
+        sources = [parse_source(text, dialect, of_nodes=True) for text in nodes]
+        sources += [parse_source(text, dialect, of_nodes=False) for text in relationships]
+        seed = build_seed(sources, dialect, rejects, records, progress)
+        build_s, processor_s = time.monotonic() - started, time.process_time() - started_processor
+        place = target.fill(seed, progress)
+    total_s = time.monotonic() - started
+    if as_json:
+        about = {
+            key: getattr(seed, key)
+            for key in ("nodes", "relationships", "size_bytes", "fingerprint")
+        }
+        times = {"build_s": build_s, "build_processor_s": processor_s, "total_s": total_s}
+        click.echo(json.dumps(about | {"rejected": rejects.count} | times))
+        return
+    click.echo(
+        f"Imported into {place} in {total_s:.1f} s. Nodes: {seed.nodes:,}, relationships: {seed.relationships:,}"
+    )
+    if rejects.count:
+        click.echo(f"Rejected rows: {rejects.count:,}, listed in {rejects_file}")
+
+
+def _target(to: str, database: str | None, timeout_s: int) -> NewDatabase | NewDirectory:
+    if ("://" in to) != (database is not None):
+        raise click.UsageError(
+            "give --to a URI together with --database, or a directory without it"
+        )
+    if database is None:
+        return NewDirectory(Path(to))
+    try:
+        Address.parse(to)
+    except ValueError as error:
+        raise click.UsageError(str(error)) from None
+    return NewDatabase(to, database, timeout_s)
+
+
+@contextmanager
+def _told() -> Iterator[None]:
+    """Print an expected error, and exit with its code."""
+    try:
+        yield
+    except Unfinished as error:
+        click.echo(f"samyama import: {error}", err=True)
+        sys.exit(Exit.UNKNOWN)
+    except (BadInput, NodeUnreachable, Refused, SamyamaError, OSError) as error:
+        click.echo(f"samyama import: {error}\nNothing was imported.", err=True)
+        if isinstance(error, NodeUnreachable | ConnectionError):
+            sys.exit(Exit.UNREACHABLE)
+        sys.exit(Exit.NO if isinstance(error, BadInput) else Exit.REFUSED)
+
+
+@contextmanager
+def _progress() -> Iterator[Callable[[str], None]]:
+    console = Console(stderr=True)
+    if console.is_terminal:
+        with console.status("reading the headers") as status:
+            yield lambda text: status.update(Text(text))
+        return
+    last = time.monotonic()
+
+    def write(text: str) -> None:
+        nonlocal last
+        if time.monotonic() - last >= LINE_EVERY_S:
+            last = time.monotonic()
+            click.echo(text, err=True)
+
+    yield write

@@ -1,0 +1,99 @@
+"""Parses the fields of a header in neo4j-admin's form: ``name:type(ID space){option: value}``."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from dataclasses import dataclass
+
+__all__ = ["BadInput", "Field", "parse_header"]
+
+_ROLES = ("id", "start_id", "end_id", "label", "type", "ignore")
+#: The engine's name for each type of a header.
+_KINDS = {
+    **dict.fromkeys(("int", "long", "short", "byte", "integer"), "integer"),
+    **dict.fromkeys(("float", "double"), "float"),
+    **dict.fromkeys(("string", "char"), "string"),
+    **{name: name for name in ("boolean", "point", "duration", "date", "time", "datetime")},
+    **{name: name for name in ("localtime", "localdatetime")},
+}
+_OPTIONS = {
+    "id": ("label", "id-type"),
+    "point": ("crs",),
+    "time": ("timezone",),
+    "datetime": ("timezone",),
+}
+_FIELD = re.compile(r"([^{]*):(\w+)(\[\])?(?:\(([^)]*)\))?\s*(?:\{(.*)\})?")
+
+
+class BadInput(Exception):
+    """The files cannot be imported. The message says where and why."""
+
+
+@dataclass(frozen=True)
+class Field:
+    """The meaning of one column."""
+
+    text: str
+    #: The key of the property. Empty if the column is not stored.
+    name: str
+    role: str = "property"
+    #: None: the type that the column has in its file, which is string in CSV.
+    kind: str | None = None
+    is_list: bool = False
+    is_bytes: bool = False
+    space: str = ""
+    #: A label for all nodes of the file.
+    label: str | None = None
+    #: The time zone or coordinate system of values that name none.
+    default: str | None = None
+
+
+def parse_header(texts: list[str], *, of_nodes: bool) -> list[Field]:
+    """Parse and check a whole header. Raises: BadInput."""
+    fields = [_parse_field(text.strip()) for text in texts]
+    roles = Counter(field.role for field in fields)
+    for role in ("start_id", "end_id", "type") if of_nodes else ("id", "label"):
+        if roles[role]:
+            raise BadInput(
+                f"a file of {'nodes' if of_nodes else 'relationships'} cannot have :{role.upper()}"
+            )
+    if not of_nodes and (roles["start_id"], roles["end_id"]) != (1, 1):
+        raise BadInput(f"the header needs one :START_ID and one :END_ID, and has {texts}")
+    for role in ("id", "label", "type"):
+        if roles[role] > 1:
+            raise BadInput(f"the header may have only one :{role.upper()}")
+    for name, count in Counter(field.name for field in fields).items():
+        if name and count > 1:
+            raise BadInput(f"the header names the property `{name}` more than once")
+    return fields
+
+
+def _parse_field(text: str) -> Field:
+    if ":" not in text:
+        return Field(text, text, "property" if text else "ignore")
+    found = _FIELD.fullmatch(text)
+    if found is None:
+        raise BadInput(f"`{text}` is not of the form name:type; is --delimiter right?")
+    name, word, brackets, space, listed = found.groups("")
+    if re.search(r":.*[,;|\t]", name):
+        raise BadInput(f"`{text}` looks like several fields; is --delimiter right?")
+    word = word.lower()
+    pairs = [pair.partition(":") for pair in listed.split(",") if pair.strip()]
+    options = {key.strip().lower(): value.strip(" '\"") for key, _, value in pairs}
+    if unknown := options.keys() - _OPTIONS.get(word, ()):
+        raise BadInput(f"`{text}`: the option `{min(unknown)}` is not supported here")
+    if word in _ROLES:
+        kind = _KINDS.get(options.get("id-type", "").lower())
+        if "id-type" in options and kind not in ("string", "integer"):
+            raise BadInput(f"`{text}`: an id-type is string, int or long")
+        return Field(
+            text, name if word == "id" else "", word, kind, space=space, label=options.get("label")
+        )
+    if word not in _KINDS:
+        raise BadInput(f"`{text}`: there is no type `{word}`; there are {', '.join(_KINDS)}")
+    if not name:
+        raise BadInput(f"`{text}`: the property has no name")
+    default = options.get("crs") or options.get("timezone")
+    is_bytes = word + brackets == "byte[]"
+    return Field(text, name, "property", _KINDS[word], bool(brackets), is_bytes, default=default)

@@ -1,0 +1,54 @@
+"""Writes the rows that cannot be imported into a file, one JSON object a line."""
+
+from __future__ import annotations
+
+import json
+import threading
+from pathlib import Path
+from typing import IO
+
+from samyama.importer.header import BadInput
+
+__all__ = ["Rejects"]
+
+#: An import that will fail goes on for this many rejects, so that several mistakes can be corrected at once.
+EXCESS_MAX = 1000
+
+
+class Rejects:
+    """Counts rejected rows, for several threads. The file is only written if there is such a row."""
+
+    def __init__(self, path: Path, tolerated: int) -> None:
+        self.path, self.tolerated = path, tolerated
+        self.count = 0
+        self._first = ""
+        self._file: IO[str] | None = None
+        self._lock = threading.Lock()
+
+    def add(self, path: Path, row: int, reason: str, content: object) -> bool:
+        """Note a row, and return whether it is worth going on."""
+        record = {"file": str(path), "row": row, "reason": reason, "content": content}
+        with self._lock:
+            if self._file is None:
+                self._file = self.path.open("w", encoding="utf-8")
+                self._first = f"{path}, row {row}: {reason}"
+            print(json.dumps(record, ensure_ascii=False, default=_text), file=self._file)
+            self.count += 1
+            return self.count < self.tolerated + EXCESS_MAX
+
+    def check(self) -> None:
+        """Raises: BadInput: more rows were rejected than are tolerated."""
+        if self.count > self.tolerated:
+            more = " or more" if self.count >= self.tolerated + EXCESS_MAX else ""
+            raise BadInput(
+                f"{self._first}\nRejected rows: {self.count:,}{more}, listed in {self.path}."
+                f" --bad-tolerance allows {self.tolerated:,}"
+            )
+
+    def close(self) -> None:
+        if self._file is not None:
+            self._file.close()
+
+
+def _text(value: object) -> str:
+    return value.decode("utf-8", "backslashreplace") if isinstance(value, bytes) else str(value)

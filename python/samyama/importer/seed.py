@@ -1,0 +1,182 @@
+"""Builds a seed: a whole graph in the format of a snapshot's content. One thread reads while another encodes."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import IO, Any
+
+from samyama import _core
+from samyama.importer.columns import Batch, distinct_names, to_buffers
+from samyama.importer.files import Dialect, about, is_csv, read_batches, read_csv
+from samyama.importer.header import BadInput
+from samyama.importer.rejects import Rejects
+from samyama.importer.sources import Source, connect
+
+__all__ = ["Seed", "build_seed"]
+
+PIECE_BYTES = 1 << 20
+#: The limits of ``crates/graph/src/limits.rs``, in the order in which a snapshot has the tokens.
+TOKENS_MAX = {"labels": 1 << 16, "relationship types": 1 << 16, "property keys": 1 << 20}
+
+
+@dataclass
+class Seed:
+    """An encoded graph. Its nodes and relationships are in the file ``records``."""
+
+    records: IO[bytes]
+    start: bytes = b""
+    end: bytes = b""
+    fingerprint: str = ""
+    size_bytes: int = 0
+    nodes: int = 0
+    relationships: int = 0
+
+    def pieces(self) -> Iterator[bytes]:
+        yield self.start
+        self.records.seek(0)
+        while piece := self.records.read(PIECE_BYTES):
+            yield piece
+        yield self.end
+
+
+def build_seed(
+    sources: list[Source],
+    dialect: Dialect,
+    rejects: Rejects,
+    records: IO[bytes],
+    progress: Callable[[str], None],
+) -> Seed:
+    """Read all files, and write their rows into the empty file ``records``. Raises: BadInput."""
+    nodes = [source for source in sources if source.of_nodes]
+    relationships = [source for source in sources if not source.of_nodes]
+    encoder = _core.GraphEncoder(connect(nodes, relationships))
+    reader, seed = _Reader(dialect, rejects), Seed(records)
+    parts = reader.read(nodes + relationships)
+    with ThreadPoolExecutor(1) as thread:
+        reading = thread.submit(next, parts, None)
+        while (part := reading.result()) is not None:
+            reading = thread.submit(next, parts, None)
+            sections, rejected = encoder.add(part.batch)
+            records.write(sections)
+            for row, reason in rejected:
+                cells = [_cell(column[row]) for column in part.columns]
+                if not rejects.add(
+                    part.file.path, part.file.row_number(part.first + row), reason, cells
+                ):
+                    rejects.check()
+            if part.batch.of_nodes:
+                seed.nodes += part.batch.count - len(rejected)
+            else:
+                seed.relationships += part.batch.count - len(rejected)
+            progress(
+                f"{seed.nodes:,} nodes, {seed.relationships:,} relationships: {part.file.path.name}"
+            )
+    rejects.check()
+    seed.start, seed.end, seed.fingerprint = encoder.finish(
+        [list(names) for names in reader.tokens.values()]
+    )
+    seed.size_bytes = len(seed.start) + records.tell() + len(seed.end)
+    return seed
+
+
+def _cell(scalar: Any) -> Any:
+    try:
+        return scalar.as_py()
+    except (
+        OverflowError,
+        ValueError,
+    ):  # Python's times have a smaller range and precision than Arrow's.
+        return getattr(scalar, "value", None)
+
+
+@dataclass
+class _File:
+    path: Path
+    rejects: Rejects
+    #: The rows so far that are in no batch: the header, and those with a wrong number of fields.
+    skipped: int
+    misshapen: deque[int] = field(default_factory=deque)
+
+    def reject_misshapen(self, number: int, reason: str, text: str) -> bool:
+        self.misshapen.append(number)
+        return self.rejects.add(self.path, number, reason, text)
+
+    def row_number(self, position: int) -> int:
+        """Return the number in the file, from 1, of a position in the batches. Positions must come in order."""
+        while self.misshapen and self.misshapen[0] <= position + self.skipped + 1:
+            self.misshapen.popleft()
+            self.skipped += 1
+        return position + self.skipped + 1
+
+
+@dataclass(frozen=True)
+class _Part:
+    """A batch, and where it comes from."""
+
+    batch: Batch
+    file: _File
+    first: int
+    columns: list[Any]
+
+
+class _Reader:
+    def __init__(self, dialect: Dialect, rejects: Rejects) -> None:
+        self._dialect, self._rejects = dialect, rejects
+        self.tokens: dict[str, dict[str, int]] = {kind: {} for kind in TOKENS_MAX}
+
+    def read(self, sources: list[Source]) -> Iterator[_Part]:
+        for source in sources:
+            for number, path in enumerate(source.paths):
+                with about(path):
+                    yield from self._read_file(
+                        source, _File(path, self._rejects, int(number == 0 and is_csv(path)))
+                    )
+
+    def _read_file(self, source: Source, file: _File) -> Iterator[_Part]:
+        columns, first = len(source.fields), 0
+        if is_csv(file.path):
+            fields = [replace(one, kind=one.kind or "string") for one in source.fields]
+            source = replace(source, fields=fields)
+            batches = read_csv(
+                file.path, columns, self._dialect, file.skipped, file.reject_misshapen
+            )
+        else:
+            batches = read_batches(file.path, columns)
+        for rows in batches:
+            yield _Part(self._batch(source, rows), file, first, rows.columns)
+            first += len(rows)
+
+    def _batch(self, source: Source, rows: Any) -> Batch:
+        fields, delimiter = source.fields, self._dialect.array_delimiter
+        stored = sorted(
+            (self._token("property keys", one.name), at)
+            for at, one in enumerate(fields)
+            if one.name
+        )
+        used = {at for _, at in stored} | {at for at, _ in source.keys}
+        buffers = {at: to_buffers(rows[at], fields[at], delimiter) for at in used}
+        names, positions = [source.names], None
+        if (named := source.position("label", "type")) is not None:
+            cells, positions = distinct_names(rows[named], fields[named], delimiter)
+            names = [
+                source.names + own if source.of_nodes else own or source.names for own in cells
+            ]
+        kind = "labels" if source.of_nodes else "relationship types"
+        return Batch(
+            source.of_nodes,
+            len(rows),
+            [sorted({self._token(kind, name) for name in some}) for some in names],
+            positions,
+            [(space, fields[at].role == "id", buffers[at]) for at, space in source.keys],
+            [(key, buffers[at]) for key, at in stored],
+        )
+
+    def _token(self, kind: str, name: str) -> int:
+        ids = self.tokens[kind]
+        if ids.setdefault(name, len(ids)) >= TOKENS_MAX[kind]:
+            raise BadInput(f"a graph may have at most {TOKENS_MAX[kind]:,} {kind}")
+        return ids[name]

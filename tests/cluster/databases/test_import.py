@@ -1,0 +1,159 @@
+"""``samyama import`` with real nodes: every member gets the graph, and none ever begins without it."""
+
+from __future__ import annotations
+
+import io
+import json
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from tests.command import samyama_command
+from tools.bench_neo4j import network
+
+import samyama
+from samyama.cluster.client import Refused, send_seed
+from samyama.importer.files import Dialect
+from samyama.importer.rejects import Rejects
+from samyama.importer.seed import Seed, build_seed
+from samyama.importer.sources import parse_source
+from samyama.importer.targets import NewDatabase, NewDirectory, Unfinished
+from samyama.testing import Cluster, Node, wait_until
+from samyama.testing.bolt import BoltConnection, BoltFailure
+
+pytestmark = pytest.mark.cluster
+
+CREATE = "CREATE DATABASE $name OPTIONS {seed: $id}"
+
+
+@pytest.fixture(scope="module")
+def three() -> Iterator[Cluster]:
+    with Cluster(3) as cluster:
+        yield cluster
+        assert not cluster.panics()
+
+
+@pytest.fixture
+def seed(tmp_path: Path) -> Seed:
+    (tmp_path / "n.csv").write_text("n:int\n1\n2\n")
+    source = parse_source(f"N={tmp_path}/n.csv", Dialect(), of_nodes=True)
+    return build_seed([source], Dialect(), Rejects(tmp_path / "rejects", 0), io.BytesIO(), print)
+
+
+def ask(node: Node, database: str, query: str, **parameters: Any) -> list[list[Any]]:
+    """Run a statement. It is repeated while the database opens or has no leader."""
+
+    def answer() -> Any:
+        try:
+            with BoltConnection(node.bolt, timeout_s=120) as connection:
+                return connection.run(query, parameters, db=database)
+        except BoltFailure as failure:
+            if "Transient" not in failure.code and "NotALeader" not in failure.code:
+                raise
+
+    return wait_until(f"an answer to {query}", answer, 120).rows
+
+
+def test_the_graph_is_on_all_members_and_outlives_the_one_that_received_it(
+    three: Cluster, tmp_path: Path
+) -> None:
+    network.generate(tmp_path, 50_000, seed=1)
+    arguments = ["import", *network.import_arguments(tmp_path), "--json", "--database", "Social"]
+    arguments += ["--to", three.followers()[0].bolt_uri]
+    done = samyama_command(*arguments)
+    assert done.returncode == 0, done.stderr
+    for node in three:
+        [copy] = [one for one in node.status().databases if one.name == "social"]
+        assert (copy.relationships, copy.fingerprint) == (
+            50_000,
+            json.loads(done.stdout)["fingerprint"],
+        )
+    three.node(1).kill()
+    ask(three.node(2), "social", "MATCH (p:Person {id: 1}) MERGE (p)-[:NEW]->(p)")
+    for node in three:
+        node.kill()
+    three.start()
+    for node in three:
+        assert ask(node, "social", "MATCH ()-[r]->() RETURN count(r)") == [[50_001]]
+    again = samyama_command(*arguments)
+    assert (again.returncode, "exists" in again.stderr) == (4, True)
+
+
+def test_no_write_is_taken_while_a_member_lacks_the_graph(three: Cluster, seed: Seed) -> None:
+    first = three.node(1)
+    id = send_seed(first.http, seed.pieces(), seed.size_bytes, 60)
+    three.node(2).kill()
+    ask(first, "system", CREATE, name="late", id=id)
+    assert ask(first, "late", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
+    with pytest.raises(BoltFailure, match="ReadOnly"):
+        ask(first, "late", "CREATE ()")
+    first.kill()
+    three.start()
+    for node in three:
+        assert ask(node, "late", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
+    with pytest.raises(BoltFailure, match="Another database has this seed"):
+        ask(first, "system", CREATE, name="twin", id=id)
+
+
+def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
+    three: Cluster, seed: Seed, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def send_and_restart(*arguments: Any) -> str:
+        id = send_seed(*arguments)
+        three.node(1).restart(120)
+        return id
+
+    target = NewDatabase(three.node(2).bolt_uri, "lost", 120)
+    with monkeypatch.context() as patch:
+        patch.setattr("samyama.importer.targets.send_seed", send_and_restart)
+        with pytest.raises(Unfinished, match="has lost the graph"):
+            target.fill(seed, print)
+    copies = [one for node in three for one in node.status().databases if one.name == "lost"]
+    assert {(copy.role, copy.term) for copy in copies} == {("learner", 0)}
+    ask(three.node(1), "system", "DROP DATABASE lost WAIT")
+    target.fill(seed, print)
+    assert ask(three.node(3), "lost", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
+
+
+def test_damaged_seeds_and_other_uses_of_the_option_are_refused(three: Cluster, seed: Seed) -> None:
+    whole = b"".join(seed.pieces())
+    for bad in (whole[:-1], whole[:-10] + b"\x7f" + whole[-9:], bytes(20 << 20)):
+        with pytest.raises(Refused, match="the seed is refused"):
+            send_seed(three.node(1).http, [bad], len(bad), 60)
+    for statement, message in (
+        ("CREATE DATABASE bad OPTIONS {seed: 'x'}", "is a UUID"),
+        ("CREATE OR REPLACE DATABASE bad OPTIONS {seed: 'x'}", "Only a plain"),
+        ("CREATE DATABASE bad OPTIONS {seedURI: 'x'}", "not supported"),
+    ):
+        with pytest.raises(BoltFailure, match=message):
+            ask(three.node(1), "system", statement)
+
+
+def test_a_graph_that_does_not_fit_is_refused_and_the_node_goes_on(tmp_path: Path) -> None:
+    with (tmp_path / "n.csv").open("w") as file:
+        file.writelines(f"{row}{'x' * 100_000}\n" if row else "text\n" for row in range(2_000))
+    with Cluster(1, settings={"limits": {"memory_bytes_max": 200 << 20}}) as cluster:
+        node = cluster.node(1)
+        done = samyama_command(
+            "import", "--nodes", "n.csv", "--to", node.bolt_uri, "--database", "large", cwd=tmp_path
+        )
+        assert (done.returncode, "does not fit" in done.stderr) == (4, True), done.stderr
+        assert node.status().databases == []
+    (tmp_path / "n.csv").unlink()
+
+
+def test_an_imported_directory_grows_into_a_cluster(seed: Seed) -> None:
+    cluster = Cluster(1, spares=2)
+    NewDirectory(cluster.node(1).directory / "data").fill(seed, print)
+    with cluster:
+        for node in (cluster.join(), cluster.join()):
+            assert ask(node, "neo4j", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
+
+
+def test_a_seed_never_replaces_a_database(seed: Seed, tmp_path: Path) -> None:
+    with samyama.open(tmp_path / "db") as database:
+        database.execute("CREATE ()")
+    (tmp_path / "db" / "SEED").write_bytes(b"".join(seed.pieces()))
+    with pytest.raises(OSError, match="cannot replace"):
+        samyama.open(tmp_path / "db")
