@@ -114,7 +114,7 @@ class Trial:
             for server in self.servers[:: -1 if number % 2 else 1]:
                 compiled, before = _compilers_s(server), _processor_s(server.pid)
                 elapsed[server.name].append(list(map(server.connection.seconds, requests)))
-                used, compiled = _processor_s(server.pid) - before, _compilers_s(server) - compiled
+                compiled, used = _compilers_s(server) - compiled, _processor_s(server.pid) - before
                 processor[server.name].append(max(0, used - compiled) / count)
                 self.figures.compiling += compiled and compiled / max(used, compiled) / rounds
         figures = self.figures
