@@ -326,6 +326,10 @@ fn a_joint_membership_that_nobody_works_on_is_finished() {
     cluster.start(third);
     cluster.start(author);
     let left: Vec<_> = (1..=4).filter(|id| *id != old).collect();
+    wait("the replaced member to be a learner", || {
+        (members(&cluster, 4) == (left.clone(), vec![old])).then_some(())
+    });
+    change(&cluster, &Change::Promote { id: 4, instead_of: Some(old) }).unwrap();
     for id in &left {
         wait_members(&cluster, *id, &left);
     }
