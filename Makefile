@@ -165,11 +165,16 @@ pictures: build ## the pictures of the console in docs/tutorial, and others to l
 	@$(BIN)/python -m tests.cluster.console.pictures
 
 # Debian: apt-get install librocksdb-dev libclang-dev. The engine in .venv has RocksDB afterwards, until the next `make build`.
-test-rocksdb: setup ## the log in RocksDB: openraft's suite, kills, moving a log there and back; needs librocksdb-dev and libclang-dev
-	@ROCKSDB_LIB_DIR=$${ROCKSDB_LIB_DIR:-$$(dirname $$(find /usr/lib /usr/local/lib -name librocksdb.so | head -1))} && export ROCKSDB_LIB_DIR && \
-	cargo test --release --quiet -p samyama-raft --features rocksdb --lib -- rocks && \
-	VIRTUAL_ENV=$(VENV) $(BIN)/maturin develop --release $(FEATURES),samyama-py/rocksdb && \
-	$(BIN)/python -m pytest tests/cluster/log/test_rocksdb.py
+test-rocksdb wheel-rocksdb: export ROCKSDB_LIB_DIR ?= $(dir $(firstword $(shell find /usr/lib /usr/local/lib -name librocksdb.so)))
+
+test-rocksdb: $(VENV)/.dev ## long: the log in RocksDB: openraft's suite, torn tails, flipped bits, a full disk, 200 kills, its package; needs librocksdb-dev and libclang-dev
+	@cargo test --release --quiet -p samyama-raft --features rocksdb --lib -- rocks
+	@VIRTUAL_ENV=$(VENV) $(BIN)/maturin develop --release $(FEATURES),samyama-py/rocksdb
+	@$(BIN)/python -m pytest tests/cluster/log/test_rocksdb.py tests/python/packages/test_wheel.py
+
+wheel-rocksdb: setup console ## the wheel with RocksDB, in dist/rocksdb; it uses the library of the system
+	@$(STEP) "Building the engine as one unit (5 to 20 minutes)" \
+		$(BIN)/maturin build --profile wheel --features pyo3/extension-module,rocksdb --auditwheel skip --out dist/rocksdb
 
 wheel: setup console ## the wheel that is shipped, in dist/
 	@$(STEP) "Building the engine as one unit (5 to 20 minutes)" $(BIN)/maturin build --profile wheel --out dist

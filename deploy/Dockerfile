@@ -2,17 +2,23 @@
 #
 #     docker build --file deploy/Dockerfile --tag samyama:0.1.0 .
 #
-# docs/operations/containers.md explains how to run it.
+# docs/operations/containers.md explains how to run it, and how to build the variant with RocksDB.
+
+ARG DEBIAN=trixie
+# The package with the library of RocksDB. Empty: the image has no RocksDB.
+ARG ROCKSDB=""
 
 # Compiles the wheel. This takes several minutes.
-FROM rust:1.95.0-slim-trixie AS build
+FROM rust:1.95.0-slim-${DEBIAN} AS build
+ARG ROCKSDB
 RUN apt-get update \
-    && apt-get install --yes --no-install-recommends python3-venv \
+    && apt-get install --yes --no-install-recommends python3-venv ${ROCKSDB:+g++ librocksdb-dev libclang-dev} \
     && rm -rf /var/lib/apt/lists/*
 RUN python3 -m venv /tools && /tools/bin/pip install --no-cache-dir maturin==1.16.0
 WORKDIR /source
 COPY . .
-RUN /tools/bin/maturin build --profile wheel --out /dist
+RUN ROCKSDB_LIB_DIR=/usr/lib /tools/bin/maturin build --profile wheel --out /dist \
+    ${ROCKSDB:+--features pyo3/extension-module,rocksdb --auditwheel skip}
 
 # Contains nothing but the wheel. If you have the wheel already, this stage can be replaced, and nothing is compiled:
 #     docker build --file deploy/Dockerfile --build-context wheel=dist .
@@ -20,7 +26,7 @@ FROM scratch AS wheel
 COPY --from=build /dist/ /
 
 # Installs the wheel and what it depends on. pip stays behind in this stage.
-FROM debian:trixie-slim AS install
+FROM debian:${DEBIAN}-slim AS install
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends python3-venv \
     && rm -rf /var/lib/apt/lists/*
@@ -29,9 +35,10 @@ COPY --from=wheel / /wheels/
 RUN /opt/samyama/bin/pip install --no-cache-dir --no-compile /wheels/samyama_db-*.whl \
     && /opt/samyama/bin/pip uninstall --yes pip
 
-FROM debian:trixie-slim
+FROM debian:${DEBIAN}-slim
+ARG ROCKSDB
 RUN apt-get update \
-    && apt-get install --yes --no-install-recommends ca-certificates python3 \
+    && apt-get install --yes --no-install-recommends ca-certificates python3 ${ROCKSDB} \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 10001 samyama \
     && useradd --uid 10001 --gid 10001 --no-create-home --home-dir /data --shell /usr/sbin/nologin samyama \

@@ -6,11 +6,14 @@
 The package contains the wheel and the Python packages that it needs, so that installing it takes nothing from the
 network. One of these packages is compiled for one version of Python. Run this script with the Python of the Debian or
 Ubuntu release on which the package will be installed. ``docs/operations/packages.md`` describes the package for users.
+
+From the wheel of ``make wheel-rocksdb`` it builds the variant ``samyama-rocksdb``, which depends on Debian's RocksDB.
 """
 
 from __future__ import annotations
 
 import argparse
+import re
 import subprocess
 import sys
 import tempfile
@@ -23,17 +26,24 @@ SYSTEMD = Path(__file__).resolve().parents[1] / "systemd"
 PROGRAM = "usr/lib/samyama"
 
 CONTROL = """\
-Package: samyama
+Package: {name}
 Version: {version}
 Section: database
 Priority: optional
 Architecture: {architecture}
-Depends: python3 (>= {python}), python3 (<< {next_python}~), systemd
+Depends: python3 (>= {python}), python3 (<< {next_python}~), systemd{relations}
 Installed-Size: {size_kib}
 Maintainer: The Samyama authors <maintainers@samyama.invalid>
 Description: graph database that stays up, answers correctly and speaks to every Neo4j driver
  One node of Samyama: the server, its systemd unit, and the command samyama.
 """
+
+#: Continues the line ``Depends``. The variant takes the place of the usual package.
+WITH_ROCKSDB = """\
+, {library}
+Provides: samyama
+Conflicts: samyama
+Replaces: samyama"""
 
 AFTER_INSTALLATION = """\
 #!/bin/sh
@@ -69,9 +79,13 @@ def build(wheel: Path, target: Path, compression: str) -> Path:
         root = Path(directory) / "root"
         _place_program(root, wheel)
         _place_service(root)
+        rocksdb = _rocksdb_package(root)
+        name = "samyama-rocksdb" if rocksdb else "samyama"
         _write(
             root / "DEBIAN/control",
             CONTROL.format(
+                name=name,
+                relations=WITH_ROCKSDB.format(library=rocksdb) if rocksdb else "",
                 version=version,
                 architecture=architecture,
                 python=f"{sys.version_info.major}.{sys.version_info.minor}",
@@ -83,7 +97,7 @@ def build(wheel: Path, target: Path, compression: str) -> Path:
         _write(root / "DEBIAN/postinst", AFTER_INSTALLATION, mode=0o755)
         _write(root / "DEBIAN/prerm", BEFORE_REMOVAL, mode=0o755)
         target.mkdir(parents=True, exist_ok=True)
-        package = target / f"samyama_{version}_{architecture}.deb"
+        package = target / f"{name}_{version}_{architecture}.deb"
         _output(
             "dpkg-deb", "--root-owner-group", "--build", f"-Z{compression}", str(root), str(package)
         )
@@ -106,6 +120,13 @@ def _place_program(root: Path, wheel: Path) -> None:
     _write(program / "bin/samyama", LAUNCHER, mode=0o755)
     (root / "usr/bin").mkdir()
     (root / "usr/bin/samyama").symlink_to("../lib/samyama/bin/samyama")
+
+
+def _rocksdb_package(root: Path) -> str | None:
+    """Return the Debian package with the RocksDB that the engine is linked to, if there is one."""
+    (engine,) = (root / PROGRAM).glob("lib/*/site-packages/samyama/_core*.so")
+    linked = re.search(r"librocksdb\.so\.([\d.]+)", _output("ldd", str(engine)))
+    return f"librocksdb{linked[1]}" if linked else None
 
 
 def _place_service(root: Path) -> None:

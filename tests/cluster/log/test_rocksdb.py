@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from itertools import count
 from threading import Event
 
@@ -15,6 +16,7 @@ from samyama.cli.log import command
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import ConnectionLost
+from samyama.testing.faults.disk import SmallDisk, may_mount
 
 pytestmark = [
     pytest.mark.cluster,
@@ -22,7 +24,7 @@ pytestmark = [
 ]
 
 ROCKSDB = {"storage": {"log": "rocksdb"}}
-KILLS = 40
+KILLS = 200
 
 
 def numbers(cluster: Cluster) -> list[int]:
@@ -66,6 +68,29 @@ def test_killed_nodes_keep_every_acknowledged_write() -> None:
             writing.result()
         cluster.wait_equal()
         assert len(acknowledged) > KILLS
+        assert set(acknowledged) <= set(numbers(cluster))
+
+
+@pytest.mark.skipif(not may_mount(), reason="not run: needs root, to mount a small file system")
+def test_a_full_disk_stops_the_node_and_loses_nothing() -> None:
+    with closing(Cluster(1, settings=ROCKSDB)) as cluster, SmallDisk(cluster.nodes[0], 64) as disk:
+        node, acknowledged = cluster.nodes[0], []
+        cluster.start()
+        disk.fill(leave_bytes=1 << 20)
+
+        def write_on() -> None:
+            with BoltConnection(node.bolt, timeout_s=60) as connection:
+                for i in range(1_000):
+                    connection.run("CREATE (:N {i: $i, s: $s})", {"i": i, "s": f"{i:100000}"})
+                    acknowledged.append(i)
+
+        with pytest.raises((BoltFailure, ConnectionLost)):
+            write_on()
+        wait_until("the node to stop", lambda: not node.alive, 60)
+        assert "make room and start it again" in node.log_tail()
+        disk.free()
+        cluster.start()
+        assert acknowledged
         assert set(acknowledged) <= set(numbers(cluster))
 
 

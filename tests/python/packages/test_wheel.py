@@ -19,6 +19,7 @@ from tests.paths import ROOT
 from tests.python.packages.wheels import make_wheel
 
 import samyama
+from samyama import _core
 from samyama.testing.node import wait_until
 from samyama.testing.ports import PortBlock
 
@@ -117,6 +118,9 @@ def test_the_debian_package_contains_a_program_that_runs(wheel: Path, tmp_path: 
     builder = ROOT / "deploy/debian/build.py"
     options = ["--to", tmp_path, "--compression", "none"]
     package = run(SYSTEM_PYTHON, builder, wheel, *options, cwd=tmp_path)
+    fields = run("dpkg-deb", "--field", package, "Package", "Depends", cwd=tmp_path)
+    for of_the_variant in ("samyama-rocksdb", "librocksdb"):
+        assert (of_the_variant in fields) == ("rocksdb" in _core.log_stores()), fields
     root = tmp_path / "root"
     run("dpkg-deb", "--extract", package, root, cwd=tmp_path)
     program = root / "usr/lib/samyama/bin"

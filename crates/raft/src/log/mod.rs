@@ -34,6 +34,10 @@ mod recovery;
 mod replay;
 #[cfg(feature = "rocksdb")]
 pub(crate) mod rocks;
+#[cfg(all(test, feature = "rocksdb"))]
+mod rocks_damage_tests;
+#[cfg(feature = "rocksdb")]
+mod rocks_witness;
 #[cfg(test)]
 mod room_tests;
 mod segment;

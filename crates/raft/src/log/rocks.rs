@@ -7,7 +7,7 @@
 //! default column family has the key `format`, with a magic, a version and the owner of the log.
 //!
 //! RocksDB checks its checksums. An interrupted write at the end of its write-ahead log is cut off; any other
-//! damage is an error.
+//! damage is an error, and so is a log that ends before what was synced (`rocks_witness.rs`).
 
 use std::io;
 use std::ops::Range;
@@ -23,6 +23,7 @@ use samyama_bytes::{FormatError, ReadBytes, WriteBytes};
 
 use super::backend::{EntryReader, Gauges, RaftLogBackend, Recovered, RecoveredGroup, WriteError};
 use super::format::Record;
+use super::rocks_witness::Witness;
 use super::types::{EntryKind, LogEntry, LogId, Vote};
 use crate::{GroupId, Leadership, LogIndex};
 
@@ -36,6 +37,7 @@ pub(crate) struct RocksLog {
     db: Arc<Db>,
     gauges: Arc<Gauges>,
     sync: bool,
+    witness: Witness,
 }
 
 fn options() -> Options {
@@ -91,13 +93,21 @@ impl RocksLog {
     ) -> io::Result<(Recovered, RocksLog)> {
         let families = Db::list_cf(&options(), path).unwrap_or_else(|_| vec![DEFAULT.to_owned()]);
         let db = Db::open_cf(&options(), path, &families).map_err(other)?;
+        let (witness, synced) = Witness::open(path)?;
+        if db.latest_sequence_number() < synced {
+            return Err(other(format!(
+                "the log in {} is damaged: it lacks writes that were acknowledged. Remove this node from the cluster and \
+                 add a new one, or restore a backup",
+                path.display()
+            )));
+        }
         let expected = [FORMAT, owner].concat();
         match db.get("format").map_err(other)? {
             None => db.put("format", &expected).map_err(other)?,
             Some(found) if found == expected => {}
             Some(_) => return Err(other("the log belongs to another node, or has another format")),
         }
-        let log = RocksLog { db: Arc::new(db), gauges: Arc::default(), sync };
+        let log = RocksLog { db: Arc::new(db), gauges: Arc::default(), sync, witness };
         let mut recovered = Recovered::default();
         for family in families.iter().filter(|family| *family != DEFAULT) {
             let group = family.parse().map_err(other)?;
@@ -182,6 +192,9 @@ impl RocksLog {
         options.set_sync(self.sync && is_urgent);
         self.gauges.note_write(batch.size_in_bytes());
         self.db.write_opt(batch, &options).map_err(other)?;
+        if self.sync && is_urgent {
+            self.witness.note(self.db.latest_sequence_number())?;
+        }
         self.gauges.note_fsync();
         for (group, _) in records.iter().filter(|(_, record)| *record == Record::Forget) {
             if self.db.cf_handle(&group.to_string()).is_some() {

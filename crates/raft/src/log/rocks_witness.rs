@@ -1,0 +1,50 @@
+//! A file beside RocksDB's own that says how far the log was synced.
+//!
+//! RocksDB takes some damage of its write-ahead log, such as a wrong length in the last block, for an interrupted write, and
+//! silently drops everything behind it. A voter that forgets entries can lose acknowledged writes. This file lets the node
+//! notice that. It is written after each sync and is not synced itself: after a loss of power it may say too little, but it
+//! never says too much.
+//!
+//! `magic "SAMYSYNC" | version u8 | RocksDB's sequence number u64 | crc32c u32`, little endian.
+
+use std::fs::{File, OpenOptions};
+use std::io::{self, Read};
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+
+use samyama_bytes::{ReadBytes, WriteBytes};
+
+pub(super) const NAME: &str = "SYNCED";
+const FORMAT: &[u8] = b"SAMYSYNC\x01";
+
+/// The open file.
+pub(super) struct Witness(File);
+
+impl Witness {
+    /// Opens or creates the file. Also returns the sequence number in it, or 0 if it was never written completely.
+    pub(super) fn open(directory: &Path) -> io::Result<(Witness, u64)> {
+        let mut file = OpenOptions::new()
+            .read(true)
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(directory.join(NAME))?;
+        let mut bytes = Vec::new();
+        file.read_to_end(&mut bytes)?;
+        let sequence = bytes.strip_prefix(FORMAT).and_then(|mut rest| rest.take_u64().ok());
+        Ok((Witness(file), sequence.filter(|sequence| encode(*sequence) == bytes).unwrap_or(0)))
+    }
+
+    /// Notes that everything up to this sequence number is synced.
+    pub(super) fn note(&self, sequence: u64) -> io::Result<()> {
+        self.0.write_all_at(&encode(sequence), 0)
+    }
+}
+
+fn encode(sequence: u64) -> Vec<u8> {
+    let mut bytes = FORMAT.to_vec();
+    bytes.put_u64(sequence);
+    let checksum = crc32c::crc32c(&bytes);
+    bytes.put_u32(checksum);
+    bytes
+}
