@@ -7,11 +7,12 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::future::AbortHandle;
+use openraft::ReadPolicy;
 use openraft::async_runtime::WatchReceiver;
 use openraft::error::{ClientWriteError, RaftError};
-use openraft::{AsyncRuntime, ReadPolicy};
+use openraft::impls::ProgressResponder;
 use parking_lot::Mutex;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 
 use crate::change::Asked;
 use crate::consensus::network::Sending;
@@ -33,14 +34,12 @@ pub(crate) type Metrics<T> = openraft::RaftMetrics<Cfg<T>>;
 
 type Responded<T> = openraft::raft::ClientWriteResponse<Cfg<T>>;
 type WriteOutcome<T> = Result<Responded<T>, ClientWriteError<Cfg<T>>>;
-type Done<T> = <<T as Runtime>::Rt as AsyncRuntime>::Oneshot;
-type DoneReceiver<T> = <Done<T> as openraft::async_runtime::Oneshot>::Receiver<WriteOutcome<T>>;
 
 /// A proposal for openraft.
 pub(crate) struct Handed<T: Runtime> {
     pub(crate) payload: Bytes,
-    /// Receives the channel on which openraft will report the outcome.
-    pub(crate) outcome: oneshot::Sender<DoneReceiver<T>>,
+    /// openraft reports the outcome here.
+    pub(crate) responder: ProgressResponder<Cfg<T>, WriteOutcome<T>>,
 }
 
 /// What all handles of a member share.
@@ -149,7 +148,7 @@ pub(crate) struct Watched {
     pub(crate) elections_started: AtomicU64,
     pub(crate) elections_won: AtomicU64,
     pub(crate) heartbeat_timeouts: AtomicU64,
-    /// When each follower last had every entry.
+    /// For each follower, the latest moment of which it is known to have every entry.
     pub(crate) caught_up: Mutex<BTreeMap<MemberId, Instant>>,
     pub(crate) sending: Sending,
     /// The membership change in progress, described for people.

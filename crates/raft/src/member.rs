@@ -25,7 +25,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::error::{ClientWriteError, InitializeError, RaftError};
 use openraft::impls::ProgressResponder;
 use parking_lot::Mutex;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 
 use crate::change::{Change, ChangeError};
 use crate::consensus::apply::Machine;
@@ -86,16 +86,17 @@ impl<T: Runtime> Member<T> {
         let settings = crate::consensus::config::build(&config, group).map_err(io::Error::other)?;
         let watched = Watched::default();
         let decode = machine.decode_snapshot();
+        let journeys = Arc::new(Journeys::new(T::now));
         let machine = Machine::<T>::open(
             machine,
             snapshots.clone(),
             Arc::clone(&watched.applied),
             Arc::clone(&environment.roster),
             Arc::clone(&starting),
+            Arc::clone(&journeys),
         )?;
         let committed = log.committed().map_or(0, |id| id.index);
         starting.begin(StartStep::AppliesLog, committed.saturating_sub(*watched.applied.borrow()));
-        let journeys = Arc::new(Journeys::new(T::now));
         // Without an answer for this long, a follower would stand for election.
         let bound_for_ms = if config.leases_allowed { config.election_timeout_ms_min } else { 0 };
         let bound_for = Duration::from_millis(bound_for_ms);
@@ -147,7 +148,7 @@ impl<T: Runtime> Member<T> {
             config,
             roster: environment.roster,
             watched,
-            journeys: Arc::clone(&journeys),
+            journeys,
             transport: environment.transport,
             idle: Idle::default(),
             beats: environment.beats,
@@ -165,7 +166,6 @@ impl<T: Runtime> Member<T> {
         member.spawn(watcher::watch(Arc::clone(&inner)));
         member.spawn(membership::serve(Arc::clone(&inner), asked));
         member.spawn(record_address(Arc::clone(&inner)));
-        member.spawn(note_applied(inner.watched.applied.subscribe(), journeys));
         Ok(member)
     }
 
@@ -263,10 +263,10 @@ impl<T: Runtime> Member<T> {
         &self,
         payload: Bytes,
     ) -> impl Future<Output = Result<(LogIndex, Applied), ProposeError>> + Send + 'static + use<T> {
-        let (sender, receiver) = oneshot::channel();
+        let (responder, done) = ProgressResponder::complete_only();
         let shortage = self.inner.log.shortage();
         let handed = match &shortage {
-            None => self.inner.proposals.try_send(Handed { payload, outcome: sender }),
+            None => self.inner.proposals.try_send(Handed { payload, responder }),
             Some(_) => Ok(()),
         };
         async move {
@@ -281,7 +281,6 @@ impl<T: Runtime> Member<T> {
                     return Err(ProposeError::Fatal("it was shut down".into()));
                 }
             }
-            let Ok(done) = receiver.await else { return Err(ProposeError::Unknown) };
             match done.await {
                 Ok(Ok(response)) => Ok((response.log_id.index(), response.data.0)),
                 Ok(Err(error)) => Err(propose_error(&error)),
@@ -452,22 +451,10 @@ fn propose_error<T: Runtime>(error: &ClientWriteError<Cfg<T>>) -> ProposeError {
 
 /// Passes proposals to openraft in the order in which they were made.
 async fn propose_in_order<T: Runtime>(inner: Arc<Inner<T>>, mut handed: mpsc::Receiver<Handed<T>>) {
-    while let Some(Handed { payload, outcome }) = handed.recv().await {
+    while let Some(Handed { payload, responder }) = handed.recv().await {
         inner.prepare_to_write().await;
-        let (responder, _committed, done) = ProgressResponder::<Cfg<T>, _>::new();
-        if inner.raft.client_write_ff(Proposal(payload), Some(responder)).await.is_err() {
-            // Dropping `outcome` reports that the fate of the proposal is unknown. The watcher finds out what
-            // has happened to the node.
-            continue;
-        }
-        drop(outcome.send(done));
-    }
-}
-
-/// Notes when entries were applied. This has a task of its own, so that it never delays the apply task.
-async fn note_applied(mut applied: watch::Receiver<LogIndex>, journeys: Arc<Journeys>) {
-    while applied.changed().await.is_ok() {
-        let last = *applied.borrow_and_update();
-        journeys.note_applied(last);
+        // If openraft has stopped, the responder is dropped, which reports that the fate of the proposal is unknown. The
+        // watcher finds out what has happened to the node.
+        drop(inner.raft.client_write_ff(Proposal(payload), Some(responder)).await);
     }
 }

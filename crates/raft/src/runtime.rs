@@ -95,7 +95,13 @@ impl Runtime for Tokio {
         drop(spawned);
     }
 
-    fn run_writer(writer: WriterLoop) -> io::Result<()> {
+    fn run_writer(mut writer: WriterLoop) -> io::Result<()> {
+        let mut batches = writer.hand_over_callbacks();
+        tokio::spawn(async move {
+            while let Some(flushed) = batches.recv().await {
+                flushed.tell();
+            }
+        });
         // A panic of the writer is not contained: nobody knows what the file holds after the last flush, so
         // the node ends.
         panics::spawn_thread("samyama-log", move || writer.run()).map(drop)

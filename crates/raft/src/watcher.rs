@@ -1,6 +1,7 @@
 //! Watches openraft's metrics. The watcher publishes the values for which others wait, counts elections,
 //! triggers snapshots and purges, and notices when openraft has stopped.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -22,12 +23,16 @@ use crate::{Fatal, GroupId, Leadership, LogIndex, MemberId, Standing};
 
 /// How often things are checked for which there is no event.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// The pause after each round while the group has a working leader. openraft's metrics change several times for each entry. A
+/// change of the vote, the role or the members ends the pause.
+const STEADY_PAUSE: Duration = Duration::from_millis(20);
 /// How often a leader whose disk is full looks for a voter whose disk has room.
 const ASK_FOR_ROOM_EVERY: Duration = Duration::from_secs(2);
 
 /// The task of the watcher.
 pub(crate) async fn watch<T: Runtime>(inner: Arc<Inner<T>>) {
     let mut changes = inner.raft.metrics();
+    let mut role_changes = inner.raft.server_metrics();
     let mut memory = Memory::default();
     loop {
         failpoints::pass(Place::Watcher);
@@ -36,7 +41,7 @@ pub(crate) async fn watch<T: Runtime>(inner: Arc<Inner<T>>) {
         memory.note_members(&inner, &current);
         let leader = publish(&inner, &current);
         memory.news.tell_leader(&inner, &current, leader);
-        note_followers(&inner, &current);
+        memory.note_followers(&inner, &current);
         if let Err(error) = &current.running_state {
             inner.fail(reason(error));
             return;
@@ -52,6 +57,12 @@ pub(crate) async fn watch<T: Runtime>(inner: Arc<Inner<T>>) {
             leads.map(|((leadership, _), is_applied)| (leadership, is_applied)),
         );
         pause_heartbeats(&inner, &current);
+        let is_steady =
+            leader.is_some_and(|id| id != inner.id || inner.watched.lane_ready.borrow().is_some());
+        if is_steady {
+            // Whatever ends the pause is also a change of the metrics, which is noticed below.
+            drop(T::Rt::timeout(STEADY_PAUSE, role_changes.changed()).await);
+        }
         let look_every = if inner.idle.is_idle() { IDLE_LOOK_EVERY } else { LOOK_EVERY };
         tokio::select! {
             biased;
@@ -160,23 +171,6 @@ fn lane_opening<T: Runtime>(
     Some(((leadership, applied), is_own && last.map_or(0, |last| last.index) == applied))
 }
 
-/// Notes for each follower when it last had every entry.
-fn note_followers<T: Runtime>(inner: &Inner<T>, current: &Metrics<T>) {
-    let mut caught_up = inner.watched.caught_up.lock();
-    match &current.replication {
-        None => caught_up.clear(),
-        Some(replication) => {
-            let last = current.last_log_index.unwrap_or(0);
-            for (id, matched) in replication {
-                let matched = matched.as_ref().map_or(0, |id| id.index());
-                if matched >= last || !caught_up.contains_key(id) {
-                    caught_up.insert(*id, T::now());
-                }
-            }
-        }
-    }
-}
-
 /// What the watcher remembers from one round to the next.
 struct Memory {
     /// openraft's state in the last round.
@@ -198,6 +192,8 @@ struct Memory {
     membership: Option<LogId>,
     /// Whether this node is known to be removed, so that its elections were switched off.
     is_removed: bool,
+    /// For each follower: an index that it has to reach, and when that was the last one of the log.
+    targets: BTreeMap<MemberId, (LogIndex, Instant)>,
     news: News,
     quiet: Quiet,
 }
@@ -214,6 +210,7 @@ impl Default for Memory {
             asked_for_room_at: None,
             membership: None,
             is_removed: false,
+            targets: BTreeMap::new(),
             news: News::default(),
             quiet: Quiet::default(),
         }
@@ -234,6 +231,24 @@ impl Memory {
         if !self.is_removed && matches!(inner.roster.standing(), Standing::Removed(_)) {
             self.is_removed = true;
             inner.raft.runtime_config().elect(false);
+        }
+    }
+
+    /// Notes for each follower the latest moment of which it has every entry. Under load, no round may find it with the whole log.
+    fn note_followers<T: Runtime>(&mut self, inner: &Inner<T>, current: &Metrics<T>) {
+        let mut caught_up = inner.watched.caught_up.lock();
+        let Some(replication) = &current.replication else {
+            self.targets.clear();
+            return caught_up.clear();
+        };
+        let (last, now) = (current.last_log_index.unwrap_or(0), T::now());
+        for (id, matched) in replication {
+            let matched = matched.as_ref().map_or(0, |id| id.index());
+            let (target, since) = self.targets.get(id).copied().unwrap_or((0, now));
+            if matched >= target {
+                caught_up.insert(*id, if matched >= last { now } else { since });
+                self.targets.insert(*id, (last, now));
+            }
         }
     }
 

@@ -134,6 +134,18 @@ impl Database {
         Ok(point)
     }
 
+    /// Waits until this node has applied an index that is committed. Returns false if that takes too long.
+    ///
+    /// The leader holds back the news of its last commit for a moment. The question for a read point makes it tell at once.
+    pub async fn wait_for_bookmark(&self, index: LogIndex, timeout: Duration) -> bool {
+        let mut applied = std::pin::pin!(self.shared.wait_for(index, timeout));
+        tokio::select! {
+            biased;
+            is_applied = &mut applied => is_applied,
+            _ = self.gate.read_point(timeout) => applied.await,
+        }
+    }
+
     /// Returns the last read point if it was asked for at `since` or later, and how long ago that was. Every write
     /// that was acknowledged before then is at or before this index.
     pub fn point_since(&self, since: Instant) -> Option<(LogIndex, Duration)> {

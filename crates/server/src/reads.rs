@@ -32,12 +32,18 @@ impl ReadGate {
         let tasks = Arc::clone(&host);
         host.spawn(Box::pin(async move {
             let rounds = Arc::new(Semaphore::new(ROUNDS_MAX));
+            let mut is_busy = false;
             while let Some(first) = waiting.recv().await {
                 let Ok(permit) = Arc::clone(&rounds).acquire_owned().await else { return };
+                if is_busy {
+                    // Sessions whose requests have arrived run first, so that their reads join this round.
+                    tasks.give_way().await;
+                }
                 let mut round = vec![first];
                 while let Ok(next) = waiting.try_recv() {
                     round.push(next);
                 }
+                is_busy = round.len() > 1;
                 let timeout = round.iter().map(|(timeout, _)| *timeout).max().unwrap_or_default();
                 // The question is asked only now, when all reads of this round have arrived.
                 let question = ask(timeout);

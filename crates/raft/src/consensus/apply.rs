@@ -18,6 +18,7 @@ use super::snapshot_head::SnapshotHead;
 use super::snapshots::{SnapshotData, SnapshotFile, SnapshotStore};
 use super::types::*;
 use crate::failpoints::{self, Place};
+use crate::journey::Journeys;
 use crate::log::LogId;
 use crate::roster::Roster;
 use crate::runtime::offloaded;
@@ -47,6 +48,7 @@ pub(crate) struct Machine<T: Runtime> {
     roster: Arc<Roster>,
     /// Counts the entries that are applied during the start.
     starting: Arc<StartProgress>,
+    journeys: Arc<Journeys>,
     runtime: PhantomData<T>,
 }
 
@@ -64,6 +66,7 @@ impl<T: Runtime> Machine<T> {
         applied: Arc<watch::Sender<LogIndex>>,
         roster: Arc<Roster>,
         starting: Arc<StartProgress>,
+        journeys: Arc<Journeys>,
     ) -> io::Result<Self> {
         let (mut last_applied, mut membership, mut current) = (None, OMembership::<T>::default(), None);
         if let Some(store) = &snapshots
@@ -87,6 +90,7 @@ impl<T: Runtime> Machine<T> {
             applied,
             roster,
             starting,
+            journeys,
             runtime: PhantomData,
         })
     }
@@ -168,6 +172,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
                 outcomes.len(),
                 responders.len()
             );
+            self.journeys.note_applied(last);
             self.applied.send_replace(last);
             for (outcome, responder) in outcomes.into_iter().zip(responders) {
                 if let Some(responder) = responder {

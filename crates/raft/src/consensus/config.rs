@@ -10,6 +10,8 @@ pub(crate) fn build(config: &NodeConfig, group: GroupId) -> Result<Config, Strin
         election_timeout_min: config.election_timeout_ms_min,
         election_timeout_max: config.election_timeout_ms_max,
         heartbeat_interval: config.heartbeat_interval_ms,
+        // A follower that has just answered a request with entries needs no heartbeat.
+        heartbeat_min_interval: Some(config.heartbeat_interval_ms / 2),
         max_payload_entries: 4096,
         max_append_entries: Some(4096),
         api_channel_size: Some(8192),

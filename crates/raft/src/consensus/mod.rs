@@ -9,6 +9,7 @@ pub(crate) mod apply;
 pub(crate) mod config;
 pub(crate) mod convert;
 pub(crate) mod network;
+mod replicate;
 pub(crate) mod serve;
 pub(crate) mod snapshot_head;
 pub(crate) mod snapshots;

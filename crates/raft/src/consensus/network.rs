@@ -7,6 +7,9 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
+use futures_util::{Stream, StreamExt};
 use openraft::error::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
@@ -18,6 +21,7 @@ use openraft::{AnyError, OptionalSend, RPCTypes};
 use parking_lot::Mutex;
 
 use super::convert::*;
+use super::replicate::{AppendOutcome, replicate};
 use super::snapshots::SnapshotData;
 use super::types::*;
 use crate::failpoints::{self, Place};
@@ -224,6 +228,17 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
             Answer::AppendHigherVote(vote) => Ok(AppendEntriesResponse::HigherVote(open_vote::<T>(vote))),
             _ => Err(self.unexpected(RPCTypes::AppendEntries, ttl)),
         }
+    }
+
+    fn stream_append<'s, S>(
+        &'s mut self,
+        requests: S,
+        option: RPCOption,
+    ) -> BoxFuture<'s, Result<BoxStream<'s, AppendOutcome<T>>, RPCError<Cfg<T>>>>
+    where
+        S: Stream<Item = AppendEntriesRequest<Cfg<T>>> + OptionalSend + Unpin + 'static,
+    {
+        Box::pin(std::future::ready(Ok(replicate(self, requests, option).boxed())))
     }
 
     async fn vote(

@@ -95,8 +95,10 @@ impl StoreBuilder<Cfg<Tokio>, LogStore<Tokio>, Machine<Tokio>, TempDir> for Suit
         let roster = Arc::new(Roster::new(identity, Arc::new(KnownPeers::load(None).unwrap())));
         let snapshots = Some(SnapshotStore::open(disk, [7; 16]).unwrap());
         let (inner, starting) = (Box::new(LastIndex(0)), Arc::default());
-        let machine = Machine::open(inner, snapshots, applied, Arc::clone(&roster), starting).unwrap();
         let journeys = Arc::new(Journeys::new(Tokio::now));
+        let machine =
+            Machine::open(inner, snapshots, applied, Arc::clone(&roster), starting, Arc::clone(&journeys))
+                .unwrap();
         let leases = Leases::new::<Tokio>(1, Duration::ZERO, &log, Arc::default());
         Ok((directory, LogStore::new(log, journeys, roster, leases), machine))
     }

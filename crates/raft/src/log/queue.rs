@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::backend::{RaftLogBackend, WriteError};
 use super::format::Record;
@@ -58,6 +59,21 @@ impl Drop for FlushCallback {
     fn drop(&mut self) {
         if let Some(tell) = self.0.take() {
             tell(Err(LogError("the log's writer is gone".into())));
+        }
+    }
+}
+
+/// The callbacks of a batch that was written, or has failed.
+pub(crate) struct Flushed {
+    callbacks: Vec<FlushCallback>,
+    outcome: Result<(), LogError>,
+}
+
+impl Flushed {
+    /// Calls the callbacks in order.
+    pub(crate) fn tell(self) {
+        for callback in self.callbacks {
+            callback.tell(self.outcome.clone());
         }
     }
 }
@@ -119,6 +135,8 @@ pub struct WriterLoop {
     is_closing: Arc<AtomicBool>,
     /// The error that ended the log. Every later callback gets it.
     failed: Option<LogError>,
+    /// See [`WriterLoop::hand_over_callbacks`].
+    flushed: Option<UnboundedSender<Flushed>>,
 }
 
 impl WriterLoop {
@@ -130,7 +148,15 @@ impl WriterLoop {
         is_closing: Arc<AtomicBool>,
     ) -> Self {
         let (taken, held, is_over, failed) = (BTreeMap::new(), None, false, None);
-        WriterLoop { backend, queue, bell, marks, taken, held, is_over, is_closing, failed }
+        WriterLoop { backend, queue, bell, marks, taken, held, is_over, is_closing, failed, flushed: None }
+    }
+
+    /// Leaves the callbacks to the receiver. Each callback wakes a task, which costs a system call from the writer's thread and
+    /// none from the thread of the tasks.
+    pub(crate) fn hand_over_callbacks(&mut self) -> UnboundedReceiver<Flushed> {
+        let (sender, receiver) = unbounded_channel();
+        self.flushed = Some(sender);
+        receiver
     }
 
     /// Runs until the log is closed or dropped. This blocks and needs a thread of its own.
@@ -256,8 +282,13 @@ impl WriterLoop {
         if self.is_over {
             self.backend.end();
         }
-        for callback in batch.callbacks {
-            callback.tell(self.failed.clone().map_or(Ok(()), Err));
+        let flushed =
+            Flushed { callbacks: batch.callbacks, outcome: self.failed.clone().map_or(Ok(()), Err) };
+        match &self.flushed {
+            Some(sender) if !flushed.callbacks.is_empty() => {
+                sender.send(flushed).unwrap_or_else(|unsent| unsent.0.tell());
+            }
+            _ => flushed.tell(),
         }
     }
 

@@ -9,13 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex, mpsc};
 
 use super::accept::Acceptor;
 use super::frame::{Frame, FrameKind, put_frame, read_frame};
-use super::hello::Credentials;
+use super::hello::{Credentials, say};
 use super::places::{Place, Places};
 use super::stream::{self, PeerStream, PeerWriter};
 use super::{Answerer, Channel};
@@ -119,7 +118,8 @@ async fn converse(
     reception: &Reception,
 ) -> io::Result<()> {
     let (mut read, write) = stream::split(stream);
-    let desk = Desk { from, answerer: Arc::clone(&reception.answerer), write: Arc::new(Mutex::new(write)) };
+    let (answerer, write) = (Arc::clone(&reception.answerer), Mutex::new(write));
+    let desk = Arc::new(Desk { from, answerer, unsent: parking_lot::Mutex::default(), write });
     let (mut first_group, mut groups) = (None, BTreeMap::new());
     loop {
         // The connection is closed between two requests only, so that no request is left half done.
@@ -139,7 +139,8 @@ async fn converse(
             ));
         }
         if groups.is_empty() && *first_group.get_or_insert(frame.group) == frame.group {
-            desk.answer(frame).await?;
+            desk.answer(frame).await;
+            desk.send().await?;
             continue;
         }
         let group = groups.entry(frame.group).or_insert_with(|| desk.open());
@@ -150,31 +151,38 @@ async fn converse(
 }
 
 /// Answers requests on one connection.
-#[derive(Clone)]
 struct Desk {
     from: MemberId,
     answerer: Answerer,
-    write: Arc<Mutex<PeerWriter>>,
+    /// The answers that the next write takes. There is at most one of each group.
+    unsent: parking_lot::Mutex<BytesMut>,
+    write: Mutex<PeerWriter>,
 }
 
 impl Desk {
-    async fn answer(&self, frame: Frame) -> io::Result<()> {
+    async fn answer(&self, frame: Frame) {
         let answer = (self.answerer)(self.from, frame.group, frame.body).await;
-        let mut out = BytesMut::new();
-        put_frame(&mut out, frame.group, FrameKind::Answer, frame.request, &answer);
+        put_frame(&mut self.unsent.lock(), frame.group, FrameKind::Answer, frame.request, &answer);
+    }
+
+    /// Sends the answers of all groups with one write, unless the task of another group has done so.
+    async fn send(&self) -> io::Result<()> {
         let mut write = self.write.lock().await;
-        write.write_all(&out).await?;
-        write.flush().await
+        let unsent = self.unsent.lock().split();
+        if unsent.is_empty() { Ok(()) } else { say(&mut *write, &unsent).await }
     }
 
     /// Starts a task that answers the requests for one group. It ends with the connection, after what it has begun.
-    fn open(&self) -> mpsc::Sender<Frame> {
+    fn open(self: &Arc<Self>) -> mpsc::Sender<Frame> {
         let (sender, mut requests) = mpsc::channel(GROUP_REQUESTS_MAX);
-        let desk = self.clone();
+        let desk = Arc::clone(self);
         // The answerer contains panics. Another one would end this task, and with it the connection.
         tokio::spawn(async move {
             while let Some(frame) = requests.recv().await {
-                if desk.answer(frame).await.is_err() {
+                desk.answer(frame).await;
+                // One flush of the log lets many groups answer.
+                tokio::task::yield_now().await;
+                if desk.send().await.is_err() {
                     return;
                 }
             }

@@ -5,7 +5,7 @@ use std::os::fd::AsFd;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll};
 
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf, ReadHalf, WriteHalf};
+use tokio::io::{AsyncRead, AsyncWrite, BufReader, ReadBuf, ReadHalf, WriteHalf};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::task::JoinSet;
@@ -22,6 +22,9 @@ const TLS: u8 = 0x16;
 /// The name under which both nodes compute a [`Binding`] (RFC 9266).
 const BINDING: &[u8] = b"EXPORTER-Channel-Binding";
 
+/// One system call reads all frames that have arrived, up to this size.
+const READ_BUFFER_BYTES: usize = 32 << 10;
+
 /// A stream or one of its halves, without TLS or inside it.
 #[derive(Debug)]
 pub enum MaybeTls<P, T> {
@@ -31,7 +34,7 @@ pub enum MaybeTls<P, T> {
 
 /// The byte stream between two nodes.
 pub type PeerStream = MaybeTls<TcpStream, Box<TlsStream<TlsSocket>>>;
-pub(crate) type PeerReader = MaybeTls<OwnedReadHalf, ReadHalf<Box<TlsStream<TlsSocket>>>>;
+pub(crate) type PeerReader = BufReader<MaybeTls<OwnedReadHalf, ReadHalf<Box<TlsStream<TlsSocket>>>>>;
 pub(crate) type PeerWriter = MaybeTls<OwnedWriteHalf, WriteHalf<Box<TlsStream<TlsSocket>>>>;
 
 /// A number that only the two ends of one TLS connection can compute. Somebody in the middle, who has a connection
@@ -146,7 +149,7 @@ impl HelloStream for PeerStream {
 
 /// Separates the two directions of a stream.
 pub(crate) fn split(stream: PeerStream) -> (PeerReader, PeerWriter) {
-    match stream {
+    let (read, write) = match stream {
         MaybeTls::Plain(stream) => {
             let (read, write) = stream.into_split();
             (MaybeTls::Plain(read), MaybeTls::Plain(write))
@@ -155,7 +158,8 @@ pub(crate) fn split(stream: PeerStream) -> (PeerReader, PeerWriter) {
             let (read, write) = tokio::io::split(stream);
             (MaybeTls::Tls(read), MaybeTls::Tls(write))
         }
-    }
+    };
+    (BufReader::with_capacity(READ_BUFFER_BYTES, read), write)
 }
 
 impl<P: AsyncRead + Unpin, T: AsyncRead + Unpin> AsyncRead for MaybeTls<P, T> {

@@ -159,6 +159,11 @@ impl InFlight {
         self.bytes -= entry.bytes;
     }
 
+    /// Notes that ticks begin again after a time without entries.
+    pub fn resume(&mut self, now: Instant) {
+        self.ticked = now;
+    }
+
     /// Notes that time has passed. Returns the entries that have been in flight for `limit`, oldest first,
     /// with the jobs that wait for them. Each entry is returned only once.
     pub fn tick(&mut self, now: Instant, limit: Duration) -> Vec<(EntryHeader, Vec<Waiter>)> {

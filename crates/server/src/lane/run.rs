@@ -17,7 +17,7 @@ use super::job::{Answer, Job, Kind, Receivers, Refusal, Reply, refuse};
 use super::open::{PoolRun, Todo, Waiter};
 use crate::engine::{self, Failed, Ran, RunOn, Statement};
 use crate::entry::{EntryHeader, Opening};
-use crate::host::{Boxed, Host};
+use crate::host::Host;
 use crate::limits::{
     ENTRIES_IN_FLIGHT_MAX, ENTRIES_IN_FLIGHT_USUAL, ENTRY_BYTES_TARGET, ENTRY_BYTES_WORTH_IT, ENTRY_SPACING,
     LANE_PAUSE, LANE_TICK, LANE_TURN_STATEMENTS_MAX, LEADER_WAIT, PARTS_IN_FLIGHT_MAX, RESOLVE_TIMEOUT,
@@ -102,6 +102,7 @@ impl LaneHandle {
             bounds,
             last_opening: None,
             appended: false,
+            is_busy: false,
             closed_until: None,
             panics_in_a_row: 0,
             metrics: Arc::clone(&metrics),
@@ -167,6 +168,8 @@ pub(super) struct Lane {
     pub(super) last_opening: Option<Opening>,
     /// Whether the log may contain an entry of the last opening.
     appended: bool,
+    /// Whether the last entry had more than one transaction.
+    is_busy: bool,
     /// After a refused proposal, the lane does not open before this moment.
     closed_until: Option<Instant>,
     /// The number of panics of the lane's own code since the last commit.
@@ -177,8 +180,12 @@ pub(super) struct Lane {
 impl Lane {
     /// Serves the lane until the node stops.
     pub(super) async fn serve(&mut self) {
-        let mut tick = self.host.sleep_until(self.host.now() + LANE_TICK);
+        let mut tick = None;
         loop {
+            if tick.is_none() && self.needs_ticks() {
+                self.in_flight.resume(self.host.now());
+                tick = Some(self.host.sleep_until(self.host.now() + LANE_TICK));
+            }
             let next = self.closed_until.or_else(|| self.holds_back().then(|| self.next_entry_at()));
             let next = next.map(|at| self.host.sleep_until(at));
             tokio::select! {
@@ -191,10 +198,10 @@ impl Lane {
                 }
                 // This branch is before the messages, so that the tick comes in time however many messages
                 // there are.
-                () = &mut tick => {
+                () = or_never(tick.as_mut()) => {
                     self.core.tick(self.host.now());
                     self.give_up_overdue();
-                    tick = self.host.sleep_until(self.host.now() + LANE_TICK);
+                    tick = self.needs_ticks().then(|| self.host.sleep_until(self.host.now() + LANE_TICK));
                 }
                 message = self.receiver.recv() => match message {
                     Some(message) => self.take(message),
@@ -205,6 +212,15 @@ impl Lane {
             self.follow_leadership();
             self.turn().await;
         }
+    }
+
+    /// Returns true if something could become overdue, or the lane waits to open. The lane of an idle database has no timer.
+    fn needs_ticks(&self) -> bool {
+        let waits = match &self.core.open {
+            Some(open) => !open.claims.is_empty(),
+            None => self.ready.borrow().is_some(),
+        };
+        waits || self.core.has_work() || !self.in_flight.is_empty()
     }
 
     /// Returns true if statements have run and their entry is held back, so that more statements can join it.
@@ -236,9 +252,9 @@ impl Lane {
     /// Runs the jobs that have queued, and proposes their entry.
     async fn turn(&mut self) {
         self.drain();
-        if !self.in_flight.is_empty() {
-            // An earlier entry is still on its way to the disk. Sessions whose requests have arrived may run
-            // first, so that their statements join this entry.
+        if !self.in_flight.is_empty() || self.is_busy {
+            // There are several writers. Sessions whose requests have arrived may run first, so that their
+            // statements join this entry.
             self.host.give_way().await;
             self.drain();
         }
@@ -317,6 +333,7 @@ impl Lane {
         if self.in_flight.is_empty() {
             waiters.extend(std::mem::take(&mut open.dependents));
         }
+        self.is_busy = header.count > 1;
         self.metrics.transactions.fetch_add(u64::from(header.count), Ordering::Relaxed);
         for payload in payloads {
             self.sealed.push_back(Sealed { header, payload, waiters: Vec::new() });
@@ -594,7 +611,7 @@ impl Lane {
 }
 
 /// Waits until the sleep ends, or for ever if there is none.
-async fn or_never(sleep: Option<Boxed<()>>) {
+async fn or_never(sleep: Option<impl Future<Output = ()>>) {
     match sleep {
         Some(sleep) => sleep.await,
         None => std::future::pending().await,

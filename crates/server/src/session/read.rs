@@ -49,7 +49,7 @@ impl BoltSession {
         if published.index >= asked {
             return Ok(with_basis(published));
         }
-        if !self.interrupt.guard(Box::pin(database.shared.wait_for(asked, timeout))).await? {
+        if !self.interrupt.guard(Box::pin(database.wait_for_bookmark(asked, timeout))).await? {
             return Err(failure(
                 "Neo.TransientError.Transaction.BookmarkTimeout",
                 "08N13",

@@ -1,0 +1,83 @@
+//! Sends the log to one follower, so that entries never wait for a commit notice.
+//!
+//! After each commit openraft makes a request without entries, the *commit notice*. If requests were simply sent one after
+//! the other, the next entry would wait for the answer to the notice, and each write would take two round trips. But every
+//! request carries the commit index. So a notice is held back for a moment, and the next request replaces it, whether the
+//! notice was sent by then or not.
+//!
+//! openraft takes an answer as proof that it still led when it made the newest request that the answer covers. Therefore
+//! only the answer to the newest request is ever passed on.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use futures_util::future::{Either, select};
+use futures_util::stream::{Fuse, unfold};
+use futures_util::{Stream, StreamExt};
+use openraft::AsyncRuntime;
+use openraft::error::RPCError;
+use openraft::network::{RPCOption, RaftNetworkV2};
+use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+
+use super::network::Peer;
+use super::types::{Cfg, OLogId, Runtime};
+
+/// How long a commit notice waits for a request that replaces it. Followers apply the last write of a series this much later.
+const NOTICE_DELAY: Duration = Duration::from_millis(2);
+
+type Append<T> = AppendEntriesRequest<Cfg<T>>;
+pub(super) type AppendOutcome<T> = Result<StreamAppendResult<Cfg<T>>, RPCError<Cfg<T>>>;
+
+/// Sends the requests and yields their outcomes. Ends after the first request that the follower has not taken completely.
+pub(super) fn replicate<T: Runtime>(
+    peer: &mut Peer<T>,
+    requests: impl Stream<Item = Append<T>> + Send + Unpin + 'static,
+    option: RPCOption,
+) -> impl Stream<Item = AppendOutcome<T>> + Send {
+    unfold(Some((peer, requests.fuse(), option)), |state| async move {
+        let (peer, mut requests, option) = state?;
+        let mut request = requests.next().await?;
+        loop {
+            let last = last_of(&request);
+            let sent = match request.entries.is_empty() {
+                true => send_notice(peer, request, &mut requests, &option).await,
+                false => Either::Left(send(peer, request, &option).await),
+            };
+            match sent {
+                Either::Left(outcome) => {
+                    let goes_on = matches!(&outcome, Ok(Ok(matched)) if *matched == last);
+                    return Some((outcome, goes_on.then_some((peer, requests, option))));
+                }
+                Either::Right(next) => request = next,
+            }
+        }
+    })
+}
+
+/// Returns the id of the last entry that a follower has after it has taken the request.
+fn last_of<T: Runtime>(request: &Append<T>) -> Option<OLogId<T>> {
+    request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id)
+}
+
+async fn send<T: Runtime>(peer: &mut Peer<T>, request: Append<T>, option: &RPCOption) -> AppendOutcome<T> {
+    let (previous, last) = (request.prev_log_id, last_of(&request));
+    Ok(peer.append_entries(request, option.clone()).await?.into_stream_result(previous, last))
+}
+
+/// Returns the outcome of a request without entries, or the request that has replaced it. A heartbeat is the only request of
+/// its stream, so it is sent at once.
+async fn send_notice<T: Runtime>(
+    peer: &mut Peer<T>,
+    notice: Append<T>,
+    requests: &mut Fuse<impl Stream<Item = Append<T>> + Send + Unpin>,
+    option: &RPCOption,
+) -> Either<AppendOutcome<T>, Append<T>> {
+    if let Ok(Some(next)) = T::Rt::timeout(NOTICE_DELAY, requests.next()).await {
+        return Either::Right(next);
+    }
+    match select(pin!(send(peer, notice, option)), requests.next()).await {
+        Either::Left((outcome, _)) => Either::Left(outcome),
+        Either::Right((Some(next), _)) => Either::Right(next),
+        Either::Right((None, sending)) => Either::Left(sending.await),
+    }
+}
