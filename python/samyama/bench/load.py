@@ -56,6 +56,8 @@ class Load(msgspec.Struct, frozen=True, kw_only=True):
 
     addresses: list[str]
     statement: str
+    #: Connections take the addresses in turn, and so they do with these. Empty: all use the home database.
+    databases: list[str] = []
     user: str | None = None
     password: str | None = None
     #: The authority of the servers' certificates, as a PEM file. None: connections are not encrypted.

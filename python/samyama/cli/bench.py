@@ -218,3 +218,29 @@ def partitions(sales: int, partitions: int, rounds: int) -> None:
     )
     for line in chart(found):
         click.echo(f"  {line}")
+
+
+@command.command()
+@click.option("--count", default=200, show_default=True, type=click.IntRange(3), help="Databases.")
+@click.option(
+    "--written",
+    default=50,
+    show_default=True,
+    type=click.IntRange(1, 64),
+    help="So many are written at once.",
+)
+@click.option("--seconds", default=3.0, show_default=True, help="Of each load.")
+@click.option("--rounds", default=3, show_default=True, help="The median of so many loads counts.")
+def databases(count: int, written: int, seconds: float, rounds: int) -> None:
+    """Measure many databases on three nodes: when idle, under writes, and when a node dies.
+
+    \b
+    Example: samyama bench databases --count 30 --written 10
+    """
+    from samyama.bench.databases import measure_databases
+    from samyama.testing import Cluster
+
+    duration_ms = round(seconds * 1000)
+    with Cluster(3) as cluster:
+        for line in measure_databases(cluster, count, min(written, count), duration_ms, rounds):
+            click.echo(line)

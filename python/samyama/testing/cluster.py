@@ -284,6 +284,15 @@ class Cluster:
                 return self.node(status.id) if len(following) >= self.voters_needed() else None
         return None
 
+    def database_leaders(self) -> dict[str, int]:
+        """Return the id of the node that leads each database, except the home database and those without a leader."""
+        return {
+            database.name: status.id
+            for status in self.statuses().values()
+            for database in status.databases
+            if database.role == "leader"
+        }
+
     def voters_needed(self) -> int:
         """Return the number of nodes that make a majority."""
         return len(self.nodes) // 2 + 1

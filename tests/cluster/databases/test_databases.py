@@ -7,8 +7,10 @@ from pathlib import Path
 
 import neo4j
 import pytest
+from click.testing import CliRunner
 from neo4j.exceptions import ClientError
 
+from samyama.cli import bench
 from samyama.inspect import group_of, replay, verify
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -16,23 +18,15 @@ from samyama.testing.bolt import BoltConnection, BoltFailure
 pytestmark = pytest.mark.cluster
 
 NAMES = [f"shop-{i}" for i in range(6)]
-
-
-def leaders(cluster: Cluster) -> dict[str, int]:
-    """Return the leader of each database, by the nodes that lead."""
-    return {
-        database.name: status.id
-        for status in cluster.statuses().values()
-        for database in status.databases
-        if database.role == "leader"
-    }
+#: The Bolt message that asks for a routing table.
+ROUTE = 0x66
 
 
 def wait_until_spread(cluster: Cluster, names: list[str], most: int) -> dict[str, int]:
     """Wait until each database has a leader, and no node leads more than ``most``."""
 
     def spread() -> dict[str, int] | None:
-        found = leaders(cluster)
+        found = cluster.database_leaders()
         is_spread = set(found) == set(names) and max(Counter(found.values()).values()) <= most
         return found if is_spread else None
 
@@ -71,7 +65,7 @@ def test_databases_have_leaders_of_their_own_and_a_dead_node_stops_none() -> Non
         victim.kill()
         for name in NAMES:
             write(driver, name, 2)
-        assert victim.id not in leaders(cluster).values()
+        assert victim.id not in cluster.database_leaders().values()
         victim.start()
         victim.wait_ready()
         for name in NAMES:
@@ -103,7 +97,9 @@ def test_an_idle_leader_that_hangs_is_replaced_and_finds_its_way_back() -> None:
         name = next(name for name, id in led.items() if id != cluster.leader().id)
         hanging = cluster.node(led[name])
         hanging.pause()
-        wait_until("another leader", lambda: leaders(cluster).get(name) not in (None, hanging.id))
+        wait_until(
+            "another leader", lambda: cluster.database_leaders().get(name) not in (None, hanging.id)
+        )
         with cluster.driver(next(n for n in cluster if n is not hanging)) as other:
             write(other, name, 1)
         hanging.resume()
@@ -190,6 +186,39 @@ def test_a_database_on_one_node_is_found_from_all() -> None:
             "a second copy", lambda: sum(len(s.databases) for s in cluster.statuses().values()) == 2
         )
         cluster.wait_equal()
+
+
+def test_secondaries_serve_reads_and_no_write_waits_for_them() -> None:
+    with Cluster(3) as cluster, cluster.driver() as driver:
+        driver.execute_query("CREATE DATABASE wide TOPOLOGY 1 PRIMARY 2 SECONDARIES WAIT")
+        write(driver, "wide", 0)
+        primary = cluster.node(cluster.database_leaders()["wide"])
+        secondaries = [node for node in cluster if node is not primary]
+        count = "MATCH (s:Sale) RETURN count(s)"
+        with BoltConnection(primary.bolt) as connection:
+
+            def routed(role: str) -> set[str]:
+                connection.send((ROUTE, {}, [], {"db": "wide"}))
+                servers = connection.summary()["rt"]["servers"]
+                return {at for one in servers if one["role"] == role for at in one["addresses"]}
+
+            wait_until("two readers", lambda: routed("READ") >= {n.bolt for n in secondaries}, 60)
+            assert routed("WRITE") == {primary.bolt}
+            cluster.wait_equal()
+            for node in secondaries:
+                with BoltConnection(node.bolt) as reader:
+                    assert reader.run(count, db="wide", mode="r").value == 1
+            for node in secondaries:
+                node.kill()
+            connection.run("CREATE (:Sale)", db="wide")
+            assert connection.run(count, db="wide").value == 2
+
+
+def test_the_benchmark_of_databases_prints_all_figures() -> None:
+    options = ["--count", "3", "--seconds", "0.5", "--rounds", "1"]
+    done = CliRunner().invoke(bench.command, ["databases", *options], catch_exceptions=False)
+    assert done.output.count("ratio") == 2
+    assert "kill -9 of the node that leads 1:" in done.output
 
 
 def test_users_begin_in_their_home_database_and_see_what_they_may() -> None:

@@ -31,6 +31,8 @@ pub(super) struct Driver<S> {
     requests: Arc<Requests>,
     depth: usize,
     window: Window,
+    /// The number of this connection among all of the load.
+    number: usize,
     random: Random,
     dechunker: Dechunker,
     out: Vec<u8>,
@@ -40,12 +42,14 @@ pub(super) struct Driver<S> {
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
-    pub fn new(stream: S, requests: Arc<Requests>, random: Random, depth: usize, window: Window) -> Self {
+    pub fn new(stream: S, requests: Arc<Requests>, number: usize, depth: usize, window: Window) -> Self {
+        let random = requests.random(number as u64);
         Self {
             stream,
             requests,
             depth,
             window,
+            number,
             random,
             dechunker: Dechunker::new(),
             out: Vec::new(),
@@ -69,7 +73,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
             let refills = self.in_flight.len() <= self.depth / 2;
             if refills && self.awaited != Awaited::Reset && now < self.window.until {
                 while self.in_flight.len() < self.depth && self.requests.take() {
-                    self.requests.write(&mut self.out, &self.random);
+                    self.requests.write(&mut self.out, self.number, &self.random);
                     self.in_flight.push_back(now);
                 }
             }

@@ -106,8 +106,7 @@ fn run_thread<C: Connect>(
         let drivers: Vec<_> = streams
             .into_iter()
             .map(|(number, stream)| {
-                let random = requests.random(number as u64);
-                let driver = Driver::new(stream, Arc::clone(&requests), random, spec.depth, window);
+                let driver = Driver::new(stream, Arc::clone(&requests), number, spec.depth, window);
                 tokio::task::spawn_local(driver.run(std::rc::Rc::clone(&tally)))
             })
             .collect();

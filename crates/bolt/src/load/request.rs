@@ -20,8 +20,8 @@ pub(super) struct Requests {
     /// The beginning of the RUN message, up to its parameters and without the header of the chunk.
     head: Vec<u8>,
     parameters: Vec<Parameter>,
-    /// The end of the RUN message: the options of the transaction.
-    tail: Vec<u8>,
+    /// The end of the RUN message: the options of the transaction. There is one for each database.
+    tails: Vec<Vec<u8>>,
     /// A complete PULL message.
     pull: Vec<u8>,
     seed: u64,
@@ -62,16 +62,21 @@ impl Requests {
             let level = Value::from(level.as_str());
             options.metadata = Arc::new(Map::from_pairs([(Arc::from("samyama.read"), level)]));
         }
-        let (mut tail, mut pull) = (Vec::new(), Vec::new());
+        let (mut tails, mut pull) = (Vec::new(), Vec::new());
         let dialect = Dialect::of(VERSION, false);
-        write_options(&mut tail, &options, VERSION, dialect).map_err(|error| error.to_string())?;
+        for number in 0..spec.databases.len().max(1) {
+            options.database = spec.databases.get(number).map(|name| name.as_str().into());
+            let mut tail = Vec::new();
+            write_options(&mut tail, &options, VERSION, dialect).map_err(|error| error.to_string())?;
+            tails.push(tail);
+        }
         let mut all = Summary::begin(&mut pull, tag::PULL, dialect);
         all.key("n").integer(-1);
         all.end();
         Ok(Self {
             head,
             parameters,
-            tail,
+            tails,
             pull,
             seed: spec.seed,
             left: spec.requests_max.map(AtomicU64::new),
@@ -86,8 +91,8 @@ impl Requests {
             .is_none_or(|left| left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, fewer).is_ok())
     }
 
-    /// Appends one request to `out`.
-    pub fn write(&self, out: &mut Vec<u8>, random: &Random) {
+    /// Appends one request of the connection with this number to `out`.
+    pub fn write(&self, out: &mut Vec<u8>, connection: usize, random: &Random) {
         let message = begin_message(out);
         out.extend_from_slice(&self.head);
         for parameter in &self.parameters {
@@ -100,7 +105,7 @@ impl Requests {
                 Source::Constant(bytes) => out.extend_from_slice(bytes),
             }
         }
-        out.extend_from_slice(&self.tail);
+        out.extend_from_slice(&self.tails[connection % self.tails.len()]);
         end_message(out, message);
         out.extend_from_slice(&self.pull);
     }

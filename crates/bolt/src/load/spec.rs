@@ -15,6 +15,9 @@ use crate::limits::{
 pub struct Spec {
     /// Addresses of the form `host:port`. The connections are distributed over them in turn.
     pub addresses: Vec<String>,
+    /// The databases. The connections are distributed over them in turn. If there is none, all use the home database.
+    #[serde(default)]
+    pub databases: Vec<String>,
     /// The user as whom the connections log on. If it is left out, they do not.
     #[serde(default)]
     pub user: Option<String>,

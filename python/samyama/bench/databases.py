@@ -1,0 +1,126 @@
+"""Measures what many databases cost on three nodes: when idle, under writes, and when a node dies."""
+
+from __future__ import annotations
+
+import os
+import statistics
+import time
+from collections import Counter
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from pathlib import Path
+
+from samyama.bench.cpu import cpu_seconds
+from samyama.bench.load import Load, Sequence, run_load
+from samyama.testing import Cluster, Node, wait_until
+from samyama.testing.bolt import BoltConnection
+
+__all__ = ["measure_databases"]
+
+WRITE = "CREATE (:Item {id: $id})"
+CONNECTIONS = 64
+#: The requests under way on each connection.
+DEPTHS = (1, 16)
+PATIENCE_S = 120.0
+
+
+def measure_databases(
+    cluster: Cluster, databases: int, written: int, duration_ms: int, rounds: int
+) -> Iterator[str]:
+    """Create the databases, and yield a line for each figure. One node is dead afterwards."""
+    yield f"idle, the home database alone: {_idle(cluster, duration_ms)}"
+    names = [f"db{number}" for number in range(databases)]
+    with BoltConnection(cluster.leader().bolt, timeout_s=PATIENCE_S) as connection:
+        for name in names:
+            connection.run(f"CREATE DATABASE {name} WAIT")
+    _leaders(cluster, databases)
+    wait_until("all databases to be idle", lambda: _are_idle(cluster, databases), PATIENCE_S)
+    yield f"idle, {databases} databases more: {_idle(cluster, duration_ms)}"
+    for depth in DEPTHS:
+        pairs = []
+        for _ in range(rounds):
+            leaders = _leaders(cluster, databases)
+            pairs.append([_rate(leaders, names[:n], depth, duration_ms) for n in (1, written)])
+        to_one, to_many = (statistics.median(rates) for rates in zip(*pairs, strict=True))
+        ratio = statistics.median(many / one for one, many in pairs)
+        yield (
+            f"writes, {CONNECTIONS} × {depth}: {to_one:,.0f}/s to one database, "
+            f"{to_many:,.0f}/s to {written}, ratio {ratio:.2f} (goal 0.8)"
+        )
+    times_s = _failover(cluster, _leaders(cluster, databases))
+    yield (
+        f"kill -9 of the node that leads {len(times_s)}: the first of them has written after "
+        f"{min(times_s):.2f} s, the last after {max(times_s):.2f} s (goal 1)"
+    )
+
+
+def _leaders(cluster: Cluster, databases: int) -> dict[str, Node]:
+    """Wait until the leaders are spread evenly, and return the leader of each database."""
+
+    def spread() -> dict[str, Node] | None:
+        found = cluster.database_leaders()
+        led = Counter(found.values())
+        counts = [led[node.id] for node in cluster]
+        is_spread = len(found) == databases and max(counts) - min(counts) <= 1
+        return {name: cluster.node(id) for name, id in found.items()} if is_spread else None
+
+    return wait_until("the leaders to be spread", spread, PATIENCE_S)
+
+
+def _are_idle(cluster: Cluster, databases: int) -> bool:
+    def idle_on(node: Node) -> float:
+        metrics = node.metrics().items()
+        return sum(value for name, value in metrics if name.startswith("samyama_raft_is_idle"))
+
+    return all(idle_on(node) == databases for node in cluster)
+
+
+def _idle(cluster: Cluster, duration_ms: int) -> str:
+    pids = [node.pid for node in cluster if node.pid is not None]
+    before_s = sum(cpu_seconds(pid).total() for pid in pids)
+    time.sleep(duration_ms / 1000)
+    share = (sum(cpu_seconds(pid).total() for pid in pids) - before_s) * 1000 / duration_ms
+    pages = max(int(Path(f"/proc/{pid}/statm").read_text().split()[1]) for pid in pids)
+    memory_mb = pages * os.sysconf("SC_PAGE_SIZE") / 1e6
+    return f"{share:.1%} of a processor for all nodes, {memory_mb:.0f} MB a node"
+
+
+def _rate(leaders: dict[str, Node], names: list[str], depth: int, duration_ms: int) -> float:
+    """Return the writes a second. Each connection goes to the leader of its database, as that of a driver would."""
+    report = run_load(
+        Load(
+            addresses=[leaders[name].bolt for name in names],
+            databases=names,
+            statement=WRITE,
+            parameters={"id": Sequence(0)},
+            connections=CONNECTIONS,
+            depth=depth,
+            # The databases of the load before become idle meanwhile.
+            warmup_ms=min(1_500, duration_ms),
+            duration_ms=duration_ms,
+        )
+    )
+    if report.errors:
+        raise RuntimeError(f"writes have failed: {report.errors}")
+    return report.per_s
+
+
+def _failover(cluster: Cluster, leaders: dict[str, Node]) -> list[float]:
+    """Kill a node. Return for each database that it led when a write through another node was acknowledged."""
+    victim, other = cluster.leader(), cluster.followers()[0]
+    names = [name for name, node in leaders.items() if node is victim]
+    with ExitStack() as stack, ThreadPoolExecutor(len(names)) as threads:
+        clients = {
+            name: stack.enter_context(BoltConnection(other.bolt, timeout_s=PATIENCE_S))
+            for name in names
+        }
+
+        def write(name: str) -> float:
+            clients[name].run(WRITE, {"id": 0}, db=name)
+            return time.monotonic()
+
+        list(threads.map(write, names))
+        killed_s = time.monotonic()
+        victim.kill()
+        return [written_s - killed_s for written_s in threads.map(write, names)]
