@@ -1,6 +1,6 @@
-//! The first group of each node, in runs in which the checked database belongs to another group. Both groups share the
-//! log, the network and the heartbeats of their nodes. The first one does little: its leader writes now and then,
-//! and its state is a chain of checksums, which must be the same on all nodes.
+//! The other groups of each node, in runs in which the checked database does not belong to the first group. All groups share
+//! the log, the network and the heartbeats of their nodes. The other ones do little: each leader writes now and then, and the
+//! state is a chain of checksums, which must be the same on all nodes and in all their lives.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
@@ -11,27 +11,48 @@ use bytes::Bytes;
 use openraft_rt::AsyncRuntime;
 use openraft_rt_sim::SimRuntime;
 use parking_lot::Mutex;
-use samyama_raft::{Applied, CommittedEntry, LogIndex, Member, SnapshotSource, StagedState, StateMachine};
+use samyama_raft::{
+    Applied, CommittedEntry, GroupId, LogIndex, Member, MemberEnvironment, NodeConfig, SnapshotSource,
+    StagedState, StateMachine,
+};
 
 use crate::life::Life;
 use crate::runtime::{Simulated, sleep};
 
 const PROPOSAL_PATIENCE: Duration = Duration::from_secs(2);
+/// The lowest id of the further groups.
+const FURTHER_FROM: u32 = 100;
 
 /// The checksum after each entry, as the first node has computed it.
-pub type Links = Arc<Mutex<BTreeMap<LogIndex, u32>>>;
+pub type Links = Arc<Mutex<BTreeMap<(GroupId, LogIndex), u32>>>;
 
-/// The state machine of the first group.
-pub struct Chain {
+/// The state machine of these groups.
+struct Chain {
+    group: GroupId,
     life: Arc<Life>,
     links: Links,
     last: u32,
 }
 
-impl Chain {
-    pub fn new(life: Arc<Life>, links: Links) -> Self {
-        Chain { life, links, last: 0 }
+/// Opens the first group of a node, and `further` more.
+pub async fn open(
+    life: &Arc<Life>,
+    links: &Links,
+    config: &NodeConfig,
+    first: MemberEnvironment,
+    further: u32,
+) -> io::Result<Vec<Member<Simulated>>> {
+    let of_group = |id| {
+        let snapshots = life.drive.folder(format!("snapshots-{id}").leak(), Some(life));
+        (GroupId(id), first.of_group(Some(snapshots), true))
+    };
+    let others: Vec<_> = (FURTHER_FROM..FURTHER_FROM + further).map(of_group).collect();
+    let mut members = Vec::new();
+    for (group, environment) in [(GroupId::FIRST, first)].into_iter().chain(others) {
+        let chain = Chain { group, life: Arc::clone(life), links: Arc::clone(links), last: 0 };
+        members.push(Member::open(config.clone(), group, Box::new(chain), environment).await?);
     }
+    Ok(members)
 }
 
 struct Link(u32);
@@ -52,11 +73,11 @@ impl StateMachine for Chain {
     fn apply(&mut self, entries: Vec<CommittedEntry>) -> Vec<Applied> {
         for CommittedEntry { index, payload, .. } in &entries {
             self.last = crc32c::crc32c_append(self.last, payload);
-            let known = *self.links.lock().entry(*index).or_insert(self.last);
-            if known != self.last {
+            let known = *self.links.lock().entry((self.group, *index)).or_insert(self.last);
+            if known != self.last || payload.iter().any(|byte| *byte != self.group.0 as u8) {
                 self.life
                     .world
-                    .find(format!("node {} differs in the first group at {index}", self.life.node));
+                    .find(format!("node {} differs in group {} at {index}", self.life.node, self.group));
             }
         }
         entries.iter().map(|_| Applied::Done).collect()
@@ -77,15 +98,15 @@ impl StateMachine for Chain {
     }
 }
 
-/// Writes into the first group whenever this node leads it.
+/// Writes into a group whenever this node leads it. The bytes tell for which group they are.
 pub async fn write_on(member: Member<Simulated>, life: Arc<Life>) {
     loop {
         sleep(life.world.delay(Duration::from_millis(30))).await;
         if member.leader_now() == Some(life.node) {
-            let payload = Bytes::from(vec![7; life.world.between(1, 300) as usize]);
+            let payload = Bytes::from(vec![member.group().0 as u8; life.world.between(1, 300) as usize]);
             // It does not matter whether the write succeeds.
             drop(SimRuntime::timeout(PROPOSAL_PATIENCE, member.propose(payload)).await);
-            life.world.count("writes to the first group");
+            life.world.count("writes to other groups");
         }
     }
 }

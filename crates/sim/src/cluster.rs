@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::{Either, select};
+use futures_util::future::{Either, select, select_all};
 use openraft_rt::AsyncRuntime;
 use openraft_rt_sim::SimRuntime;
 use parking_lot::Mutex;
@@ -18,7 +18,7 @@ use samyama_raft::{
 use samyama_server::parts::{self, Boxed, KeyRing, LaneHandle, Machine, ReadGate, ReadyReceiver, Shared};
 use tokio::sync::oneshot;
 
-use crate::background::{Chain, Links, write_on};
+use crate::background::{self, Links, write_on};
 use crate::disk::Drive;
 use crate::host::SimHost;
 use crate::life::Life;
@@ -34,8 +34,8 @@ use crate::world::World;
 pub struct Running {
     pub life: Arc<Life>,
     pub member: Member<Simulated>,
-    /// The member of the first group, if the checked database belongs to another one.
-    pub background: Option<Member<Simulated>>,
+    /// The members of the other groups, if the checked database does not belong to the first one.
+    pub background: Vec<Member<Simulated>>,
     pub shared: Arc<Shared>,
     pub lane: LaneHandle,
     pub gate: Arc<ReadGate>,
@@ -225,22 +225,21 @@ impl Cluster {
                 .with_snapshot_chunks(self.setup.snapshot_chunk_bytes);
         let groups = Groups::default();
         let (environment, background) = if self.setup.group == GroupId::FIRST {
-            (environment, None)
+            (environment, Vec::new())
         } else {
             let other = environment.of_group(Some(life.drive.folder(OTHER_SNAPSHOTS, Some(life))), true);
-            let chain = Chain::new(Arc::clone(life), Arc::clone(&self.links));
-            let first = Member::open(config.clone(), GroupId::FIRST, Box::new(chain), environment).await?;
-            groups.add(&first);
-            (other, Some(first))
+            let further = self.setup.further_groups;
+            (other, background::open(life, &self.links, &config, environment, further).await?)
         };
+        background.iter().for_each(|other| groups.add(other));
         let member =
             Member::<Simulated>::open(config, self.setup.group, Box::new(observed), environment).await?;
         self.oracle.see(&Event::Began { node: id, log: member.log() });
         groups.add(&member);
         self.network.enter(life, groups.answerer());
-        if let Some(first) = &background {
-            first.form_cluster().await?;
-            life.adopt(Box::pin(write_on(first.clone(), Arc::clone(life))));
+        for other in &background {
+            other.form_cluster().await?;
+            life.adopt(Box::pin(write_on(other.clone(), Arc::clone(life))));
         }
         member.form_cluster().await?;
         let log = Arc::new(SimLog {
@@ -276,16 +275,11 @@ impl Cluster {
 
     /// Waits for a fatal error of a node, and then ends its life, as the process of a server would end.
     async fn watch_over(&self, running: Running) {
-        let (life, why) = (Arc::clone(&running.life), running.member.fatal());
-        let first = running.background.as_ref().map(Member::fatal);
+        let life = Arc::clone(&running.life);
+        let members = [&running.member].into_iter().chain(&running.background);
+        let fatal = select_all(members.map(Member::fatal).map(Box::pin));
         drop(running);
-        let first = async {
-            match first {
-                Some(first) => first.await,
-                None => std::future::pending().await,
-            }
-        };
-        let why = select(std::pin::pin!(why), std::pin::pin!(first)).await.factor_first().0;
+        let why = fatal.await.0;
         self.world.note(|| format!("node {}: stops: {why}", life.node));
         if life.is_leaving() {
             return life.doom();

@@ -285,8 +285,8 @@ async fn stop(cluster: &Arc<Cluster>, victim: MemberId) {
         }
         running.life.leave();
         running.member.shutdown().await;
-        if let Some(first) = &running.background {
-            first.shutdown().await;
+        for other in &running.background {
+            other.shutdown().await;
         }
     };
     let visit = cluster.visit(victim, 0.0, leaving);

@@ -33,8 +33,8 @@
 //!
 //! # What it does not do
 //!
-//! It contains no sessions and no Bolt, no TCP connections and no greeting between nodes, no changes of the
-//! members, and no threads that race inside one node. Tests with real processes cover those.
+//! It contains no sessions and no Bolt, no TCP connections and no greeting between nodes, and no threads that race
+//! inside one node. Tests with real processes cover those. Members change only in `tests/groups.rs`.
 
 pub mod background;
 pub mod clients;

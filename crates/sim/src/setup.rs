@@ -45,6 +45,8 @@ pub struct Setup {
     pub nodes: u64,
     /// The Raft group of the database that is checked. If it is not the first one, each node has two groups.
     pub group: GroupId,
+    /// The number of groups besides these two ([`crate::background`]).
+    pub further_groups: u32,
     /// Whether all clients pause for some seconds now and then, so that the group can become idle.
     pub has_pauses: bool,
     pub election_timeout_ms: (u64, u64),
@@ -111,6 +113,7 @@ impl Setup {
         Setup {
             nodes,
             group: GroupId(world.between(0, 1) as u32 * 5),
+            further_groups: 0,
             has_pauses: world.chance(0.5),
             election_timeout_ms: (election_min, election_max),
             heartbeat_interval_ms: election_min / 3,
@@ -152,6 +155,7 @@ impl Setup {
         Setup {
             nodes,
             group: GroupId::FIRST,
+            further_groups: 0,
             has_pauses: false,
             election_timeout_ms: (150, 300),
             heartbeat_interval_ms: 50,

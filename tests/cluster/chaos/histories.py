@@ -15,7 +15,7 @@ from __future__ import annotations
 import sys
 import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
@@ -97,7 +97,9 @@ def run_history(
     Raises: Void: a fault did not happen. Timeout: the cluster did not recover. AssertionError: graphs differ.
     """
     names = ["neo4j", *(f"chaos-{i}" for i in range(1, databases))]
-    records, done, seconds = record_history(cluster, number, classes, seed, faults, names)
+    records, done, seconds = record_history(
+        cluster, number, seed, names, lambda nemesis: nemesis.disturb(classes, faults)
+    )
     verdict = judge(f"{'+'.join(classes)} seed {seed}", seed, records, done, seconds)
     if verdict.broken:
         KEPT.mkdir(parents=True, exist_ok=True)
@@ -110,10 +112,9 @@ def run_history(
 def record_history(
     cluster: Cluster,
     number: int,
-    classes: Sequence[str],
     seed: int,
-    faults: int,
     databases: list[str],
+    disturb: Callable[[Nemesis], object],
 ) -> tuple[list[RegisterOperation], list[Done], float]:
     """Returns: what clients saw, what was done to the cluster, and how long it took in seconds."""
     parameters = setup_parameters(number, counters=max(2, len(databases)))
@@ -136,7 +137,7 @@ def record_history(
     began = time.monotonic()
     with Worker("tests.cluster.chaos.registers", msgspec.to_builtins(specification)) as clients:
         clients.wait_for("answered", more=BEFORE)
-        nemesis.disturb(classes, faults)
+        disturb(nemesis)
         clients.wait_for("answered", more=BEFORE)
         records = msgspec.convert(clients.stop(), list[RegisterOperation])
     seconds = time.monotonic() - began

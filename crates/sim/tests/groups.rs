@@ -1,0 +1,213 @@
+//! Many Raft groups on the same nodes, and changes of the members. Clients work on the checked database all the time, half of
+//! their reads rely on a lease, and their history is judged at the end.
+#![allow(clippy::unwrap_used)]
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::{join, join_all};
+use openraft_rt::AsyncRuntime;
+use openraft_rt_sim::SimRuntime;
+use samyama_raft::{Change, GroupId, Member, MemberId};
+use samyama_sim::cluster::{Cluster, End, Running, until};
+use samyama_sim::faults::{Fault, inflict};
+use samyama_sim::run::{begin, conclude, run_story};
+use samyama_sim::runtime::{Simulated, now, sleep};
+use samyama_sim::setup::Setup;
+
+const CHECKED: GroupId = GroupId(5);
+const PATIENCE: Duration = Duration::from_secs(20);
+
+fn setup(nodes: u64, further_groups: u32) -> Setup {
+    Setup {
+        group: CHECKED,
+        further_groups,
+        // As over TCP, the requests of different groups do not wait for each other.
+        is_ordered: false,
+        clients: 4,
+        leases: 0.5,
+        clock_rates: vec![1.0, 1.1, 1.0, 1.1, 1.05],
+        ..Setup::plain(nodes)
+    }
+}
+
+/// Runs a story under some seeds. Afterwards every group must take a write, and all nodes must apply it.
+fn tell<F: Future<Output = ()> + Send + 'static>(seeds: u64, setup: &Setup, story: fn(Arc<Cluster>) -> F) {
+    for seed in 1..=seeds {
+        let setup = setup.clone();
+        let report = run_story(seed, false, move |world| async move {
+            let workload = begin(&world, setup).await.unwrap();
+            let cluster = &workload.cluster;
+            let go = |client| world.spawn(Arc::clone(&workload).go(client));
+            let clients: Vec<_> = (0..cluster.setup.clients).map(go).collect();
+            story(Arc::clone(cluster)).await;
+            workload.end();
+            join_all(clients).await;
+            conclude(&workload).await;
+            join_all(others(cluster).into_iter().map(|group| write_everywhere(cluster, group))).await;
+        });
+        assert!(report.findings.is_empty(), "seed {seed}: {:#?}", report.findings);
+    }
+}
+
+/// Returns all groups except the checked one.
+fn others(cluster: &Cluster) -> Vec<GroupId> {
+    cluster.all_running()[0].1.background.iter().map(Member::group).collect()
+}
+
+fn member(running: &Running, group: GroupId) -> Member<Simulated> {
+    running.background.iter().find(|member| member.group() == group).unwrap_or(&running.member).clone()
+}
+
+/// Waits until a node leads the group and can write.
+async fn leader(cluster: &Cluster, group: GroupId) -> MemberId {
+    let leads = |(id, running): &(MemberId, Running)| {
+        let member = member(running, group);
+        member.leader_now() == Some(*id) && member.lane_ready().borrow().is_some()
+    };
+    let find = || cluster.all_running().into_iter().find(leads).map(|(id, _)| id);
+    assert!(until(PATIENCE, || find().is_some()).await, "group {group} has no leader");
+    find().unwrap()
+}
+
+/// Lets the leader of a group do something, again and again until it succeeds.
+async fn insist<R: Send + 'static, E: std::fmt::Debug + Send + 'static, F>(
+    cluster: &Cluster,
+    group: GroupId,
+    work: impl FnOnce(Member<Simulated>) -> F + Clone + Send + 'static,
+) -> R
+where
+    F: Future<Output = Result<R, E>> + Send + 'static,
+{
+    let began = now();
+    loop {
+        let (id, work) = (leader(cluster, group).await, work.clone());
+        let visit = cluster.visit(id, 0.0, move |running| work(member(&running, group)));
+        let error = match SimRuntime::timeout(Duration::from_secs(3), visit).await {
+            Ok(Ok(Ok(done))) => return done,
+            Ok(Ok(Err(error))) => Some(error),
+            _ => None,
+        };
+        assert!(now() - began < PATIENCE, "group {group}: {error:?}");
+        sleep(Duration::from_millis(20)).await;
+    }
+}
+
+/// Writes to a group, and waits until all running nodes have applied that. Their checksums then cover every earlier write.
+async fn write_everywhere(cluster: &Cluster, group: GroupId) {
+    let (index, _) = insist(cluster, group, |member| member.propose(Bytes::new())).await;
+    let has_it = |(_, running): &(MemberId, Running)| *member(running, group).applied().borrow() >= index;
+    assert!(until(PATIENCE, || cluster.all_running().iter().all(has_it)).await, "group {group} stays behind");
+}
+
+async fn move_leader(cluster: &Cluster, group: GroupId, to: MemberId) {
+    let hand_over = move |member: Member<Simulated>| async move {
+        match member.leader_now() == Some(to) {
+            true => Ok(to),
+            false => member.transfer_leadership(Some(to), Duration::from_secs(1)).await,
+        }
+    };
+    while leader(cluster, group).await != to {
+        insist(cluster, group, hand_over).await;
+    }
+}
+
+async fn change(cluster: &Cluster, group: GroupId, step: Change) {
+    insist(cluster, group, move |member| member.change_members(step)).await;
+}
+
+#[test]
+fn groups_lose_their_leaders_one_by_one_and_together() {
+    tell(3, &setup(3, 1), |cluster| async move {
+        let groups = [others(&cluster), vec![CHECKED]].concat();
+        for victims in [vec![1], vec![2], vec![3], vec![1, 2, 3]] {
+            // Each node leads one of the three groups.
+            join_all(groups.iter().zip(1..).map(|(group, id)| move_leader(&cluster, *group, id))).await;
+            sleep(Duration::from_millis(200)).await;
+            victims.iter().for_each(|id| cluster.crash(*id, End::PowerLost));
+            sleep(Duration::from_millis(700)).await;
+            victims.iter().for_each(|id| cluster.start(*id));
+        }
+    });
+}
+
+#[test]
+fn a_node_that_leads_forty_groups_dies() {
+    tell(2, &setup(3, 38), |cluster| async move {
+        let groups = [others(&cluster), vec![CHECKED]].concat();
+        assert_eq!(groups.len(), 40);
+        join_all(groups.iter().map(|group| move_leader(&cluster, *group, 1))).await;
+        sleep(Duration::from_millis(200)).await;
+        cluster.crash(1, End::PowerLost);
+        let died = now();
+        join_all(groups.iter().map(|group| leader(&cluster, *group))).await;
+        assert!(now() - died < Duration::from_secs(1), "the last leader came after {:?}", now() - died);
+    });
+}
+
+#[test]
+fn the_members_of_one_group_change_while_another_is_under_load() {
+    tell(2, &setup(3, 1), |cluster| async move {
+        let term = || cluster.running(1).unwrap().member.status().term;
+        let (group, before) = (others(&cluster)[1], term());
+        for id in cluster.ids() {
+            for step in [Change::Demote { id }, Change::Promote { id, instead_of: None }] {
+                change(&cluster, group, step).await;
+                sleep(Duration::from_millis(100)).await;
+            }
+        }
+        assert_eq!(term(), before, "the group under load had an election");
+    });
+}
+
+/// The next leader once completed an interrupted demotion as a removal, and the node could not be promoted again.
+#[test]
+fn leases_and_members_survive_leaders_that_are_lost_while_the_voters_change() {
+    tell(4, &setup(5, 0), |cluster| async move {
+        for id in 1..=3 {
+            for step in [Change::Demote { id }, Change::Promote { id, instead_of: None }] {
+                let disturb = async {
+                    sleep(Duration::from_micros(cluster.world.between(1_000, 5_000))).await;
+                    inflict(&cluster, Fault::GivenUp).await;
+                    sleep(Duration::from_millis(400)).await;
+                    cluster.network.unblock_all();
+                };
+                join(change(&cluster, CHECKED, step), disturb).await;
+                sleep(Duration::from_millis(200)).await;
+            }
+        }
+    });
+}
+
+#[test]
+fn a_write_takes_one_round_trip() {
+    let mut distant = Setup { clients: 0, ..setup(2, 0) };
+    distant.mood.delay = Duration::from_millis(3);
+    tell(1, &distant, |cluster| async move {
+        let write = |member: Member<Simulated>| async move {
+            let began = now();
+            for _ in 0..200 {
+                member.propose(Bytes::new()).await?;
+                // A client needs some time for its next request.
+                sleep(Duration::from_micros(100)).await;
+            }
+            Ok::<_, samyama_raft::ProposeError>((now() - began) / 200)
+        };
+        let mean = insist(&cluster, CHECKED, write).await;
+        assert!(mean < Duration::from_millis(9), "a write takes {mean:?}, and a round trip 6 ms");
+    });
+}
+
+#[test]
+fn writes_do_not_wait_for_the_disk_of_their_leader() {
+    tell(2, &setup(3, 1), |cluster| async move {
+        let group = others(&cluster)[1];
+        write_everywhere(&cluster, group).await;
+        cluster.drive(leader(&cluster, group).await).unwrap().hang(Duration::from_secs(1));
+        sleep(Duration::from_millis(50)).await;
+        let began = now();
+        insist(&cluster, group, |member| member.propose(Bytes::new())).await;
+        assert!(now() - began < Duration::from_millis(100), "a write took {:?}", now() - began);
+    });
+}

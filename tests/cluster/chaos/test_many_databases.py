@@ -1,0 +1,86 @@
+"""Faults that need several databases. Each database has histories of its own (see :mod:`tests.cluster.chaos.histories`)."""
+
+from __future__ import annotations
+
+import random
+from collections import Counter
+from collections.abc import Callable
+
+import pytest
+from tests.cluster.chaos.histories import judge, record_history
+
+from samyama.testing import Cluster, Node, wait_until
+from samyama.testing.bolt import BoltConnection
+from samyama.testing.faults import Nemesis
+from samyama.testing.faults.processes import Kill, everyone
+
+pytestmark = pytest.mark.cluster
+
+
+def create(cluster: Cluster, each: int) -> dict[str, int]:
+    """Create databases until every node leads ``each`` of them. Return their leaders."""
+    with cluster.driver() as driver:
+        for number in range(3 * each):
+            driver.execute_query(f"CREATE DATABASE db{number} IF NOT EXISTS WAIT")
+
+    def found() -> dict[str, int] | None:
+        leaders = cluster.database_leaders()
+        return leaders if list(Counter(leaders.values()).values()) == [each] * 3 else None
+
+    return wait_until(f"every node to lead {each} databases", found, 120)
+
+
+def kill(node: Node) -> Kill:
+    def one_node(_: Cluster, __: random.Random) -> list[Node]:
+        return [node]
+
+    return Kill(one_node)
+
+
+def check(cluster: Cluster, databases: list[str], disturb: Callable[[Nemesis], object]) -> None:
+    verdict = judge("many databases", 0, *record_history(cluster, 0, 0, databases, disturb))
+    print(verdict)
+    assert verdict.broken == []
+
+
+def test_databases_lose_their_leaders_one_by_one_and_together() -> None:
+    with Cluster(3) as cluster:
+
+        def disturb(nemesis: Nemesis) -> None:
+            for node in cluster:
+                nemesis.do(kill(node), 0.3)
+                node.wait_ready()
+            nemesis.do(Kill(everyone), 0.0)
+
+        check(cluster, list(create(cluster, each=1)), disturb)
+
+
+def test_a_node_that_leads_forty_databases_dies() -> None:
+    with Cluster(3) as cluster:
+        led = [name for name, id in create(cluster, each=40).items() if id == 1]
+        check(cluster, led, lambda nemesis: nemesis.do(kill(cluster.node(1)), 1.0))
+
+
+def test_the_members_of_one_database_change_while_others_are_under_load() -> None:
+    with Cluster(3) as cluster, cluster.driver() as driver:
+
+        def copies() -> list[str]:
+            statuses = cluster.statuses().values()
+            return sorted(one.role for s in statuses for one in s.databases if one.name == "moved")
+
+        def disturb(_: Nemesis) -> None:
+            for topology, roles in (
+                ("1 PRIMARY", ["leader"]),
+                ("1 PRIMARY 2 SECONDARIES", ["leader", "learner", "learner"]),
+                ("3 PRIMARIES", ["follower", "follower", "leader"]),
+            ):
+                driver.execute_query(f"ALTER DATABASE moved SET TOPOLOGY {topology}")
+                wait_until(topology, lambda roles=roles: copies() == roles, 60)
+                driver.execute_query("CREATE (:Step)", database_="moved")
+
+        loaded = list(create(cluster, each=1))
+        driver.execute_query("CREATE DATABASE moved WAIT")
+        check(cluster, loaded, disturb)
+        for node in cluster:
+            with BoltConnection(node.bolt) as connection:
+                assert connection.run("MATCH (s:Step) RETURN count(s)", db="moved").value == 3
