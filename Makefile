@@ -123,13 +123,14 @@ chaos: build ## long: HISTORIES=100 judged histories under faults, partitions, c
 	@$(BIN)/python -m tests.cluster.chaos.histories --histories $(HISTORIES) --json $(CHAOS)/histories-3.json
 	@$(BIN)/python -m tests.cluster.chaos.histories --histories $$(( $(HISTORIES) / 4 )) --nodes 5 --json $(CHAOS)/histories-5.json
 	@$(BIN)/python -m tests.cluster.transactions.cycles --count $$(( $(HISTORIES) / 4 ))
-	@$(BIN)/python -m pytest tests/cluster/transactions tests/cluster/basics/test_sizes.py -m long
+	@$(BIN)/python -m pytest tests/cluster/transactions tests/cluster/basics/test_sizes.py tests/cluster/chaos/test_many_databases.py -m long
 	@$(BIN)/python -m tests.cluster.chaos.partitions --count 20 --json $(CHAOS)/partitions.json
 	@$(BIN)/python -m tests.cluster.chaos.neighbours --json $(CHAOS)/neighbours.json
 
 failover: build ## long: fifty times kill -9 of the leader under load, on 3 and on 5 nodes, and twenty planned stops
 	@$(BIN)/python -m tests.cluster.chaos.failover --nodes 3 --kills 50 --stops 20 --json $(CHAOS)/failover-3.json
 	@$(BIN)/python -m tests.cluster.chaos.failover --nodes 5 --kills 50 --stops 20 --json $(CHAOS)/failover-5.json
+	@$(BIN)/python -m tests.cluster.chaos.elections
 
 log: build ## long: every crash state, flipped bits, torn tails; 200 kills of a node; snapshots of a million nodes under writes
 	@cargo test --release --quiet $(CRATES) --lib log:: -- --nocapture

@@ -4,7 +4,8 @@
 them the same loads in turns, so that a machine that becomes slower or faster changes both alike. A write stores a value
 of 200 bytes under a new key; a read is linearizable and returns one value. Both load generators ask the leader.
 
-It also prints the latencies and rates that Samyama's first design promised, beside the measured ones.
+It also prints the latencies and rates that Samyama's first design promised, beside the measured ones. Stale reads go
+to all nodes.
 """
 
 from __future__ import annotations
@@ -191,6 +192,8 @@ class Samyama:
             duration_ms=duration_ms,
             read_level=shape.read_level,
         )
+        if shape.read_level == "stale":
+            load = msgspec.structs.replace(load, addresses=[node.bolt for node in self.cluster])
         report = _run(load)
         if shape.operation == "put":
             self._next_id += 3 * report.operations + 100_000
@@ -256,6 +259,9 @@ def first_design(
 
     yield ["one node: a write", "1.2 / 4.5 ms", latency(single)]
     yield ["three nodes: a write", "2.8 / 8.2 ms", latency(three)]
+    pairs = [[one.run(SHAPES[0], duration_ms).p50_us for one in (single, three)] for _ in range(3)]
+    ratio = statistics.median(of_three / of_one for of_one, of_three in pairs)
+    yield ["three nodes against one: P50 of a write", "1.5 times", f"{ratio:.1f} times"]
     yield ["two data centres: a write", "15 / 45 ms", latency(far)]
     yield ["one node: reads / writes a second", "150,000 / 80,000", throughput(single)]
     yield ["three nodes: reads / writes a second", "50,000 / 25,000", throughput(three)]

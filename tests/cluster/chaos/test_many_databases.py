@@ -55,6 +55,7 @@ def test_databases_lose_their_leaders_one_by_one_and_together() -> None:
         check(cluster, list(create(cluster, each=1)), disturb)
 
 
+@pytest.mark.long
 def test_a_node_that_leads_forty_databases_dies() -> None:
     with Cluster(3) as cluster:
         led = [name for name, id in create(cluster, each=40).items() if id == 1]
