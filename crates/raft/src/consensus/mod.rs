@@ -10,6 +10,7 @@ pub(crate) mod config;
 pub(crate) mod convert;
 pub(crate) mod first_state;
 pub(crate) mod network;
+mod replicate;
 pub(crate) mod serve;
 pub(crate) mod snapshot_head;
 pub(crate) mod snapshots;
