@@ -30,12 +30,12 @@ groups:
           description: "Prometheus has no target in any job whose name begins with `samyama`. The nodes were deleted, or Prometheus no longer finds them. No other alert can fire in this state, because there are no series to compare."
           runbook: "docs/operations/alerts/no_targets.md"
       - alert: SamyamaNoLeader
-        expr: "max by (job) (samyama_raft_is_leader) == 0"
+        expr: "max by (job, database) (samyama_raft_is_leader) == 0"
         for: "10s"
         labels:
           severity: critical
         annotations:
-          summary: "Nobody leads {{ $labels.job }}: no writes."
+          summary: "Nobody leads a database of {{ $labels.job }}: no writes."
           description: "The nodes that answer have no leader among them for longer than an election takes."
           runbook: "docs/operations/alerts/no_leader.md"
       - alert: SamyamaLeaderUnknown
@@ -48,16 +48,16 @@ groups:
           description: "The node is cut off from the leader: it acknowledges no writes and answers no linearizable reads. Its stale reads work."
           runbook: "docs/operations/alerts/leader_unknown.md"
       - alert: SamyamaTwoLeaders
-        expr: "sum by (job) (samyama_raft_is_leader) > 1"
+        expr: "sum by (job, database) (samyama_raft_is_leader) > 1"
         for: "30s"
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value }} nodes of {{ $labels.job }} believe that they lead."
+          summary: "{{ $value }} nodes of {{ $labels.job }} believe that they lead the same database."
           description: "One of them has the highest term and a majority; the other is cut off from it and has not noticed. It acknowledges nothing, so nothing is lost and nothing is answered wrongly."
           runbook: "docs/operations/alerts/two_leaders.md"
       - alert: SamyamaElectionsUnstable
-        expr: "sum by (job) (increase(samyama_raft_elections_started_total[10m])) > 3"
+        expr: "sum by (job, database) (increase(samyama_raft_elections_started_total[10m])) > 3"
         for: "0s"
         labels:
           severity: warning

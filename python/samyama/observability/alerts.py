@@ -95,8 +95,8 @@ ALERTS = (
         "SamyamaNoLeader",
         "critical",
         10,
-        "max by (job) (samyama_raft_is_leader) == 0",
-        "Nobody leads {{ $labels.job }}: no writes.",
+        "max by (job, database) (samyama_raft_is_leader) == 0",
+        "Nobody leads a database of {{ $labels.job }}: no writes.",
         "The nodes that answer have no leader among them for longer than an election takes.",
         (
             _STATUS,
@@ -124,8 +124,8 @@ ALERTS = (
         "SamyamaTwoLeaders",
         "warning",
         30,
-        "sum by (job) (samyama_raft_is_leader) > 1",
-        "{{ $value }} nodes of {{ $labels.job }} believe that they lead.",
+        "sum by (job, database) (samyama_raft_is_leader) > 1",
+        "{{ $value }} nodes of {{ $labels.job }} believe that they lead the same database.",
         "One of them has the highest term and a majority; the other is cut off from it and has not noticed. It"
         " acknowledges nothing, so nothing is lost and nothing is answered wrongly.",
         (
@@ -138,7 +138,7 @@ ALERTS = (
         "SamyamaElectionsUnstable",
         "warning",
         0,
-        "sum by (job) (increase(samyama_raft_elections_started_total[10m])) > 3",
+        "sum by (job, database) (increase(samyama_raft_elections_started_total[10m])) > 3",
         "{{ $value }} elections in {{ $labels.job }} within ten minutes.",
         "Leadership moves, or somebody keeps trying to get it. Each election costs a few hundred milliseconds of writes.",
         (

@@ -28,7 +28,8 @@ class Panel(NamedTuple):
 
 
 _OF = '{job="$job"}'
-_NODE = "{{instance}}"
+#: The second label is empty for the database ``neo4j``, and for what belongs to the whole node.
+_NODE = "{{instance}} {{database}}"
 
 
 def _quantiles(metric: str) -> tuple[Query, ...]:
@@ -74,13 +75,13 @@ PANELS = (
         "Consensus",
         "Lag of followers, entries",
         "none",
-        (_now("samyama_raft_replication_lag_entries", "node {{follower}}"),),
+        (_now("samyama_raft_replication_lag_entries", "node {{follower}} {{database}}"),),
     ),
     Panel(
         "Consensus",
         "Lag of followers, time",
         "ms",
-        (_now("samyama_raft_replication_lag_ms", "node {{follower}}"),),
+        (_now("samyama_raft_replication_lag_ms", "node {{follower}} {{database}}"),),
     ),
     Panel(
         "Consensus",

@@ -68,7 +68,12 @@ class AlertCase(NamedTuple):
 
 FAST = {"0.001": 90.0, "0.25": 100.0, "+Inf": 100.0}
 LATE = SPAN_S - 20
+SHOP_IS_LED = series("samyama_raft_is_leader", always(1), database="shop")
 CASES = [
+    AlertCase("SamyamaNoLeader", True, series("samyama_raft_is_leader", always(0)) + SHOP_IS_LED),
+    AlertCase(
+        "SamyamaTwoLeaders", False, series("samyama_raft_is_leader", always(1)) + SHOP_IS_LED
+    ),
     AlertCase("SamyamaNodeDown", True, series("up", always(1), from_moment(3000, 0, 1), always(1))),
     AlertCase(
         "SamyamaNodeDown", False, series("up", always(1), from_moment(LATE, 0, 1), always(1))

@@ -1,0 +1,107 @@
+"""A real Prometheus reads three nodes with two databases, and evaluates the alerts and the dashboard's queries."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+import subprocess
+from collections.abc import Iterator
+from contextlib import closing
+from typing import Any
+from urllib.parse import urlencode
+from urllib.request import urlopen
+
+import pytest
+from tests.paths import ROOT
+
+from samyama.observability import ALERTS
+from samyama.observability.dashboard import PANELS
+from samyama.testing import Cluster, wait_until
+from samyama.testing.ports import PortBlock
+
+pytestmark = [
+    pytest.mark.cluster,
+    pytest.mark.skipif(
+        not shutil.which("prometheus"), reason="not run: prometheus is not installed"
+    ),
+]
+
+TIMEOUT_S = 60
+
+
+def ask(prometheus: str, path: str) -> Any:
+    with urlopen(f"http://{prometheus}/api/v1/{path}", timeout=TIMEOUT_S) as answer:
+        return json.load(answer)["data"]
+
+
+def curves(prometheus: str, expression: str) -> list[dict[str, str]]:
+    """Returns the labels of each series. The variables of Grafana get values first."""
+    query = expression.replace("$job", "samyama").replace("$__rate_interval", "5m")
+    found = ask(prometheus, "query?" + urlencode({"query": query}))
+    return [one["metric"] for one in found["result"]]
+
+
+def has_read_all_twice(prometheus: str) -> bool:
+    try:
+        return len(curves(prometheus, "rate(samyama_raft_term[5m])")) == 3 * 2
+    except OSError:
+        return False
+
+
+@pytest.fixture(scope="module")
+def prometheus(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    """The address of Prometheus."""
+    folder = tmp_path_factory.mktemp("prometheus")
+    with Cluster(3) as cluster, closing(PortBlock(1)) as block:
+        with cluster.driver() as driver:
+            driver.execute_query("CREATE DATABASE shop WAIT", database_="system")
+            for database in ("neo4j", "shop"):
+                driver.execute_query("CREATE (:Seen)", database_=database)
+        targets = [{"targets": [node.http for node in cluster]}]
+        job = {"job_name": "samyama", "scrape_interval": "1s", "static_configs": targets}
+        settings = {
+            "rule_files": [str(ROOT / "deploy/prometheus/alerts.yml")],
+            "scrape_configs": [job],
+        }
+        (folder / "prometheus.yml").write_text(json.dumps(settings))
+        address = f"127.0.0.1:{block.ports[0]}"
+        options = ["--config.file=prometheus.yml", "--storage.tsdb.path=data", "--log.level=warn"]
+        command = ["prometheus", *options, f"--web.listen-address={address}"]
+        with subprocess.Popen(command, cwd=folder) as process:
+            try:
+                wait_until(
+                    "two samples of each node", lambda: has_read_all_twice(address), TIMEOUT_S
+                )
+                yield address
+            finally:
+                process.kill()
+
+
+def test_all_alerts_are_loaded_and_can_be_evaluated(prometheus: str) -> None:
+    rules = [rule for group in ask(prometheus, "rules")["groups"] for rule in group["rules"]]
+    assert [rule["name"] for rule in rules] == [alert.name for alert in ALERTS]
+    for rule in rules:
+        curves(prometheus, rule["query"])
+
+
+def test_a_leader_for_each_database_is_no_alarm(prometheus: str) -> None:
+    about_leaders = [alert.expression for alert in ALERTS if "raft_is_leader" in alert.expression]
+    wait_until(
+        "no alert about leaders",
+        lambda: not any(curves(prometheus, expression) for expression in about_leaders),
+        TIMEOUT_S,
+    )
+
+
+def legend_of(template: str, labels: dict[str, str]) -> str:
+    return re.sub(r"{{(\w+)}}", lambda name: labels.get(name[1], ""), template)
+
+
+def test_every_panel_has_curves_that_its_legend_tells_apart(prometheus: str) -> None:
+    for panel in PANELS:
+        legends = []
+        for expression, legend in panel.queries:
+            found = wait_until(expression, lambda e=expression: curves(prometheus, e), TIMEOUT_S)
+            legends += [legend_of(legend, labels) for labels in found]
+        assert len(set(legends)) == len(legends), (panel.title, legends)
