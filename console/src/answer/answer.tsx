@@ -9,6 +9,7 @@ import { download } from "../ui/download.ts";
 import { kept } from "../ui/kept.ts";
 import "./answer.css";
 import "./plan.css";
+import { Message } from "./message.tsx";
 import { Notices } from "./notices.tsx";
 import { type Operator, PlanView } from "./plan.tsx";
 import { describeOutcome } from "./outcome.ts";
@@ -47,7 +48,7 @@ export function AnswerView({ answer }: { answer: Answer }) {
     return (
       <div class="answer-line" role="alert">
         <p class="problem">
-          <code>{answer.problem.message}</code>
+          <Message text={answer.problem.message} />
         </p>
         <p class="quiet">{answer.problem.code}</p>
         {isUnreachable(answer.problem) && (

@@ -33,7 +33,7 @@ function rowsText({ rows, isCut }: Answer): string {
 }
 
 export function duration(ms: number): string {
-  if (ms > 0 && ms < 0.1) return `${Math.round(ms * 1000)} µs`;
+  if (ms < 1) return `${Math.round(ms * 1000)} µs`;
   if (ms < 10) return `${ms.toFixed(1)} ms`;
   if (ms < 1000) return `${Math.round(ms)} ms`;
   if (ms < 120_000) return `${(ms / 1000).toFixed(1)} s`;

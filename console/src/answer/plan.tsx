@@ -28,15 +28,26 @@ interface Step {
 interface Consensus {
   index: bigint;
   term: bigint;
-  [station: `${string}_us`]: bigint | undefined;
+  proposed_us: bigint;
+  on_disk_here_us?: bigint;
+  on_disk_of_followers_us: Record<string, bigint>;
+  on_quorum_us: bigint;
+  applied_us: bigint;
 }
 
-const STATIONS: [`${string}_us`, string][] = [
-  ["proposed_us", "proposed"],
-  ["on_disk_here_us", "on the leader's disk"],
-  ["on_quorum_us", "on the disks of a majority"],
-  ["applied_us", "applied"],
-];
+/** What happened to a write, in the order of time. */
+function stationsOf(way: Consensus): { title: string; us: number }[] {
+  const followers = Object.entries(way.on_disk_of_followers_us);
+  return [
+    { title: "proposed", us: way.proposed_us },
+    { title: "on the leader's disk", us: way.on_disk_here_us },
+    ...followers.map(([node, us]) => ({ title: `on the disk of node ${node}`, us })),
+    { title: "on the disks of a majority", us: way.on_quorum_us },
+    { title: "applied", us: way.applied_us },
+  ]
+    .flatMap(({ title, us }) => (us === undefined ? [] : [{ title, us: Number(us) }]))
+    .toSorted((a, b) => a.us - b.us);
+}
 
 function moreOf(plan: Operator): Record<string, unknown> {
   return plan.arguments ?? plan.args ?? {};
@@ -71,14 +82,13 @@ function whole(value: number): string {
 }
 
 function ConsensusLine({ way }: { way: Consensus }) {
-  const stations = STATIONS.filter(([key]) => way[key] !== undefined);
   return (
     <section class="consensus" aria-label="The way of the write">
       <h3>How the write became durable</h3>
       <ol>
-        {stations.map(([key, title]) => (
-          <li key={key}>
-            <b>{duration(Number(way[key]) / 1000)}</b> {title}
+        {stationsOf(way).map(({ title, us }) => (
+          <li key={title}>
+            <b>{duration(us / 1000)}</b> {title}
           </li>
         ))}
       </ol>
@@ -123,7 +133,7 @@ export function PlanView({ plan, hasRun }: { plan: Operator; hasRun: boolean }) 
         <tbody>
           {steps.map((step, at) => (
             <tr key={at}>
-              <td class="step" style={{ paddingLeft: `${step.depth * 18 + 10}px` }}>
+              <td class="step" style={{ "--depth": String(step.depth) }}>
                 <b>{step.name}</b> <code>{step.details}</code>
               </td>
               {hasRun && <Bar share={step.timeMs / most("timeMs")}>{duration(step.timeMs)}</Bar>}
@@ -134,7 +144,10 @@ export function PlanView({ plan, hasRun }: { plan: Operator; hasRun: boolean }) 
           ))}
         </tbody>
       </table>
-      <p class="quiet">A step gets its rows from the steps below it that are further to the right.</p>
+      <p class="quiet">
+        A step gets its rows from the steps below it that are further to the right.
+        {hasRun && " Hits are accesses to the store."}
+      </p>
     </div>
   );
 }

@@ -22,7 +22,7 @@ export function Databases({ view }: { view: ClusterView }) {
       name,
       status: copies[0]?.currentStatus ?? "",
       leader: writer?.serverID ?? undefined,
-      election: leaders.get(name),
+      election: writer && leaders.get(name),
     };
   });
   // Databases that have no leader come first.

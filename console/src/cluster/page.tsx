@@ -1,5 +1,7 @@
 /** The cluster at one look: whether it is healthy and what to do, then the facts behind the verdict. */
 import { useEffect } from "preact/hooks";
+import { database } from "../server/connection.ts";
+import { boltAddress } from "../server/settings.ts";
 import "./cluster.css";
 import { Databases, Elections } from "./databases.tsx";
 import { examine } from "./health.ts";
@@ -20,7 +22,7 @@ function Verdict({ view }: { view: ClusterView }) {
         {findings.map(({ what, remedy, level: own }) => (
           <li key={what}>
             <p class={own}>{what}</p>
-            <p>{remedy}</p>
+            <p>{remedy.split("`").map((part, at) => (at % 2 ? <code key={at}>{part}</code> : part))}</p>
           </li>
         ))}
       </ul>
@@ -45,6 +47,8 @@ export default function ClusterPage() {
         </p>
       </main>
     );
+  const answering = view.members.find((member) => !member.silence)?.bolt ?? "HOST:PORT";
+  const name = database.value ?? "neo4j";
   return (
     <main class="cluster">
       <Verdict view={view} />
@@ -64,9 +68,7 @@ export default function ClusterPage() {
           cluster runs:
         </p>
         <p>
-          <code>
-            samyama backup {view.members.find((member) => !member.silence)?.bolt ?? "ADDRESS"} --to graph.backup
-          </code>
+          <code>{`samyama backup ${boltAddress(answering)} --database ${name} --to ${name}.backup`}</code>
         </p>
       </section>
     </main>

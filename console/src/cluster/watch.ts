@@ -7,7 +7,7 @@
 import { signal } from "@preact/signals";
 import neo4j, { type Driver } from "neo4j-driver-lite";
 import { connection, openDriver } from "../server/connection.ts";
-import type { DatabaseOnNode } from "../server/databases.ts";
+import { type DatabaseOnNode, databases } from "../server/databases.ts";
 import { asProblem } from "../server/errors.ts";
 import type {
   ElectionRow,
@@ -35,7 +35,6 @@ type Known = Pick<Member, "id" | "bolt" | "voter">;
 
 const drivers = new Map<string, Driver>();
 let known: Known[] = [];
-let databases: DatabaseOnNode[] = [];
 /** The newest word of each member. */
 const members = new Map<number, Member>();
 /** Members whose answer is awaited. One that takes long does not delay what the others say. */
@@ -105,7 +104,8 @@ async function readList(): Promise<void> {
       withPatience(askNode<[MemberRow[], DatabaseOnNode[]]>(bolt, "CALL samyama.cluster()", "SHOW DATABASES YIELD *")),
     ),
   );
-  databases = found;
+  // The bar at the top shows this, too, so that it agrees with the page.
+  databases.value = found;
   // This browser may reach the node of the page by another address than the nodes use, for example through a tunnel.
   known = rows.map(({ id, bolt, voter }) => ({ id: Number(id), bolt: Number(id) === node && own ? own : bolt, voter }));
 }
@@ -117,7 +117,7 @@ async function refresh(member: Known): Promise<void> {
   asked.delete(member.id);
   const all = known.map(({ id }) => members.get(id));
   // A verdict needs a word of every member.
-  if (all.every((one) => one !== undefined)) cluster.value = { members: all, databases };
+  if (all.every((one) => one !== undefined)) cluster.value = { members: all, databases: databases.value };
 }
 
 async function look(): Promise<void> {

@@ -26,6 +26,12 @@ export function curveOf({ from, to, bend }: SceneLine): Curve {
   return { start: rim(from, control), control, end: rim(to, control), middle };
 }
 
+/** The point of a curve between its start (0) and its end (1). */
+export function pointOn({ start, control, end }: Curve, share: number): Point {
+  const [a, b, c] = [(1 - share) ** 2, 2 * share * (1 - share), share ** 2];
+  return { x: a * start.x + b * control.x + c * end.x, y: a * start.y + b * control.y + c * end.y };
+}
+
 /** The point on the rim of a node in the direction of another point. */
 function rim(node: SceneNode, towards: Point): Point {
   const length = Math.hypot(towards.x - node.x, towards.y - node.y) || 1;

@@ -157,7 +157,7 @@ export class Drawing {
     const ends = node.lines.flatMap(({ from, to }) => [from, to]);
     paint(
       context,
-      { nodes: new Set([...ends, node]), lines: node.lines, isDetailed: this.#isDetailed },
+      { nodes: new Set([...ends, node]), captioned: [node], lines: node.lines, isDetailed: this.#isDetailed },
       this.#camera,
       this.#ink,
       this.#chosen,

@@ -11,6 +11,9 @@ import {
 } from "d3-force";
 import { type LayoutQuestion, NODE_RADIUS } from "./layout_types.ts";
 
+/** So few nodes leave room for longer lines, on which long types fit. */
+const FEW_NODES = 8;
+
 /** Time between two reports of places. The page needs longer to draw a larger graph. */
 function reportEveryMs(nodes: number): number {
   return Math.max(40, nodes / 10);
@@ -38,7 +41,7 @@ onmessage = ({ data }: MessageEvent<LayoutQuestion>) => {
     .alpha(heat)
     // A large graph gets fewer steps: it stands after seconds, not after a minute.
     .alphaDecay(isLarge ? 0.1 : 0.0228)
-    .force("link", forceLink(edges).distance(isLarge ? 60 : 150))
+    .force("link", forceLink(edges).distance(isLarge ? 60 : nodes.length <= FEW_NODES ? 210 : 150))
     .force(
       "charge",
       forceManyBody()

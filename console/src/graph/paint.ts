@@ -1,7 +1,8 @@
 /** Paints a scene, or a part of it, on a canvas. */
 import type { Ink } from "./colours.ts";
-import { arrowOf, curveOf, loopOf, readableAngle } from "./curve.ts";
+import { arrowOf, curveOf, loopOf } from "./curve.ts";
 import type { SceneLine, SceneNode } from "./scene.ts";
+import { CAPTION_PIXELS, type PlacedText, TextPlacer, TYPE_PIXELS } from "./texts.ts";
 
 /** Which part of the scene is seen: the point in the middle of the canvas, and the pixels of one unit. */
 export interface Camera {
@@ -15,13 +16,14 @@ export interface Part {
   lines: Iterable<SceneLine>;
   /** Whether relationships have arrowheads and show their types. */
   isDetailed: boolean;
+  /** The nodes that get a caption, if not all do. */
+  captioned?: SceneNode[];
 }
 
 const FONT = 'system-ui, -apple-system, "Segoe UI", "DejaVu Sans", sans-serif';
 /** Below this scale, texts would cover the nodes. */
 const TEXT_SCALE_MIN = 0.3;
 const TYPE_SCALE_MIN = 0.6;
-const CAPTIONS_MAX = 400;
 /** Lines in one path. Longer paths take more time for the same lines. */
 const PATH_LINES = 500;
 
@@ -46,9 +48,21 @@ export function paint(
   context.translate(-camera.x, -camera.y);
   if (part.isDetailed) paintDetailed(context, lines, ink, chosen);
   else paintPlain(context, lines, ink, camera.scale);
-  if (camera.scale >= TYPE_SCALE_MIN && part.isDetailed) paintTypes(context, lines, ink, camera.scale);
   paintNodes(context, nodes, ink, chosen);
-  if (camera.scale >= TEXT_SCALE_MIN) paintCaptions(context, nodes, ink, camera, halfWidth / camera.scale);
+  if (camera.scale >= TEXT_SCALE_MIN) {
+    const { x, scale } = camera;
+    const placer = new TextPlacer(nodes, scale, (text) => context.measureText(text).width);
+    context.lineWidth = 4 / scale;
+    context.font = `${CAPTION_PIXELS / scale}px ${FONT}`;
+    write(
+      context,
+      placer.captions(part.captioned ?? nodes, x - halfWidth / scale, x + halfWidth / scale),
+      ink,
+      ink.text,
+    );
+    context.font = `${TYPE_PIXELS / scale}px ${FONT}`;
+    if (scale >= TYPE_SCALE_MIN && part.isDetailed) write(context, placer.types(lines), ink, ink.quiet);
+  }
   context.restore();
 }
 
@@ -113,65 +127,19 @@ function paintNodes(context: CanvasRenderingContext2D, nodes: SceneNode[], ink: 
   context.stroke();
 }
 
-/** Writes a text with a rim in the colour of the ground, so that lines behind it do not disturb. */
-function write(context: CanvasRenderingContext2D, text: string, x: number, y: number, ink: Ink, colour: string): void {
+/** Writes texts with a rim in the colour of the ground, so that lines behind them do not disturb. */
+function write(context: CanvasRenderingContext2D, texts: PlacedText[], ink: Ink, colour: string): void {
   context.strokeStyle = ink.ground;
-  context.lineJoin = "round";
-  context.strokeText(text, x, y);
   context.fillStyle = colour;
-  context.fillText(text, x, y);
-}
-
-function paintTypes(context: CanvasRenderingContext2D, lines: SceneLine[], ink: Ink, scale: number): void {
-  context.font = `${10 / scale}px ${FONT}`;
-  context.lineWidth = 4 / scale;
+  context.lineJoin = "round";
   context.textAlign = "center";
   context.textBaseline = "middle";
-  for (const line of lines) {
-    const { item, from, to } = line;
-    if (from === to) {
-      const { x, top } = loopOf(line);
-      write(context, item.type, x, top, ink, ink.quiet);
-      continue;
-    }
-    const room = Math.hypot(to.x - from.x, to.y - from.y) - from.radius - to.radius;
-    if (context.measureText(item.type).width > room) continue;
-    const { x, y } = curveOf(line).middle;
+  for (const { text, x, y, angle } of texts) {
     context.save();
     context.translate(x, y);
-    context.rotate(readableAngle(line));
-    write(context, item.type, 0, 0, ink, ink.quiet);
+    context.rotate(angle);
+    context.strokeText(text, 0, 0);
+    context.fillText(text, 0, 0);
     context.restore();
-  }
-}
-
-/**
- * Writes the captions of the largest nodes first, and leaves out those that would cover others. Captions at the sides
- * of the canvas are moved inwards. `reach` is the distance from its middle to its sides.
- */
-function paintCaptions(
-  context: CanvasRenderingContext2D,
-  nodes: SceneNode[],
-  ink: Ink,
-  { x: middle, scale }: Camera,
-  reach: number,
-): void {
-  const size = 12 / scale;
-  context.font = `${size}px ${FONT}`;
-  context.lineWidth = 4 / scale;
-  context.textAlign = "center";
-  context.textBaseline = "top";
-  const written: { x: number; y: number; width: number }[] = [];
-  for (const { caption, x, y, radius } of nodes.toSorted((a, b) => b.radius - a.radius).slice(0, CAPTIONS_MAX)) {
-    const { width } = context.measureText(caption);
-    const room = Math.max(0, reach - width / 2 - size / 3);
-    const inside = Math.min(Math.max(x, middle - room), middle + room);
-    const place = { x: inside, y: y + radius + size / 3, width };
-    const isCovering = written.some(
-      (other) => Math.abs(other.y - place.y) < size * 0.8 && Math.abs(other.x - inside) < (other.width + width) * 0.5,
-    );
-    if (isCovering) continue;
-    written.push(place);
-    write(context, caption, place.x, place.y, ink, ink.text);
   }
 }

@@ -66,6 +66,7 @@ function NodePanel({ state, node }: { state: GraphState; node: GraphNode }) {
         <button
           onClick={() => {
             drawing?.hide(node.id);
+            state.message.value = "";
             state.version.value += 1;
           }}
         >

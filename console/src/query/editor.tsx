@@ -87,7 +87,7 @@ export function Editor({ onRun }: { onRun: () => void }) {
           closeBrackets(),
           EditorView.lineWrapping,
           EditorView.contentAttributes.of({ "aria-label": "Cypher statements" }),
-          placeholder("MATCH (n) RETURN n LIMIT 25"),
+          placeholder("Type a query, such as MATCH (n) RETURN n LIMIT 25"),
           looks,
           darkness.of([]),
           cypherHighlighting,

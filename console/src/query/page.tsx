@@ -1,6 +1,7 @@
 /** The page on which statements are written and answered. */
 import { useEffect } from "preact/hooks";
 import { AnswerView } from "../answer/answer.tsx";
+import { OwnGraph } from "../lessons/own_graph.tsx";
 import { database } from "../server/connection.ts";
 import { place } from "../ui/place.ts";
 import { answers, chosen, isRunning, stop } from "./answers.ts";
@@ -45,6 +46,7 @@ export default function QueryPage() {
   const answer = answers.value[chosen.value];
   return (
     <main class="query">
+      <h1 class="unseen">Query</h1>
       <Sidebar />
       <section class="work" aria-label="Editor and answer">
         <Editor onRun={() => void runText()} />
@@ -69,7 +71,7 @@ export default function QueryPage() {
           <span class="quiet hint">{COMMAND_KEY}+Enter runs, Ctrl+Space completes</span>
         </div>
         <Statements />
-        {answer && <AnswerView key={answer.key} answer={answer} />}
+        {answer ? <AnswerView key={answer.key} answer={answer} /> : <OwnGraph />}
       </section>
     </main>
   );

@@ -14,7 +14,7 @@ function Missing({ label, key, example, statements }: Omit<MissingIndex, "key"> 
         <b>
           {label}({key})
         </b>
-        : without an index, {count(statements, "statement of late looks", "statements of late look")} at every {label}.
+        : without an index, {count(statements, "recent statement looks", "recent statements look")} at every {label}.
       </p>
       <p class="quiet">
         <code>{example}</code>
@@ -36,10 +36,10 @@ export function Advice({ schema }: { schema: Schema }) {
       <h2>What to index</h2>
       {missing.value === undefined && (
         <p class="quiet" role="status">
-          Looking at the statements of late…
+          Looking at recent statements…
         </p>
       )}
-      {missing.value?.length === 0 && <p>Nothing. The statements of late find their nodes quickly.</p>}
+      {missing.value?.length === 0 && <p>Nothing. Recent statements find their nodes quickly.</p>}
       <ul class="missing">{missing.value?.map((one) => Missing(one))}</ul>
     </section>
   );

@@ -27,7 +27,7 @@ function Picture({ schema }: { schema: Schema }) {
       class="schema-picture"
       ref={element}
       role="img"
-      aria-label="Labels and the relationships between them. The table below lists them."
+      aria-label="Labels and the relationships between them. The tables below list them."
     />
   );
 }
@@ -62,10 +62,35 @@ function Labels({ schema }: { schema: Schema }) {
   );
 }
 
+function Connections({ schema }: { schema: Schema }) {
+  if (schema.connections.length === 0) return <p class="quiet">None.</p>;
+  return (
+    <table>
+      <thead>
+        <tr>
+          <th>Pattern</th>
+          <th class="number">Count</th>
+        </tr>
+      </thead>
+      <tbody>
+        {schema.connections.map(({ pattern, relationships }) => (
+          <tr key={pattern}>
+            <td>
+              <a href={linkTo(`MATCH path = ${pattern} RETURN path LIMIT 25`)}>{pattern}</a>
+            </td>
+            <td class="number">{relationships.toLocaleString("en")}</td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}
+
 export default function SchemaPage() {
   const schema = useSignal<Schema | undefined>(undefined);
   const problem = useSignal("");
   useEffect(() => {
+    problem.value = "";
     readSchema().then(
       (read) => (schema.value = read),
       (error: unknown) => (problem.value = asProblem(error).message),
@@ -98,11 +123,16 @@ export default function SchemaPage() {
   }
   return (
     <main class="schema">
+      <h1 class="unseen">Schema</h1>
       <Picture schema={schema.value} />
       <div class="schema-facts">
         <section>
           <h2>Labels</h2>
           <Labels schema={schema.value} />
+        </section>
+        <section>
+          <h2>Relationships</h2>
+          <Connections schema={schema.value} />
         </section>
         <Advice schema={schema.value} />
       </div>

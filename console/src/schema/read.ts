@@ -1,4 +1,5 @@
 /** Reads which labels, types and indexes the chosen database has. */
+import { quoteName } from "../cypher/names.ts";
 import { collectGraph } from "../graph/collect.ts";
 import type { GraphData } from "../graph/model.ts";
 import { ask } from "../server/connection.ts";
@@ -20,6 +21,7 @@ export interface LabelFacts {
 export interface Schema {
   picture: GraphData;
   labels: LabelFacts[];
+  connections: { pattern: string; relationships: number }[];
   indexes: IndexRow[];
 }
 
@@ -29,16 +31,21 @@ export async function readSchema(): Promise<Schema> {
     ask<IndexRow>("SHOW INDEXES YIELD name, type, entityType, labelsOrTypes, properties, owningConstraint"),
   ]);
   const found = collectGraph([schema?.nodes ?? [], schema?.relationships ?? []]);
+  const labels = new Map(found.nodes.map((node) => [node.id, quoteName(node.labels[0] ?? "")]));
   return {
     picture: withCounts(found),
     labels: found.nodes.map(({ labels, properties }) => ({ name: labels[0] ?? "", nodes: Number(properties.count) })),
+    connections: found.relationships.map(({ start, type, end, properties }) => ({
+      pattern: `(:${labels.get(start)})-[:${quoteName(type)}]->(:${labels.get(end)})`,
+      relationships: Number(properties.count),
+    })),
     indexes: indexes.filter((index) => index.type !== "LOOKUP"),
   };
 }
 
 /** Writes the number of nodes below each label, and that of relationships behind each type. */
 function withCounts({ nodes, relationships }: GraphData): GraphData {
-  const counted = (name: string, count: unknown) => `${name} ${Number(count).toLocaleString("en")}`;
+  const counted = (name: string, count: unknown) => `${name} (${Number(count).toLocaleString("en")})`;
   return {
     nodes: nodes.map((node) => ({
       ...node,

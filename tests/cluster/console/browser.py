@@ -5,13 +5,18 @@ from __future__ import annotations
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 
-from playwright.sync_api import Page, ViewportSize, sync_playwright
+from playwright.sync_api import Page, ViewportSize, expect, sync_playwright
+from tests.paths import ROOT
 
+import samyama
 from samyama.testing import Node
 
-__all__ = ["CHROMIUM", "DESK", "PHONE", "Console", "open_console"]
+__all__ = ["BUILT", "CHROMIUM", "DESK", "PHONE", "PICTURES", "Console", "open_console", "open_page"]
 
+BUILT = Path(samyama.__file__).parent / "console"
+PICTURES = ROOT / "target/pictures"
 CHROMIUM = next(
     filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None
 )
@@ -29,6 +34,7 @@ _QUIET = [
 ]
 #: Machines that run tests can be slow. Nothing waits so long if it works.
 TIMEOUT_MS = 60_000
+expect.set_options(timeout=TIMEOUT_MS)
 
 
 class Console:
@@ -69,18 +75,20 @@ class Console:
 
 
 @contextmanager
-def open_console(
-    node: Node, size: ViewportSize = DESK, *, is_dark: bool = False
-) -> Iterator[Console]:
+def open_page() -> Iterator[Page]:
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=CHROMIUM, args=_QUIET)
         try:
-            page = browser.new_page(
-                viewport=size, color_scheme="dark" if is_dark else "light", locale="en-GB"
-            )
+            page = browser.new_page(viewport=DESK, color_scheme="light", locale="en-GB")
             page.set_default_timeout(TIMEOUT_MS)
-            console = Console(page, node)
-            page.goto(console.address)
-            yield console
+            yield page
         finally:
             browser.close()
+
+
+@contextmanager
+def open_console(node: Node) -> Iterator[Console]:
+    with open_page() as page:
+        console = Console(page, node)
+        page.goto(console.address)
+        yield console

@@ -6,66 +6,101 @@
 from __future__ import annotations
 
 import sys
-from pathlib import Path
+from collections.abc import Iterator
 
-from playwright.sync_api import expect
-from tests.cluster.console.browser import CHROMIUM, DESK, PHONE, Console, open_console
+from playwright.sync_api import Page, ViewportSize, expect
+from tests.cluster.console.browser import CHROMIUM, DESK, PHONE, PICTURES, Console, open_console
 from tests.paths import ROOT
 
 from samyama.testing import Cluster
 
 TUTORIAL = ROOT / "docs/tutorial/pictures"
-ALL = ROOT / "target/pictures"
+IN_TUTORIAL = ("graph", "plan", "cluster")
 #: Narrower than a desk, so that the texts can be read in a document.
-DOCUMENT = {"width": 1280, "height": 860}
+DOCUMENT: ViewportSize = {"width": 1280, "height": 860}
 PROFILE = """PROFILE MATCH (a:Person)-[:KNOWS]-(friend)-[:KNOWS]-(other)
 RETURN a.name AS name, count(DISTINCT other) AS others ORDER BY others DESC LIMIT 3"""
+AFTER_FRAMES = (
+    "async () => { for (let i = 0; i < 4; i++) await new Promise(requestAnimationFrame) }"
+)
 
 
-def tour(console: Console, folder: Path, suffix: str = "") -> None:
-    """Goes through all pages, and takes a picture of each."""
+def queries(console: Console) -> Iterator[str]:
+    """Goes through the pages Query and Schema, and yields a name whenever there is something to see."""
     page = console.page
-
-    def take(name: str) -> None:
-        page.evaluate("scrollTo(0, 0)")
-        page.screenshot(path=folder / f"{name}{suffix}.png", full_page=suffix.startswith("-400"))
-
     load = page.get_by_role("button", name="Load the example")
-    page.get_by_text("What is in the graph?").or_(load).first.wait_for()
-    if load.is_visible():
-        take("first")
-        load.click()
-    else:
-        page.get_by_text("What is in the graph?").click()
+    load.wait_for()
+    yield "first"
+    load.click()
     page.locator("[data-stands-after]").wait_for()
-    take("graph")
+    yield "graph"
+    page.get_by_label("Find a node").fill("Ada")
+    page.get_by_role("button", name="Ada Lovelace").click()
+    yield "node"
+    console.run("MATCH (p:Person)-[:KNOWS]-(f) RETURN p.name, p.born, collect(f.name) AS friends")
+    page.get_by_role("columnheader", name="friends").wait_for()
+    yield "table"
+    console.run("MATCH (p:Person) WHERE p.born < 1800 RETURN p.name, q.born")
+    page.get_by_role("alert").wait_for()
+    yield "mistake"
     console.run(PROFILE)
     page.get_by_role("region", name="Plan").wait_for()
-    take("plan")
+    yield "plan"
+    console.run("PROFILE MATCH (p:Person {name: 'Ada Lovelace'}) SET p.died = 1852")
+    page.get_by_text("on the disks of a majority").wait_for()
+    yield "write"
     page.get_by_role("link", name="Schema").click()
     page.locator("[data-stands-after]").wait_for()
-    take("schema")
+    yield "schema"
+
+
+def failures(console: Console, cluster: Cluster) -> Iterator[str]:
+    """The same for the page Cluster, while one node after the other dies."""
+    page = console.page
     page.get_by_role("link", name="Cluster").click()
     expect(page.get_by_role("heading", name="Healthy")).to_be_visible()
-    take("cluster")
+    yield "cluster"
+    first = cluster.leader()
+    first.kill()
+    second = cluster.wait_for_leader(other_than=first.id)
+    with cluster.driver(second) as driver, driver.session() as session:
+        session.begin_transaction().run("MATCH (p:Person) RETURN p").consume()
+        page.get_by_role("button", name="End").wait_for()
+        page.get_by_role("heading", name="It works, but look at this").wait_for()
+        yield "one-down"
+    second.kill()
+    page.get_by_role("heading", name="Something does not work").wait_for()
+    yield "two-down"
+
+
+def settle(page: Page) -> None:
+    page.evaluate("scrollTo(0, 0)")
+    page.evaluate(AFTER_FRAMES)
+    page.locator("div:has(> canvas):not([data-stands-after])").wait_for(state="detached")
+
+
+def take(page: Page, name: str) -> None:
+    if name in IN_TUTORIAL:
+        page.set_viewport_size(DOCUMENT)
+        settle(page)
+        page.screenshot(path=TUTORIAL / f"{name}.png")
+    for size in (PHONE, DESK):
+        page.set_viewport_size(size)
+        for colours in ("dark", "light"):
+            page.emulate_media(color_scheme=colours)
+            settle(page)
+            page.screenshot(path=PICTURES / f"{name}-{size['width']}-{colours}.png", full_page=True)
 
 
 def main() -> int:
     if CHROMIUM is None:
         print("Chromium is needed. Debian: apt-get install chromium")
         return 1
-    TUTORIAL.mkdir(exist_ok=True)
-    ALL.mkdir(parents=True, exist_ok=True)
-    with Cluster(3) as cluster:
-        with open_console(cluster.leader(), DOCUMENT) as console:
-            tour(console, TUTORIAL)
-        for size in (DESK, PHONE):
-            for is_dark in (False, True):
-                with open_console(cluster.leader(), size, is_dark=is_dark) as console:
-                    tour(console, ALL, f"-{size['width']}{'-dark' * is_dark}")
-    for name in ("first", "schema"):
-        (TUTORIAL / f"{name}.png").unlink(missing_ok=True)
-    print(f"Pictures of the tutorial: {TUTORIAL}; of all pages, to look at: {ALL}")
+    with Cluster(3) as cluster, open_console(cluster.leader()) as console:
+        for tour in (queries(console), failures(console, cluster)):
+            for name in tour:
+                take(console.page, name)
+    print(f"Pictures of the tutorial: {TUTORIAL}; of all pages, to look at: {PICTURES}")
     return 0
 
 

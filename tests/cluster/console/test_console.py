@@ -10,24 +10,21 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from neo4j.exceptions import Neo4jError
 from playwright.sync_api import expect
-from tests.cluster.console.browser import CHROMIUM, TIMEOUT_MS, Console, open_console
+from tests.cluster.console.browser import BUILT, CHROMIUM, Console, open_console
 from tests.paths import ROOT
 
-import samyama
 from samyama.testing import Cluster, wait_until
 
 pytestmark = pytest.mark.cluster
-
-BUILT = Path(samyama.__file__).parent / "console" / "index.html"
-expect.set_options(timeout=TIMEOUT_MS)
 
 
 @pytest.fixture(scope="module", autouse=True)
 def _needs() -> None:
     if CHROMIUM is None:
         pytest.skip("there is no Chromium on this machine")
-    if not BUILT.exists():
+    if not (BUILT / "index.html").exists():
         pytest.skip("the console was not built: `make console` says why")
 
 
@@ -47,7 +44,7 @@ def console(cluster: Cluster) -> Iterator[Console]:
         assert console.faults == []
 
 
-def test_a_first_password_lets_in_and_is_changed() -> None:
+def test_a_newcomer_changes_the_first_password_and_draws_a_graph() -> None:
     with Cluster(1, settings={"security": {"authentication": "on"}}) as cluster:
         node = cluster.nodes[0]
         told = wait_until(
@@ -65,6 +62,9 @@ def test_a_first_password_lets_in_and_is_changed() -> None:
             expect(page.get_by_text("led by this node (1)")).to_be_visible()
             page.get_by_role("button", name="Sign out neo4j").click()
             console.sign_in("neo4j", "a password to remember")
+            page.get_by_role("button", name="Begin a graph of your own").click()
+            page.get_by_role("button", name="Run", exact=True).click()
+            expect(page.get_by_text("2 nodes, 1 relationship")).to_be_visible()
             assert console.faults == []
 
 
@@ -112,11 +112,77 @@ def test_a_plan_says_where_the_time_goes(console: Console) -> None:
     expect(page.get_by_role("region", name="Plan")).to_contain_text("of the time")
     console.run("PROFILE CREATE (:Note)")
     expect(page.get_by_role("region", name="Plan")).to_contain_text("on the disks of a majority")
+    expect(page.get_by_role("region", name="Plan")).to_contain_text("on the disk of node")
 
 
 def test_a_mistake_is_underlined_at_its_place(console: Console) -> None:
     console.write("MATCH (n) RETRN n")
     expect(console.page.locator(".cm-lintRange-error")).to_have_text("RETRN")
+    console.page.keyboard.press("ControlOrMeta+Enter")
+    expect(console.page.get_by_role("alert").locator("mark")).to_have_text("RETRN")
+
+
+@pytest.mark.parametrize(
+    ("typed", "offered"),
+    [
+        ("MATCH (n:Mach", "Machine"),
+        ("MATCH ()-[:WRO", "WROTE"),
+        ("MATCH (n) RETURN n.bor", "born"),
+        ("RETURN toUpp", "toUpper"),
+        ("CALL db.lab", "labels"),
+    ],
+)
+def test_the_editor_completes_names(console: Console, typed: str, offered: str) -> None:
+    console.write(typed)
+    console.page.keyboard.press("Control+Space")
+    expect(console.page.get_by_role("listbox")).to_contain_text(offered)
+    console.page.keyboard.press("Escape")
+
+
+def test_queries_are_kept_and_a_link_brings_one(console: Console) -> None:
+    page = console.page
+    editor = page.get_by_label("Cypher statements")
+    console.run("RETURN 'kept'")
+    expect(page.get_by_role("cell")).to_have_text(["kept"])
+    page.once("dialog", lambda dialog: dialog.accept("Mine"))
+    page.get_by_role("button", name="Save").click()
+    # This is the address that `:graph` opens in the shell.
+    page.goto(f"{console.address}console/#query=RETURN+2&database=neo4j")
+    page.reload()
+    expect(editor).to_have_text("RETURN 2")
+    for section, entry in (("Saved queries", "Mine"), ("History", "RETURN 'kept'")):
+        console.write("RETURN 3")
+        page.get_by_text(section, exact=True).click()
+        page.get_by_role("button", name=entry, exact=True).click()
+        expect(editor).to_have_text("RETURN 'kept'")
+        page.get_by_text(section, exact=True).click()
+
+
+def test_a_node_is_chosen_fixed_and_hidden_without_a_mouse(console: Console) -> None:
+    page = console.page
+    console.run("MATCH (m:Machine) RETURN m")
+    page.get_by_label("Find a node").fill("Difference")
+    page.get_by_role("button", name="Difference Engine").wait_for()
+    page.keyboard.press("Tab")
+    page.keyboard.press("Enter")
+    page.get_by_role("button", name="Fix").press("Enter")
+    expect(page.get_by_role("button", name="Let move")).to_be_focused()
+    page.keyboard.press("Tab")
+    page.keyboard.press("Enter")
+    expect(page.get_by_text("1 node, 0 relationships")).to_be_visible()
+
+
+def test_the_schema_has_counts_and_says_what_to_index(console: Console) -> None:
+    page = console.page
+    console.run(
+        "UNWIND range(1, 1000) AS i CREATE (:Part {no: i}); MATCH (p:Part {no: 7}) RETURN p.no"
+    )
+    expect(page.get_by_role("cell")).to_have_text(["7"])
+    page.get_by_role("link", name="Schema").click()
+    expect(page.get_by_role("row", name="(:Person)-[:WROTE]->(:Text) 3")).to_be_visible()
+    page.get_by_role("link", name="CREATE INDEX FOR (n:Part) ON (n.no)").click()
+    page.get_by_role("button", name="Run", exact=True).click()
+    expect(page.get_by_text("1 index added")).to_be_visible()
 
 
 def test_several_statements_use_parameters(console: Console) -> None:
@@ -136,6 +202,24 @@ def test_a_statement_that_runs_for_long_can_be_ended(console: Console) -> None:
     expect(page.get_by_role("alert")).to_contain_text("terminated", ignore_case=True)
 
 
+def test_the_cluster_page_ends_a_transaction_on_any_node(
+    cluster: Cluster, console: Console
+) -> None:
+    page = console.page
+    page.get_by_role("link", name="Cluster").click()
+    with (
+        cluster.driver(cluster.followers()[-1]) as driver,
+        driver.session(default_access_mode="READ") as session,
+    ):
+        transaction = session.begin_transaction()
+        transaction.run("RETURN 'forgotten'").consume()
+        end = page.get_by_role("listitem").filter(has_text="forgotten").get_by_role("button")
+        end.click()
+        expect(end).to_have_count(0)
+        with pytest.raises(Neo4jError, match=r"(?i)terminated"):
+            transaction.run("RETURN 1").consume()
+
+
 def test_the_cluster_page_sees_a_leader_die_and_another_appear(
     cluster: Cluster, console: Console
 ) -> None:
@@ -151,6 +235,18 @@ def test_the_cluster_page_sees_a_leader_die_and_another_appear(
     expect(page.get_by_role("heading", name="It works, but look at this")).to_be_visible()
     leader.restart()
     expect(page.get_by_role("heading", name="Healthy")).to_be_visible()
+
+
+def test_statements_run_in_the_chosen_database(console: Console) -> None:
+    page = console.page
+    page.get_by_role("link", name="Query").click()
+    console.run("CREATE DATABASE shop WAIT; RETURN 'made'")
+    expect(page.get_by_role("cell")).to_have_text(["made"])
+    choice = page.get_by_label("Database", exact=True)
+    choice.focus()
+    choice.select_option("shop")
+    console.run("MATCH (n) RETURN count(n)")
+    expect(page.get_by_role("cell")).to_have_text(["0"])
 
 
 #: Draws a graph and a plan as a notebook does, and returns what was there before and after their removal.

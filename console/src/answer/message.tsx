@@ -1,0 +1,16 @@
+/** The message of an error. The server points at a place with ^ in a line of its own, which is wrong once lines wrap. */
+export function Message({ text }: { text: string }) {
+  const [, head, line, indent, tail] = /^([^]*\n)(.*)\n( *)\^+(\n[^]*)?$/.exec(text) ?? [];
+  if (line === undefined || indent === undefined) return <code>{text}</code>;
+  const letters = [...line];
+  const [, word, rest] = /^([\p{L}\p{N}_]+|.?)(.*)/u.exec(letters.slice(indent.length).join("")) ?? [];
+  return (
+    <code>
+      {head}
+      {letters.slice(0, indent.length).join("")}
+      <mark>{word}</mark>
+      {rest}
+      {tail}
+    </code>
+  );
+}

@@ -1,0 +1,18 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { SceneNode } from "../src/graph/scene.ts";
+import { TextPlacer } from "../src/graph/texts.ts";
+
+/** The side of a node at (0, 0) on which its caption stands, if there are other nodes at these places. */
+function side(...others: [number, number][]): number[] | undefined {
+  const nodes = [[0, 0], ...others].map(([x, y]) => ({ x, y, radius: 20, caption: "Ada" }) as SceneNode);
+  const [placed] = new TextPlacer(nodes, 1, () => 40).captions(nodes.slice(0, 1), -500, 500);
+  return placed && [Math.sign(placed.x), Math.sign(placed.y)];
+}
+
+test("a caption takes a side on which it covers no node, or is left out", () => {
+  assert.deepEqual(side(), [0, 1]);
+  assert.deepEqual(side([0, 45]), [0, -1]);
+  assert.deepEqual(side([0, 45], [0, -45]), [1, 0]);
+  assert.equal(side([0, 45], [0, -45], [50, 0], [-50, 0]), undefined);
+});
