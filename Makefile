@@ -87,12 +87,12 @@ SHIPPED := $(CURDIR)/target/shipped
 # Installs the engine that is shipped, beside the one for tests.
 shipped: $(VENV)/.dev wheel
 	@rm -rf $(SHIPPED)
-	@$(PIP) install --quiet --no-deps --target $(SHIPPED) "$$(ls -t dist/*.whl | head -1)"
+	@$(PIP) --quiet --no-deps --target $(SHIPPED) "$$(ls -t dist/*.whl | head -1)"
 
 bench-etcd: shipped ## long: the same loads against three nodes of Samyama and three of etcd, and the first design's promises; needs Go
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python tools/bench_etcd.py
 
-bench: shipped ## long: the benchmark set with the engine that is shipped: fsync on, the disk's own floor beside every durable figure; what security costs; BENCH_JSON
+bench: shipped ## long: the benchmark set with the engine that is shipped: fsync on, every time as a ratio to a yardstick of the same run; what security costs; BENCH_JSON
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m samyama bench suite --json $(BENCH_JSON)
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m samyama bench security
 
@@ -163,6 +163,9 @@ docs: build ## the documents for users: every block is run, every generated page
 
 pictures: build ## the pictures of the console in docs/tutorial, and others to look at in target/pictures (needs Chromium)
 	@$(BIN)/python -m tests.cluster.console.pictures
+
+bench-console: build ## the console: time and size of a first visit; 5,000 nodes until they stand, and while they are dragged (needs Chromium)
+	@$(BIN)/python -m tests.cluster.console.measure
 
 # Debian: apt-get install librocksdb-dev libclang-dev. The engine in .venv has RocksDB afterwards, until the next `make build`.
 test-rocksdb: setup ## the log in RocksDB: openraft's suite, kills, moving a log there and back; needs librocksdb-dev and libclang-dev

@@ -1,5 +1,5 @@
 //! Measures how much memory nodes and relationships take, how fast effects are applied, and how long it takes
-//! to count paths of three relationships.
+//! to count paths of three relationships. The same count in a plain array is the yardstick for that time.
 //!
 //! Run it with the number of nodes and the number of relationships per node:
 //! `cargo run --release --example load -- 1000000 10`.
@@ -35,10 +35,8 @@ fn main() {
         start.elapsed().as_nanos() as f64 / nodes as f64,
         (after_nodes - empty) as f64 / nodes as f64
     );
-    let (start, count, mut seed) = (Instant::now(), nodes * degree, 1_u64);
-    for id in 0..count {
-        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        let (a, b) = ((seed >> 33) % nodes, (seed >> 13) % nodes);
+    let (start, count) = (Instant::now(), nodes * degree);
+    for (id, (a, b)) in (0..count).zip(random_ends(nodes)) {
         let effect = Effect::CreateRelationship {
             id: RelationshipId(id),
             start: NodeId(a),
@@ -68,6 +66,34 @@ fn main() {
         start.elapsed().as_micros() as f64 / rounds as f64,
         paths / rounds
     );
+    assert_eq!(count_in_array(nodes, count, rounds), paths, "the store and the array have the same graph");
+}
+
+/// The start and the end of each relationship. They are the same in every run.
+fn random_ends(nodes: u64) -> impl Iterator<Item = (u64, u64)> {
+    let mut seed = 1_u64;
+    std::iter::repeat_with(move || {
+        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        ((seed >> 33) % nodes, (seed >> 13) % nodes)
+    })
+}
+
+/// Counts the same paths in one array of all neighbours, sorted by node. Prints the time, and returns the count.
+fn count_in_array(nodes: u64, relationships: u64, rounds: u64) -> u64 {
+    let mut ends: Vec<_> = random_ends(nodes).take(relationships as usize).collect();
+    ends.sort_unstable();
+    let firsts: Vec<_> = (0..=nodes).map(|node| ends.partition_point(|&(start, _)| start < node)).collect();
+    let neighbours: Vec<_> = ends.iter().map(|&(_, end)| end as usize).collect();
+    let of = |node: usize| &neighbours[firsts[node]..firsts[node + 1]];
+    let (start, mut paths) = (Instant::now(), 0);
+    for round in 0..rounds {
+        for &one in of((round * 7919 % nodes) as usize) {
+            paths += of(one).iter().map(|&two| of(two).len() as u64).sum::<u64>();
+        }
+    }
+    let paths = std::hint::black_box(paths);
+    println!("plain array: {:.3} us", start.elapsed().as_micros() as f64 / rounds as f64);
+    paths
 }
 
 fn apply(draft: &mut Draft, effect: &Effect) {

@@ -1,6 +1,12 @@
-"""The figures of a release on two cores that the load generator shares: the value required and the value aimed for."""
+"""The figures of a release: the ratio that each has to reach, and the ratio that it aims for.
+
+The same program is several times as fast on one machine as on another. So the time of an operation
+is divided by the time of a yardstick (``yardsticks.py``) from the same run. Less is always better.
+"""
 
 from __future__ import annotations
+
+from collections.abc import Mapping
 
 import msgspec
 
@@ -8,39 +14,45 @@ __all__ = ["FIGURES", "Figure"]
 
 
 class Figure(msgspec.Struct, frozen=True):
-    """One figure. ``floor`` must be reached, ``goal`` is aimed for."""
+    """One figure. Its ratio must be at most ``floor``, and ``goal`` is aimed for."""
 
     name: str
     title: str
     unit: str
+    #: How many of each yardstick one operation is compared with. A size has none.
+    yardstick: dict[str, float]
     floor: float
     goal: float
-    higher_is_better: bool
 
-    def reaches(self, value: float, bar: float) -> bool:
-        return value >= bar if self.higher_is_better else value <= bar
+    def ratio(self, value: float, yardsticks_us: Mapping[str, float]) -> float:
+        """Return how many times as long as its yardstick one operation takes. A size is returned as it is."""
+        if not self.yardstick:
+            return value
+        if self.unit == "/s":
+            operation_us = 1e6 / value if value else float("inf")
+        else:
+            operation_us = value * {"us": 1, "ms": 1000}[self.unit]
+        return operation_us / sum(
+            count * yardsticks_us[name] for name, count in self.yardstick.items()
+        )
 
 
-def _rate(name: str, title: str, floor: float, goal: float) -> Figure:
-    return Figure(name, title, "/s", floor, goal, True)
+# A single write needs a flush, an echo to the leader and one to a follower. Writes that are under
+# way together share their flush.
+# fmt: off
+_TABLE = (
+    #      name                  title                                           unit  yardstick                       floor goal
+    Figure("write_p50_1x1",      "three nodes, CREATE, one client, P50",         "ms", {"flush": 1, "echo": 2},        8,    3.5),
+    Figure("writes_64x1",        "three nodes, CREATE, 64 connections",          "/s", {"flush": 1 / 64, "echo": 1},   7,    3.5),
+    Figure("writes_64x16",       "three nodes, CREATE, 64 connections x 16",     "/s", {"flush": 1 / 1024, "echo": 1}, 3.5,  1.5),
+    Figure("reads_64x1",         "one node, point read, 64 connections",         "/s", {"echo": 1},                    3,    1.5),
+    Figure("reads_64x16",        "one node, point read, 64 connections x 16",    "/s", {"echo": 1},                    0.9,  0.35),
+    Figure("count_3_hops",       "3-hop count in the engine, a thousand paths",  "us", {"array": 1},                   6,    1.5),
+    Figure("relationship_bytes", "memory of a relationship without properties",  "B",  {},                             48,   28),
+    Figure("embedded_read",      "embedded point read from Python, plan cached", "us", {"sqlite": 1},                  12,   1.5),
+    Figure("plan_hit",           "plan of a cached query found",                 "us", {"sqlite": 1},                  0.1,  0.03),
+    Figure("plan_miss",          "five clauses compiled in Python",              "ms", {"sqlite": 1},                  750,  300),
+)
+# fmt: on
 
-
-def _least(name: str, title: str, unit: str, floor: float, goal: float) -> Figure:
-    return Figure(name, title, unit, floor, goal, False)
-
-
-FIGURES = {
-    figure.name: figure
-    for figure in (
-        _rate("writes_64x1", "three nodes, CREATE, 64 connections", 20_000, 40_000),
-        _rate("writes_64x16", "three nodes, CREATE, 64 connections x 16", 50_000, 120_000),
-        _least("write_p50_1x1", "three nodes, CREATE, one client, P50", "ms", 0.8, 0.42),
-        _rate("reads_64x1", "one node, point read, 64 connections", 60_000, 120_000),
-        _rate("reads_64x16", "one node, point read, 64 connections x 16", 200_000, 500_000),
-        _least("count_3_hops", "3-hop count in the engine, a thousand paths", "us", 30, 6),
-        _least("relationship_bytes", "memory of a relationship without properties", "B", 48, 32),
-        _least("plan_hit", "plan of a cached query found", "us", 1, 0.3),
-        _least("plan_miss", "five clauses compiled in Python", "ms", 1.5, 0.6),
-        _least("embedded_read", "embedded point read from Python, plan cached", "us", 100, 3.3),
-    )
-}
+FIGURES = {figure.name: figure for figure in _TABLE}

@@ -19,6 +19,7 @@ from samyama.bench.cpu import cpu_seconds
 from samyama.bench.disk import SyncFloor, sync_floor
 from samyama.bench.goals import FIGURES, Figure
 from samyama.bench.load import Generator, Load, Random, Report, Sequence, TextBytes, run_load
+from samyama.bench.yardsticks import echo_us, median_us, sqlite_read_us
 from samyama.testing import Cluster
 
 __all__ = ["Measured", "Suite", "machine", "measure"]
@@ -41,6 +42,10 @@ class Measured(msgspec.Struct, frozen=True, kw_only=True):
 
     name: str
     value: float
+    #: The times of the yardsticks, measured right before or after this figure.
+    yardsticks_us: dict[str, float]
+    #: What ``floor`` and ``goal`` apply to. See ``Figure.ratio``.
+    ratio: float
     floor: float
     goal: float
     reached: bool
@@ -93,13 +98,20 @@ def measure(directory: Path, duration_ms: int, told: Callable[[Measured], None])
 
 
 def _judge(
-    name: str, value: float, report: Report | None = None, cpu_us: dict[str, float] | None = None
+    name: str,
+    value: float,
+    yardsticks_us: dict[str, float],
+    report: Report | None = None,
+    cpu_us: dict[str, float] | None = None,
 ) -> Measured:
     figure: Figure = FIGURES[name]
-    reached = figure.reaches(value, figure.floor) and (report is None or not report.errors)
+    ratio = figure.ratio(value, yardsticks_us)
+    reached = ratio <= figure.floor and (report is None or not report.errors)
     return Measured(
         name=name,
         value=value,
+        yardsticks_us=yardsticks_us,
+        ratio=ratio,
         floor=figure.floor,
         goal=figure.goal,
         reached=reached,
@@ -136,6 +148,7 @@ def _writes(directory: Path, duration_ms: int) -> Iterator[Measured]:
         "name": TextBytes(PAYLOAD_BYTES),
         "age": Random(18, 90),
     }
+    yardsticks_us = {"flush": sync_floor(directory).p50_us, "echo": echo_us()}
     with Cluster(3, directory=directory / "writes") as cluster:
         leader = cluster.leader()
 
@@ -153,13 +166,14 @@ def _writes(directory: Path, duration_ms: int) -> Iterator[Measured]:
             )
 
         report, cpu_us = load(1, 1)
-        yield _judge("write_p50_1x1", report.latency.p50_us / 1000, report, cpu_us)
+        yield _judge("write_p50_1x1", report.latency.p50_us / 1000, yardsticks_us, report, cpu_us)
         for name, depth in (("writes_64x1", 1), ("writes_64x16", 16)):
             report, cpu_us = load(64, depth)
-            yield _judge(name, report.per_s, report, cpu_us)
+            yield _judge(name, report.per_s, yardsticks_us, report, cpu_us)
 
 
 def _reads(directory: Path, duration_ms: int) -> Iterator[Measured]:
+    yardsticks_us = {"echo": echo_us()}
     with Cluster(1, directory=directory / "reads") as cluster:
         leader = cluster.leader()
         once = Load(
@@ -187,7 +201,7 @@ def _reads(directory: Path, duration_ms: int) -> Iterator[Measured]:
                     duration_ms=duration_ms,
                 ),
             )
-            yield _judge(name, report.per_s, report, cpu_us)
+            yield _judge(name, report.per_s, yardsticks_us, report, cpu_us)
 
 
 def _must_succeed(load: Load) -> None:
@@ -201,11 +215,12 @@ def _engine() -> Iterator[Measured]:
 
     Yields nothing if there is no checkout of the sources or no cargo.
     """
-    checkout = Path(__file__).resolve().parents[3]
-    if (
-        not (checkout / "crates" / "graph" / "examples" / "load.rs").exists()
-        or shutil.which("cargo") is None
-    ):
+    # `make bench` installs the package into a folder below `target`, so the depth varies.
+    example = "crates/graph/examples/load.rs"
+    checkout = next(
+        (up for up in Path(__file__).resolve().parents if (up / example).exists()), None
+    )
+    if checkout is None or shutil.which("cargo") is None:
         return
     command = [
         "cargo",
@@ -223,27 +238,26 @@ def _engine() -> Iterator[Measured]:
     text = subprocess.run(command, cwd=checkout, capture_output=True, text=True, check=True).stdout
     relationship = re.search(r"relationships: .* ([\d.]+) bytes each", text)
     count = re.search(r"3-hop count: ([\d.]+) us", text)
+    array = re.search(r"plain array: ([\d.]+) us", text)
+    assert array is not None, text
     assert relationship is not None, text
     assert count is not None, text
-    yield _judge("count_3_hops", float(count[1]))
-    yield _judge("relationship_bytes", float(relationship[1]))
+    yield _judge("count_3_hops", float(count[1]), {"array": float(array[1])})
+    yield _judge("relationship_bytes", float(relationship[1]), {})
 
 
 def _embedded() -> Iterator[Measured]:
     with samyama.open() as db:
         db.execute(INDEX).consume()
         db.execute(NODES, name="x" * PAYLOAD_BYTES).consume()
-        took = []
-        for id in range(20_000):
-            before = time.perf_counter()
-            db.execute(POINT_READ, id=id).consume()
-            took.append(time.perf_counter() - before)
-        yield _judge("embedded_read", statistics.median(took) * 1e6)
+        yardsticks_us = {"sqlite": sqlite_read_us(READ_NODES, "x" * PAYLOAD_BYTES)}
+        read_us = median_us(lambda id: db.execute(POINT_READ, id=id).consume())
+        yield _judge("embedded_read", read_us, yardsticks_us)
         rounds = [db._node.plan_hit_ns(POINT_READ, {"id": 1}, 10_000) for _ in range(25)]
-        yield _judge("plan_hit", statistics.median(ns for ns in rounds if ns is not None) / 1000)
-        took = []
-        for number in range(200):
-            before = time.perf_counter()
-            db.execute(FIVE_CLAUSES.replace("other", f"other{number}")).consume()
-            took.append(time.perf_counter() - before)
-        yield _judge("plan_miss", statistics.median(took) * 1e3)
+        hit_ns = statistics.median(ns for ns in rounds if ns is not None)
+        yield _judge("plan_hit", hit_ns / 1000, yardsticks_us)
+        miss_us = median_us(
+            lambda number: db.execute(FIVE_CLAUSES.replace("other", f"other{number}")).consume(),
+            200,
+        )
+        yield _judge("plan_miss", miss_us / 1000, yardsticks_us)

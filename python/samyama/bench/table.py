@@ -9,6 +9,7 @@ from samyama.bench.disk import SyncFloor
 from samyama.bench.goals import FIGURES
 from samyama.bench.load import Report
 from samyama.bench.suite import Suite
+from samyama.bench.yardsticks import YARDSTICKS
 
 __all__ = ["print_report", "print_suite"]
 
@@ -43,10 +44,15 @@ def print_report(console: Console, report: Report) -> None:
 
 def print_suite(console: Console, suite: Suite) -> None:
     """Print all figures with their floors and goals."""
-    table = Table(title="Figures of a release")
+    table = Table(
+        title="Figures of a release",
+        caption="A ratio is the time of one operation divided by that of its yardstick. It must not exceed the floor.",
+    )
     for column in (
         "figure",
         "measured",
+        "yardstick",
+        "ratio",
         "floor",
         "goal",
         "",
@@ -56,12 +62,14 @@ def print_suite(console: Console, suite: Suite) -> None:
         table.add_column(column, justify="left" if column == "figure" else "right")
     for one in suite.measured:
         figure = FIGURES[one.name]
-        reached = figure.reaches(one.value, one.goal) and one.reached
+        reached = one.ratio <= one.goal and one.reached
         verdict = "goal met" if reached else "floor met" if one.reached else "[bold red]MISSED"
         latency = one.report.latency if one.report else None
         table.add_row(
             figure.title,
             f"{_number(one.value)} {figure.unit}",
+            " + ".join(_part(name, count) for name, count in figure.yardstick.items()),
+            _number(one.ratio) if figure.yardstick else "",
             _number(one.floor),
             _number(one.goal),
             verdict,
@@ -69,8 +77,19 @@ def print_suite(console: Console, suite: Suite) -> None:
             f"{sum(one.cpu_us.values()):.1f}" if one.cpu_us else "",
         )
     console.print(table)
+    for name, meaning in YARDSTICKS.items():
+        times = [one.yardsticks_us[name] for one in suite.measured if name in one.yardsticks_us]
+        if times:
+            shown = ", then ".join(map(_number, dict.fromkeys(times)))
+            console.print(f"{name}: {meaning}: {shown} us", highlight=False)
     for when, floor in (("before", suite.sync_floor_before), ("after", suite.sync_floor_after)):
         console.print(f"This disk makes 4 KiB durable, {when}: {_floor(floor)}", highlight=False)
+
+
+def _part(name: str, count: float) -> str:
+    if count < 1:
+        return f"{name}/{1 / count:g}"
+    return name if count == 1 else f"{count:g} {name}"
 
 
 def _floor(floor: SyncFloor) -> str:

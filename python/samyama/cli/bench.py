@@ -155,7 +155,7 @@ def suite(seconds: float, directory: Path | None, json_file: Path | None) -> Non
 
     with tempfile.TemporaryDirectory(prefix="samyama-bench-", dir=directory) as place:
         done = measure(Path(place), round(seconds * 1000), told)
-    console = Console() if sys.stdout.isatty() else Console(width=140)
+    console = Console() if sys.stdout.isatty() else Console(width=170)
     print_suite(console, done)
     if json_file is not None:
         json_file.write_bytes(msgspec.json.format(msgspec.json.encode(done)))

@@ -19,6 +19,8 @@ from samyama.bench.partitions import (
     measure_partitions,
     seconds_on,
 )
+from samyama.bench.suite import _judge
+from samyama.bench.yardsticks import YARDSTICKS, echo_us, sqlite_read_us
 from samyama.cli.bench import run
 from samyama.testing import Cluster
 
@@ -113,12 +115,23 @@ def test_a_wrong_load_is_refused_in_words(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == [], "nothing stays behind"
 
 
-def test_floors_are_judged_the_right_way_round() -> None:
-    writes, latency = FIGURES["writes_64x1"], FIGURES["write_p50_1x1"]
-    assert writes.reaches(writes.floor, writes.floor)
-    assert not writes.reaches(writes.floor - 1, writes.floor)
-    assert latency.reaches(latency.floor, latency.floor)
-    assert not latency.reaches(latency.floor + 0.01, latency.floor)
-    assert all(figure.reaches(figure.goal, figure.floor) for figure in FIGURES.values()), (
-        "a goal lies behind its floor"
-    )
+def test_a_ratio_is_the_time_of_one_operation_over_its_yardstick() -> None:
+    assert FIGURES["writes_64x1"].ratio(20_000, {"flush": 128, "echo": 8}) == 50 / (2 + 8)
+    assert FIGURES["write_p50_1x1"].ratio(0.6, {"flush": 100, "echo": 10}) == 600 / (100 + 20)
+    assert FIGURES["relationship_bytes"].ratio(38, {}) == 38
+    for figure in FIGURES.values():
+        assert figure.goal <= figure.floor
+        assert figure.yardstick.keys() <= YARDSTICKS.keys()
+
+
+def test_a_slower_program_misses_its_floor_and_a_slower_machine_does_not() -> None:
+    enough_per_s = 1.01 * 1e6 / (10 * FIGURES["reads_64x1"].floor)
+    assert _judge("reads_64x1", enough_per_s, {"echo": 10}).reached
+    assert not _judge("reads_64x1", enough_per_s * 0.98, {"echo": 10}).reached
+    assert _judge("reads_64x1", enough_per_s / 4, {"echo": 40}).reached
+    assert not _judge("reads_64x1", 0, {"echo": 10}).reached
+
+
+def test_yardsticks_are_in_microseconds() -> None:
+    assert 0.1 < echo_us(rounds=200) < 10_000
+    assert 0.1 < sqlite_read_us(100, "a name", rounds=200) < 10_000
