@@ -13,10 +13,11 @@ from samyama.testing import Cluster
 pytestmark = pytest.mark.cluster
 
 
-def test_neovis_draws_a_graph() -> None:
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_neovis_draws_a_graph(nodes: int) -> None:
     command = fetched(in_browser, "neovis")
-    with Cluster(1) as cluster:
-        done = command(cluster.nodes[0].bolt)
+    with Cluster(nodes) as cluster:
+        done = command((cluster.followers() or cluster.nodes)[0].bolt)
     assert done.returncode == 0, done.stdout + done.stderr
     drawn = json.loads(done.stdout.splitlines()[-1])
     assert drawn == {"nodes": ["a", "b"], "relationships": 1}

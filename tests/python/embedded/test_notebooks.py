@@ -15,7 +15,6 @@ VIEW = "application/vnd.jupyter.widget-view+json"
 @pytest.fixture
 def drawn(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> list[dict[str, object]]:
     """What is given to the widgets."""
-    pytest.importorskip("anywidget", reason="not run: anywidget is not installed")
     if not notebook.DRAW.exists():
         source = tmp_path / "draw.js"
         source.write_text("export const drawGraph = () => {}, drawPlan = () => {}")
