@@ -16,6 +16,7 @@ STATEMENTS = (
     "UNWIND range(0, 2999) AS i UNWIND [i + 1, i + 2, i * i, i + 1, 7] AS j"
     " MATCH (a:A {i: i}), (b:A {i: j % 3000}) CREATE (a)-[:R {w: j % 5}]->(b)",
     "MATCH (a:A) WHERE a.i % 4 = 0 CREATE (a)-[:S]->(:B {i: a.i % 100})",
+    "MATCH (a:A) WHERE a.i < 200 SET a.packed = [x IN range(1, 40) | x * (a.i % 3) / toFloat(a.i % 5)]",
     "MATCH (a:A) WHERE a.i < 20 UNWIND range(0, 19) AS j MATCH (b:A {i: j}) CREATE (a)-[:T]->(b)",
 )
 

@@ -30,6 +30,7 @@ QUERIES = (
     "MATCH (a:A) WHERE NOT (a)-[:S]->() RETURN sum(COUNT { (a)-[:R]->()-[:S]->() })",
     "MATCH (a:A), (b:B) WHERE a.some = b.i RETURN a.s, count(*)",
     "MATCH (a:A), (b:A) WHERE a.mixed = b.mixed AND b.f > 0.9 RETURN count(*)",
+    "MATCH (a:A), (b:A) WHERE a.packed = b.packed[0..] RETURN a.packed AS p, count(*) ORDER BY p",
     "MATCH (a:A)-[:R*0..2]->(b) WITH DISTINCT a.some AS x, b RETURN x, count(*)",
     "MATCH p = (a:A)-[:R*2]->(b) WHERE a.i < 50 UNWIND nodes(p) AS n RETURN n.some, count(*)",
     "MATCH (a:A) CALL (a) { MATCH (a)-[r]->(b) RETURN b ORDER BY r.w LIMIT 1 } RETURN sum(b.i)",

@@ -7,14 +7,14 @@ use std::sync::Arc;
 
 use rustc_hash::FxHasher;
 use samyama_graph::compare::{compare_integer_float, hash_equivalent, order};
-use samyama_graph::{NodeId, RelationshipId, Value, ValueRef};
+use samyama_graph::{FloatList, NodeId, RelationshipId, Value, ValueRef};
 
 use crate::expression::value_bytes;
 
 /// Stands for null in a column of ids, and for no row in a list of rows. No entity has this id.
 pub(super) const NONE: u32 = u32::MAX;
 
-/// A value of one of the named types is never `Other`.
+/// A value of one of the first seven types is never `Other`.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Cell<'c> {
     Null,
@@ -24,6 +24,8 @@ pub(super) enum Cell<'c> {
     Node(u32),
     Relationship(u32),
     String(&'c Arc<str>),
+    /// A list as the store packs it. An equal list can also be `Other`.
+    FloatList(&'c FloatList),
     Other(&'c Value),
 }
 
@@ -51,6 +53,7 @@ impl<'c> From<ValueRef<'c>> for Cell<'c> {
             ValueRef::Integer(number) => Cell::Integer(number),
             ValueRef::Float(number) => Cell::Float(number),
             ValueRef::String(text) => Cell::String(text),
+            ValueRef::FloatList(list) => Cell::FloatList(list),
             ValueRef::Other(value) => value.into(),
         }
     }
@@ -72,6 +75,7 @@ impl<'c> Cell<'c> {
             Cell::Node(id) => Value::Node(NodeId(id.into())),
             Cell::Relationship(id) => Value::Relationship(RelationshipId(id.into())),
             Cell::String(text) => Value::String(Arc::clone(text)),
+            Cell::FloatList(list) => list.to_value(),
             Cell::Other(value) => value.clone(),
         }
     }
@@ -112,7 +116,7 @@ impl<'c> Cell<'c> {
             }
             Cell::Float(x) => hash_equivalent(&Value::Float(x), &mut hasher),
             Cell::String(text) => hasher.write(text.as_bytes()),
-            Cell::Other(value) => hash_equivalent(value, &mut hasher),
+            Cell::Other(_) | Cell::FloatList(_) => hash_equivalent(&self.as_value(), &mut hasher),
         }
         hasher.finish()
     }
@@ -122,7 +126,7 @@ impl<'c> Cell<'c> {
     pub(super) fn bytes(self) -> usize {
         match self {
             Cell::String(text) => size_of::<Value>() + 16 + text.len(),
-            Cell::Other(value) => value_bytes(value),
+            Cell::Other(_) | Cell::FloatList(_) => value_bytes(&self.as_value()),
             _ => size_of::<Value>(),
         }
     }

@@ -151,6 +151,8 @@ impl<'a> Column<'a> {
     pub(super) fn bytes(&self, row: usize) -> usize {
         match self {
             Column::Same(_) | Column::Values(_) => self.cell(row).bytes(),
+            // A packed list is unpacked if it joins values that are not borrowed.
+            Column::Cells(cells) if matches!(cells[row], Cell::FloatList(_)) => cells[row].bytes(),
             _ => size_of::<Value>(),
         }
     }

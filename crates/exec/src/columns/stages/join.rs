@@ -59,7 +59,7 @@ fn equals_itself(cell: Cell<'_>) -> bool {
     match cell {
         Cell::Null => false,
         Cell::Float(number) => !number.is_nan(),
-        Cell::Other(value) => equals(value, value) == Some(true),
+        Cell::Other(_) | Cell::FloatList(_) => equals(&cell.as_value(), &cell.as_value()) == Some(true),
         _ => true,
     }
 }
