@@ -67,7 +67,9 @@ def measure_memory(nodes: int) -> Iterator[Figure]:
             database.execute_query(statement, first=0, last=-1, nodes=nodes)
             before, step = _memory_bytes(os.getpid(), "VmRSS"), 200 // count
             for first in range(0, nodes, step):
-                database.execute_query(statement, first=first, last=min(first + step, nodes) - 1, nodes=nodes)
+                database.execute_query(
+                    statement, first=first, last=min(first + step, nodes) - 1, nodes=nodes
+                )
             grown = _memory_bytes(os.getpid(), "VmRSS") - before
             yield Figure(f"memory: {name}", grown / (nodes * count), "bytes")
 
@@ -86,7 +88,11 @@ def measure_node(nodes: int, batch: int) -> Iterator[Figure]:
         empty_bytes, empty_s = _memory_bytes(node.pid, "VmRSS"), _processor_s(node)
 
         def memory(name: str, field: str) -> Figure:
-            return Figure(f"memory: {name}", (_memory_bytes(node.pid, field) - empty_bytes) / nodes, "bytes a node")
+            return Figure(
+                f"memory: {name}",
+                (_memory_bytes(node.pid, field) - empty_bytes) / nodes,
+                "bytes a node",
+            )
 
         yield from _fill(node, nodes, batch)
         yield Figure("making the graph", _processor_s(node) - empty_s, "s of processor")
@@ -108,7 +114,12 @@ def _fill(node: Node, nodes: int, batch: int) -> Iterator[Figure]:
     pick, relationships = random.Random(0).randrange, round(nodes * RELATIONSHIPS_A_NODE)
     loads: list[tuple[str, str, int, Callable[[int], Row]]] = [
         ("nodes", NODES, nodes, lambda i: {"id": i, "name": f"person {i}", "age": i % 90}),
-        ("relationships", RELATIONSHIPS, relationships, lambda _: {"a": pick(nodes), "b": pick(nodes)}),
+        (
+            "relationships",
+            RELATIONSHIPS,
+            relationships,
+            lambda _: {"a": pick(nodes), "b": pick(nodes)},
+        ),
     ]
     with _connected(node) as session:
         session.run(INDEX).consume()
@@ -121,11 +132,15 @@ def _fill(node: Node, nodes: int, batch: int) -> Iterator[Figure]:
                 session.run(statement, rows=rows).consume()
                 waited_s += time.perf_counter() - started
             name = f"a graph of {nodes:,} nodes: creating {kind}"
-            yield Figure(name, (_processor_s(node) - before_s) / count * 1e6, "µs of processor each")
+            yield Figure(
+                name, (_processor_s(node) - before_s) / count * 1e6, "µs of processor each"
+            )
             yield Figure(name, count / waited_s, "a second")
     status = node.status()
     if (status.nodes, status.relationships) != (nodes, relationships):
-        raise RuntimeError(f"the graph has {status.nodes} nodes and {status.relationships} relationships")
+        raise RuntimeError(
+            f"the graph has {status.nodes} nodes and {status.relationships} relationships"
+        )
 
 
 def _take_snapshot(cluster: Cluster, node: Node) -> None:

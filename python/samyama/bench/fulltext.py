@@ -72,7 +72,9 @@ def _queries(stems: list[str], index: Any) -> Iterator[tuple[str, str, Any]]:
     for name, text in texts.items():
         yield name, text, index.parse_query(text, ["text"])
     yield "a prefix", "kom*", tantivy.Query.regex_query(index.schema, "text", "kom.*")
-    fuzzy = tantivy.Query.fuzzy_term_query(index.schema, "text", stems[500], transposition_cost_one=False)
+    fuzzy = tantivy.Query.fuzzy_term_query(
+        index.schema, "text", stems[500], transposition_cost_one=False
+    )
     yield "a fuzzy word", f"{stems[500]}~1", fuzzy
 
 
@@ -83,7 +85,9 @@ def measure_fulltext(count: int) -> Iterator[str]:
     yield f"{'':20}{'Samyama':>10}{'tantivy':>10}   all matches of each"
     with samyama.open() as db, db.session() as session:
         for first in range(0, count, BATCH_ROWS):
-            db.execute("UNWIND $all AS t CREATE (:Text {text: t})", all=texts[first : first + BATCH_ROWS])
+            db.execute(
+                "UNWIND $all AS t CREATE (:Text {text: t})", all=texts[first : first + BATCH_ROWS]
+            )
         began = time.process_time()
         db.execute(INDEX).consume()
         between = time.process_time()

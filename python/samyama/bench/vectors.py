@@ -97,7 +97,10 @@ def measure_vectors(shape: Shape, query_count: int) -> Iterator[str]:
         for name, options in CASES.items():
             exact, passes = unfiltered, PASSES
             if "filter" in options:
-                exact, passes = _ask(partial(search, {**options, "exact": True}), queries.tolist(), 1), 1
+                exact, passes = (
+                    _ask(partial(search, {**options, "exact": True}), queries.tolist(), 1),
+                    1,
+                )
             yield _ask(partial(search, options), queries.tolist(), passes).against(exact, name)
     if importlib.util.find_spec("usearch"):
         yield from _measure_usearch(vectors, queries, unfiltered)
@@ -106,7 +109,9 @@ def measure_vectors(shape: Shape, query_count: int) -> Iterator[str]:
 def _load(db: samyama.Database, vectors: Any) -> Iterator[str]:
     for first in range(0, len(vectors), BATCH_ROWS):
         rows = [list(row) for row in enumerate(vectors[first : first + BATCH_ROWS].tolist(), first)]
-        db.execute("UNWIND $rows AS r CREATE (:Text {i: r[0], part: r[0] % 100, v: r[1]})", rows=rows)
+        db.execute(
+            "UNWIND $rows AS r CREATE (:Text {i: r[0], part: r[0] % 100, v: r[1]})", rows=rows
+        )
     began = time.process_time()
     db.execute("CREATE VECTOR INDEX near FOR (t:Text) ON t.v").consume()
     created = time.process_time()
@@ -123,6 +128,8 @@ def _measure_usearch(vectors: Any, queries: Any, exact: _Answers) -> Iterator[st
     began = time.process_time()
     index.add(np.arange(len(vectors)), vectors, threads=1)
     built_s = time.process_time() - began
-    found = _ask(lambda query: index.search(query, NEIGHBOURS, threads=1).keys.tolist(), queries, PASSES)
+    found = _ask(
+        lambda query: index.search(query, NEIGHBOURS, threads=1).keys.tolist(), queries, PASSES
+    )
     yield found.against(exact, "usearch, its defaults")
     yield f"the build of usearch: {built_s:.1f} s"

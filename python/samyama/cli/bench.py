@@ -187,7 +187,13 @@ def security(seconds: float, rounds: int) -> None:
 
 @command.command()
 @click.option("--nodes", default=1_000_000, show_default=True, type=click.IntRange(1_000))
-@click.option("--batch", default=10_000, show_default=True, type=click.IntRange(1), help="Rows in one statement.")
+@click.option(
+    "--batch",
+    default=10_000,
+    show_default=True,
+    type=click.IntRange(1),
+    help="Rows in one statement.",
+)
 @click.option(
     "--only",
     type=click.Choice(["memory", "sizes", "node"]),
@@ -212,10 +218,18 @@ def bulk(nodes: int, batch: int, only: str | None) -> None:
 
 
 @command.command()
-@click.option("--count", default=100_000, type=click.IntRange(1), show_default=True, help="Of vectors.")
+@click.option(
+    "--count", default=100_000, type=click.IntRange(1), show_default=True, help="Of vectors."
+)
 @click.option("--dimensions", default=384, type=click.IntRange(1), show_default=True)
 @click.option("--clusters", default=100, type=click.IntRange(1), show_default=True)
-@click.option("--directions", default=24, type=click.IntRange(1), show_default=True, help="In which a cluster varies.")
+@click.option(
+    "--directions",
+    default=24,
+    type=click.IntRange(1),
+    show_default=True,
+    help="In which a cluster varies.",
+)
 @click.option("--queries", default=200, type=click.IntRange(1), show_default=True)
 def vectors(count: int, dimensions: int, clusters: int, directions: int, queries: int) -> None:
     """Measure recall and speed of a vector index against the scan, and against usearch if that is installed.
@@ -232,7 +246,9 @@ def vectors(count: int, dimensions: int, clusters: int, directions: int, queries
 
 
 @command.command()
-@click.option("--count", default=20_000, type=click.IntRange(1), show_default=True, help="Of texts.")
+@click.option(
+    "--count", default=20_000, type=click.IntRange(1), show_default=True, help="Of texts."
+)
 def fulltext(count: int) -> None:
     """Measure a full-text index against the library tantivy.
 

@@ -193,7 +193,9 @@ class Cluster(_Section, frozen=True):
 class Raft(_Section, frozen=True):
     election_timeout_ms_min: Annotated[
         Milliseconds,
-        Meta(description="Shortest time after the end of a silent leader's lease until a follower stands."),
+        Meta(
+            description="Shortest time after the end of a silent leader's lease until a follower stands."
+        ),
     ] = 150
     election_timeout_ms_max: Annotated[
         Milliseconds,

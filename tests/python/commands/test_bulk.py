@@ -15,11 +15,18 @@ CREATE = "UNWIND $rows AS row CREATE (:P {id: row.id})"
 
 def test_the_command_prints_figures_of_every_part() -> None:
     done = CliRunner().invoke(bulk, ["--nodes", "2000"], catch_exceptions=False)
-    for name in ("memory: a number", "200 nodes: creating relationships", "from a snapshot", "deleting"):
+    for name in (
+        "memory: a number",
+        "200 nodes: creating relationships",
+        "from a snapshot",
+        "deleting",
+    ):
         assert name in done.output
 
 
-def test_a_large_write_takes_effect_wholly_or_not_at_all_and_leaves_reserved_ids_alone(tmp_path: Path) -> None:
+def test_a_large_write_takes_effect_wholly_or_not_at_all_and_leaves_reserved_ids_alone(
+    tmp_path: Path,
+) -> None:
     rows = [{"id": id} for id in range(5_000)]
     with samyama.open(tmp_path) as database:
         database.execute_query("CREATE CONSTRAINT FOR (p:P) REQUIRE p.id IS UNIQUE")
@@ -42,6 +49,10 @@ def test_a_map_literal_is_stored_alike_with_new_keys_and_with_known_ones() -> No
         rows = database.execute(
             "UNWIND [1, 2, null] AS i CREATE (n {b: i, a: 0}), (m {a: 7, a: i}) RETURN properties(n), m.a"
         )
-        assert [list(row) for row in rows] == [[{"a": 0, "b": 1}, 1], [{"a": 0, "b": 2}, 2], [{"a": 0}, None]]
+        assert [list(row) for row in rows] == [
+            [{"a": 0, "b": 1}, 1],
+            [{"a": 0, "b": 2}, 2],
+            [{"a": 0}, None],
+        ]
         with pytest.raises(samyama.SamyamaError, match="primitive types"):
             database.execute_query("CREATE ({a: $map})", map={"b": 1})

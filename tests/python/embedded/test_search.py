@@ -43,7 +43,9 @@ def test_a_filter_finds_what_where_finds(line: samyama.Database) -> None:
         match = f"MATCH (p:P) WHERE {where}"
         expected = line.execute(f"{match} RETURN p.i ORDER BY abs(p.i - 100.1) LIMIT 3").value()
         for more in ({}, {"exact": True}, {"candidates": 1}, {"candidates": 2**63 - 1}):
-            assert line.execute(SEARCH, options={"filter": wanted, **more}).value() == expected, where
+            assert line.execute(SEARCH, options={"filter": wanted, **more}).value() == expected, (
+                where
+            )
         assert line.execute(f"{match} WITH collect(p) AS some {among}").value() == expected, where
 
 
@@ -84,14 +86,18 @@ def test_a_change_of_a_filtered_property_is_a_conflict(line: samyama.Database) -
 def test_only_the_procedure_rounds_a_vector_to_32_bits() -> None:
     with samyama.open() as db:
         statement = "CREATE (p {a: $v}) WITH p CALL db.create.setNodeVectorProperty(p, 'b', $v) RETURN p.a, p.b"
-        assert db.execute(statement, v=[0.1] * 64).values() == [[[0.1] * 64, [0.10000000149011612] * 64]]
+        assert db.execute(statement, v=[0.1] * 64).values() == [
+            [[0.1] * 64, [0.10000000149011612] * 64]
+        ]
         with pytest.raises(ClientError, match="finite numbers"):
             db.execute(statement, v=[1e39]).consume()
 
 
 def test_a_search_for_words_skips_frequent_ones_and_loses_none() -> None:
     with samyama.open() as db:
-        db.execute("UNWIND range(1, 100) AS i CREATE (:T {t: 'ab'}), (:T {t: 'abc'}), (:T {t: 'b'})")
+        db.execute(
+            "UNWIND range(1, 100) AS i CREATE (:T {t: 'ab'}), (:T {t: 'abc'}), (:T {t: 'b'})"
+        )
         db.execute("CREATE FULLTEXT INDEX words FOR (t:T) ON EACH [t.t]")
         search = "CALL db.index.fulltext.queryNodes('words', $q) YIELD node RETURN node.t"
         for query in ("*C", "abcd~1", "{ab TO b}", '["ABC" TO abc]'):
