@@ -44,6 +44,11 @@ pub trait StateMachine: Send + 'static {
     /// last entry.
     fn apply(&mut self, entries: Vec<CommittedEntry>) -> Vec<Applied>;
 
+    /// Returns whether the machine was created with a state that is not empty, and that a new group begins with.
+    fn is_seeded(&self) -> bool {
+        false
+    }
+
     /// Returns the current state for a snapshot. It must only clone handles, because it runs on the apply
     /// task.
     fn snapshot_source(&self) -> Box<dyn SnapshotSource>;

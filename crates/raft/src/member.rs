@@ -29,6 +29,7 @@ use tokio::sync::mpsc;
 
 use crate::change::{Change, ChangeError};
 use crate::consensus::apply::Machine;
+use crate::consensus::first_state::first_state;
 use crate::consensus::network::Network;
 use crate::consensus::serve::Server;
 use crate::consensus::snapshots::SnapshotStore;
@@ -83,6 +84,7 @@ impl<T: Runtime> Member<T> {
         };
         let starting = Arc::clone(&environment.starting);
         starting.begin(StartStep::ReadsSnapshot, snapshots.as_ref().map_or(0, SnapshotStore::newest_bytes));
+        let machine = first_state::<T>(machine, snapshots.as_ref(), &log, &config, group).await?;
         let settings = crate::consensus::config::build(&config, group).map_err(io::Error::other)?;
         let watched = Watched::default();
         let decode = machine.decode_snapshot();

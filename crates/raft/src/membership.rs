@@ -91,6 +91,8 @@ pub(crate) async fn serve<T: Runtime>(inner: Arc<Inner<T>>, mut asked: mpsc::Rec
                 let outcome = take(&inner, &change).await;
                 match &outcome {
                     Ok(()) => tracing::info!("done: {change}"),
+                    // This is repeated many times a second while a new member receives a large snapshot.
+                    Err(error @ ChangeError::NotNow(_)) => tracing::debug!("{change}: {error}"),
                     Err(error) => tracing::warn!("{change}: {error}"),
                 }
                 *inner.watched.change.lock() = None;
@@ -454,7 +456,7 @@ async fn hand_over<T: Runtime>(inner: &Arc<Inner<T>>) -> ChangeOutcome {
 /// The others stay as learners. The log does not tell whether they were meant to leave, and a removal cannot be undone: a node
 /// that only loses its vote may still have the only copy of a database. Whoever repeats a step that removes them does so.
 async fn finish<T: Runtime>(inner: &Arc<Inner<T>>) -> ChangeOutcome {
-    submit(inner, &metrics(inner), ChangeMembers::AddVoterIds(BTreeSet::new()), if std::env::var("MUT").is_ok() {Keep::Nothing} else {Keep::AsLearner}).await
+    submit(inner, &metrics(inner), ChangeMembers::AddVoterIds(BTreeSet::new()), Keep::AsLearner).await
 }
 
 /// Appends the change if the membership is still the one in `seen`, and waits until it is committed.

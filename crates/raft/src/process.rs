@@ -228,6 +228,7 @@ impl Inner {
         if let Some(founders) = founders {
             // A node that is no founder waits to be added, and knows only itself.
             let own = config.members.get(&config.node_id).cloned().unwrap_or_default();
+            config.joins = config.joins.filter(|_| !is_founder);
             config.members = if is_founder { founders } else { [(config.node_id, own)].into() };
         }
         let roster = match group {

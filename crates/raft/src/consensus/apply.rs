@@ -55,13 +55,13 @@ pub(crate) struct Machine<T: Runtime> {
 type Meta = SnapshotMeta<LeaderId, u64, MemberRecord>;
 
 impl<T: Runtime> Machine<T> {
-    /// Creates the state machine. Loads the newest snapshot on disk if there is one; otherwise the state is
-    /// empty.
+    /// Creates the state machine. `inner` has the state of the newest snapshot on disk, if there is one
+    /// (`first_state.rs`).
     ///
     /// # Errors
     /// When that snapshot is damaged.
     pub(crate) fn open(
-        mut inner: Box<dyn StateMachine>,
+        inner: Box<dyn StateMachine>,
         snapshots: Option<SnapshotStore>,
         applied: Arc<watch::Sender<LogIndex>>,
         roster: Arc<Roster>,
@@ -72,9 +72,7 @@ impl<T: Runtime> Machine<T> {
         if let Some(store) = &snapshots
             && let Some((file, head)) = store.newest()?
         {
-            let staged = file.decode(inner.decode_snapshot())?;
             let meta = meta_of::<T>(&head)?;
-            inner.install(staged, head.last.map(|id| id.index));
             last_applied = meta.last_log_id;
             membership = meta.last_membership.clone();
             roster.restore(membership.membership(), head.ids_max);

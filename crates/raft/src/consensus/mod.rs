@@ -8,6 +8,7 @@
 pub(crate) mod apply;
 pub(crate) mod config;
 pub(crate) mod convert;
+pub(crate) mod first_state;
 pub(crate) mod network;
 mod replicate;
 pub(crate) mod serve;

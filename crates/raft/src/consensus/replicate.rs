@@ -23,7 +23,7 @@ use super::network::Peer;
 use super::types::{Cfg, OLogId, Runtime};
 
 /// How long a commit notice waits for a request that replaces it. Followers apply the last write of a series this much later.
-static NOTICE_DELAY: std::sync::LazyLock<Duration> = std::sync::LazyLock::new(|| Duration::from_millis(std::env::var("ND").map_or(5, |v| v.parse().unwrap())));
+const NOTICE_DELAY: Duration = Duration::from_millis(2);
 
 type Append<T> = AppendEntriesRequest<Cfg<T>>;
 pub(super) type AppendOutcome<T> = Result<StreamAppendResult<Cfg<T>>, RPCError<Cfg<T>>>;
@@ -39,7 +39,7 @@ pub(super) fn replicate<T: Runtime>(
         let mut request = requests.next().await?;
         loop {
             let last = last_of(&request);
-            let sent = match request.entries.is_empty() && !NOTICE_DELAY.is_zero() {
+            let sent = match request.entries.is_empty() {
                 true => send_notice(peer, request, &mut requests, &option).await,
                 false => Either::Left(send(peer, request, &option).await),
             };
@@ -72,7 +72,7 @@ async fn send_notice<T: Runtime>(
     requests: &mut Fuse<impl Stream<Item = Append<T>> + Send + Unpin>,
     option: &RPCOption,
 ) -> Either<AppendOutcome<T>, Append<T>> {
-    if let Ok(Some(next)) = T::Rt::timeout(*NOTICE_DELAY, requests.next()).await {
+    if let Ok(Some(next)) = T::Rt::timeout(NOTICE_DELAY, requests.next()).await {
         return Either::Right(next);
     }
     match select(pin!(send(peer, notice, option)), requests.next()).await {
