@@ -6,43 +6,58 @@
 //! functions that read.
 //!
 //! This crate is deterministic: it uses no clock, no randomness, no I/O and no threads, and no result depends
-//! on the iteration order of a hash map.
+//! on the iteration order of a hash map. The one exception is which neighbours an approximate search in
+//! [`vector`] misses: that depends on how far the caller has run the builders.
 
 mod adjacency;
+pub mod analyzer;
 mod codec;
+mod column;
 pub mod compare;
 mod copied;
 mod covering;
 mod databases;
 mod draft;
 mod effect;
+mod entities;
 mod fingerprint;
+mod float_list;
 pub mod fulltext;
 mod graph;
 mod id_set;
 mod ids;
 mod index;
+mod index_entries;
 mod indexing;
 pub mod limits;
+mod nodes;
 mod pages;
+mod pattern_counts;
+mod properties;
 mod readers;
 mod record;
+mod relationships;
+mod repeated;
 mod rules;
 mod schema;
 mod security;
+mod sorted_set;
 mod tokens;
 mod value;
 mod value_type;
 pub mod vector;
 mod verify;
 
-pub use codec::{decode_effect, decode_value, encode_effect, encode_value, read_snapshot, write_snapshot};
+pub use codec::{
+    SnapshotBuilder, decode_effect, decode_value, encode_effect, encode_value, read_snapshot, write_snapshot,
+};
 pub use compare::Equivalent;
 pub use copied::{Copied, CopiedNode, CopiedRelationship};
 pub use databases::{Alias, DatabaseRecord, Databases, Founder, Placement, Topology};
 pub use draft::{Draft, View};
 pub use effect::{ApplyError, Effect};
 pub use fingerprint::Digest;
+pub use float_list::FloatList;
 pub use graph::{Adjacent, Graph, RelationshipEnds};
 pub use ids::{Direction, IndexId, KeyId, LabelId, NodeId, RelationshipId, TokenKind, TypeId};
 pub use index::{FieldStatistics, Occurrence};

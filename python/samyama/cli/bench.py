@@ -155,7 +155,7 @@ def suite(seconds: float, directory: Path | None, json_file: Path | None) -> Non
 
     with tempfile.TemporaryDirectory(prefix="samyama-bench-", dir=directory) as place:
         done = measure(Path(place), round(seconds * 1000), told)
-    console = Console() if sys.stdout.isatty() else Console(width=140)
+    console = Console() if sys.stdout.isatty() else Console(width=170)
     print_suite(console, done)
     if json_file is not None:
         json_file.write_bytes(msgspec.json.format(msgspec.json.encode(done)))
@@ -183,6 +183,84 @@ def security(seconds: float, rounds: int) -> None:
     with tempfile.TemporaryDirectory(prefix="samyama-bench-") as place:
         costs = measure_security(Path(place), round(seconds * 1000), rounds, told)
     sys.exit(0 if all(one.share >= floors[one.kind] for one in costs) else 1)
+
+
+@command.command()
+@click.option("--nodes", default=1_000_000, show_default=True, type=click.IntRange(1_000))
+@click.option(
+    "--batch",
+    default=10_000,
+    show_default=True,
+    type=click.IntRange(1),
+    help="Rows in one statement.",
+)
+@click.option(
+    "--only",
+    type=click.Choice(["memory", "sizes", "node"]),
+    help="Measure only the memory by part, the price of a relationship by graph size, or the life of one node.",
+)
+def bulk(nodes: int, batch: int, only: str | None) -> None:
+    """Measure bulk writes, memory, a start, and the deletion of a graph with 3.2 relationships a node.
+
+    \b
+    Example: samyama bench bulk --nodes 100000
+    """
+    from samyama.bench.bulk import measure_memory, measure_node, measure_sizes
+
+    parts = {
+        "memory": measure_memory(nodes),
+        "sizes": measure_sizes(nodes, batch),
+        "node": measure_node(nodes, batch),
+    }
+    for part in [only] if only else parts:
+        for figure in parts[part]:
+            click.echo(f"{figure.name:68} {figure.value:12,.2f} {figure.unit}")
+
+
+@command.command()
+@click.option(
+    "--count", default=100_000, type=click.IntRange(1), show_default=True, help="Of vectors."
+)
+@click.option("--dimensions", default=384, type=click.IntRange(1), show_default=True)
+@click.option("--clusters", default=100, type=click.IntRange(1), show_default=True)
+@click.option(
+    "--directions",
+    default=24,
+    type=click.IntRange(1),
+    show_default=True,
+    help="In which a cluster varies.",
+)
+@click.option("--queries", default=200, type=click.IntRange(1), show_default=True)
+def vectors(count: int, dimensions: int, clusters: int, directions: int, queries: int) -> None:
+    """Measure recall and speed of a vector index against the scan, and against usearch if that is installed.
+
+    \b
+    Example: samyama bench vectors --count 20000
+    """
+    try:
+        from samyama.bench.vectors import Shape, measure_vectors
+    except ModuleNotFoundError as error:
+        raise click.UsageError(f"this needs a package: pip install {error.name}") from None
+    for line in measure_vectors(Shape(count, dimensions, clusters, directions), queries):
+        click.echo(line)
+
+
+@command.command()
+@click.option(
+    "--count", default=20_000, type=click.IntRange(1), show_default=True, help="Of texts."
+)
+def fulltext(count: int) -> None:
+    """Measure a full-text index against the library tantivy.
+
+    \b
+    Example: samyama bench fulltext --count 5000
+    """
+    try:
+        from samyama.bench.fulltext import measure_fulltext
+    except ModuleNotFoundError as error:
+        raise click.UsageError(f"this needs a package: pip install {error.name}") from None
+    for line in measure_fulltext(count):
+        click.echo(line)
 
 
 @command.command()

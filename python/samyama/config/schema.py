@@ -193,7 +193,9 @@ class Cluster(_Section, frozen=True):
 class Raft(_Section, frozen=True):
     election_timeout_ms_min: Annotated[
         Milliseconds,
-        Meta(description="Shortest time after the end of a silent leader's lease until a follower stands."),
+        Meta(
+            description="Shortest time after the end of a silent leader's lease until a follower stands."
+        ),
     ] = 150
     election_timeout_ms_max: Annotated[
         Milliseconds,
@@ -281,6 +283,14 @@ class Limits(_Section, frozen=True):
     query_memory_bytes_max: Annotated[Bytes, Meta(description="Memory of one query.")] = (
         256 * 1024 * 1024
     )
+    spill_bytes_max: Annotated[
+        int,
+        Meta(
+            ge=0,
+            description="Space in the data directory for sorts and groupings that do not fit into the memory of their"
+            " query, for all queries together. They always leave 1 GiB of the disk free. 0: such queries fail.",
+        ),
+    ] = 4 * 1024 * 1024 * 1024
     query_timeout_ms: Annotated[
         int,
         Meta(
