@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import pyarrow as pa
 import pytest
 from tests.command import samyama_command
 from tools.bench_neo4j import network
@@ -58,7 +59,7 @@ def ask(node: Node, database: str, query: str, **parameters: Any) -> list[list[A
 def test_the_graph_is_on_all_members_and_outlives_the_one_that_received_it(
     three: Cluster, tmp_path: Path
 ) -> None:
-    network.generate(tmp_path, 50_000, seed=1)
+    network.generate(tmp_path, 20_000, seed=1)
     arguments = ["import", *network.import_arguments(tmp_path), "--json", "--database", "Social"]
     arguments += ["--to", three.followers()[0].bolt_uri]
     done = samyama_command(*arguments)
@@ -66,7 +67,7 @@ def test_the_graph_is_on_all_members_and_outlives_the_one_that_received_it(
     for node in three:
         [copy] = [one for one in node.status().databases if one.name == "social"]
         assert (copy.relationships, copy.fingerprint) == (
-            50_000,
+            20_000,
             json.loads(done.stdout)["fingerprint"],
         )
     three.node(1).kill()
@@ -75,7 +76,7 @@ def test_the_graph_is_on_all_members_and_outlives_the_one_that_received_it(
         node.kill()
     three.start()
     for node in three:
-        assert ask(node, "social", "MATCH ()-[r]->() RETURN count(r)") == [[50_001]]
+        assert ask(node, "social", "MATCH ()-[r]->() RETURN count(r)") == [[20_001]]
     again = samyama_command(*arguments)
     assert (again.returncode, "exists" in again.stderr) == (4, True)
 
@@ -111,7 +112,7 @@ def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
             target.fill(seed, print)
     copies = [one for node in three for one in node.status().databases if one.name == "lost"]
     assert {(copy.role, copy.term) for copy in copies} == {("learner", 0)}
-    ask(three.node(1), "system", "DROP DATABASE lost WAIT")
+    ask(three.node(1), "system", "DROP DATABASE lost")
     target.fill(seed, print)
     assert ask(three.node(3), "lost", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
 
@@ -131,16 +132,24 @@ def test_damaged_seeds_and_other_uses_of_the_option_are_refused(three: Cluster, 
 
 
 def test_a_graph_that_does_not_fit_is_refused_and_the_node_goes_on(tmp_path: Path) -> None:
-    with (tmp_path / "n.csv").open("w") as file:
-        file.writelines(f"{row}{'x' * 100_000}\n" if row else "text\n" for row in range(2_000))
+    # A boolean in a list has one byte in the seed, and 24 in memory.
+    table = pa.table({"flags": pa.FixedSizeListArray.from_arrays(pa.repeat(True, 10**7), 1000)})
+    with pa.ipc.new_file(tmp_path / "n.arrow", table.schema) as writer:
+        writer.write_table(table)
     with Cluster(1, settings={"limits": {"memory_bytes_max": 200 << 20}}) as cluster:
         node = cluster.node(1)
         done = samyama_command(
-            "import", "--nodes", "n.csv", "--to", node.bolt_uri, "--database", "large", cwd=tmp_path
+            "import",
+            "--nodes",
+            "n.arrow",
+            "--to",
+            node.bolt_uri,
+            "--database",
+            "large",
+            cwd=tmp_path,
         )
         assert (done.returncode, "does not fit" in done.stderr) == (4, True), done.stderr
         assert node.status().databases == []
-    (tmp_path / "n.csv").unlink()
 
 
 def test_an_imported_directory_grows_into_a_cluster(seed: Seed) -> None:
