@@ -87,12 +87,21 @@ SHIPPED := $(CURDIR)/target/shipped
 # Installs the engine that is shipped, beside the one for tests.
 shipped: $(VENV)/.dev wheel
 	@rm -rf $(SHIPPED)
-	@$(PIP) install --quiet --no-deps --target $(SHIPPED) "$$(ls -t dist/*.whl | head -1)"
+	@$(PIP) --quiet --no-deps --target $(SHIPPED) "$$(ls -t dist/*.whl | head -1)"
+
+SIZES ?= 1M 10M
+
+bench-neo4j: shipped ## long: the same social network and queries in Samyama and in Neo4j (needs mvn and a JDK); SIZES, ONLY='hops|top'
+	@for size in $(SIZES); do PYTHONPATH=$(SHIPPED) $(BIN)/python -m tools.bench_neo4j \
+		--size $$size --warm-up-s 6 --measure-s 1.5 --only '$(ONLY)' --report target/bench-neo4j/report-$$size || exit; done
+
+bench-import: shipped ## long: 10 M relationships are imported into three nodes: time, memory, and the copies
+	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m tools.bench_neo4j.importing
 
 bench-etcd: shipped ## long: the same loads against three nodes of Samyama and three of etcd, and the first design's promises; needs Go
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python tools/bench_etcd.py
 
-bench: shipped ## long: the benchmark set with the engine that is shipped: fsync on, the disk's own floor beside every durable figure; what security costs; BENCH_JSON
+bench: shipped ## long: the benchmark set with the engine that is shipped: fsync on, every time as a ratio to a yardstick of the same run; what security costs; BENCH_JSON
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m samyama bench suite --json $(BENCH_JSON)
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m samyama bench security
 
@@ -123,13 +132,14 @@ chaos: build ## long: HISTORIES=100 judged histories under faults, partitions, c
 	@$(BIN)/python -m tests.cluster.chaos.histories --histories $(HISTORIES) --json $(CHAOS)/histories-3.json
 	@$(BIN)/python -m tests.cluster.chaos.histories --histories $$(( $(HISTORIES) / 4 )) --nodes 5 --json $(CHAOS)/histories-5.json
 	@$(BIN)/python -m tests.cluster.transactions.cycles --count $$(( $(HISTORIES) / 4 ))
-	@$(BIN)/python -m pytest tests/cluster/transactions tests/cluster/basics/test_sizes.py -m long
+	@$(BIN)/python -m pytest tests/cluster/transactions tests/cluster/basics/test_sizes.py tests/cluster/chaos/test_many_databases.py -m long
 	@$(BIN)/python -m tests.cluster.chaos.partitions --count 20 --json $(CHAOS)/partitions.json
 	@$(BIN)/python -m tests.cluster.chaos.neighbours --json $(CHAOS)/neighbours.json
 
 failover: build ## long: fifty times kill -9 of the leader under load, on 3 and on 5 nodes, and twenty planned stops
 	@$(BIN)/python -m tests.cluster.chaos.failover --nodes 3 --kills 50 --stops 20 --json $(CHAOS)/failover-3.json
 	@$(BIN)/python -m tests.cluster.chaos.failover --nodes 5 --kills 50 --stops 20 --json $(CHAOS)/failover-5.json
+	@$(BIN)/python -m tests.cluster.chaos.elections
 
 log: build ## long: every crash state, flipped bits, torn tails; 200 kills of a node; snapshots of a million nodes under writes
 	@cargo test --release --quiet $(CRATES) --lib log:: -- --nocapture
@@ -164,12 +174,20 @@ docs: build ## the documents for users: every block is run, every generated page
 pictures: build ## the pictures of the console in docs/tutorial, and others to look at in target/pictures (needs Chromium)
 	@$(BIN)/python -m tests.cluster.console.pictures
 
+bench-console: build ## the console: time and size of a first visit; 5,000 nodes until they stand, and while they are dragged (needs Chromium)
+	@$(BIN)/python -m tests.cluster.console.measure
+
 # Debian: apt-get install librocksdb-dev libclang-dev. The engine in .venv has RocksDB afterwards, until the next `make build`.
-test-rocksdb: setup ## the log in RocksDB: openraft's suite, kills, moving a log there and back; needs librocksdb-dev and libclang-dev
-	@ROCKSDB_LIB_DIR=$${ROCKSDB_LIB_DIR:-$$(dirname $$(find /usr/lib /usr/local/lib -name librocksdb.so | head -1))} && export ROCKSDB_LIB_DIR && \
-	cargo test --release --quiet -p samyama-raft --features rocksdb --lib -- rocks && \
-	VIRTUAL_ENV=$(VENV) $(BIN)/maturin develop --release $(FEATURES),samyama-py/rocksdb && \
-	$(BIN)/python -m pytest tests/cluster/log/test_rocksdb.py
+test-rocksdb wheel-rocksdb: export ROCKSDB_LIB_DIR ?= $(dir $(firstword $(shell find /usr/lib /usr/local/lib -name librocksdb.so)))
+
+test-rocksdb: $(VENV)/.dev ## long: the log in RocksDB: openraft's suite, torn tails, flipped bits, a full disk, 200 kills, its package; needs librocksdb-dev and libclang-dev
+	@cargo test --release --quiet -p samyama-raft --features rocksdb --lib -- rocks
+	@VIRTUAL_ENV=$(VENV) $(BIN)/maturin develop --release $(FEATURES),samyama-py/rocksdb
+	@$(BIN)/python -m pytest tests/cluster/log/test_rocksdb.py tests/python/packages/test_wheel.py
+
+wheel-rocksdb: setup console ## the wheel with RocksDB, in dist/rocksdb; it uses the library of the system
+	@$(STEP) "Building the engine as one unit (5 to 20 minutes)" \
+		$(BIN)/maturin build --profile wheel --features pyo3/extension-module,rocksdb --auditwheel skip --out dist/rocksdb
 
 wheel: setup console ## the wheel that is shipped, in dist/
 	@$(STEP) "Building the engine as one unit (5 to 20 minutes)" $(BIN)/maturin build --profile wheel --out dist

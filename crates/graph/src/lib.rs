@@ -6,9 +6,11 @@
 //! functions that read.
 //!
 //! This crate is deterministic: it uses no clock, no randomness, no I/O and no threads, and no result depends
-//! on the iteration order of a hash map.
+//! on the iteration order of a hash map. The one exception is which neighbours an approximate search in
+//! [`vector`] misses: that depends on how far the caller has run the builders.
 
 mod adjacency;
+pub mod analyzer;
 mod codec;
 mod column;
 pub mod compare;
@@ -19,6 +21,7 @@ mod draft;
 mod effect;
 mod entities;
 mod fingerprint;
+mod float_list;
 pub mod fulltext;
 mod graph;
 mod id_set;
@@ -45,13 +48,16 @@ mod value_type;
 pub mod vector;
 mod verify;
 
-pub use codec::{decode_effect, decode_value, encode_effect, encode_value, read_snapshot, write_snapshot};
+pub use codec::{
+    SnapshotBuilder, decode_effect, decode_value, encode_effect, encode_value, read_snapshot, write_snapshot,
+};
 pub use compare::Equivalent;
 pub use copied::{Copied, CopiedNode, CopiedRelationship};
 pub use databases::{Alias, DatabaseRecord, Databases, Founder, Placement, Topology};
 pub use draft::{Draft, View};
 pub use effect::{ApplyError, Effect};
 pub use fingerprint::Digest;
+pub use float_list::FloatList;
 pub use graph::{Adjacent, Graph, RelationshipEnds};
 pub use ids::{Direction, IndexId, KeyId, LabelId, NodeId, RelationshipId, TokenKind, TypeId};
 pub use index::{FieldStatistics, Occurrence};

@@ -155,7 +155,7 @@ def suite(seconds: float, directory: Path | None, json_file: Path | None) -> Non
 
     with tempfile.TemporaryDirectory(prefix="samyama-bench-", dir=directory) as place:
         done = measure(Path(place), round(seconds * 1000), told)
-    console = Console() if sys.stdout.isatty() else Console(width=140)
+    console = Console() if sys.stdout.isatty() else Console(width=170)
     print_suite(console, done)
     if json_file is not None:
         json_file.write_bytes(msgspec.json.format(msgspec.json.encode(done)))
@@ -218,6 +218,52 @@ def bulk(nodes: int, batch: int, only: str | None) -> None:
 
 
 @command.command()
+@click.option(
+    "--count", default=100_000, type=click.IntRange(1), show_default=True, help="Of vectors."
+)
+@click.option("--dimensions", default=384, type=click.IntRange(1), show_default=True)
+@click.option("--clusters", default=100, type=click.IntRange(1), show_default=True)
+@click.option(
+    "--directions",
+    default=24,
+    type=click.IntRange(1),
+    show_default=True,
+    help="In which a cluster varies.",
+)
+@click.option("--queries", default=200, type=click.IntRange(1), show_default=True)
+def vectors(count: int, dimensions: int, clusters: int, directions: int, queries: int) -> None:
+    """Measure recall and speed of a vector index against the scan, and against usearch if that is installed.
+
+    \b
+    Example: samyama bench vectors --count 20000
+    """
+    try:
+        from samyama.bench.vectors import Shape, measure_vectors
+    except ModuleNotFoundError as error:
+        raise click.UsageError(f"this needs a package: pip install {error.name}") from None
+    for line in measure_vectors(Shape(count, dimensions, clusters, directions), queries):
+        click.echo(line)
+
+
+@command.command()
+@click.option(
+    "--count", default=20_000, type=click.IntRange(1), show_default=True, help="Of texts."
+)
+def fulltext(count: int) -> None:
+    """Measure a full-text index against the library tantivy.
+
+    \b
+    Example: samyama bench fulltext --count 5000
+    """
+    try:
+        from samyama.bench.fulltext import measure_fulltext
+    except ModuleNotFoundError as error:
+        raise click.UsageError(f"this needs a package: pip install {error.name}") from None
+    for line in measure_fulltext(count):
+        click.echo(line)
+
+
+@command.command()
 @click.option("--sales", default=1_000_000, show_default=True, help="Nodes of the graph.")
 @click.option("--partitions", default=4, show_default=True)
 @click.option("--rounds", default=9, show_default=True, help="The median of so many counts.")
@@ -250,3 +296,29 @@ def partitions(sales: int, partitions: int, rounds: int) -> None:
     )
     for line in chart(found):
         click.echo(f"  {line}")
+
+
+@command.command()
+@click.option("--count", default=200, show_default=True, type=click.IntRange(3), help="Databases.")
+@click.option(
+    "--written",
+    default=50,
+    show_default=True,
+    type=click.IntRange(1, 64),
+    help="So many are written at once.",
+)
+@click.option("--seconds", default=3.0, show_default=True, help="Of each load.")
+@click.option("--rounds", default=3, show_default=True, help="The median of so many loads counts.")
+def databases(count: int, written: int, seconds: float, rounds: int) -> None:
+    """Measure many databases on three nodes: when idle, under writes, and when a node dies.
+
+    \b
+    Example: samyama bench databases --count 30 --written 10
+    """
+    from samyama.bench.databases import measure_databases
+    from samyama.testing import Cluster
+
+    duration_ms = round(seconds * 1000)
+    with Cluster(3) as cluster:
+        for line in measure_databases(cluster, count, min(written, count), duration_ms, rounds):
+            click.echo(line)

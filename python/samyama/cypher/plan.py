@@ -344,6 +344,8 @@ class NodeIndexSeek(Operator_, tag="NodeIndexSeek", frozen=True):
     upper: Expression | None = None
     upper_included: bool = False
     prefix: Expression | None = None
+    #: If this is given, the nodes come in the order of their keys. Only for a range on a single key.
+    descending: bool | msgspec.UnsetType = msgspec.UNSET
 
 
 class RelationshipIndexSeek(Operator_, tag="RelationshipIndexSeek", frozen=True):
@@ -578,6 +580,8 @@ class Sort(Operator_, tag="Sort", frozen=True):
     keys: list[Expression]
     descending: list[bool]
     limit: Expression | None = None
+    #: The input is in the order of the first key already, so it need not be read to its end.
+    presorted: bool | msgspec.UnsetType = msgspec.UNSET
 
 
 class Skip(Operator_, tag="Skip", frozen=True):
@@ -1018,6 +1022,8 @@ class DefineDatabase(Node_, tag="DefineDatabase", frozen=True):
     is_read_only: bool | None = None
     #: How long the session waits afterwards until the database can be used. None: not at all.
     wait_seconds: Expression | None = None
+    #: The id of the seed with which the new database begins.
+    seed: Expression | None = None
 
 
 class DropDatabase(Node_, tag="DropDatabase", frozen=True):
@@ -1221,6 +1227,15 @@ class UsedGraph(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     is_dynamic: bool
 
 
+class Chunks(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """How the column runtime runs a plan."""
+
+    #: The number of rows of a full chunk.
+    rows: int
+    #: When spare cores are used: never, if the work turns out to be large, or from the start.
+    threads: Lit["one", "if_large", "at_once"]
+
+
 class Plan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A compiled statement."""
 
@@ -1255,6 +1270,9 @@ class Plan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     #: The graphs that USE names further on. The plan is right only if all of them are its own database.
     #: Nearly all plans have none, and leave the field out.
     graphs: list[UsedGraph] | msgspec.UnsetType = msgspec.UNSET
+    #: A plan without this field runs row by row. So does one that writes, that has more than 128
+    #: slots, or that nests more than 100 levels deep.
+    chunks: Chunks | msgspec.UnsetType = msgspec.UNSET
 
 
 _encoder = msgspec.msgpack.Encoder()

@@ -15,7 +15,7 @@ from tests.language.regressions.cases import Regression
 
 SEED = 20_261_126
 #: With this one, every check has its turn within the slice.
-SLICE_SEED = 20_261_127
+SLICE_SEED = 20_261_128
 #: Checks whose findings are about the rows of reading queries.
 PLANTED = {
     "differential_reads": "drops a row",
@@ -30,6 +30,7 @@ PLANTED = {
     "plan_cache": "drops a row",
     "indexed": "drops a row",
     "replanned": "drops a row",
+    "runtimes": "drops a row",
     "components": "counts wrong",
     "subqueries": "drops a row",
     "distinct": "drops a row",

@@ -88,7 +88,7 @@ impl Predicates {
 }
 
 impl IndexSeek {
-    fn open(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
+    pub(super) fn open(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         self.found.clear();
         self.at = 0;
         let mut ranges = self.predicates.ranges(row, context)?;
@@ -138,7 +138,7 @@ impl IndexSeek {
         Ok(())
     }
 
-    fn note(&self, range: &IndexRange, context: &mut Context<'_>) {
+    pub(super) fn note(&self, range: &IndexRange, context: &mut Context<'_>) {
         context.note(|| {
             let lookup = Lookup { keys: Arc::clone(&self.keys), equal: range.equal.clone() };
             Read::Index { label: Arc::clone(&self.label), lookup }

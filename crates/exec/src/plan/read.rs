@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use samyama_graph::Direction;
 use serde::Deserialize;
 
 use super::{Expression, Info, Operator};
@@ -17,6 +18,16 @@ pub enum PatternDirection {
 }
 
 impl PatternDirection {
+    /// Returns the sides of the node's adjacency that have these relationships.
+    #[inline]
+    pub(crate) fn sides(self) -> &'static [Direction] {
+        match self {
+            PatternDirection::Out => &[Direction::Outgoing],
+            PatternDirection::In => &[Direction::Incoming],
+            PatternDirection::Both => &[Direction::Outgoing, Direction::Incoming],
+        }
+    }
+
     /// Returns the direction of the same relationships, seen from the other node.
     pub fn reversed(self) -> Self {
         match self {
@@ -103,6 +114,9 @@ pub struct NodeIndexSeek {
     /// A string with which the value of the next key must begin.
     #[serde(default)]
     pub prefix: Option<Expression>,
+    /// If this is given, the nodes come in the order of their keys. Only for a range on an index with one key.
+    #[serde(default)]
+    pub descending: Option<bool>,
 }
 
 /// Like [`NodeIndexSeek`], for relationships of one type and with their end nodes. With direction `Both` it

@@ -18,6 +18,7 @@ use super::snapshot_head::SnapshotHead;
 use super::snapshots::{SnapshotData, SnapshotFile, SnapshotStore};
 use super::types::*;
 use crate::failpoints::{self, Place};
+use crate::journey::Journeys;
 use crate::log::LogId;
 use crate::roster::Roster;
 use crate::runtime::offloaded;
@@ -47,31 +48,31 @@ pub(crate) struct Machine<T: Runtime> {
     roster: Arc<Roster>,
     /// Counts the entries that are applied during the start.
     starting: Arc<StartProgress>,
+    journeys: Arc<Journeys>,
     runtime: PhantomData<T>,
 }
 
 type Meta = SnapshotMeta<LeaderId, u64, MemberRecord>;
 
 impl<T: Runtime> Machine<T> {
-    /// Creates the state machine. Loads the newest snapshot on disk if there is one; otherwise the state is
-    /// empty.
+    /// Creates the state machine. `inner` has the state of the newest snapshot on disk, if there is one
+    /// (`first_state.rs`).
     ///
     /// # Errors
     /// When that snapshot is damaged.
     pub(crate) fn open(
-        mut inner: Box<dyn StateMachine>,
+        inner: Box<dyn StateMachine>,
         snapshots: Option<SnapshotStore>,
         applied: Arc<watch::Sender<LogIndex>>,
         roster: Arc<Roster>,
         starting: Arc<StartProgress>,
+        journeys: Arc<Journeys>,
     ) -> io::Result<Self> {
         let (mut last_applied, mut membership, mut current) = (None, OMembership::<T>::default(), None);
         if let Some(store) = &snapshots
             && let Some((file, head)) = store.newest()?
         {
-            let staged = file.decode(inner.decode_snapshot())?;
             let meta = meta_of::<T>(&head)?;
-            inner.install(staged, head.last.map(|id| id.index));
             last_applied = meta.last_log_id;
             membership = meta.last_membership.clone();
             roster.restore(membership.membership(), head.ids_max);
@@ -87,6 +88,7 @@ impl<T: Runtime> Machine<T> {
             applied,
             roster,
             starting,
+            journeys,
             runtime: PhantomData,
         })
     }
@@ -168,6 +170,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
                 outcomes.len(),
                 responders.len()
             );
+            self.journeys.note_applied(last);
             self.applied.send_replace(last);
             for (outcome, responder) in outcomes.into_iter().zip(responders) {
                 if let Some(responder) = responder {

@@ -18,6 +18,12 @@ pub(super) fn construct(kind: Kind, arguments: &[Value], context: &Context<'_>) 
         None => at(kind, now_ns, &ZoneName::Offset(0)),
         Some(Value::Null) => Ok(Value::Null),
         Some(Value::String(text)) => from_text(kind, text, now_ns),
+        Some(Value::Map(map))
+            if let (Kind::DateTime, 1, Some(Value::Integer(ms))) =
+                (kind, map.len(), map.get("epochMillis")) =>
+        {
+            at_instant(ms.div_euclid(1_000), ms.rem_euclid(1_000) as u32 * 1_000_000, &ZoneName::Offset(0))
+        }
         Some(Value::Map(map)) if map.get("year").is_some_and(Value::is_null) => Ok(Value::Null),
         Some(Value::Map(map)) if map.is_empty() => {
             Err(invalid("at least one part of the value must be given"))
@@ -94,8 +100,13 @@ fn convert(kind: Kind, parts: &Parts, value: &Value) -> Result<Value, ExecError>
 }
 
 fn from_text(kind: Kind, text: &str, now_ns: i128) -> Result<Value, ExecError> {
+    from_text_in(kind, text, now_ns, ZoneName::Offset(0))
+}
+
+/// `zone` applies if the text names none.
+pub(super) fn from_text_in(kind: Kind, text: &str, now_ns: i128, zone: ZoneName) -> Result<Value, ExecError> {
     let parsed = parse::parse(text, kind)?;
-    let zone = parsed.zone.unwrap_or(ZoneName::Offset(0));
+    let zone = parsed.zone.unwrap_or(zone);
     let nanoseconds = parsed.nanoseconds.unwrap_or(0);
     let today = split((now_ns / i128::from(NS_PER_SECOND)) as i64, 0).0;
     if let (Some(offset), Some(days), Kind::DateTime) = (parsed.offset, parsed.days, kind) {
