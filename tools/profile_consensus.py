@@ -1,4 +1,4 @@
-"""Shows where the processor time of writes and linearizable reads goes on three nodes. Needs ``perf``, and the right to use it.
+"""Shows where the processor time of writes and linearizable reads goes on three nodes. Needs ``perf``.
 
 It prints the microseconds that one request costs all nodes and the load generator together, as a table of Markdown.
 ``docs/decisions/0360-what-consensus-costs.md`` explains the figures.
@@ -27,7 +27,7 @@ PARTS = ("generator", "serving, kernel", "serving", "log", "Raft, kernel", "open
 
 
 def part_of(sample: str) -> str:
-    """Return the part to which a line of ``perf script`` belongs. The line has the thread, the function and its file."""
+    """Return the part to which a line of ``perf script`` belongs. It has the thread, the function and its file."""
     thread, is_kernel = sample.split()[0], "kernel.kallsyms" in sample
     if not thread.startswith("samyama-"):
         return "generator"

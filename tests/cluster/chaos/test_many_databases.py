@@ -1,4 +1,4 @@
-"""Faults that need several databases. Each database has histories of its own (see :mod:`tests.cluster.chaos.histories`)."""
+"""Faults that need several databases. Each is judged by itself (see :mod:`tests.cluster.chaos.histories`)."""
 
 from __future__ import annotations
 

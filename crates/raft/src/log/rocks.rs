@@ -4,7 +4,8 @@
 //! Each Raft group has a column family, named after its number. All of them share RocksDB's own write-ahead log, so
 //! one synchronous batch makes the records of all groups durable. A key that begins with `e` is an entry, followed by
 //! its index as 8 bytes, the most significant first. The keys `vote`, `purged` and `committed` hold the rest. The
-//! default column family has the key `format`, with a magic, a version and the owner of the log.
+//! default column family has the key `format`, with a magic, a version and the owner of the log. It also has
+//! `batches`, the number of batches so far, and `group/N` for each group that has voted, so that their loss is noticed.
 //!
 //! RocksDB checks its checksums. An interrupted write at the end of its write-ahead log is cut off; any other
 //! damage is an error, and so is a log that ends before what was synced (`rocks_witness.rs`).
@@ -30,6 +31,7 @@ use crate::{GroupId, Leadership, LogIndex};
 type Db = DBWithThreadMode<MultiThreaded>;
 
 const FORMAT: &[u8] = b"SAMYROCK\x01";
+const GROUP_KEY: &str = "group/";
 const DEFAULT: &str = "default";
 
 /// The log of a node in a RocksDB database.
@@ -38,6 +40,8 @@ pub(crate) struct RocksLog {
     gauges: Arc<Gauges>,
     sync: bool,
     witness: Witness,
+    /// The number of batches so far. RocksDB's own sequence number can go back after a column family was dropped.
+    batches: u64,
 }
 
 fn options() -> Options {
@@ -79,6 +83,20 @@ fn decode_entry(key: &[u8], mut value: &[u8]) -> Result<LogEntry, FormatError> {
     Ok(LogEntry { id, kind, payload: Bytes::copy_from_slice(value) })
 }
 
+/// Returns whether a group that has voted has no column family. RocksDB forgets families if its manifest is damaged.
+fn lacks_a_group(db: &Db) -> io::Result<bool> {
+    for item in db.iterator(IteratorMode::Start) {
+        let (key, _) = item.map_err(other)?;
+        if String::from_utf8_lossy(&key)
+            .strip_prefix(GROUP_KEY)
+            .is_some_and(|name| db.cf_handle(name).is_none())
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 impl RocksLog {
     /// Opens the log in a directory, or creates it. Recovers what it contains. `memory_bytes_max` is the size of the
     /// newest entries of each group that are returned.
@@ -94,7 +112,9 @@ impl RocksLog {
         let families = Db::list_cf(&options(), path).unwrap_or_else(|_| vec![DEFAULT.to_owned()]);
         let db = Db::open_cf(&options(), path, &families).map_err(other)?;
         let (witness, synced) = Witness::open(path)?;
-        if db.latest_sequence_number() < synced {
+        let batches = db.get("batches").map_err(other)?;
+        let batches = batches.map_or(Ok(0), |bytes| (&bytes[..]).take_u64()).map_err(other)?;
+        if batches < synced || lacks_a_group(&db)? {
             return Err(other(format!(
                 "the log in {} is damaged: it lacks writes that were acknowledged. Remove this node from the cluster and \
                  add a new one, or restore a backup",
@@ -107,7 +127,7 @@ impl RocksLog {
             Some(found) if found == expected => {}
             Some(_) => return Err(other("the log belongs to another node, or has another format")),
         }
-        let log = RocksLog { db: Arc::new(db), gauges: Arc::default(), sync, witness };
+        let log = RocksLog { db: Arc::new(db), gauges: Arc::default(), sync, witness, batches };
         let mut recovered = Recovered::default();
         for family in families.iter().filter(|family| *family != DEFAULT) {
             let group = family.parse().map_err(other)?;
@@ -164,6 +184,7 @@ impl RocksLog {
                 let mut bytes = Vec::new();
                 vote.put(&mut bytes);
                 batch.put_cf(&family, "vote", bytes);
+                batch.put(format!("{GROUP_KEY}{group}"), b"");
             }
             Record::TruncateAfter(keep) => {
                 let from = keep.map_or(0, |keep| keep.index + 1);
@@ -180,20 +201,26 @@ impl RocksLog {
         Ok(())
     }
 
-    fn try_write(&self, records: &[(GroupId, Record)]) -> io::Result<()> {
+    fn try_write(&mut self, records: &[(GroupId, Record)]) -> io::Result<()> {
         let mut batch = WriteBatch::default();
         for (group, record) in records {
-            if *record != Record::Forget {
+            if *record == Record::Forget {
+                batch.delete(format!("{GROUP_KEY}{group}"));
+            } else {
                 self.put(&mut batch, *group, record)?;
             }
         }
+        self.batches += 1;
+        let mut count = Vec::new();
+        count.put_u64(self.batches);
+        batch.put("batches", count);
         let mut options = WriteOptions::default();
         let is_urgent = records.iter().any(|(_, record)| !matches!(record, Record::Committed(_)));
         options.set_sync(self.sync && is_urgent);
         self.gauges.note_write(batch.size_in_bytes());
         self.db.write_opt(batch, &options).map_err(other)?;
         if self.sync && is_urgent {
-            self.witness.note(self.db.latest_sequence_number())?;
+            self.witness.note(self.batches)?;
         }
         self.gauges.note_fsync();
         for (group, _) in records.iter().filter(|(_, record)| *record == Record::Forget) {

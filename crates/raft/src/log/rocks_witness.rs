@@ -5,7 +5,7 @@
 //! notice that. It is written after each sync and is not synced itself: after a loss of power it may say too little, but it
 //! never says too much.
 //!
-//! `magic "SAMYSYNC" | version u8 | RocksDB's sequence number u64 | crc32c u32`, little endian.
+//! `magic "SAMYSYNC" | version u8 | sequence number of the batch u64 | crc32c u32`, little endian.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read};
