@@ -10,8 +10,8 @@ import pytest
 
 import samyama
 
-#: Starting them is what they do.
-NOT_IMPORTED = {"samyama.__main__"}
+#: The first one starts the program. The second needs the library against which it measures.
+NOT_IMPORTED = {"samyama.__main__", "samyama.bench.fulltext"}
 MODULES = [
     "samyama",
     *(

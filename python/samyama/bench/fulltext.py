@@ -23,7 +23,10 @@ VOCABULARY = 20_000
 BATCH_ROWS = 1_000
 #: Each query is repeated for this long.
 QUERY_S = 0.2
-INDEX = "CREATE FULLTEXT INDEX words FOR (t:Text) ON EACH [t.text] OPTIONS {indexConfig: {`fulltext.analyzer`: 'english'}}"
+INDEX = (
+    "CREATE FULLTEXT INDEX words FOR (t:Text) ON EACH [t.text]"
+    " OPTIONS {indexConfig: {`fulltext.analyzer`: 'english'}}"
+)
 SEARCH = "CALL db.index.fulltext.queryNodes('words', $text, {limit: $limit}) YIELD node RETURN count(node)"
 
 

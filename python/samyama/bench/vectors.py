@@ -51,7 +51,7 @@ class Shape:
         random = np.random.default_rng(0)
         normal = partial(random.standard_normal, dtype=np.float32)
         cluster_of = random.integers(self.clusters, size=count)
-        vectors = 0.2 * normal((count, self.dimensions))
+        vectors: Any = 0.2 * normal((count, self.dimensions))
         for cluster in range(self.clusters):
             members = np.flatnonzero(cluster_of == cluster)
             directions = normal((self.directions, self.dimensions)) / self.directions**0.5

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from tests.cluster.security.test_authentication import ask, with_authentication
+from tests.cluster.security.test_authentication import PASSWORD, ask, with_authentication
 
 pytestmark = pytest.mark.cluster
 
@@ -24,7 +24,10 @@ STATEMENTS = [
 ]
 
 
-def test_all_members_answer_alike_also_after_a_restart(tmp_path: Path) -> None:
+def test_all_members_answer_alike_also_after_a_restart(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)
     with with_authentication(3, tmp_path) as cluster:
         for statement in STATEMENTS:
             ask(cluster.leader(), statement)

@@ -219,3 +219,18 @@ def test_a_slow_follower_neither_stops_writes_nor_causes_an_election() -> None:
             writes = msgspec.convert(writers.stop()["writes"], list[Write])
         assert cluster.leader().status().term == term, "a slow link cost an election"
         judged(cluster, writes)
+
+
+def test_entries_may_take_longer_than_a_heartbeat_interval() -> None:
+    raft = {
+        "heartbeat_interval_ms": 200,
+        "election_timeout_ms_min": 1500,
+        "election_timeout_ms_max": 3000,
+    }
+    with Cluster(3, links=True, settings={"raft": raft}) as cluster:
+        leader, followers = cluster.leader(), cluster.followers()
+        with BoltConnection(leader.bolt, timeout_s=60) as client:
+            client.run("CREATE (:W)")
+            for follower in followers:
+                cluster.links.delay(leader.id, follower.id, 250)
+            assert client.run("CREATE (n:W {serial: 1}) RETURN n.serial").rows == [[1]]

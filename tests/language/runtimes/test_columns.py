@@ -89,6 +89,12 @@ def test_an_error_behind_the_limit_is_not_reported(database: samyama.Database) -
     assert [row[0] for row in database.execute(query)] == [2499]
 
 
+def test_a_search_behind_the_limit_is_not_begun(database: samyama.Database) -> None:
+    endless = "COUNT { (a)-[:T*12]->() } > 0"
+    query = f"MATCH (a:A) WHERE a.i + 0 = 1 OR (a.i + 0 = 2 AND {endless}) RETURN a.i LIMIT 1"
+    assert [row[0] for row in database.execute(query)] == [1]
+
+
 def test_an_error_of_a_helper_thread_is_reported(database: samyama.Database) -> None:
     query = "CYPHER runtime=parallel MATCH (a:A) RETURN sum(1 / (a.i - 2500))"
     with pytest.raises(SamyamaError, match="by zero"):

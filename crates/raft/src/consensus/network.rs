@@ -59,6 +59,9 @@ pub(crate) struct Peer<T> {
     channel: Channel,
 }
 
+/// The answer to entries may take this many heartbeat intervals.
+const APPEND_HEARTBEATS: u32 = 4;
+
 impl<T: Runtime> RaftNetworkFactory<Cfg<T>> for Network<T> {
     type Network = Peer<T>;
 
@@ -191,7 +194,9 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
         rpc: AppendEntriesRequest<Cfg<T>>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<Cfg<T>>, RPCError<Cfg<T>>> {
-        let ttl = option.hard_ttl();
+        // openraft allows one heartbeat interval. A follower that is a little slower than that would get every
+        // request again and again, which makes it slower still.
+        let ttl = option.hard_ttl() * APPEND_HEARTBEATS;
         // Requests without entries are heartbeats. They must never wait behind entries, even if openraft
         // sends them with the client for entries.
         let channel = if rpc.entries.is_empty() { Channel::Heartbeat } else { self.channel };

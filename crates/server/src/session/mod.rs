@@ -552,7 +552,8 @@ impl BoltSession {
             let interrupt = Arc::clone(&self.interrupt);
             interrupt.guard(Box::pin(self.write(*pending))).await??
         };
-        if let Some((name, limit)) = awaited {
+        // A relayed statement has not run yet. The member that runs it waits.
+        if let Some((name, limit)) = awaited.filter(|_| !matches!(state, ResultState::Relayed(_))) {
             Box::pin(self.wait_for_change(&name, limit)).await?;
         }
         // If another member has run it, that member writes it down.

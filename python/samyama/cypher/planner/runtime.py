@@ -15,6 +15,7 @@ from typing import Any
 
 from samyama.cypher import plan as p
 from samyama.cypher.planner.context import Context
+from samyama.cypher.planner.expressions import holds_subplan
 
 __all__ = ["choose"]
 
@@ -25,6 +26,7 @@ ENTITIES_MIN = 500
 
 _ROW_RUNTIMES = ("slotted", "interpreted", "legacy")
 _SCANS = (p.AllNodesScan, p.NodeByLabelScan, p.RelationshipScan, p.VarLengthExpand, p.Repeat)
+_SEARCHES = (p.VarLengthExpand, p.Repeat, p.ShortestPath, p.Apply)
 _SEEKS = (p.NodeIndexSeek, p.RelationshipIndexSeek)
 
 
@@ -42,16 +44,30 @@ def choose(context: Context, source: p.Operator, asked: str) -> p.Chunks | None:
     if asked in ("pipelined", "parallel"):
         return p.Chunks(CHUNK_ROWS, "one" if asked == "pipelined" else "at_once")
     is_small = context.catalog.nodes + context.catalog.relationships < ENTITIES_MIN
-    return None if is_small or not _may_read_much(operators) else p.Chunks(CHUNK_ROWS, "if_large")
+    if is_small or not _may_read_much(operators) or any(map(_cuts_off_a_search, operators)):
+        return None
+    return p.Chunks(CHUNK_ROWS, "if_large")
 
 
-def _operators(operator: Any) -> Iterator[p.Operator]:
-    """Yields an operator and those below it."""
+def _operators(operator: Any, ends: tuple[type, ...] = ()) -> Iterator[p.Operator]:
+    """Yields an operator and those below it, down to those of the classes in ``ends``."""
     waiting = [operator]
     while waiting:
-        yield (one := waiting.pop())
+        if isinstance(one := waiting.pop(), ends):
+            continue
+        yield one
         waiting += [getattr(one, name) for name in ("input", "right") if hasattr(one, name)]
         waiting += getattr(one, "inputs", ())
+
+
+def _cuts_off_a_search(limit: p.Operator) -> bool:
+    """Returns whether a LIMIT ends work that can take very long for one row, so that nothing may be read ahead."""
+    return isinstance(limit, p.Limit) and any(
+        isinstance(one, _SEARCHES)
+        or (isinstance(one, p.Filter) and holds_subplan(one.predicate))
+        or (isinstance(one, p.Projection) and any(map(holds_subplan, one.expressions)))
+        for one in _operators(limit, ends=(p.Sort, p.Aggregation))
+    )
 
 
 def _may_read_much(operators: list[p.Operator]) -> bool:

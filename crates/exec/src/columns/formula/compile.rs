@@ -89,7 +89,7 @@ fn by_row(expression: &Expression, setting: Setting<'_>, context: &mut Context<'
 }
 
 /// A pipeline finds all rows of a subplan, although EXISTS needs only the first. So EXISTS uses one only if it
-/// follows a single relationship to new nodes, which takes no longer than to list them.
+/// follows a single relationship to new nodes, and tests only their labels and their relationships to known nodes.
 fn is_counted_for_chunks(kind: SubplanKind, input: &Operator) -> bool {
     match kind {
         SubplanKind::Count => runs_for_chunks(input),
@@ -101,7 +101,10 @@ fn is_counted_for_chunks(kind: SubplanKind, input: &Operator) -> bool {
 fn is_near(operator: &Operator, may_expand: bool) -> bool {
     match operator {
         Operator::Argument(_) => true,
-        Operator::Filter(o) => !o.predicate.has_subplan() && is_near(&o.input, may_expand),
+        Operator::Filter(o) => {
+            let is_label = matches!(o.predicate, Expression::HasLabels { .. });
+            !o.predicate.has_subplan() && is_near(&o.input, may_expand && is_label)
+        }
         Operator::Expand(o) if o.into => is_near(&o.input, may_expand),
         Operator::Expand(o) => may_expand && is_near(&o.input, false),
         _ => false,
