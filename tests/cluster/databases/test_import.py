@@ -112,7 +112,7 @@ def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
             target.fill(seed, print)
     copies = [one for node in three for one in node.status().databases if one.name == "lost"]
     assert {(copy.role, copy.term) for copy in copies} == {("learner", 0)}
-    ask(three.node(1), "system", "DROP DATABASE lost")
+    ask(three.followers()[0], "system", "DROP DATABASE lost WAIT")
     target.fill(seed, print)
     assert ask(three.node(3), "lost", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
 
