@@ -30,11 +30,10 @@ def test_all_members_answer_alike_also_after_a_restart(
     monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)
     with with_authentication(3, tmp_path) as cluster:
         for statement in STATEMENTS:
-            ask(cluster.leader(), statement)
-        restarted = cluster.followers()[0]
+            ask(cluster.nodes[0], statement)
+        restarted = cluster.nodes[2]
         restarted.restart()
         assert ask(restarted, SEARCH) == [100, 101, 102]
-        cluster.wait_equal()
         for node in cluster:
             ask(node, "CALL db.awaitIndexes()")
             assert ask(node, SEARCH) == [100, 101, 102]
