@@ -239,7 +239,7 @@ mod tests {
             ("spanish", "los libros", "libro"),
             ("swedish", "och hästarna", "häst"),
             ("tamil", "ஒரு பறவைகள்", "பறவை"),
-            ("turkish", "ve KITALAR", "kıta'da"),
+            ("turkish", "ve KIZLAR", "kız'da"),
             ("standard-folding", "the Größe", "grosse"),
             ("stop", "the 4th", "TH"),
         ] {
