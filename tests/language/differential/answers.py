@@ -39,6 +39,7 @@ ROWS_MAX, TIMEOUT_MS = 3_000, 2_000
 #: Codes of a limit that was reached: no verdict.
 ENDED = (
     "Neo.ClientError.Transaction.TransactionTimedOut",
+    "Neo.ClientError.Transaction.LockClientStopped",
     "Neo.ClientError.General.TransactionOutOfMemoryError",
 )
 
