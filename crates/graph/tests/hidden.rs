@@ -305,6 +305,10 @@ fn lookups(graph: &Graph, out: &mut String) {
             writeln!(out, "{index:?} {range:?}: {found:?}").expect("memory");
         }
     }
+    for (index, descending) in [(0, false), (0, true), (2, false), (2, true)] {
+        let first = graph.first_in_index(IndexId(index), &ranges[1], descending, 2);
+        writeln!(out, "{index} descending {descending}: {first:?}").expect("memory");
+    }
     for index in (0..5).map(IndexId) {
         writeln!(out, "{index:?}: {:?}", graph.index_statistics(index)).expect("memory");
         writeln!(out, "{index:?}: {:?}", graph.fulltext_fields(index)).expect("memory");
@@ -367,7 +371,8 @@ fn what_is_hidden_exists_for_no_function_that_reads() {
 /// A new function that reads must be compared above, or be listed here with those that show no content.
 #[test]
 fn every_public_function_that_reads_is_compared() {
-    const SHOW_NO_CONTENT: [&str; 11] = [
+    const SHOW_NO_CONTENT: [&str; 12] = [
+        "prefetch_adjacency",
         "transaction_number",
         "schema_epoch",
         "fingerprint",

@@ -6,6 +6,7 @@ be fetched is skipped, and the report says why.
 
 from __future__ import annotations
 
+import fcntl
 import json
 import os
 import subprocess
@@ -16,6 +17,7 @@ from typing import TypeVar
 
 import pytest
 from tests.python.drivers.installed import (
+    CACHE,
     GO,
     JAVA,
     JAVASCRIPT,
@@ -85,8 +87,12 @@ DRIVERS: dict[str, Callable[[str], Command]] = {
 
 def fetched(fetch: Callable[..., T], *arguments: str) -> T:
     """What ``fetch`` returns. Skips the test if that cannot be had."""
+    CACHE.mkdir(parents=True, exist_ok=True)
     try:
-        return fetch(*arguments)
+        # Several workers can want the same driver at the same time.
+        with (CACHE / "lock").open("w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            return fetch(*arguments)
     except NotFetched as error:
         if os.environ.get("SAMYAMA_DRIVERS") == "required":
             raise

@@ -98,6 +98,9 @@ class Terminal:
 def _own_terminal() -> None:
     """Make standard input the controlling terminal, so that Ctrl-C reaches the program as a signal."""
     import fcntl
+    import signal
     import termios
 
     fcntl.ioctl(0, termios.TIOCSCTTY, 0)
+    # A shell starts its background jobs with this signal ignored.
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
