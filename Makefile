@@ -22,10 +22,10 @@ export PYTHONPYCACHEPREFIX := $(CURDIR)/target/pycache
 unexport PYTHONDONTWRITEBYTECODE
 
 # Every target is a command; none makes a file of its name.
-.PHONY: $(shell grep -oE '^[a-z-]+:' $(firstword $(MAKEFILE_LIST)) | tr -d :)
+.PHONY: $(shell grep -oE '^[a-z0-9-]+:' $(firstword $(MAKEFILE_LIST)) | tr -d :)
 
 help: ## this list
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /  make \1\t/' | expand -t 22
+	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 22
 
 demo: engine ## a real three-process cluster on this machine: writes, a killed leader, a partition; cleans up after itself
 	@$(BIN)/samyama demo
@@ -43,10 +43,12 @@ python-test: build run-python-tests
 lint: build run-lints
 
 # Each prints what it has to say when it is done. Cargo waits for its own lock, so lints and Rust tests take turns.
+# Compilers run with `nice`, because they have no time limits and the tests of clusters do.
 SIDE_BY_SIDE := $(MAKE) --no-print-directory --jobs=3 --output-sync=target
 
 run-rust-tests:
 	@echo "== Rust tests (release profile: one build of the dependencies serves tests, demo and benchmarks)"
+	@nice cargo test --release --quiet --tests --no-run $(CRATES)
 	@cargo test --release --quiet --tests --no-fail-fast $(CRATES)
 
 run-python-tests:
@@ -65,7 +67,7 @@ run-lints:
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports --no-cache >/dev/null || $(BIN)/lint-imports --no-cache
 	@$(BIN)/python tools/console.py check
-	@$(PYO3) cargo clippy --release --quiet --all-targets $(CRATES) -- -D warnings
+	@$(PYO3) nice cargo clippy --release --quiet --all-targets $(CRATES) -- -D warnings
 
 # Tests that compare with a file of the repository, and write it with --update.
 GOLDEN := $(addprefix tests/language/,semantic features planner seam) tests/house/test_house_rules.py \

@@ -14,6 +14,8 @@ use crate::{
 };
 
 const DIRECTIONS: [Direction; 2] = [Direction::Outgoing, Direction::Incoming];
+/// With this many relationships, starting threads to build the adjacency is worth its price.
+const THREADS_FROM: u64 = 20_000;
 
 impl Graph {
     pub(crate) fn create_node(
@@ -98,12 +100,14 @@ impl Graph {
                 return Err(ApplyError::NodeMissing(node));
             }
         }
-        let mut properties = self.check_properties(properties)?;
-        let entries = self.relationship_entries(ends.type_id, &properties);
-        self.check_unique(&entries, id.0)?;
-        self.insert_entries(entries, id.0);
-        self.note_properties(Fact::RelationshipProperty, id.0, &properties, true);
-        self.relationship_properties.insert(id.0, properties.drain(..));
+        if !properties.is_empty() {
+            let mut properties = self.check_properties(properties)?;
+            let entries = self.relationship_entries(ends.type_id, &properties);
+            self.check_unique(&entries, id.0)?;
+            self.insert_entries(entries, id.0);
+            self.note_properties(Fact::RelationshipProperty, id.0, &properties, true);
+            self.relationship_properties.insert(id.0, properties.drain(..));
+        }
         let (start, end) = (ends.start.0 as u32, ends.end.0 as u32);
         self.relationships.insert(id.0, RelationshipRecord { start, end, type_id: ends.type_id.0 });
         self.count_relationship(id, ends, true);
@@ -289,9 +293,24 @@ impl Graph {
         Ok(())
     }
 
-    /// Builds the adjacency after all relationships were added with `record_relationship`.
-    pub(crate) fn build_adjacency(&mut self) {
-        self.sides = DIRECTIONS.map(|direction| Adjacency::build(&self.relationships, direction));
+    /// Builds the adjacency after all relationships were added with `record_relationship`, and runs `beside`, which
+    /// must not use the adjacency. In a large graph, each direction gets a thread of its own.
+    pub(crate) fn build_adjacency<R>(&mut self, beside: impl FnOnce(&mut Graph) -> R) -> R {
+        let (relationships, is_large) =
+            (&self.relationships.clone(), self.relationship_count() >= THREADS_FROM);
+        std::thread::scope(|scope| {
+            let builds = DIRECTIONS.map(|direction| {
+                let build = move || Adjacency::build(relationships, direction);
+                let thread = std::thread::Builder::new().name("samyama-load".into());
+                (build, is_large.then(|| thread.spawn_scoped(scope, build).ok()).flatten())
+            });
+            let result = beside(self);
+            self.sides = builds.map(|(build, thread)| match thread {
+                Some(thread) => thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
+                None => build(),
+            });
+            result
+        })
     }
 
     // --------------------------------------------------------------------------------------------- properties

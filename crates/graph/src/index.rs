@@ -11,6 +11,7 @@ use smallvec::SmallVec;
 
 use crate::compare::{self, Equivalent};
 use crate::index_entries::{Entries, Unsorted};
+use crate::trigrams::{self, Trigrams};
 use crate::{Bound, IndexDefinition, IndexKind, IndexRange, Value};
 
 /// The values of one entry, in the order of the index's property keys.
@@ -26,6 +27,8 @@ pub(crate) struct Index {
     distinct: u64,
     /// Statistics for each property key of a full-text index. Empty for other kinds of index.
     fields: Vec<FieldStatistics>,
+    /// Empty unless this is a text index.
+    trigrams: Trigrams,
 }
 
 /// A word in one field of one entity, as stored in a full-text index.
@@ -54,7 +57,41 @@ impl Index {
     pub(crate) fn new(definition: IndexDefinition) -> Self {
         let is_fulltext = matches!(definition.kind, IndexKind::Fulltext { .. });
         let fields = vec![FieldStatistics::default(); if is_fulltext { definition.keys.len() } else { 0 }];
-        Index { definition, entries: Entries::default(), len: 0, distinct: 0, fields }
+        Index {
+            definition,
+            entries: Entries::default(),
+            len: 0,
+            distinct: 0,
+            fields,
+            trigrams: Trigrams::default(),
+        }
+    }
+
+    fn has_trigrams(&self) -> bool {
+        self.definition.kind == IndexKind::Text && self.definition.keys.len() == 1
+    }
+
+    /// Returns the text of a key, if the index keeps its trigrams.
+    fn text_of<'k>(&self, key: &'k [Equivalent]) -> Option<&'k str> {
+        match key {
+            [Equivalent(Value::String(text))] if self.has_trigrams() => Some(text),
+            _ => None,
+        }
+    }
+
+    /// Computes the trigrams from the keys.
+    fn build_trigrams(&self) -> Trigrams {
+        let mut entries = Vec::new();
+        if self.has_trigrams() {
+            self.for_each(|key, id| {
+                entries.extend(trigrams::entries_of(self.text_of(key).unwrap_or(""), id))
+            });
+        }
+        Trigrams::from_entries(entries)
+    }
+
+    pub(crate) fn trigrams_fit_keys(&self) -> bool {
+        self.trigrams == self.build_trigrams()
     }
 
     /// Returns an entity with exactly these values, or None if there is none.
@@ -66,6 +103,9 @@ impl Index {
         self.distinct += u64::from(self.is_only_one_with(&key));
         self.count_words(&key, true);
         self.entries.insert(&key, id);
+        if let Some(text) = self.text_of(&key) {
+            self.trigrams.insert(text, id);
+        }
         self.len += 1;
     }
 
@@ -73,6 +113,9 @@ impl Index {
         self.count_words(&key, false);
         let is_removed = self.entries.remove(&key, id);
         assert!(is_removed, "index `{}`: entity {id} was not in it", self.definition.name);
+        if let Some(text) = self.text_of(&key) {
+            self.trigrams.remove(text, id);
+        }
         self.len -= 1;
         self.distinct -= u64::from(self.is_only_one_with(&key));
     }
@@ -94,6 +137,7 @@ impl Index {
         });
         let (entries, duplicates) = unsorted.sort();
         (self.entries, self.distinct) = (entries, self.len - duplicates.count);
+        self.trigrams = self.build_trigrams();
         duplicates.first.map(|(later, earlier)| (later.into(), earlier.into()))
     }
 
@@ -171,10 +215,16 @@ impl Index {
         }
     }
 
-    /// Appends the entities in the range to `out`, in index order.
+    /// Appends the entities in the range to `out`. Without a fragment, they are in index order.
     pub(crate) fn seek(&self, range: &IndexRange, out: &mut Vec<u64>) {
         let depth = range.equal.len();
         assert!(depth <= self.definition.keys.len(), "a look-up has more values than the index has keys");
+        if let Some(fragment) = range.fragment.as_ref().filter(|_| self.has_trigrams()) {
+            return match self.trigrams.candidates(fragment) {
+                Some(ids) => out.extend(ids),
+                None => out.extend(self.entries.with_fragment(fragment)),
+            };
+        }
         if self.seek_directly(range, out) || range.equal.iter().any(never_equal) {
             return;
         }

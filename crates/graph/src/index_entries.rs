@@ -171,6 +171,12 @@ impl Entries {
         found.map(|entry| entry.id.into())
     }
 
+    /// Yields the entities whose key is a string that contains `fragment`. It looks at all strings.
+    pub(crate) fn with_fragment(&self, fragment: &str) -> impl Iterator<Item = u64> {
+        let has_it = move |entry: &&StringEntry| entry.key.as_ref().is_some_and(|key| key.contains(fragment));
+        self.strings.after(|_| false).filter(has_it).map(|entry| entry.id.into())
+    }
+
     /// Yields the entries from the key `start` on, except those whose key is one integer or one string.
     pub(crate) fn others_from<'a>(
         &'a self,

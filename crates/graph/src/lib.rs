@@ -43,6 +43,7 @@ mod schema;
 mod security;
 mod sorted_set;
 mod tokens;
+mod trigrams;
 mod value;
 mod value_type;
 pub mod vector;

@@ -15,10 +15,9 @@ pub enum EntityKind {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum IndexKind {
     Range,
-    /// The same ordered index as `Range`, with the same lookups. The kind is kept only to show the index as
-    /// the user created it.
+    /// The same ordered index as `Range`. It also finds texts by a fragment: see [`IndexRange::fragment`].
     Text,
-    /// The same ordered index as `Range`, like `Text`.
+    /// The same ordered index as `Range`. The kind is kept only to show the index as the user created it.
     Point,
     /// An index of the words in texts. It can cover several labels (or types): `others` holds those after the
     /// first. It contains every entity that has text in at least one of the keys.
@@ -114,4 +113,7 @@ pub struct IndexRange {
     /// A string with which the value of the next key must begin. If it is given, `lower` and `upper` are
     /// ignored.
     pub prefix: Option<Arc<str>>,
+    /// A string that the value of the only key should contain. A text index leaves out most entities without it, and
+    /// other indexes ignore it, so the caller has to test the entities that are found.
+    pub fragment: Option<Arc<str>>,
 }

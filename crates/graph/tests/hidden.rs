@@ -66,7 +66,7 @@ fn with_schema() -> Draft {
         (EntityKind::Node(LabelId(0)), EntityKind::Node(LabelId(1)), EntityKind::Node(LabelId(2)));
     let [r, s] = [0, 1].map(|id| EntityKind::Relationship(TypeId(id)));
     let fulltext = |others| IndexKind::Fulltext { others, analyzer: "standard".into() };
-    apply(Effect::CreateIndex(index(0, "single", a, &[0], IndexKind::Range)));
+    apply(Effect::CreateIndex(index(0, "single", a, &[0], IndexKind::Text)));
     apply(Effect::CreateIndex(index(1, "pair", a, &[1, 0], IndexKind::Range)));
     apply(Effect::CreateIndex(index(2, "relationships", r, &[0], IndexKind::Range)));
     apply(Effect::CreateIndex(index(3, "words", b, &[0, 1], fulltext(vec![c]))));
@@ -290,12 +290,14 @@ fn lookups(graph: &Graph, out: &mut String) {
         lower,
         upper: Bound::Unbounded,
         prefix: None,
+        fragment: None,
     };
     let from_one = || Bound::Included(Value::Integer(1));
     let ranges = [
         range(&[], Bound::Unbounded),
         range(&[], from_one()),
         range(&[1], Bound::Unbounded),
+        IndexRange { fragment: Some("red".into()), ..range(&[], Bound::Unbounded) },
         IndexRange { prefix: Some("red".into()), ..range(&[], Bound::Unbounded) },
     ];
     for index in (0..3).map(IndexId) {

@@ -88,7 +88,12 @@ fn check_vote(from: MemberId, request: &Request, term: impl Fn() -> Term) -> Res
         Request::Vote { vote, last, .. } | Request::PreVote { vote, last, .. } => (vote, *last),
         Request::Transfer { from, last, .. } => (from, *last),
         Request::SnapshotChunk(chunk) => (&chunk.vote, None),
-        Request::ReadIndex | Request::Room | Request::Moved { .. } | Request::Beat { .. } | Request::Led => {
+        Request::ReadIndex
+        | Request::Room
+        | Request::Moved { .. }
+        | Request::Beat { .. }
+        | Request::Led
+        | Request::Lateness => {
             return Ok(());
         }
     };

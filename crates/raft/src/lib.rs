@@ -33,6 +33,7 @@ mod identity;
 mod idle;
 mod inner;
 mod journey;
+mod lateness;
 mod lease;
 mod limits;
 pub mod log;

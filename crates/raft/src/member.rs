@@ -163,6 +163,8 @@ impl<T: Runtime> Member<T> {
         inner.beats.add(group, Arc::downgrade(&idle));
         if group == GroupId::FIRST {
             member.spawn(watch_nodes(Arc::clone(&inner)));
+            let beats = Arc::clone(&inner.beats);
+            member.spawn(async move { beats.lateness.measure::<T>().await });
         }
         member.spawn(propose_in_order(Arc::clone(&inner), handed));
         member.spawn(watcher::watch(Arc::clone(&inner)));
@@ -235,6 +237,7 @@ impl<T: Runtime> Member<T> {
                             let (now, patience) = (T::now(), inner.patience_with_leader());
                             inner.beats.hear(from, version, led, now, patience)
                         }
+                        Ok(Request::Lateness) => Answer::Lateness { mean_us: inner.beats.lateness.mean_us() },
                         Ok(Request::Led) => Answer::Led { groups: inner.beats.led_groups() },
                         Ok(request) => match inner.wake_for(from, &request) {
                             Ok(()) => {

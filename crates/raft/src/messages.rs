@@ -105,6 +105,8 @@ pub enum Request {
     },
     /// Asks which groups besides the first one a node leads, and who their members are.
     Led,
+    /// Asks how slow a node is: how much later than planned its timers fire.
+    Lateness,
 }
 
 /// The answer to a request.
@@ -155,6 +157,9 @@ pub enum Answer {
     },
     Led {
         groups: Vec<GroupMembers>,
+    },
+    Lateness {
+        mean_us: u32,
     },
 }
 
@@ -209,6 +214,7 @@ impl Request {
                 [&address.peer, &address.bolt, &address.http].into_iter().for_each(|at| out.put_text32(at));
             }
             Request::Led => out.put_u8(10),
+            Request::Lateness => out.put_u8(11),
             Request::Beat { version, led } => {
                 out.put_u8(9);
                 out.put_u64(*version);
@@ -287,6 +293,7 @@ impl Request {
                 Request::Beat { version, led: led.transpose()? }
             }
             10 => Request::Led,
+            11 => Request::Lateness,
             kind => return malformed(format!("a request of the unknown kind {kind}")),
         })
     }
@@ -359,6 +366,10 @@ impl Answer {
                 out.put_u32(busy.len() as u32);
                 busy.iter().for_each(|group| out.put_u32(group.0));
             }
+            Answer::Lateness { mean_us } => {
+                out.put_u8(16);
+                out.put_u32(*mean_us);
+            }
             Answer::Led { groups } => {
                 out.put_u8(15);
                 out.put_u32(groups.len() as u32);
@@ -409,6 +420,7 @@ impl Answer {
                 let groups = (0..input.take_count32(8)?).map(|_| GroupMembers::take(input));
                 Answer::Led { groups: groups.collect::<Result<_, _>>()? }
             }
+            16 => Answer::Lateness { mean_us: input.take_u32()? },
             kind => return malformed(format!("an answer of the unknown kind {kind}")),
         })
     }

@@ -422,6 +422,20 @@ impl RaftProcess {
         }
     }
 
+    /// Returns how much later than planned the timers of a node have fired in the last seconds, on average. Returns
+    /// None if the node does not answer.
+    pub async fn lateness(&self, node: MemberId, timeout: Duration) -> Option<Duration> {
+        let inner = &self.inner;
+        if node == inner.config.node_id {
+            return Some(Duration::from_micros(inner.beats.lateness.mean_us().into()));
+        }
+        let request = GroupRequest { group: GroupId::FIRST, bytes: Request::Lateness.encode() };
+        match inner.transport.call(node, Channel::Read, request, timeout).await.map(Answer::decode) {
+            Ok(Ok(Answer::Lateness { mean_us })) => Some(Duration::from_micros(mean_us.into())),
+            _ => None,
+        }
+    }
+
     /// Returns the lowest version of the peer protocol among this node and the members that were connected to it
     /// since it started. An entry that an older version cannot read must not be written while this is too low.
     pub fn peer_protocol_min(&self) -> u16 {

@@ -95,6 +95,17 @@ impl Process {
         answers.into_iter().flatten().flatten().map(|led| (led.group, led.members)).collect()
     }
 
+    /// Asks the nodes how slow they are: see [`RaftProcess::lateness`]. Nodes that do not answer are left out.
+    pub async fn lateness(
+        &self,
+        nodes: impl Iterator<Item = MemberId>,
+        timeout: Duration,
+    ) -> BTreeMap<MemberId, Duration> {
+        let Some(raft) = &self.raft else { return BTreeMap::new() };
+        let asked = nodes.map(|node| async move { Some((node, raft.lateness(node, timeout).await?)) });
+        join_all(asked).await.into_iter().flatten().collect()
+    }
+
     pub fn new(
         config: &Config,
         progress: Arc<Progress>,

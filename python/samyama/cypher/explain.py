@@ -124,6 +124,8 @@ def _seek(operator: p.NodeIndexSeek | p.RelationshipIndexSeek) -> str:
         texts.append(f"{key} in {_text(operator.in_list)}")
     if operator.prefix is not None:
         texts.append(f"{key} starts_with {_text(operator.prefix)}")
+    if operator.fragment:
+        texts.append(f"{key} may contain {_text(operator.fragment)}")
     if operator.lower is not None:
         texts.append(f"{key} >{'=' if operator.lower_included else ''} {_text(operator.lower)}")
     if operator.upper is not None:

@@ -344,6 +344,8 @@ class NodeIndexSeek(Operator_, tag="NodeIndexSeek", frozen=True):
     upper: Expression | None = None
     upper_included: bool = False
     prefix: Expression | None = None
+    #: A string that the value should contain. The seek may return other rows too, so a filter has to follow.
+    fragment: Expression | msgspec.UnsetType = msgspec.UNSET
     #: If this is given, the nodes come in the order of their keys. Only for a range on a single key.
     descending: bool | msgspec.UnsetType = msgspec.UNSET
 
@@ -369,6 +371,8 @@ class RelationshipIndexSeek(Operator_, tag="RelationshipIndexSeek", frozen=True)
     upper: Expression | None = None
     upper_included: bool = False
     prefix: Expression | None = None
+    #: A string that the value should contain. The seek may return other rows too, so a filter has to follow.
+    fragment: Expression | msgspec.UnsetType = msgspec.UNSET
 
 
 class RelationshipScan(Operator_, tag="RelationshipScan", frozen=True):

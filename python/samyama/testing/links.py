@@ -68,6 +68,32 @@ class _Wire:
         return WireCounts(self.bytes_carried, self.held, self.delayed, self.dropped, self.reset)
 
 
+async def _hold(reader: asyncio.StreamReader, *wires: _Wire) -> bytes:
+    """Let an attempt to connect hang while a wire is cut, as a lost SYN does. Return what its node has sent meanwhile.
+
+    Raises: ConnectionError: the node has given up. On a real network, the other node never sees such an attempt.
+    """
+    early = bytearray()
+
+    async def read_all() -> None:
+        while data := await reader.read(CHUNK_BYTES):
+            early.extend(data)
+
+    for wire in wires:
+        if wire.open.is_set():
+            continue
+        tasks = [asyncio.create_task(wire.pass_through()), asyncio.create_task(read_all())]
+        try:
+            done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+        if tasks[1] in done:
+            raise ConnectionError
+    return bytes(early)
+
+
 class _Proxy:
     """Accepts the connections that node ``source`` opens, and passes their data to ``target``."""
 
@@ -98,11 +124,10 @@ class _Proxy:
             self.links.wires[self.source, self.target],
             self.links.wires[self.target, self.source],
         )
-        await there.pass_through()  # a connection attempt over a cut wire hangs, as a lost SYN does
-        await back.pass_through()
+        early = await _hold(reader, there, back)
         far_reader, far_writer = await asyncio.open_connection(*self.address)
         pumps = [
-            asyncio.create_task(self._pump(reader, far_writer, there)),
+            asyncio.create_task(self._pump(reader, far_writer, there, early)),
             asyncio.create_task(self._pump(far_reader, writer, back)),
         ]
         try:
@@ -114,13 +139,18 @@ class _Proxy:
             far_writer.transport.abort()
 
     async def _pump(
-        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, wire: _Wire
+        self,
+        reader: asyncio.StreamReader,
+        writer: asyncio.StreamWriter,
+        wire: _Wire,
+        early: bytes = b"",
     ) -> None:
         loop = asyncio.get_running_loop()
         queue: asyncio.Queue[tuple[float, bytes] | None] = asyncio.Queue(1024)
         sender = asyncio.create_task(self._deliver(queue, writer, wire))
         try:
-            while data := await reader.read(CHUNK_BYTES):
+            while data := early or await reader.read(CHUNK_BYTES):
+                early = b""
                 self.links.listener(data)
                 if wire.drop_probability and self.links.random.random() < wire.drop_probability:
                     wire.dropped += 1
@@ -184,7 +214,7 @@ class Links:
             await proxy.start()
 
     def _run(self, work: Coroutine[Any, Any, T]) -> T:
-        return asyncio.run_coroutine_threadsafe(work, self._loop).result(10)
+        return asyncio.run_coroutine_threadsafe(work, self._loop).result(120)
 
     def dial_addresses(self, source: int) -> dict[int, str]:
         """Return the address that node ``source`` must dial for each other node, by id."""

@@ -413,6 +413,6 @@ def test_a_large_transaction_is_all_or_nothing(cluster: Cluster) -> None:
             killed.wait_ready()
         cluster.wait_equal()
         with cluster.driver(node) as driver, driver.session() as session:
-            session.run(
-                "MATCH (b:Big) CALL (b) { DELETE b } IN TRANSACTIONS OF 50000 ROWS"
-            ).consume()
+            # Unlike IN TRANSACTIONS, these statements survive an election.
+            for _ in range(0, LARGE, 50_000):
+                session.run("MATCH (b:Big) WITH b LIMIT 50000 DELETE b").consume()

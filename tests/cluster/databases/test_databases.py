@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections import Counter
 from pathlib import Path
 
@@ -30,7 +31,7 @@ def wait_until_spread(cluster: Cluster, names: list[str], most: int) -> dict[str
         is_spread = set(found) == set(names) and max(Counter(found.values()).values()) <= most
         return found if is_spread else None
 
-    return wait_until("the leaders to be spread over the nodes", spread)
+    return wait_until("the leaders to be spread over the nodes", spread, 120)
 
 
 def write(driver: neo4j.Driver, name: str, i: int) -> None:
@@ -107,6 +108,30 @@ def test_an_idle_leader_that_hangs_is_replaced_and_finds_its_way_back() -> None:
         write(driver, name, 2)
         assert sales(driver, name) == [(name, i) for i in range(3)]
         assert cluster.panics() == []
+
+
+def test_a_slow_node_gives_its_databases_away_until_it_has_recovered() -> None:
+    # With these timeouts no pause below causes an election, so only the node itself can move a leader.
+    raft = {
+        "election_timeout_ms_min": 2_000,
+        "election_timeout_ms_max": 3_000,
+        "heartbeat_interval_ms": 200,
+    }
+    with Cluster(3, settings={"raft": raft}) as cluster, cluster.driver() as driver:
+        for name in NAMES:
+            driver.execute_query(f"CREATE DATABASE `{name}` WAIT")
+        wait_until_spread(cluster, NAMES, most=2)
+        slow = cluster.followers()[0]
+
+        def leads_nothing_after_a_pause() -> bool:
+            slow.pause()
+            time.sleep(0.5)
+            slow.resume()
+            leaders = cluster.database_leaders()
+            return len(leaders) == len(NAMES) and slow.id not in leaders.values()
+
+        wait_until("the slow node to lead nothing", leads_nothing_after_a_pause, 180)
+        wait_until_spread(cluster, NAMES, most=2)
 
 
 def test_a_killed_node_comes_back_with_its_databases_and_without_dropped_ones() -> None:
@@ -217,7 +242,7 @@ def test_secondaries_serve_reads_and_no_write_waits_for_them() -> None:
 def test_the_benchmark_of_databases_prints_all_figures() -> None:
     options = ["--count", "3", "--seconds", "0.5", "--rounds", "1"]
     done = CliRunner().invoke(bench.command, ["databases", *options], catch_exceptions=False)
-    assert done.output.count("ratio") == 2
+    assert done.output.count("ratio") == 3
     assert "kill -9 of the node that leads 1:" in done.output
 
 

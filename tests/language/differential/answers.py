@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from collections import Counter
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -32,10 +33,8 @@ __all__ = [
 #: A graph up to the ids of what a query made: a multiset of what each entity looks like from where it stands.
 GraphForm = Counter[Hashable]
 
-#: A check is worth so many steps of the reference.
-CHECK_STEPS_MAX = 60_000
-#: And so many rows and so long of the engine: past it there is no verdict.
-ROWS_MAX, TIMEOUT_MS = 3_000, 2_000
+#: A check is worth so many rows and so long of the engine: past it there is no verdict.
+ROWS_MAX, TIMEOUT_MS = 1_000, 2_000
 #: Codes of a limit that was reached: no verdict.
 ENDED = (
     "Neo.ClientError.Transaction.TransactionTimedOut",
@@ -78,7 +77,8 @@ def graph_form(
 class Oracle:
     """The reference interpreter on one graph."""
 
-    def __init__(self, spec: GraphSpec) -> None:
+    def __init__(self, spec: GraphSpec, steps_max: int = 60_000) -> None:
+        self.steps_max = steps_max
         empty = reference_graph.Graph()
         outcome = run(empty, spec.create(ids=True))
         self.graph = outcome.graph
@@ -96,7 +96,7 @@ class Oracle:
     ) -> Answer:
         """Raises: TooSlow: enumerating would take too long; there is no verdict."""
         try:
-            outcome = run(self.graph, text, parameters, steps_max=CHECK_STEPS_MAX)
+            outcome = run(self.graph, text, parameters, steps_max=self.steps_max)
         except CypherFailure as failure:
             error = (failure.error_type, failure.phase, failure.detail)
             return Answer(error=error, message=str(failure))
@@ -217,11 +217,10 @@ class Engine:
 
     def _answer(self, result: Any) -> Answer:
         columns = result.keys()
-        rows = []
-        for record in result:
-            rows.append(tuple(from_engine(value, self.numbers) for value in record))
-            if len(rows) > ROWS_MAX:
-                raise TooSlow
+        records = list(itertools.islice(result, ROWS_MAX + 1))
+        if len(records) > ROWS_MAX:
+            raise TooSlow
+        rows = [tuple(from_engine(value, self.numbers) for value in record) for record in records]
         self.answered += 1
         self.with_rows += bool(rows)
         return Answer(columns, rows, counters=dict(result.consume().counters))

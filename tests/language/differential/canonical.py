@@ -31,19 +31,23 @@ __all__ = ["Canonical", "from_engine", "from_reference", "rows_differ"]
 #: Entity id to its number in the generated graph, by "node" and "relationship".
 Numbers = Mapping[str, Mapping[int, int]]
 Canonical = Any
+_SCALARS = {bool: "boolean", int: "integer", str: "string"}
 
 
 def _scalar(value: Any) -> Canonical:
     if isinstance(value, float):
         return ("float", "NaN") if math.isnan(value) else ("float", value + 0.0)
-    return {bool: "boolean", int: "integer", str: "string"}[type(value)], value
+    return _SCALARS[type(value)], value
 
 
 def _map(value: Mapping[str, Any], of: Callable[[Any], Canonical]) -> Canonical:
-    return tuple(sorted((key, of(item)) for key, item in value.items()))
+    return tuple([(key, of(value[key])) for key in sorted(value)])
 
 
 def from_engine(value: Any, numbers: Numbers) -> Canonical:
+    if kind := _SCALARS.get(type(value)):
+        return kind, value
+
     def of(item: Any) -> Canonical:
         return from_engine(item, numbers)
 

@@ -2,22 +2,15 @@
 
 from __future__ import annotations
 
-from tests.language.differential.answers import Answer, TooSlow
+from tests.language.differential.answers import Answer
 from tests.language.differential.compare import compare
 from tests.language.generators.choices import Choices
 from tests.language.generators.queries import Query, generate_query
 from tests.language.generators.writes import generate_write
 from tests.language.metamorphic.bench import Bench
-from tests.language.metamorphic.check import Fault, NoVerdict
+from tests.language.metamorphic.check import Fault
 
 __all__ = ["CHECKS"]
-
-
-def _ask_oracle(bench: Bench, query: Query) -> Answer:
-    try:
-        return bench.oracle.ask(query.text, writes=query.writes)
-    except TooSlow:
-        raise NoVerdict from None
 
 
 def _judge(query: Query, engine: Answer, reference: Answer) -> Fault | None:
@@ -34,7 +27,7 @@ class Reads:
         return generate_query(choices)
 
     def run(self, bench: Bench, query: Query, _: Choices) -> Fault | None:
-        reference = _ask_oracle(bench, query)
+        reference = bench.oracle.ask(query.text)
         return _judge(query, bench.engine.ask(query.text), reference)
 
 
@@ -56,7 +49,7 @@ class Writes:
         return generate_write(choices)
 
     def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
-        reference = _ask_oracle(bench, query)
+        reference = bench.oracle.ask(query.text, writes=query.writes)
         if choices.chance(25):
             engine = bench.engine
             # Before the write: if its answer is too long, it has changed the graph nevertheless.

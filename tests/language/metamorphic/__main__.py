@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import click
-from tests.language.metamorphic.campaign import CASES_PER_ROUND, Campaign, Finding, Tally
+from tests.language.metamorphic.campaign import LARGE_ROUND, Campaign, Finding, Tally
 from tests.language.metamorphic.catalogue import CHECKS
 from tests.language.metamorphic.findings import describe, keep
 from tests.language.metamorphic.worker import work
@@ -62,7 +62,7 @@ def main(
     if case is not None:
         sys.exit(_one(seed, names, case))
     # Cases of one round stay together.
-    first -= first % CASES_PER_ROUND
+    first -= first % LARGE_ROUND.cases
     run = _Run(seed, names, checks, seconds, jobs, corpus, first)
     run.execute()
     path = report or ROOT / "reports" / "metamorphic.json"

@@ -9,10 +9,14 @@ from tests.language.metamorphic.three_nodes import ThreeNodes
 
 __all__ = ["Bench"]
 
+#: A random check is worth so many steps of the reference interpreter.
+STEPS_MAX = 10_000
 INDEXES = [
     *(f"CREATE INDEX FOR (n:{label}) ON (n.{key})" for label in LABELS for key in KEYS),
     *(f"CREATE INDEX FOR ()-[r:{name}]-() ON (r.{key})" for name in TYPES for key in KEYS[:4]),
     "CREATE INDEX FOR (n:A) ON (n.i, n.s)",
+    "CREATE TEXT INDEX FOR (n:B) ON (n.s)",
+    "CREATE TEXT INDEX FOR ()-[r:S]-() ON (r.s)",
 ]
 
 
@@ -38,7 +42,7 @@ class Bench:
     @property
     def oracle(self) -> Oracle:
         if self._oracle is None:
-            self._oracle = Oracle(self.spec)
+            self._oracle = Oracle(self.spec, STEPS_MAX)
         return self._oracle
 
     @property

@@ -24,12 +24,29 @@ from tests.language.metamorphic.catalogue import CHECKS
 from tests.language.metamorphic.check import Check, Fault, NoVerdict
 from tests.language.metamorphic.other_plans import small_chunks
 
-__all__ = ["CASES_PER_ROUND", "CHECKS_PER_GRAPH", "Campaign", "Finding", "Tally"]
+__all__ = ["LARGE_ROUND", "SMALL_ROUND", "Campaign", "Finding", "Round", "Tally"]
 
-CHECKS_PER_GRAPH = 48
-#: So many graphs in turn meet the same queries. Making a query and its plan costs about as much as two graphs do.
-GRAPHS_PER_QUERY = 8
-CASES_PER_ROUND = CHECKS_PER_GRAPH * GRAPHS_PER_QUERY
+
+@dataclass(frozen=True)
+class Round:
+    """Each of ``queries`` queries is checked on each of ``graphs`` graphs.
+
+    Making a query with its plans, or loading a graph, costs as much as ten checks. So large rounds are faster.
+    """
+
+    queries: int
+    graphs: int
+
+    @property
+    def cases(self) -> int:
+        return self.queries * self.graphs
+
+    def first_alike(self, number: int) -> int:
+        """Return the first case with the query of this one."""
+        return number - number % self.cases + number % self.queries
+
+
+SMALL_ROUND, LARGE_ROUND = Round(48, 8), Round(384, 32)
 #: What is decided for a case is drawn from streams of its own, so that one does not shift the others.
 GRAPH_SALT, CHECK_SALT, QUERY_SALT, RUN_SALT = 1, 2, 3, 4
 
@@ -74,11 +91,6 @@ def _choices(seed: int, number: int, salt: int) -> Choices:
     )
 
 
-def _first_alike(number: int) -> int:
-    """The first case with the query of this one, on another graph of the round."""
-    return number - number % CASES_PER_ROUND + number % CHECKS_PER_GRAPH
-
-
 class Campaign:
     """``only``: names of the checks to take; all if there are none."""
 
@@ -89,7 +101,13 @@ class Campaign:
         *,
         on_finding: Callable[[Finding], None],
         reduces: int = 40,
+        round: Round = LARGE_ROUND,
     ) -> None:
+        self.round = round
+        #: The checks and queries of the current round, by their first case.
+        self._made: dict[int, tuple[Check, Query]] = {}
+        #: Queries of the current round that have reached a limit. They are left out on its other graphs.
+        self._too_slow: set[str] = set()
         self.seed, self.on_finding, self.reduces = seed, on_finding, reduces
         self.checks: list[tuple[int, Check]] = [
             (check.weight, check) for check in CHECKS.values() if check.weight
@@ -108,11 +126,14 @@ class Campaign:
 
     def run(self, first: int, last: int, until: float = float("inf")) -> int:
         """Cases ``first`` up to ``last``, or until the monotonic clock says so; the number after the last one done."""
-        assert first % CHECKS_PER_GRAPH == 0, "cases on one graph stay together"
+        assert first % self.round.queries == 0, "cases on one graph stay together"
         number = first
         while number < last and time.monotonic() < until:
+            if number % self.round.cases == 0:
+                self._made.clear()
+                self._too_slow.clear()
             self.bench.load(generate_graph(_choices(self.seed, number, GRAPH_SALT)))
-            for _ in range(min(CHECKS_PER_GRAPH, last - number)):
+            for _ in range(min(self.round.queries, last - number)):
                 self.case(number)
                 number += 1
         answers, with_rows = self.bench.take_counts()
@@ -122,17 +143,21 @@ class Campaign:
 
     def run_one(self, number: int) -> None:
         """One case by its number."""
-        first = number - number % CHECKS_PER_GRAPH
+        first = number - number % self.round.queries
         self.bench.load(generate_graph(_choices(self.seed, first, GRAPH_SALT)))
         self.case(number)
 
     def case(self, number: int) -> Fault | None:
         """One check on the graph that is loaded."""
-        alike = _first_alike(number)
-        check = _choices(self.seed, alike, CHECK_SALT).weighted(*self.checks)
-        query = check.make(_choices(self.seed, alike, QUERY_SALT))
+        alike = self.round.first_alike(number)
+        if alike not in self._made:
+            check = _choices(self.seed, alike, CHECK_SALT).weighted(*self.checks)
+            self._made[alike] = check, check.make(_choices(self.seed, alike, QUERY_SALT))
+        check, query = self._made[alike]
         choices = _choices(self.seed, alike, RUN_SALT)
         try:
+            if query.text in self._too_slow:
+                raise NoVerdict
             fault = self._attempt(check, query, choices)
         except NoVerdict:
             self.tally.without_verdict[check.name] += 1
@@ -147,7 +172,10 @@ class Campaign:
         try:
             with small_chunks():
                 return check.run(self.bench, query, choices)
-        except (NoVerdict, TooSlow):
+        except NoVerdict:
+            raise
+        except TooSlow:
+            self._too_slow.add(query.text)
             raise NoVerdict from None
         except Exception as error:
             # Loading a graph and looking at it stand under the limits too.

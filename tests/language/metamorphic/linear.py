@@ -94,7 +94,7 @@ def tree_of(query: Query) -> ast.Query:
     return body
 
 
-@functools.lru_cache(maxsize=64)
+@functools.lru_cache(maxsize=1024)
 def _pickled_tree(text: str) -> bytes:
     """The same text comes for several graphs in turn, and reading bytes back is faster than parsing."""
     return pickle.dumps(parse(text).body)

@@ -8,14 +8,12 @@ from typing import Any
 
 import pytest
 from tests.language.differential.answers import Answer, Engine
-from tests.language.metamorphic.campaign import CHECKS_PER_GRAPH, Campaign, Finding
+from tests.language.metamorphic.campaign import SMALL_ROUND, Campaign, Finding, Round
 from tests.language.metamorphic.catalogue import CHECKS
 from tests.language.metamorphic.findings import describe, keep
 from tests.language.regressions.cases import Regression
 
 SEED = 20_261_126
-#: With this one, every check has its turn within the slice.
-SLICE_SEED = 20_261_128
 #: Checks whose findings are about the rows of reading queries.
 PLANTED = {
     "differential_reads": "drops a row",
@@ -48,22 +46,27 @@ PLANTED = {
 
 
 def _run(
-    cases: int, only: tuple[str, ...] = (), seed: int = SEED, reduces: int = 3
+    cases: int,
+    only: tuple[str, ...] = (),
+    seed: int = SEED,
+    reduces: int = 3,
+    round: Round = SMALL_ROUND,
 ) -> tuple[Campaign, list[Finding]]:
     found: list[Finding] = []
-    campaign = Campaign(seed, only, on_finding=found.append, reduces=reduces)
+    campaign = Campaign(seed, only, on_finding=found.append, reduces=reduces, round=round)
     try:
-        campaign.run(0, cases - cases % CHECKS_PER_GRAPH)
+        campaign.run(0, cases - cases % round.queries)
     finally:
         campaign.close()
     return campaign, found
 
 
-def test_a_slice_of_the_campaign_finds_no_difference() -> None:
-    campaign, found = _run(1_536, seed=SLICE_SEED)
-    assert not found, "\n\n".join(describe(finding, SLICE_SEED) for finding in found[:5])
-    every = {name for name, check in CHECKS.items() if check.weight}
-    assert set(campaign.tally.checks) == every, "every check had its turn"
+@pytest.mark.parametrize("name", [name for name, check in CHECKS.items() if check.weight])
+def test_a_slice_of_the_campaign_finds_no_difference(name: str) -> None:
+    round = Round(queries=max(10, CHECKS[name].weight), graphs=4)
+    campaign, found = _run(round.cases, (name,), round=round)
+    assert not found, "\n\n".join(describe(finding, SEED) for finding in found[:5])
+    assert campaign.tally.checks[name], "the check came to no verdict"
 
 
 @pytest.mark.cluster

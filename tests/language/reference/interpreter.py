@@ -84,7 +84,7 @@ def run(
     return Outcome(table.names, rows, context.graph, context.counters)
 
 
-@functools.lru_cache(maxsize=64)
+@functools.lru_cache(maxsize=1024)
 def _parsed(text: str) -> ast.Statement:
     """Trees are only read here, and the same text comes for several graphs in turn."""
     return parse(text)

@@ -78,6 +78,11 @@ fn is_same(known: &[Column<'_>], number: u32, columns: &[&Column<'_>], row: usiz
             (Column::Nodes(own), Column::Nodes(ids)) => own[number as usize] == ids[row],
             (Column::Integers(own), Column::Integers(numbers)) => own[number as usize] == numbers[row],
             (Column::Cells(own), Column::Cells(cells)) => own[number as usize].order(cells[row]).is_eq(),
+            (Column::Values(own), Column::Values(values))
+                if let (Value::String(own), Value::String(text)) = (&own[number as usize], &values[row]) =>
+            {
+                own == text
+            }
             (own, _) => own.cell(number as usize).order(column.cell(row)).is_eq(),
         };
         if !is_equal {

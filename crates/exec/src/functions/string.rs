@@ -130,7 +130,14 @@ fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecEr
     if let [delimiter] = delimiters[..]
         && let [byte] = delimiter.as_bytes()
     {
-        return Ok(Value::from(text.split(char::from(*byte)).map(Value::from).collect::<Vec<_>>()));
+        // Parts are mostly short, so a plain loop is faster than the search of `str::split`.
+        let mut parts = Vec::with_capacity(text.bytes().filter(|own| own == byte).count() + 1);
+        let mut start = 0;
+        for part in text.as_bytes().split(|own| own == byte) {
+            parts.push(Value::from(&text[start..start + part.len()]));
+            start += part.len() + 1;
+        }
+        return Ok(Value::from(parts));
     }
     let mut parts = Vec::new();
     let (mut part_start, mut at) = (0, 0);

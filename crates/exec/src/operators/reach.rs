@@ -21,6 +21,8 @@ use crate::plan::PatternDirection;
 
 /// Memory of a visited node in the map and the lists.
 const VISITED_BYTES: usize = 72;
+/// The same without the map.
+const LISTED_BYTES: usize = 24;
 
 /// The parameters of the search; see [`crate::plan::VarLengthExpand`].
 pub(super) struct Reach<'a> {
@@ -41,6 +43,29 @@ struct Way {
     /// The first and the last relationship of the path to the node. None for the start.
     branch: Option<RelationshipId>,
     last: Option<RelationshipId>,
+}
+
+/// One bit for each node of the graph.
+struct Visited(Vec<u64>);
+
+impl Visited {
+    #[inline]
+    fn contains(&self, node: NodeId) -> bool {
+        self.0[node.0 as usize / 64] >> (node.0 % 64) & 1 == 1
+    }
+
+    #[inline]
+    fn insert(&mut self, node: NodeId) {
+        self.0[node.0 as usize / 64] |= 1 << (node.0 % 64);
+    }
+}
+
+/// A search that is about to follow the relationships of `layer`, which lead to the nodes at `depth`.
+struct Rest {
+    visited: Visited,
+    layer: Vec<NodeId>,
+    depth: u64,
+    ends: Vec<NodeId>,
 }
 
 impl Reach<'_> {
@@ -75,14 +100,15 @@ impl Reach<'_> {
         let mut ways = FxHashMap::default();
         ways.insert(from, Way { depth: 0, branch: None, last: None });
         let (mut layer, mut next, mut steps) = (vec![from], Vec::new(), Vec::new());
-        let mut earlier = Vec::new();
+        let words = context.graph().next_node_id().0.div_ceil(64) as usize;
         for depth in 1..=self.max {
-            // In a large search most steps lead to known nodes, and a bitmap tells that faster than the map.
-            let words = context.graph().next_node_id().0.div_ceil(64) as usize;
-            if earlier.is_empty() && layer.len() > 16 + words / 64 && context.memory.charge(8 * words).is_ok()
-            {
+            // The ways serve only to find a path back to the start. Without them, a large search is several times
+            // as fast.
+            if !back && layer.len() > 2 + words / 1024 && context.memory.charge(8 * words).is_ok() {
                 *charged += 8 * words;
-                earlier.resize(words, 0_u64);
+                let mut visited = Visited(vec![0; words]);
+                ways.into_keys().for_each(|node| visited.insert(node));
+                return self.finish(Rest { visited, layer, depth, ends }, row, context, charged);
             }
             for node in layer.drain(..) {
                 let way = ways[&node];
@@ -90,16 +116,9 @@ impl Reach<'_> {
                 self.walk.steps_from(node, context, &mut steps);
                 context.steps(steps.len())?;
                 for step in &steps {
-                    let (word, bit) =
-                        (earlier.get_mut(step.neighbour.0 as usize / 64), 1 << (step.neighbour.0 % 64));
-                    if !back && word.as_ref().is_some_and(|word| **word & bit != 0) {
+                    if !self.allows(step.relationship, row, context)? {
                         continue;
                     }
-                    let is_used = !self.exclude.is_empty() && is_used(step.relationship, self.exclude, row);
-                    if is_used || !Hop::allows(self.hop, step.relationship, row, context)? {
-                        continue;
-                    }
-                    word.into_iter().for_each(|word| *word |= bit);
                     let branch = way.branch.or(Some(step.relationship));
                     let known = ways.get(&step.neighbour).copied();
                     if known.is_none() {
@@ -132,6 +151,54 @@ impl Reach<'_> {
             std::mem::swap(&mut layer, &mut next);
         }
         Ok(ends)
+    }
+
+    /// Searches the remaining layers when no path back to the start has to be found any more.
+    fn finish(
+        &self,
+        Rest { mut visited, mut layer, depth, mut ends }: Rest,
+        row: &mut [Value],
+        context: &mut Context<'_>,
+        charged: &mut usize,
+    ) -> Result<Vec<NodeId>, ExecError> {
+        let mut steps = Vec::new();
+        for _ in depth..=self.max {
+            let known = ends.len();
+            for node in layer.drain(..) {
+                steps.clear();
+                self.walk.steps_from(node, context, &mut steps);
+                context.steps(steps.len())?;
+                let before = ends.len();
+                for step in &steps {
+                    if !visited.contains(step.neighbour) && self.allows(step.relationship, row, context)? {
+                        visited.insert(step.neighbour);
+                        ends.push(step.neighbour);
+                        if self.goal == Some(step.neighbour) {
+                            return Ok(ends);
+                        }
+                    }
+                }
+                let bytes = (ends.len() - before) * LISTED_BYTES;
+                context.memory.charge(bytes)?;
+                *charged += bytes;
+            }
+            if ends.len() == known {
+                break;
+            }
+            layer.extend(&ends[known..]);
+        }
+        Ok(ends)
+    }
+
+    #[inline]
+    fn allows(
+        &self,
+        id: RelationshipId,
+        row: &mut [Value],
+        context: &mut Context<'_>,
+    ) -> Result<bool, ExecError> {
+        Ok((self.exclude.is_empty() || !is_used(id, self.exclude, row))
+            && Hop::allows(self.hop, id, row, context)?)
     }
 
     /// Returns whether a relationship to a node that was already visited completes a path back to the start

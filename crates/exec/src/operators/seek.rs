@@ -6,7 +6,9 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use samyama_graph::compare::{Comparison, compare, equals};
-use samyama_graph::{Bound, EntityKind, Equivalent, Graph, IndexId, IndexRange, KeyId, NodeId, Value};
+use samyama_graph::{
+    Bound, EntityKind, Equivalent, Graph, IndexId, IndexKind, IndexRange, KeyId, NodeId, Value,
+};
 
 use super::statement::is_simple;
 use super::{Operate, Source};
@@ -21,6 +23,7 @@ pub(super) struct Predicates {
     pub(super) lower: Option<(Expression, bool)>,
     pub(super) upper: Option<(Expression, bool)>,
     pub(super) prefix: Option<Expression>,
+    pub(super) fragment: Option<Expression>,
 }
 
 /// Runs [`crate::plan::NodeIndexSeek`].
@@ -39,7 +42,7 @@ pub(super) struct IndexSeek {
 
 impl Predicates {
     /// Evaluates the predicates for this row and returns the ranges to look up. Returns none if a bound is
-    /// null, the prefix is not a string, or the value of `in_list` is not a list.
+    /// null, the prefix or fragment is not a string, or the value of `in_list` is not a list.
     pub(super) fn ranges(
         &self,
         row: &mut [Value],
@@ -62,15 +65,14 @@ impl Predicates {
         };
         let (lower, upper) = (bound(&p.lower, row, context)?, bound(&p.upper, row, context)?);
         let (Some(lower), Some(upper)) = (lower, upper) else { return Ok(Vec::new()) };
-        let prefix = match &p.prefix {
-            None => None,
-            Some(expression) => match expression.evaluate(row, context)? {
-                Value::String(text) => Some(text),
-                _ => return Ok(Vec::new()),
-            },
-        };
+        let (mut prefix, mut fragment) = (None, None);
+        for (text, expression) in [(&mut prefix, &p.prefix), (&mut fragment, &p.fragment)] {
+            let Some(expression) = expression else { continue };
+            let Value::String(value) = expression.evaluate(row, context)? else { return Ok(Vec::new()) };
+            *text = Some(value);
+        }
         let Some(list) = &p.in_list else {
-            return Ok(vec![IndexRange { equal, lower, upper, prefix }]);
+            return Ok(vec![IndexRange { equal, lower, upper, prefix, fragment }]);
         };
         let list = list.evaluate(row, context)?;
         let mut distinct: Vec<_> =
@@ -82,6 +84,7 @@ impl Predicates {
             lower: Bound::Unbounded,
             upper: Bound::Unbounded,
             prefix: None,
+            fragment: None,
         };
         Ok(distinct.into_iter().map(single).collect())
     }
@@ -146,11 +149,13 @@ impl IndexSeek {
     }
 }
 
-/// Returns the index that keeps these keys in order, or None if it was dropped.
+/// Returns the index that keeps these keys in order, or None if it was dropped. A text index is preferred,
+/// because it serves more kinds of lookups.
 pub(super) fn ordered_index(graph: &Graph, entity: EntityKind, keys: &[KeyId]) -> Option<IndexId> {
     graph
         .indexes_on(entity)
-        .find(|i| i.kind.is_ordered() && i.entity == entity && i.keys == keys)
+        .filter(|i| i.kind.is_ordered() && i.entity == entity && i.keys == keys)
+        .min_by_key(|i| i.kind != IndexKind::Text)
         .map(|i| i.id)
 }
 

@@ -168,7 +168,7 @@ impl Shortest {
             } else {
                 (&mut behind, &ahead)
             };
-            let search = Search { all: self.all, without, hop: &self.hop };
+            let search = Search { all: self.all, bound: self.bound, without, hop: &self.hop };
             found = search.grow(near, far, row, context, &mut charged);
             if found.as_ref().map_or(true, |meeting| !meeting.is_empty()) {
                 break;
@@ -216,6 +216,8 @@ impl Shortest {
 
 /// What `grow` needs to know besides the two sides.
 struct Search<'a> {
+    /// The greatest length of a path.
+    bound: u64,
     all: bool,
     without: Option<RelationshipId>,
     hop: &'a Option<Hop>,
@@ -235,13 +237,16 @@ impl Search<'_> {
         charged: &mut usize,
     ) -> Result<Vec<NodeId>, ExecError> {
         near.depth += 1;
+        // No layer follows the last one, so only its meeting nodes have to be remembered.
+        let is_last = near.depth + far.depth == self.bound;
         let (mut next, mut meeting, mut steps) = (Vec::new(), Vec::new(), Vec::new());
         for node in std::mem::take(&mut near.layer) {
             steps.clear();
             near.walk.steps_from(node, context, &mut steps);
+            context.steps(steps.len())?;
             for step in &steps {
-                context.step()?;
                 if self.without == Some(step.relationship)
+                    || (is_last && !far.reached.contains_key(&step.neighbour))
                     || !Hop::allows(self.hop, step.relationship, row, context)?
                 {
                     continue;

@@ -150,11 +150,17 @@ impl Operator {
             O::NodeByIdSeek(o) => visit(&o.ids),
             O::NodeIndexSeek(o) => {
                 o.equal.iter().for_each(&mut *visit);
-                [&o.in_list, &o.lower, &o.upper, &o.prefix].into_iter().flatten().for_each(visit);
+                [&o.in_list, &o.lower, &o.upper, &o.prefix, &o.fragment]
+                    .into_iter()
+                    .flatten()
+                    .for_each(visit);
             }
             O::RelationshipIndexSeek(o) => {
                 o.equal.iter().for_each(&mut *visit);
-                [&o.in_list, &o.lower, &o.upper, &o.prefix].into_iter().flatten().for_each(visit);
+                [&o.in_list, &o.lower, &o.upper, &o.prefix, &o.fragment]
+                    .into_iter()
+                    .flatten()
+                    .for_each(visit);
             }
             O::CreateIndex(o) => o.options.iter().chain(&o.name_from).for_each(visit),
             O::CreateConstraint(o) => o.name_from.iter().for_each(visit),

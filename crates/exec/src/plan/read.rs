@@ -114,6 +114,9 @@ pub struct NodeIndexSeek {
     /// A string with which the value of the next key must begin.
     #[serde(default)]
     pub prefix: Option<Expression>,
+    /// See [`samyama_graph::IndexRange::fragment`]. A filter has to test the rows.
+    #[serde(default)]
+    pub fragment: Option<Expression>,
     /// If this is given, the nodes come in the order of their keys. Only for a range on an index with one key.
     #[serde(default)]
     pub descending: Option<bool>,
@@ -148,6 +151,9 @@ pub struct RelationshipIndexSeek {
     pub upper_included: bool,
     #[serde(default)]
     pub prefix: Option<Expression>,
+    /// See [`samyama_graph::IndexRange::fragment`]. A filter has to test the rows.
+    #[serde(default)]
+    pub fragment: Option<Expression>,
 }
 
 /// For each input row, returns every relationship of the given types with its end nodes. An empty

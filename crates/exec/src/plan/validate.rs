@@ -73,8 +73,12 @@ impl Check {
             O::NodeByLabelScan(o) => self.slot(name, o.slot),
             O::NodeByIdSeek(o) => self.slot(name, o.slot),
             O::NodeIndexSeek(o) => {
-                let others =
-                    [o.in_list.is_some(), o.lower.is_some() || o.upper.is_some(), o.prefix.is_some()];
+                let others = [
+                    o.in_list.is_some(),
+                    o.lower.is_some() || o.upper.is_some(),
+                    o.prefix.is_some(),
+                    o.fragment.is_some(),
+                ];
                 seek_shape(name, o.keys.len(), o.equal.len(), others)?;
                 if o.descending.is_some() && (o.keys.len() != 1 || !others[1]) {
                     return Err(format!("{name} has an order, but no range on a single key"));
@@ -82,8 +86,12 @@ impl Check {
                 self.slot(name, o.slot)
             }
             O::RelationshipIndexSeek(o) => {
-                let others =
-                    [o.in_list.is_some(), o.lower.is_some() || o.upper.is_some(), o.prefix.is_some()];
+                let others = [
+                    o.in_list.is_some(),
+                    o.lower.is_some() || o.upper.is_some(),
+                    o.prefix.is_some(),
+                    o.fragment.is_some(),
+                ];
                 seek_shape(name, o.keys.len(), o.equal.len(), others)?;
                 self.slots(name, &[o.relationship, o.start, o.end])
             }
@@ -243,8 +251,8 @@ fn hop(name: &str, hop: Option<u32>, predicate: Option<&Expression>) -> Result<(
     Ok(())
 }
 
-/// Checks the predicates of an index seek. `others` says whether it has a list, a range and a prefix.
-fn seek_shape(name: &str, keys: usize, equal: usize, others: [bool; 3]) -> Result<(), String> {
+/// Checks the predicates of an index seek. `others` says whether it has a list, a range, a prefix and a fragment.
+fn seek_shape(name: &str, keys: usize, equal: usize, others: [bool; 4]) -> Result<(), String> {
     let [in_list, ..] = others;
     let others = others.into_iter().filter(|given| *given).count();
     if others > 1 {

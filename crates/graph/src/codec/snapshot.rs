@@ -3,7 +3,7 @@
 //! section has a CRC32C checksum. A section is closed once it has passed 1 MiB.
 //!
 //! Loading creates everything again with the functions that apply effects, so a snapshot is checked by the same
-//! rules. Only the adjacency is built afterwards, all at once. At the end the fingerprint of the loaded graph is
+//! rules. Adjacency and indexes are built afterwards, side by side. At the end the fingerprint of the loaded graph is
 //! compared with the one in the header, which also finds damage that the checksums miss.
 
 use std::io::{self, Read, Write};
@@ -260,7 +260,10 @@ impl Header {
     }
 
     fn finish(self, loader: Loader) -> io::Result<View> {
-        let mut graph = loader.graph;
+        let Loader { mut graph, schema, .. } = loader;
+        let indexed =
+            graph.build_adjacency(|graph| schema.iter().try_for_each(|effect| graph.change(effect)));
+        indexed.map_err(|error| damaged(error.to_string()))?;
         if (graph.node_count(), graph.relationship_count()) != (self.nodes, self.relationships) {
             return Err(damaged("it holds another number of nodes or relationships than its header says"));
         }
@@ -275,7 +278,6 @@ impl Header {
         graph.next_node = self.next_node;
         graph.next_relationship = self.next_relationship;
         graph.next_index = self.next_index;
-        graph.build_adjacency();
         Ok(View::from_graph(graph))
     }
 }
@@ -286,6 +288,8 @@ struct Loader {
     graph: Graph,
     /// The next free id of each kind of token.
     tokens: [u32; 3],
+    /// The effects that create indexes and constraints. They are applied last.
+    schema: Vec<Effect>,
 }
 
 fn refused(error: ApplyError) -> Result<(), FormatError> {
@@ -358,7 +362,8 @@ impl Loader {
             let (constraint, index) = take_constraint(bytes)?;
             Effect::CreateConstraint { constraint, index }
         };
-        self.apply(&effect)
+        self.schema.push(effect);
+        Ok(())
     }
 }
 

@@ -5,13 +5,16 @@ use openraft::{Config, SnapshotPolicy};
 use crate::{GroupId, NodeConfig};
 
 pub(crate) fn build(config: &NodeConfig, group: GroupId) -> Result<Config, String> {
+    let interval_ms = config.heartbeat_interval_ms;
+    // The pause, an interval and a tick of openraft must together be shorter than the election timeout.
+    let pause_ms_max = config.election_timeout_ms_min.saturating_sub(interval_ms + interval_ms / 2);
     Config {
         cluster_name: "samyama".into(),
         election_timeout_min: config.election_timeout_ms_min,
         election_timeout_max: config.election_timeout_ms_max,
-        heartbeat_interval: config.heartbeat_interval_ms,
+        heartbeat_interval: interval_ms,
         // A follower that has just answered a request with entries needs no heartbeat.
-        heartbeat_min_interval: Some(config.heartbeat_interval_ms / 2),
+        heartbeat_min_interval: Some((interval_ms * 3 / 4).min(pause_ms_max)),
         max_payload_entries: 4096,
         max_append_entries: Some(4096),
         api_channel_size: Some(8192),

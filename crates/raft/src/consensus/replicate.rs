@@ -22,8 +22,10 @@ use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
 use super::network::Peer;
 use super::types::{Cfg, OLogId, Runtime};
 
-/// How long a commit notice waits for a request that replaces it. Followers apply the last write of a series this much later.
-const NOTICE_DELAY: Duration = Duration::from_millis(2);
+/// A commit notice waits for a request that replaces it: as long as two requests with entries take, but at least this long
+/// and at most a heartbeat interval. Busy nodes answer slowly, and so get few notices. Followers apply the last write of a
+/// series that much later.
+const NOTICE_DELAY_MIN: Duration = Duration::from_millis(2);
 
 type Append<T> = AppendEntriesRequest<Cfg<T>>;
 pub(super) type AppendOutcome<T> = Result<StreamAppendResult<Cfg<T>>, RPCError<Cfg<T>>>;
@@ -34,19 +36,24 @@ pub(super) fn replicate<T: Runtime>(
     requests: impl Stream<Item = Append<T>> + Send + Unpin + 'static,
     option: RPCOption,
 ) -> impl Stream<Item = AppendOutcome<T>> + Send {
-    unfold(Some((peer, requests.fuse(), option)), |state| async move {
-        let (peer, mut requests, option) = state?;
+    unfold(Some((peer, requests.fuse(), option, NOTICE_DELAY_MIN)), |state| async move {
+        let (peer, mut requests, option, mut delay) = state?;
         let mut request = requests.next().await?;
         loop {
             let last = last_of(&request);
             let sent = match request.entries.is_empty() {
-                true => send_notice(peer, request, &mut requests, &option).await,
-                false => Either::Left(send(peer, request, &option).await),
+                true => send_notice(peer, request, &mut requests, &option, delay).await,
+                false => {
+                    let began = T::now();
+                    let outcome = send(peer, request, &option).await;
+                    delay = (2 * (T::now() - began)).min(option.hard_ttl()).max(NOTICE_DELAY_MIN);
+                    Either::Left(outcome)
+                }
             };
             match sent {
                 Either::Left(outcome) => {
                     let goes_on = matches!(&outcome, Ok(Ok(matched)) if *matched == last);
-                    return Some((outcome, goes_on.then_some((peer, requests, option))));
+                    return Some((outcome, goes_on.then_some((peer, requests, option, delay))));
                 }
                 Either::Right(next) => request = next,
             }
@@ -71,8 +78,9 @@ async fn send_notice<T: Runtime>(
     notice: Append<T>,
     requests: &mut Fuse<impl Stream<Item = Append<T>> + Send + Unpin>,
     option: &RPCOption,
+    delay: Duration,
 ) -> Either<AppendOutcome<T>, Append<T>> {
-    if let Ok(Some(next)) = T::Rt::timeout(NOTICE_DELAY, requests.next()).await {
+    if let Ok(Some(next)) = T::Rt::timeout(delay, requests.next()).await {
         return Either::Right(next);
     }
     match select(pin!(send(peer, notice, option)), requests.next()).await {

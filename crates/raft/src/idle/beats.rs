@@ -11,6 +11,7 @@ use tokio::sync::Notify;
 
 use super::IdleMember;
 use crate::inner::Inner;
+use crate::lateness::Lateness;
 use crate::messages::{Answer, GroupMembers, LedGroup, Request};
 use crate::network::Channel;
 use crate::runtime::Runtime;
@@ -22,6 +23,7 @@ pub(crate) struct Beats {
     state: Mutex<State>,
     /// Notified when this node may have to send or watch heartbeats again.
     begun: Notify,
+    pub(crate) lateness: Lateness,
 }
 
 #[derive(Default)]

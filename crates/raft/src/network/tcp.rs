@@ -37,6 +37,10 @@ const LANE_SILENCE_MAX: Duration = Duration::from_secs(70);
 /// How often a connection checks whether the peer is silent.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
+/// An attempt to connect that follows one that took too long may take this many times as long. Otherwise an overloaded
+/// peer would only ever get new connections, and finish none.
+const CONNECT_PATIENCE_FACTOR: u32 = 4;
+
 /// A request in the queue of a connection.
 struct QueuedCall {
     request: GroupRequest,
@@ -174,6 +178,7 @@ impl TcpTransport {
             heard,
             patience: self.patience,
             refused: Mutex::default(),
+            has_timed_out: AtomicBool::new(false),
         };
         tokio::spawn(connection.run(receiver));
         link.connections.insert(channel, sender.clone());
@@ -262,6 +267,8 @@ struct ConnectionTask {
     patience: Duration,
     /// The last refusal that was logged. A peer that repeats the same refusal is reported once.
     refused: Mutex<String>,
+    /// Whether the last attempt to connect took too long.
+    has_timed_out: AtomicBool,
 }
 
 /// Requests that wait for their answers.
@@ -329,7 +336,11 @@ impl ConnectionTask {
 
     /// Connects, and serves requests until the connection ends.
     async fn converse(&self, first: QueuedCall, queue: &mut mpsc::Receiver<QueuedCall>) {
-        let dialled = self.addresses.connect(&self.credentials, self.to, self.channel, self.patience).await;
+        let factor = if self.has_timed_out.load(Ordering::Relaxed) { CONNECT_PATIENCE_FACTOR } else { 1 };
+        let dialled =
+            self.addresses.connect(&self.credentials, self.to, self.channel, self.patience * factor).await;
+        let has_timed_out = dialled.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::TimedOut);
+        self.has_timed_out.store(has_timed_out, Ordering::Relaxed);
         match dialled {
             Ok(stream) => {
                 if let Err(error) = self.exchange(stream, first, queue).await {
@@ -385,9 +396,18 @@ impl ConnectionTask {
             buffer.clear();
             // All requests that have queued are sent with one write.
             while let Some(call) = next.take() {
-                number += 1;
-                put_frame(&mut buffer, call.request.group, FrameKind::Request, number, &call.request.bytes);
-                pending.ask(number, call.answer);
+                // A caller may have given up while the connection was being made.
+                if !call.answer.is_closed() {
+                    number += 1;
+                    put_frame(
+                        &mut buffer,
+                        call.request.group,
+                        FrameKind::Request,
+                        number,
+                        &call.request.bytes,
+                    );
+                    pending.ask(number, call.answer);
+                }
                 if buffer.len() < 1 << 20 {
                     next = queue.try_recv().ok();
                 }

@@ -89,7 +89,8 @@ impl Keeper {
             changed.mark_seen();
             let view = self.process.home().published().view.clone();
             self.follow(&view).await;
-            let look_again_after = if members::look_after(&self.process) { STEP_PAUSE } else { LOOK_EVERY };
+            let look_again_after =
+                if members::look_after(&self.process).await { STEP_PAUSE } else { LOOK_EVERY };
             // It does not matter how the wait ends.
             drop(tokio::time::timeout(look_again_after, changed.changed()).await);
             if self.process.is_stopping() {

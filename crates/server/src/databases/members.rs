@@ -1,6 +1,8 @@
 //! Keeps each database on the members of the cluster where it belongs. The node that leads a database adds and
-//! removes its members, and hands the leadership to the one that should have it.
+//! removes its members, and hands the leadership to the one that should have it. That is the first of its
+//! primaries, unless that node is slow.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,6 +15,11 @@ use crate::process::Process;
 /// A member to which the leadership is handed must have answered this recently, in milliseconds.
 const ANSWERED_MS_MAX: u64 = 200;
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
+/// A node whose timers fire this late gives its databases to nodes that are `FASTER` times as punctual.
+const SLOW: Duration = Duration::from_millis(50);
+const FASTER: u32 = 8;
+/// How long a node may take to say how slow it is.
+const LATENESS_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Returns where a database belongs. `cluster` is the status of the home database, whose members are those of the
 /// cluster.
@@ -35,7 +42,7 @@ pub fn expected(record: &DatabaseRecord, cluster: &RaftStatus) -> RaftStatus {
 }
 
 /// Begins at most one step for each database that this node leads. Returns whether there was one, or still is.
-pub fn look_after(process: &Arc<Process>) -> bool {
+pub async fn look_after(process: &Arc<Process>) -> bool {
     let home = process.home();
     let cluster = home.raft.status();
     if cluster.members.len() < 2 {
@@ -43,7 +50,7 @@ pub fn look_after(process: &Arc<Process>) -> bool {
     }
     let mut is_changing = false;
     let view = home.published().view.clone();
-    let mut steps = Vec::new();
+    let mut led = Vec::new();
     for database in process.databases() {
         let Some(record) = view.databases().get(&database.name) else { continue };
         if record.is_composite {
@@ -52,12 +59,25 @@ pub fn look_after(process: &Arc<Process>) -> bool {
         is_changing |= database.is_changing();
         let status = database.raft.status();
         if status.leader == Some(status.id) && !database.is_changing() {
-            let step = next_step(&status, &cluster, &placement(record, &cluster));
-            steps.extend(step.map(|step| (database, step)));
+            let placement = placement(record, &cluster);
+            led.push((database, next_step(&status, &cluster, &placement), placement.primaries));
         }
     }
-    is_changing |= !steps.is_empty();
-    for (database, step) in steps {
+    let mut lateness = process.lateness(std::iter::once(cluster.id), LATENESS_TIMEOUT).await;
+    let is_slow = lateness.values().any(|own| *own >= SLOW);
+    // The other nodes are asked only if a leadership may move.
+    let mut asked = BTreeSet::new();
+    for (_, step, primaries) in &led {
+        match step {
+            _ if is_slow => asked.extend(primaries),
+            Some(Step::HandOver(to)) => asked.extend([to]),
+            _ => {}
+        }
+    }
+    lateness.extend(process.lateness(asked.into_iter(), LATENESS_TIMEOUT).await);
+    for (database, step, primaries) in led {
+        let Some(step) = avoid_slow_nodes(step, cluster.id, &primaries, &lateness) else { continue };
+        is_changing = true;
         // A step can take long, and other databases must not wait for it.
         tokio::spawn(async move { database.change(take(&database, step)).await });
     }
@@ -112,6 +132,26 @@ fn next_step(status: &RaftStatus, cluster: &RaftStatus, placement: &Placement) -
     (first.id != status.id && is_able).then_some(Step::HandOver(first.id))
 }
 
+/// Changes the step of a leader so that a slow node neither keeps nor gets a leadership. A node gets its databases back
+/// only when it is clearly faster than when it gave them away, so that they do not move back and forth.
+fn avoid_slow_nodes(
+    step: Option<Step>,
+    leader: MemberId,
+    primaries: &[MemberId],
+    lateness: &BTreeMap<MemberId, Duration>,
+) -> Option<Step> {
+    let own = lateness.get(&leader).copied().unwrap_or_default();
+    let is_below = |id: &MemberId, limit: Duration| lateness.get(id).is_some_and(|other| *other < limit);
+    match &step {
+        Some(Step::Change(_)) => step,
+        Some(Step::HandOver(first)) if is_below(first, (SLOW / 2).max(2 * own)) => step,
+        _ if own >= SLOW => {
+            primaries.iter().copied().find(|id| is_below(id, own / FASTER)).map(Step::HandOver)
+        }
+        _ => None,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -130,6 +170,19 @@ mod tests {
             ..like.members[0].clone()
         };
         RaftStatus { members: members.iter().map(member).collect(), ..like }
+    }
+
+    #[test]
+    fn a_slow_node_gives_its_databases_away_and_gets_them_back_when_it_has_recovered() {
+        let step = |leader, lateness_ms: [u64; 3]| {
+            let lateness = (1..).zip(lateness_ms.map(Duration::from_millis)).collect();
+            avoid_slow_nodes((leader != 1).then_some(Step::HandOver(1)), leader, &[1, 2, 3], &lateness)
+        };
+        assert_eq!(step(1, [40, 1, 1]), None);
+        assert_eq!(step(1, [90, 60, 70]), None, "all nodes are overloaded");
+        assert_eq!(step(1, [90, 60, 1]), Some(Step::HandOver(3)));
+        assert_eq!(step(3, [40, 1, 1]), None);
+        assert_eq!(step(3, [20, 1, 1]), Some(Step::HandOver(1)));
     }
 
     #[test]

@@ -49,6 +49,7 @@ from samyama.cypher.planner.rules import (
     index_seek,
     keep_side,
     once_per_row,
+    plain_repeat,
     start_point,
     union_seek,
 )
@@ -91,8 +92,10 @@ class Patterns:
             return plan_selected(self, source, outer, paths, where)
         names, graph = dict(outer), QueryGraph()
         self.outer = outer
+        paths, renamed = plain_repeat.apply(paths, self.context.without)
         reader = PatternReader(self.context, graph)
         parts = [reader.add_path(names, path) for path in paths]
+        names = {renamed.get(name, name): slot for name, slot in names.items()}
         lowering = Lowering(self.context, names, Patterns)
         for path, slots in zip(paths, parts, strict=True):
             reader.add_path_conditions(lowering, path, *slots)

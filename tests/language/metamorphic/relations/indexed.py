@@ -12,7 +12,8 @@ from tests.language.metamorphic.linear import finished, same_from_both
 
 __all__ = ["Indexed"]
 
-_OPERATORS = ("=", "<", "<=", ">", ">=", "<>", "IN", "STARTS WITH")
+_ON_TEXTS = ("STARTS WITH", "ENDS WITH", "CONTAINS")
+_OPERATORS = ("=", "<", "<=", ">", ">=", "<>", "IN", *_ON_TEXTS)
 
 
 class Indexed:
@@ -42,7 +43,7 @@ class Indexed:
         key = choices.one(keys)
         operator = choices.one(_OPERATORS)
         kind = KEY_KINDS[key] if choices.chance(85) else choices.one(tuple(KEY_KINDS.values()))
-        if operator == "STARTS WITH":
+        if operator in _ON_TEXTS:
             key, kind = "s", "string"
         values = queries.expressions.of(kind, Scope(), choices.below(2))
         if operator == "IN":

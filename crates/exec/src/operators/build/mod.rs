@@ -216,6 +216,7 @@ impl<'p> Builder<'p> {
         in_list: &Option<plan::Expression>,
         bounds: [(&Option<plan::Expression>, bool); 2],
         prefix: &Option<plan::Expression>,
+        fragment: &Option<plan::Expression>,
     ) -> Result<Predicates, ExecError> {
         let [(lower, lower_included), (upper, upper_included)] = bounds;
         Ok(Predicates {
@@ -224,12 +225,13 @@ impl<'p> Builder<'p> {
             lower: self.optional(lower)?.map(|bound| (bound, lower_included)),
             upper: self.optional(upper)?.map(|bound| (bound, upper_included)),
             prefix: self.optional(prefix)?,
+            fragment: self.optional(fragment)?,
         })
     }
 
     fn index_seek(&mut self, o: &plan::NodeIndexSeek) -> Result<Source, ExecError> {
         let bounds = [(&o.lower, o.lower_included), (&o.upper, o.upper_included)];
-        let predicates = self.predicates(&o.equal, &o.in_list, bounds, &o.prefix)?;
+        let predicates = self.predicates(&o.equal, &o.in_list, bounds, &o.prefix, &o.fragment)?;
         let seek = IndexSeek {
             slot: slot(o.slot),
             known_index: None,
@@ -248,7 +250,7 @@ impl<'p> Builder<'p> {
 
     fn relationship_seek(&mut self, o: &plan::RelationshipIndexSeek) -> Result<Source, ExecError> {
         let bounds = [(&o.lower, o.lower_included), (&o.upper, o.upper_included)];
-        let predicates = self.predicates(&o.equal, &o.in_list, bounds, &o.prefix)?;
+        let predicates = self.predicates(&o.equal, &o.in_list, bounds, &o.prefix, &o.fragment)?;
         Ok(Box::new(RelationshipIndexSeek {
             relationship: slot(o.relationship),
             start: slot(o.start),

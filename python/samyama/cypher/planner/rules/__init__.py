@@ -66,6 +66,7 @@ CHOICES = (
     "keep_side",
     "union_seek",
     "once_per_row",
+    "plain_repeat",
 )
 #: The names of all rules.
 RULES = (*(name for name, _, _ in REWRITES), *CHOICES, "drop_eager")

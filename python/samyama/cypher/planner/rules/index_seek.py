@@ -6,6 +6,9 @@ one key, joined by OR, count as IN. These predicates are removed from the plan. 
 exactly the entities that fulfil them under Cypher's comparison; null and values that cannot be
 compared are not found.
 
+A text index also serves CONTAINS and ENDS WITH. It only narrows the entities down, so these
+predicates stay in the plan.
+
 The rule does not apply
 
 - if a value depends on the entity itself, or on something that is not bound yet,
@@ -26,13 +29,14 @@ from samyama.cypher.planner.access import HINTED, Access
 from samyama.cypher.planner.estimates import list_length
 from samyama.cypher.planner.expressions import slots_of
 from samyama.cypher.planner.query_graph import Predicate, Relationship
+from samyama.cypher.planner.slots import is_drawn
 
 __all__ = ["node_seeks", "relationship_seeks"]
 
 #: The kinds of indexes that are ordered.
 ORDERED = ("range", "text", "point")
 #: What is assumed where the index does not know better: the share of entities on one side of a
-#: bound, between two bounds, and with a prefix.
+#: bound, between two bounds, and with a prefix or another fragment.
 RANGE_SHARE, BETWEEN_SHARE, PREFIX_SHARE = 0.3, 0.1, 0.1
 #: The bound that a comparison sets, and whether the value itself is included.
 COMPARED = {
@@ -43,6 +47,9 @@ COMPARED = {
 }
 #: The operator that remains true when the sides of a comparison are exchanged.
 MIRRORED = {"<": ">", "<=": ">=", ">": "<", ">=": "<=", "=": "="}
+
+#: What an operator asks of an index.
+ASKED = {"in": "in", "starts_with": "prefix", "contains": "fragment", "ends_with": "fragment"}
 
 #: Takes the values to search for, and returns the function that adds the seek to an input operator.
 _Make = Callable[..., Callable[[p.Operator], p.Operator]]
@@ -188,13 +195,11 @@ def _access(
         )
     prefix = next(((q, value) for q, operator, value in here if operator == "prefix"), None)
     if prefix is not None:
-        return Access(
-            binds,
-            rows * PREFIX_SHARE * share,
-            [*covers, prefix[0]],
-            False,
-            make(equal, prefix=prefix[1]),
-        )
+        cost = rows * PREFIX_SHARE * share
+        return Access(binds, cost, [*covers, prefix[0]], False, make(equal, prefix=prefix[1]))
+    fragment = next((value for _, operator, value in here if operator == "fragment"), None)
+    if fragment and index.kind == "text" and not equal and not is_drawn([fragment]):
+        return Access(binds, rows * PREFIX_SHARE, covers, False, make([], fragment=fragment))
     bounds: dict[str, object] = {}
     for q, operator, value in here:
         if operator in COMPARED and COMPARED[operator][0] not in bounds:
@@ -235,8 +240,8 @@ def _test_of(expression: p.Expression, slot: int) -> tuple[str, str, p.Expressio
             return key, operator, right
         if (key := key_of(right)) is not None and slot not in slots_of(left):
             return key, MIRRORED[operator], left
-    if isinstance(expression, p.Binary) and expression.operator in ("in", "starts_with"):
+    if isinstance(expression, p.Binary) and expression.operator in ASKED:
         key = key_of(expression.left)
         if key is not None and slot not in slots_of(expression.right):
-            return key, "in" if expression.operator == "in" else "prefix", expression.right
+            return key, ASKED[expression.operator], expression.right
     return None

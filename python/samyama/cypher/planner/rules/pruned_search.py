@@ -74,7 +74,7 @@ def _prune(operator: Any, seen: set[int]) -> Any:
     if isinstance(operator, p.Expand | p.VarLengthExpand):
         own += [p.Slot(operator.from_), p.Slot(operator.to)]
     elif isinstance(operator, p.NodeIndexSeek):
-        own += [operator.lower, operator.upper, operator.prefix]
+        own += [operator.lower, operator.upper, operator.prefix, operator.fragment or None]
     below = _prune(operator.input, seen | slots_read(own))
     if (
         isinstance(operator, p.VarLengthExpand)
