@@ -95,7 +95,7 @@ SIZES ?= 1M 10M
 
 bench-neo4j: shipped ## long: the same social network and queries in Samyama and in Neo4j (needs mvn and a JDK); SIZES, ONLY='hops|top'
 	@for size in $(SIZES); do PYTHONPATH=$(SHIPPED) $(BIN)/python -m tools.bench_neo4j \
-		--size $$size --warm-up-s 6 --measure-s 1.5 --only '$(ONLY)' --report target/bench-neo4j/report-$$size || exit; done
+		--size $$size --warm-up-s 3.5 --measure-s 0.9 --only '$(ONLY)' --report target/bench-neo4j/report-$$size || exit; done
 
 bench-import: shipped ## long: 10 M relationships are imported into three nodes: time, memory, and the copies
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m tools.bench_neo4j.importing

@@ -10,6 +10,9 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
+from typing import NamedTuple
+
+from msgspec.structs import replace
 
 from samyama.bench.cpu import cpu_seconds
 from samyama.bench.load import Load, Sequence, run_load
@@ -23,6 +26,12 @@ CONNECTIONS = 64
 #: The requests under way on each connection.
 DEPTHS = (1, 16, 64)
 PATIENCE_S = 120.0
+
+
+class _Rate(NamedTuple):
+    per_s: float
+    #: The processor time of a write on the busiest node. It limits the rate if each node has a machine of its own.
+    busiest_us: float
 
 
 def measure_databases(
@@ -42,11 +51,15 @@ def measure_databases(
         for _ in range(rounds):
             leaders = _leaders(cluster, databases)
             pairs.append([_rate(leaders, names[:n], depth, duration_ms) for n in (1, written)])
-        to_one, to_many = (statistics.median(rates) for rates in zip(*pairs, strict=True))
-        ratio = statistics.median(many / one for one, many in pairs)
+        to_one, to_many = (
+            _Rate(*map(statistics.median, zip(*rates, strict=True)))
+            for rates in zip(*pairs, strict=True)
+        )
+        ratio = statistics.median(many.per_s / max(1, one.per_s) for one, many in pairs)
         yield (
-            f"writes, {CONNECTIONS} × {depth}: {to_one:,.0f}/s to one database, "
-            f"{to_many:,.0f}/s to {written}, ratio {ratio:.2f} (goal 0.8)"
+            f"writes, {CONNECTIONS} × {depth}: {to_one.per_s:,.0f}/s to one database, "
+            f"{to_many.per_s:,.0f}/s to {written}, ratio {ratio:.2f} (goal 0.8); "
+            f"the busiest node needs {to_one.busiest_us:.0f} and {to_many.busiest_us:.0f} µs a write"
         )
     times_s = _failover(cluster, _leaders(cluster, databases))
     yield (
@@ -86,24 +99,27 @@ def _idle(cluster: Cluster, duration_ms: int) -> str:
     return f"{share:.1%} of a processor for all nodes, {memory_mb:.0f} MB a node"
 
 
-def _rate(leaders: dict[str, Node], names: list[str], depth: int, duration_ms: int) -> float:
-    """Return the writes a second. Each connection goes to the leader of its database, as that of a driver would."""
-    report = run_load(
-        Load(
-            addresses=[leaders[name].bolt for name in names],
-            databases=names,
-            statement=WRITE,
-            parameters={"id": Sequence(0)},
-            connections=CONNECTIONS,
-            depth=depth,
-            # The databases of the load before become idle meanwhile.
-            warmup_ms=min(1_500, duration_ms),
-            duration_ms=duration_ms,
-        )
+def _rate(leaders: dict[str, Node], names: list[str], depth: int, duration_ms: int) -> _Rate:
+    """Measure writes. Each connection goes to the leader of its database, as that of a driver would."""
+    load = Load(
+        addresses=[leaders[name].bolt for name in names],
+        databases=names,
+        statement=WRITE,
+        parameters={"id": Sequence(0)},
+        connections=CONNECTIONS,
+        depth=depth,
+        warmup_ms=0,
+        duration_ms=duration_ms,
     )
+    # The databases of the load before become idle during this warm-up.
+    run_load(replace(load, duration_ms=min(1_500, duration_ms)))
+    pids = {node.pid for node in leaders.values() if node.pid}
+    before_s = {pid: cpu_seconds(pid).total() for pid in pids}
+    report = run_load(load)
     if report.errors:
         raise RuntimeError(f"writes have failed: {report.errors}")
-    return report.per_s
+    busiest_s = max(cpu_seconds(pid).total() - used_s for pid, used_s in before_s.items())
+    return _Rate(report.per_s, busiest_s * 1e6 / max(1, report.operations))
 
 
 def _failover(cluster: Cluster, leaders: dict[str, Node]) -> list[float]:
