@@ -5,7 +5,7 @@ There are two kinds of rules:
 
 - A *rewrite* takes an operator of a finished plan, and returns a cheaper one with the same rows, or
   None if the rule does not apply. Rewrites are tried from the bottom of the plan to its top, in the
-  order of ``REWRITES``. The rule ``drop_eager`` comes last and works on the whole plan.
+  order of ``REWRITES``. ``drop_eager`` and ``first_subquery`` come last and work on the whole plan.
 - A *choice* is asked while a pattern is planned, for example where to begin.
 
 Every rule can be left out by its name. The scripts use this to show the plan without the rule, and
@@ -28,6 +28,7 @@ from samyama.cypher.planner.rules import (
     count_hops,
     count_store,
     drop_eager,
+    first_subquery,
     index_order,
     late_projection,
     limit_below_optional,
@@ -69,7 +70,7 @@ CHOICES = (
     "plain_repeat",
 )
 #: The names of all rules.
-RULES = (*(name for name, _, _ in REWRITES), *CHOICES, "drop_eager")
+RULES = (*(name for name, _, _ in REWRITES), *CHOICES, "drop_eager", "first_subquery")
 
 #: The fields of each operator that hold the operators below it.
 _CHILDREN: dict[type, tuple[str, ...]] = {
@@ -89,6 +90,8 @@ def improved(context: Context, source: p.Operator) -> p.Operator:
     result: p.Operator = rewrite(source, context.catalog, context.without)
     if context.writes and "drop_eager" not in context.without:
         result = drop_eager.apply(result)
+    if not (context.writes or context.calls_out or "first_subquery" in context.without):
+        result = first_subquery.apply(result)
     return result
 
 
