@@ -7,73 +7,16 @@ use std::time::Duration;
 use samyama_sim::run::{Options, run_seed};
 use samyama_sim::setup::Defect;
 
-/// Runs up to this many seeds, until one finds something. Returns its findings.
-fn first_finding(defect: Defect, seeds: u64) -> String {
-    let options = Options { defect: Some(defect), is_traced: false };
-    let mut findings = (1..=seeds).map(|seed| run_seed(seed, options)).filter(|r| !r.findings.is_empty());
-    let Some(report) = findings.next() else { panic!("{defect:?} was not found by {seeds} seeds") };
-    println!("{defect:?}: seed {}: {}", report.seed, report.findings[0]);
-    report.findings.join("\n")
-}
+const SEEDS_MAX: u64 = 100;
 
-#[test]
-fn a_disk_that_lies_about_syncing_is_found() {
-    let found = first_finding(Defect::LyingDisk(200), 100);
-    let expected = ["durable on a majority", "votes never go back", "does not start", "would not start"];
-    assert!(expected.iter().any(|what| found.contains(what)), "{found}");
-}
-
-#[test]
-fn a_vote_that_is_not_synced_is_found() {
-    let found = first_finding(Defect::UnsyncedVotes, 100);
-    assert!(found.contains("votes never go back"), "{found}");
-}
-
-#[test]
-fn acknowledging_before_syncing_is_found() {
-    let found = first_finding(Defect::NoSync, 100);
-    let expected = ["durable on a majority", "votes never go back", "does not start", "would not start"];
-    assert!(expected.iter().any(|what| found.contains(what)), "{found}");
-}
-
-#[test]
-fn an_entry_that_one_node_does_not_apply_is_found() {
-    let found = first_finding(Defect::LostEntry(300), 100);
-    let expected = ["equal states", "committed entries never change"];
-    assert!(expected.iter().any(|what| found.contains(what)), "{found}");
-}
-
-#[test]
-fn reads_that_do_not_ask_the_leader_are_found() {
-    let found = first_finding(Defect::LocalReads, 100);
-    let expected = ["is not linearizable", "did not see it", "a client was told of index"];
-    assert!(expected.iter().any(|what| found.contains(what)), "{found}");
-}
-
-#[test]
-fn calling_an_unknown_outcome_certain_is_found() {
-    let found = first_finding(Defect::LateIsRefused(Duration::from_millis(30)), 100);
-    let expected = [
-        "is there 2 times",
-        "certainly failed and is there",
-        "a reader saw a write twice",
-        "both told",
-        "is not linearizable",
-        "half there",
-    ];
-    assert!(expected.iter().any(|what| found.contains(what)), "{found}");
-}
-
-#[test]
-fn asking_again_under_another_key_is_found() {
-    let found = first_finding(Defect::AnotherKeyEachTime, 100);
-    assert!(DONE_TWICE_OR_DENIED.iter().any(|what| found.contains(what)), "{found}");
-}
+/// Parts of the messages for something that was acknowledged before it was on a disk.
+const NOT_DURABLE: [&str; 4] =
+    ["durable on a majority", "votes never go back", "does not start", "would not start"];
 
 /// Parts of the messages for a write that was done twice, or was done although its client was told otherwise.
 const DONE_TWICE_OR_DENIED: [&str; 9] = [
     " times",
-    "certainly failed and is there",
+    "certainly failed",
     "a reader saw a write twice",
     "both told",
     "increments are certain",
@@ -83,14 +26,73 @@ const DONE_TWICE_OR_DENIED: [&str; 9] = [
     "balances",
 ];
 
+/// Runs seeds until one has a finding that contains one of the `expected` texts. Other findings do not end the search: a
+/// defect has many symptoms, and any change to the timing of the cluster changes which one a seed shows first.
+fn assert_found(defect: Defect, expected: &[&str]) {
+    let options = Options { defect: Some(defect), is_traced: false };
+    let mut others = Vec::new();
+    for seed in 1..=SEEDS_MAX {
+        let findings = run_seed(seed, options).findings;
+        if let Some(found) = findings.iter().find(|found| expected.iter().any(|what| found.contains(what))) {
+            return println!("{defect:?}: seed {seed}: {found}");
+        }
+        others.extend(findings.into_iter().next());
+    }
+    panic!("{SEEDS_MAX} seeds did not find {defect:?} as one of {expected:?}. They found: {others:#?}");
+}
+
+#[test]
+fn a_disk_that_lies_about_syncing_is_found() {
+    assert_found(Defect::LyingDisk(200), &NOT_DURABLE);
+}
+
+#[test]
+fn a_vote_that_is_not_synced_is_found() {
+    assert_found(Defect::UnsyncedVotes, &["votes never go back"]);
+}
+
+#[test]
+fn acknowledging_before_syncing_is_found() {
+    assert_found(Defect::NoSync, &NOT_DURABLE);
+}
+
+#[test]
+fn an_entry_that_one_node_does_not_apply_is_found() {
+    assert_found(Defect::LostEntry(300), &["equal states", "committed entries never change"]);
+}
+
+#[test]
+fn reads_that_do_not_ask_the_leader_are_found() {
+    assert_found(
+        Defect::LocalReads,
+        &["is not linearizable", "did not see it", "a client was told of index"],
+    );
+}
+
+#[test]
+fn calling_an_unknown_outcome_certain_is_found() {
+    let expected = [
+        "is there 2 times",
+        "certainly failed",
+        "a reader saw a write twice",
+        "both told",
+        "is not linearizable",
+        "half there",
+    ];
+    assert_found(Defect::LateIsRefused(Duration::from_millis(30)), &expected);
+}
+
+#[test]
+fn asking_again_under_another_key_is_found() {
+    assert_found(Defect::AnotherKeyEachTime, &DONE_TWICE_OR_DENIED);
+}
+
 #[test]
 fn taking_a_lost_write_for_not_done_is_found() {
-    let found = first_finding(Defect::UnknownIsNotDone, 100);
-    assert!(DONE_TWICE_OR_DENIED.iter().any(|what| found.contains(what)), "{found}");
+    assert_found(Defect::UnknownIsNotDone, &DONE_TWICE_OR_DENIED);
 }
 
 #[test]
 fn settling_a_key_too_early_is_found() {
-    let found = first_finding(Defect::SettledTooEarly, 100);
-    assert!(DONE_TWICE_OR_DENIED.iter().any(|what| found.contains(what)), "{found}");
+    assert_found(Defect::SettledTooEarly, &DONE_TWICE_OR_DENIED);
 }

@@ -125,8 +125,9 @@ def one_write(story: Story) -> None:
     def complete() -> dict[str, Any] | None:
         code, body = fetch_text(leader.http, f"/log/{index}")
         journey: dict[str, Any] = json.loads(body) if code == 200 else {}
-        everywhere = len(journey.get("followers_us", {})) == len(story.cluster.nodes) - 1
-        return journey if everywhere and journey["applied_us"] is not None else None
+        on_followers = len(journey.get("followers_us", {})) == len(story.cluster.nodes) - 1
+        # The followers alone are a majority, so the leader's own flush may be the last stage.
+        return journey if on_followers and None not in journey.values() else None
 
     journey = wait_until("the write to be on every disk", complete)
     stations = [

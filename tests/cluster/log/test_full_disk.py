@@ -17,7 +17,6 @@ pytestmark = [
 
 SETTINGS = {"storage": {"segment_bytes": 1 << 20}}
 FILLER = "x" * 2_000
-UNKNOWN = "Neo.DatabaseError.Transaction.TransactionCommitFailed"
 
 
 def write(connection: BoltConnection, number: int) -> BoltFailure | None:
@@ -27,12 +26,6 @@ def write(connection: BoltConnection, number: int) -> BoltFailure | None:
     except BoltFailure as failure:
         return failure
     return None
-
-
-def run_and_commit(connection: BoltConnection) -> None:
-    """Fails at COMMIT; or with the statement, if there was an election that no disk has room to end."""
-    connection.run("CREATE (:N {i: -1})")
-    connection.commit()
 
 
 def count(node: Node) -> int:
@@ -79,7 +72,7 @@ def test_a_node_alone_refuses_writes_serves_reads_and_comes_back_by_itself() -> 
         assert count(node) == acknowledged + 1
 
 
-def test_a_client_of_a_follower_is_told_that_the_leaders_disk_is_full() -> None:
+def test_with_three_full_disks_writes_are_refused_and_reads_survive_an_election() -> None:
     with ExitStack() as stack:
         cluster = Cluster(3, settings=SETTINGS)
         stack.callback(cluster.close)
@@ -88,25 +81,30 @@ def test_a_client_of_a_follower_is_told_that_the_leaders_disk_is_full() -> None:
         cluster.wait_for_leader()
         for disk in disks:
             disk.fill()
-        with BoltConnection(cluster.followers()[0].bolt, timeout_s=30) as connection:
-            refused, acknowledged, unknown = None, 0, 0
-            while refused is None or refused.code == UNKNOWN:
-                refused = write(connection, acknowledged)
-                acknowledged += refused is None
-                # The leader had room for it and the followers had not: when there is room it may yet be committed.
-                unknown += refused is not None and refused.code == UNKNOWN
-                assert acknowledged < 2_000, "three full disks went unnoticed"
+        # One write fills more than half of a segment, so that all nodes miss the next segment at once. Otherwise a node
+        # that still has room would take over, and accept a few more writes.
+        with BoltConnection(cluster.leader().bolt, timeout_s=30) as connection:
+            connection.run("CREATE (:N {filler: $filler})", {"filler": "x" * 600_000})
+        wait_until("three full disks", lambda: all(node.status().shortage for node in cluster), 30)
+        leader, follower = cluster.leader(), cluster.followers()[0]
+        with BoltConnection(follower.bolt, timeout_s=30) as connection:
+            refused = write(connection, 0)
+            assert refused is not None
             assert refused.code == "Neo.TransientError.General.DatabaseUnavailable"
             assert "no room for the log" in refused.message, refused.message
-            # And so is one that wrote before, in a transaction of its own.
             connection.begin()
+            connection.run("CREATE (:N)")
             with pytest.raises(BoltFailure, match="no room for the log"):
-                run_and_commit(connection)
-            for disk in disks:
-                disk.free()
-            wait_until("writes to come back", lambda: write(connection, -2) is None, 20)
+                connection.commit()
+        leader.kill()
+        assert count(follower) == 1, "the first entry of the next leader is committed"
+        for disk in disks:
+            disk.free()
+        leader.start()
+        with BoltConnection(follower.bolt, timeout_s=30) as connection:
+            wait_until("writes to come back", lambda: write(connection, 1) is None, 20)
         cluster.wait_equal()
-        assert acknowledged < count(cluster.nodes[0]) <= acknowledged + 1 + unknown
+        assert count(leader) == 2
 
 
 @pytest.mark.parametrize("who", ["the leader", "a follower"])

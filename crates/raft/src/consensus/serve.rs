@@ -19,7 +19,7 @@ use super::snapshots::{Decode, Receiving, SnapshotData, SnapshotStore};
 use super::types::*;
 use crate::failpoints::{self, Place};
 use crate::lease::Leases;
-use crate::log::{Log, Vote};
+use crate::log::{EntryKind, Log, LogEntry, Vote};
 use crate::messages::{Answer, Request, SnapshotChunk};
 use crate::runtime::offloaded;
 
@@ -75,7 +75,7 @@ impl<T: Runtime> Server<T> {
             Request::Append { vote, previous, committed, entries, wants_promise } => {
                 // If the disk is full, entries are refused here. Accepted entries must be written in order,
                 // so later votes would have to wait for room too.
-                if let Some(why) = self.log.shortage().filter(|_| !entries.is_empty()) {
+                if let Some(why) = self.log.shortage().filter(|_| self.need_room(&entries)) {
                     return Err(why.to_string());
                 }
                 let entries: io::Result<Vec<_>> = entries.into_iter().map(open_entry::<T>).collect();
@@ -123,6 +123,13 @@ impl<T: Runtime> Server<T> {
                 Ok(Answer::ReadIndex { index: linearizer.read_log_id().index() })
             }
         }
+    }
+
+    /// Returns false if a node whose disk is full can still accept these entries. A new leader sends entries that are here
+    /// already, and its blank first entry, which fits into the reserved space. Linearizable reads wait for that entry.
+    fn need_room(&self, entries: &[LogEntry]) -> bool {
+        let is_new = |entry: &LogEntry| self.log.id_at(entry.id.index) != Some(entry.id);
+        entries.iter().any(|entry| entry.kind != EntryKind::Blank && is_new(entry))
     }
 
     async fn answer_vote(
