@@ -68,13 +68,10 @@ impl MemberEnvironment {
     ) -> io::Result<Self> {
         let identity = Identity::load_or_create(&disks, config, incarnation)?;
         let met = KnownPeers::load(Some(Arc::clone(&disks.root)))?;
-        let log = open_log::<T>(&disks, &identity, config)?;
-        let roster = Roster::new(identity, Arc::new(met));
+        let roster = Arc::new(Roster::new(identity, Arc::new(met)));
+        let log = open_log::<T>(&disks, &roster, config)?;
         let promises = Arc::new(PromiseRecord::load(disks.root)?);
-        Ok(MemberEnvironment {
-            promises,
-            ..Self::new(log, Some(disks.snapshots), Arc::new(roster), transport)
-        })
+        Ok(MemberEnvironment { promises, ..Self::new(log, Some(disks.snapshots), roster, transport) })
     }
 
     /// Creates the environment of another group on the same node. `is_founder` tells whether this node is one of its
@@ -115,9 +112,11 @@ impl MemberEnvironment {
 /// When the log is damaged, or the directory has a log of another kind than the settings say.
 pub(crate) fn open_log<T: Runtime>(
     disks: &Disks,
-    identity: &Identity,
+    roster: &Arc<Roster>,
     config: &NodeConfig,
 ) -> io::Result<NodeLog> {
+    let (owner, roster) = (roster.identity().owner(), Arc::clone(roster));
+    let is_alone = move || roster.others().is_empty();
     let options = LogOptions {
         segment_bytes: config.segment_bytes,
         sync: config.sync,
@@ -136,13 +135,13 @@ pub(crate) fn open_log<T: Runtime>(
             )));
         }
         if config.log_store == LogStore::RocksDb {
-            let (recovered, backend) = open_rocks(&path, identity.owner(), options)?;
+            let (recovered, backend) = open_rocks(&path, owner, options)?;
             let (log, writer) = NodeLog::over(recovered, backend, options.memory_bytes_max);
-            T::run_writer(writer)?;
+            T::run_writer(writer, is_alone);
             return Ok(log);
         }
     }
-    let (log, writer, repair) = NodeLog::open(Arc::clone(&disks.log), identity.owner(), options)?;
+    let (log, writer, repair) = NodeLog::open(Arc::clone(&disks.log), owner, options)?;
     if let Some(repair) = repair {
         tracing::warn!(
             "{}: a torn tail of {} bytes at offset {} was cut off: a write that was not finished when the node last stopped, \
@@ -152,7 +151,7 @@ pub(crate) fn open_log<T: Runtime>(
             repair.offset
         );
     }
-    T::run_writer(writer)?;
+    T::run_writer(writer, is_alone);
     Ok(log)
 }
 

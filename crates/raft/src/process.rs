@@ -205,7 +205,7 @@ impl Inner {
         let opened = match &self.disks {
             Some(disks) => {
                 self.meters.starting.begin(StartStep::ReadsLog, bytes_in(&*disks.log)?);
-                open_log::<Tokio>(disks, self.roster.identity(), &self.config)?
+                open_log::<Tokio>(disks, &self.roster, &self.config)?
             }
             None => NodeLog::in_memory(),
         };

@@ -17,7 +17,7 @@ use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::oneshot;
 
 use crate::log::WriterLoop;
-use crate::panics;
+use crate::{Fatal, panics};
 
 /// The runtime of a member: openraft's runtime, and the work that needs its own thread in production.
 pub trait Runtime: Debug + Clone + Copy + Default + Eq + Ord + Send + Sync + 'static {
@@ -34,11 +34,8 @@ pub trait Runtime: Debug + Clone + Copy + Default + Eq + Ord + Send + Sync + 'st
     /// Runs long work that must not delay consensus, for example building or reading a snapshot.
     fn offload(work: Box<dyn FnOnce() + Send>);
 
-    /// Runs the log's writer until the log is closed or dropped.
-    ///
-    /// # Errors
-    /// When no thread can be started.
-    fn run_writer(writer: WriterLoop) -> io::Result<()>;
+    /// Runs the log's writer until the log is closed or dropped. `is_alone` tells whether the node knows of no other member.
+    fn run_writer(writer: WriterLoop, is_alone: impl Fn() -> bool + Send + Sync + 'static);
 }
 
 /// Runs `work` with [`Runtime::offload`] and returns its result. A panic in `work` is contained. That is safe
@@ -95,15 +92,29 @@ impl Runtime for Tokio {
         drop(spawned);
     }
 
-    fn run_writer(mut writer: WriterLoop) -> io::Result<()> {
-        let mut batches = writer.hand_over_callbacks();
+    /// A node that is alone flushes on the thread of consensus, which saves each write two wake-ups of threads. A slow disk
+    /// then delays nothing but writes. With other members it would delay heartbeats too, so the writer moves to a thread of
+    /// its own as soon as there are any.
+    fn run_writer(mut writer: WriterLoop, is_alone: impl Fn() -> bool + Send + Sync + 'static) {
+        writer.start_helpers();
+        // A panic of the writer is not contained: nobody knows what the file holds after the last flush, so
+        // the node ends.
         tokio::spawn(async move {
+            let goes_on = || async {
+                // The writes of the last flush are answered before the next one blocks this thread.
+                tokio::task::yield_now().await;
+                is_alone()
+            };
+            let Some(mut writer) = writer.run_as_task::<Self, _>(goes_on).await else { return };
+            let mut batches = writer.hand_over_callbacks();
+            if let Err(error) = panics::spawn_thread("samyama-log", move || writer.run()) {
+                panics::end_node(Fatal::Broken(format!(
+                    "no thread can be started to write the log: {error}"
+                )));
+            }
             while let Some(flushed) = batches.recv().await {
                 flushed.tell();
             }
         });
-        // A panic of the writer is not contained: nobody knows what the file holds after the last flush, so
-        // the node ends.
-        panics::spawn_thread("samyama-log", move || writer.run()).map(drop)
     }
 }

@@ -122,6 +122,8 @@ fn snapshots_and_purges_go_by_bytes_too_and_the_log_stays_short() {
     });
     cluster.crash(1);
     cluster.start(1);
+    // Entries after the last commit mark are applied only when the node leads again.
+    cluster.leader();
     assert_eq!(cluster.wait_equal().len(), written);
 }
 

@@ -2,7 +2,7 @@
 //!
 //! The threads are:
 //! - `samyama-raft` runs consensus, and nothing else, on a runtime of its own.
-//! - The writer of the log writes to the disk.
+//! - `samyama-log` writes the log to the disk. While the node is alone, `samyama-raft` does that itself.
 //! - The `samyama-serve` threads run Bolt, HTTP, relaying, and the lane. The lane is a task on their runtime,
 //!   so that a write which has arrived there can run without waking another thread. Long statements run on
 //!   the pool of the same runtime.
@@ -107,7 +107,7 @@ impl Node {
         let verify = std::env::var("SAMYAMA_VERIFY").is_ok_and(|level| level == "all");
         let machine = Machine::new(Arc::clone(&shared), verify).with_seed(seed);
         let inbound = Arc::new(Inbound::default());
-        let serving = serving_runtime(config.is_alone(), progress.end_node())?;
+        let serving = serving_runtime(progress.end_node())?;
         let mut http = None;
         // HTTP is there while the log is read, which can take minutes: probes would end a node that is silent.
         let HomeLog { consensus, process: raft, thread } =
@@ -439,12 +439,11 @@ fn about_directory(directory: &str, error: io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("node.data_directory = {directory}: {error}"))
 }
 
-/// Creates the serving runtime. A node alone does not follow the log of other members, so it serves on every
-/// core. Members of a cluster leave half of the cores to consensus and the log.
-fn serving_runtime(is_alone: bool, end_node: EndNode) -> io::Result<Runtime> {
+/// Creates the serving runtime, with a thread for each core.
+fn serving_runtime(end_node: EndNode) -> io::Result<Runtime> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     Builder::new_multi_thread()
-        .worker_threads(if is_alone { cores } else { (cores / 2).max(1) })
+        .worker_threads(cores)
         .max_blocking_threads(2 * POOL_THREADS_MAX + COMPOSITES_MAX + STREAMS_WAITING_MAX)
         .thread_name("samyama-serve")
         .on_thread_start(move || panics::belong_to(Some(Arc::clone(&end_node))))

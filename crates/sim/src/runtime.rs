@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use openraft_rt::{AsyncRuntime, Instant as _, OptionalSend};
 use openraft_rt_sim::{Elapsed, SimInstant, SimJoinError, SimRuntime, SimSleep, SimTimeout};
 use samyama_raft::Runtime;
-use samyama_raft::log::{COMMIT_MARK_DELAY, Step, WriterLoop};
+use samyama_raft::log::WriterLoop;
 
 use crate::life::{self, Join};
 
@@ -120,25 +120,13 @@ impl Runtime for Simulated {
         }));
     }
 
-    fn run_writer(mut writer: WriterLoop) -> io::Result<()> {
-        drop(life::spawn(async move {
-            loop {
-                if SimRuntime::timeout(COMMIT_MARK_DELAY, writer.queued()).await.is_err() {
-                    writer.write_mark();
-                }
-                loop {
-                    // What is queued during this wait is written together.
-                    if let Some(life) = life::current() {
-                        life.drive.wait().await;
-                    }
-                    match writer.step() {
-                        Step::Wrote => {}
-                        Step::Idle => break,
-                        Step::Ended => return,
-                    }
-                }
+    fn run_writer(writer: WriterLoop, _is_alone: impl Fn() -> bool + Send + Sync + 'static) {
+        let wait_for_disk = || async {
+            if let Some(life) = life::current() {
+                life.drive.wait().await;
             }
-        }));
-        Ok(())
+            true
+        };
+        drop(life::spawn(async move { drop(writer.run_as_task::<Self, _>(wait_for_disk).await) }));
     }
 }

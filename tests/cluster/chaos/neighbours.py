@@ -29,8 +29,8 @@ from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 
 __all__ = ["Disturbance", "measure", "never_read", "slow_queries"]
 
-#: Two hundred million rows, none of which is kept: it ends by its time limit.
-SLOW = "UNWIND range(1, 20000) AS a UNWIND range(1, 10000) AS b WITH a * b AS c WHERE c < 0 RETURN count(c)"
+#: A million million rows, none of which is kept: on any machine it ends by its time limit.
+SLOW = "UNWIND range(1, 1000000) AS a UNWIND range(1, 1000000) AS b WITH a * b AS c WHERE c < 0 RETURN count(c)"
 ENDLESS = "UNWIND range(1, 10000) AS a UNWIND range(1, 10000) AS b RETURN a, b, 'a row that nobody reads' AS text"
 #: A socket takes more than this before it is full; an error that came instead of rows is shorter.
 FULL_BYTES = 64 * 1024

@@ -46,7 +46,10 @@ def test_the_table_and_a_live_node_agree() -> None:
 
 
 def test_what_happens_is_counted() -> None:
-    with Cluster(1, settings={"log": {"slow_query_ms": 50}}) as cluster, cluster.driver() as driver:
+    with (
+        Cluster(1, settings={"log": {"slow_query_ms": 2000}}) as cluster,
+        cluster.driver() as driver,
+    ):
         node = cluster.nodes[0]
         before = node.metrics()
         driver.execute_query("UNWIND range(1, 10) AS i CREATE (:N {i: i})")
@@ -58,8 +61,7 @@ def test_what_happens_is_counted() -> None:
             transaction = session.begin_transaction()
             transaction.run("CREATE (:N)").consume()
             transaction.rollback()
-        long = "UNWIND range(1, 3000) AS a UNWIND range(1, 3000) AS b WITH a WHERE a < 0 RETURN count(a) AS c"
-        driver.execute_query(long, routing_="r")
+        driver.execute_query("CALL apoc.util.sleep(2000) RETURN 1 AS one", routing_="r")
 
         def grown(name: str) -> float:
             return node.metrics()[name] - before[name]
@@ -82,13 +84,13 @@ def test_what_happens_is_counted() -> None:
         assert buckets[-1] == now["samyama_statement_seconds_count"]
         log = wait_until("the line", lambda: "slow query" in node.log_text() and node.log_text())
         line = next(line for line in log.splitlines() if "slow query" in line)
-        assert "UNWIND range(1, 3000)" in line
+        assert "apoc.util.sleep(2000)" in line
         assert 'plan="compiled"' in line
         assert "rows=1" in line
 
 
 def test_values_of_parameters_are_written_only_when_asked_for() -> None:
-    query = "UNWIND range(1, 3000) AS a UNWIND range(1, 2000) AS b WITH a WHERE a < 0 RETURN count(a), $secret"
+    query = "CALL apoc.util.sleep(5) RETURN $secret"
     for asked in (False, True):
         settings = {"log": {"slow_query_ms": 1, "slow_query_parameters": asked, "format": "json"}}
         with Cluster(1, settings=settings) as cluster, cluster.driver() as driver:

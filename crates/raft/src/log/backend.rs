@@ -36,8 +36,8 @@ pub trait RaftLogBackend: Send {
     /// Returns the figures that this backend updates.
     fn gauges(&self) -> Arc<Gauges>;
 
-    /// Called once, on the thread that will call `write`. A simulation has no such thread and does not call
-    /// it. The backend may start helper threads here.
+    /// Called before anything is written, except in a simulation. The backend may start helper threads here. It can be
+    /// called again later.
     fn begin(&mut self) {}
 
     /// Called when nothing more will be written. When it returns, no write is in progress, so another process

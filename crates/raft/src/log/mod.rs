@@ -53,7 +53,7 @@ pub use format::{Record, RecordKind};
 pub use index::{DiskRead, Log, LogStatus, Read};
 pub use ledger::Ledger;
 pub use node::NodeLog;
-pub use queue::{COMMIT_MARK_DELAY, FlushCallback, LogError, Step, WriterLoop};
+pub use queue::{FlushCallback, LogError, Step, WriterLoop};
 pub use recovery::DamageError;
 pub use segments::LogOptions;
 pub use types::{EntryKind, LogEntry, LogId, Vote};

@@ -96,7 +96,7 @@ impl NodeLog {
     }
 
     /// Opens the log in a directory and recovers its content. The caller must run the returned
-    /// [`WriterLoop`]: with `run` on a thread, or with `step` in a simulation. The [`Repair`] describes the
+    /// [`WriterLoop`]: on a thread, or as a task. The [`Repair`] describes the
     /// torn tail that was cut off, if there was one.
     ///
     /// # Errors

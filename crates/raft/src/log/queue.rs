@@ -2,8 +2,8 @@
 //! it to the backend with one call, and then calls the callbacks in order. So many groups share one flush.
 //!
 //! There is no timer: a batch forms while the previous one is being flushed. Commit marks are written with
-//! the next batch and cause no flush of their own. In production [`WriterLoop::run`] has a thread. A
-//! simulation waits for [`WriterLoop::queued`] and calls [`WriterLoop::step`] from a task.
+//! the next batch and cause no flush of their own. In a cluster [`WriterLoop::run`] has a thread. A node that is
+//! alone, and a simulation, use [`WriterLoop::run_as_task`].
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError};
 use std::time::Duration;
 
+use openraft::AsyncRuntime;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -20,11 +21,12 @@ use super::format::Record;
 use super::types::LogId;
 use crate::GroupId;
 use crate::failpoints::{self, Place};
+use crate::runtime::Runtime;
 
 /// A batch that has this many payload bytes takes no further messages.
 const BATCH_BYTES_MAX: usize = 8 << 20;
 /// A commit mark is written at most this long after the last batch.
-pub const COMMIT_MARK_DELAY: Duration = Duration::from_millis(100);
+const COMMIT_MARK_DELAY: Duration = Duration::from_millis(100);
 /// How soon a batch is tried again after the disk was full, and how often the writer checks whether the
 /// shortage has ended.
 const ROOM_RETRY: Duration = Duration::from_millis(250);
@@ -159,9 +161,14 @@ impl WriterLoop {
         receiver
     }
 
-    /// Runs until the log is closed or dropped. This blocks and needs a thread of its own.
-    pub fn run(mut self) {
+    /// Lets the backend start the threads that prepare its files, unless it has them already. A simulation has none.
+    pub(crate) fn start_helpers(&mut self) {
         self.backend.begin();
+    }
+
+    /// Runs until the log is closed or dropped. This blocks and needs a thread of its own.
+    pub(crate) fn run(mut self) {
+        self.start_helpers();
         let mut patience = COMMIT_MARK_DELAY;
         while !self.is_over || self.held.is_some() {
             if let Some(held) = self.held.take() {
@@ -188,11 +195,27 @@ impl WriterLoop {
         }
     }
 
-    /// Returns a future that resolves when something has queued since the last time. Only a task waits this
-    /// way; a thread uses [`WriterLoop::run`].
-    pub fn queued(&self) -> impl Future<Output = ()> + Send + 'static {
-        let bell = Arc::clone(&self.bell);
-        async move { bell.notified().await }
+    /// Runs as a task, whose thread is blocked during each flush. Awaits `goes_on` before each batch; what queues in
+    /// that time joins the batch. Returns the writer if `goes_on` says no, and None when the log is closed or dropped.
+    pub async fn run_as_task<T: Runtime, F: Future<Output = bool>>(
+        mut self,
+        goes_on: impl Fn() -> F,
+    ) -> Option<Self> {
+        loop {
+            if T::Rt::timeout(COMMIT_MARK_DELAY, self.bell.notified()).await.is_err() {
+                self.write_mark();
+            }
+            loop {
+                if !goes_on().await {
+                    return Some(self);
+                }
+                match self.step() {
+                    Step::Wrote => {}
+                    Step::Idle => break,
+                    Step::Ended => return None,
+                }
+            }
+        }
     }
 
     /// Writes what has queued, as one batch, without waiting.
@@ -217,9 +240,9 @@ impl WriterLoop {
         }
     }
 
-    /// Writes the newest commit marks and checks whether a shortage of disk space has ended. A simulation
+    /// Writes the newest commit marks and checks whether a shortage of disk space has ended. A task
     /// calls this when nothing has queued for [`COMMIT_MARK_DELAY`].
-    pub fn write_mark(&mut self) {
+    pub(super) fn write_mark(&mut self) {
         self.look_around();
         if self.held.is_none() && !self.is_over {
             self.write_batch(None);
