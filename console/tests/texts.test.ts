@@ -16,3 +16,8 @@ test("a caption takes a side on which it covers no node, or is left out", () => 
   assert.deepEqual(side([0, 45], [0, -45]), [1, 0]);
   assert.equal(side([0, 45], [0, -45], [50, 0], [-50, 0]), undefined);
 });
+
+test("a caption does not stand where it could be taken for that of another node", () => {
+  assert.deepEqual(side([0, 60]), [0, -1]);
+  assert.deepEqual(side([0, 70]), [0, 1]);
+});

@@ -16,7 +16,7 @@ const UPDATES: Record<string, [string, string]> = {
 };
 
 export function count(number: number, one: string, many: string): string {
-  return `${number.toLocaleString("en")} ${number === 1 ? one : many}`;
+  return `${number.toLocaleString("en")}\u00a0${number === 1 ? one : many}`;
 }
 
 export function describeOutcome(answer: Answer): string {

@@ -68,7 +68,10 @@ export default function ClusterPage() {
           cluster runs:
         </p>
         <p>
-          <code>{`samyama backup ${boltAddress(answering)} --database ${name} --to ${name}.backup`}</code>
+          <code class="command">
+            <span>samyama backup</span> <span>{boltAddress(answering)}</span> <span>--database {name}</span>{" "}
+            <span>--to {name}.backup</span>
+          </code>
         </p>
       </section>
     </main>

@@ -10,9 +10,14 @@ import {
   type SimulationNodeDatum,
 } from "d3-force";
 import { type LayoutQuestion, NODE_RADIUS } from "./layout_types.ts";
+import { forceOffLines } from "./off_lines.ts";
 
 /** So few nodes leave room for longer lines, on which long types fit. */
 const FEW_NODES = 8;
+/** With more lines than this, most places lie on some line. */
+const SPARSE_LINKS_MAX = 100;
+/** Nodes leave the lines only when the layout has cooled to this heat. Before that they have to cross lines freely. */
+const UNTANGLED_HEAT = 0.1;
 
 /** Time between two reports of places. The page needs longer to draw a larger graph. */
 function reportEveryMs(nodes: number): number {
@@ -52,6 +57,10 @@ onmessage = ({ data }: MessageEvent<LayoutQuestion>) => {
     .force("x", forceX(0).strength(0.05))
     .force("y", forceY(0).strength(0.08));
   if (!isLarge) simulation.force("collide", forceCollide(NODE_RADIUS * 2));
+  if (!isLarge && links.length <= SPARSE_LINKS_MAX) {
+    const offLines = forceOffLines(nodes, links, NODE_RADIUS * 1.6);
+    simulation.force("off lines", (alpha) => alpha < UNTANGLED_HEAT && offLines());
+  }
 
   const pause = reportEveryMs(nodes.length);
   let reported = performance.now();

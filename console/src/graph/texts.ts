@@ -1,6 +1,6 @@
 /**
  * Finds places for captions and for the types of relationships, so that no text covers a node or another text.
- * A text for which there is no room is left out. It appears when the user zooms in.
+ * A caption is always nearer to its own node than to any other. A text for which there is no room is left out. It appears when the user zooms in.
  */
 import { curveOf, loopOf, type Point, pointOn, readableAngle } from "./curve.ts";
 import type { SceneLine, SceneNode } from "./scene.ts";
@@ -14,6 +14,8 @@ export interface PlacedText extends Point {
 export const CAPTION_PIXELS = 12;
 export const TYPE_PIXELS = 10;
 const CAPTIONS_MAX = 400;
+/** The least distance of a caption from other nodes, in heights of the text. From its own node it has about 0.3. */
+const CAPTION_CLEARANCE = 0.6;
 const CELL_PIXELS = 3;
 /** Where on its line a type may stand, the best place first. */
 const SHARES = [0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8];
@@ -21,11 +23,13 @@ const SHARES = [0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8];
 /** Keeps a grid of the cells that are in use. All lengths are in units of the scene. */
 export class TextPlacer {
   readonly #used = new Set<number>();
+  readonly #nodes: SceneNode[];
   readonly #scale: number;
   readonly #cell: number;
   readonly #widthOf: (text: string) => number;
 
   constructor(nodes: SceneNode[], scale: number, widthOf: (text: string) => number) {
+    this.#nodes = nodes;
     this.#scale = scale;
     this.#cell = CELL_PIXELS / scale;
     this.#widthOf = widthOf;
@@ -58,11 +62,21 @@ export class TextPlacer {
     return [];
   }
 
+  /** Whether a caption at this place is so near to another node that it could be taken for that node's. */
+  #isAmbiguous(own: SceneNode, place: Point, width: number, height: number): boolean {
+    return this.#nodes.some((node) => {
+      const across = Math.max(0, Math.abs(node.x - place.x) - width / 2);
+      const down = Math.max(0, Math.abs(node.y - place.y) - height / 2);
+      return node !== own && across ** 2 + down ** 2 < (node.radius + CAPTION_CLEARANCE * height) ** 2;
+    });
+  }
+
   /** Places captions below, above or beside their nodes, between `left` and `right`. Important nodes choose first. */
   captions(nodes: SceneNode[], left: number, right: number): PlacedText[] {
     const height = CAPTION_PIXELS / this.#scale;
     const sorted = nodes.toSorted((a, b) => b.radius - a.radius || b.lines.length - a.lines.length);
-    return sorted.slice(0, CAPTIONS_MAX).flatMap(({ caption, x, y, radius }) => {
+    return sorted.slice(0, CAPTIONS_MAX).flatMap((node) => {
+      const { caption, x, y, radius } = node;
       const width = this.#widthOf(caption);
       const half = width / 2 + 2 * this.#cell;
       const inside = (wanted: number) => Math.min(Math.max(wanted, left + half), right - half);
@@ -72,7 +86,8 @@ export class TextPlacer {
         { x: inside(x + radius + half), y },
         { x: inside(x - radius - half), y },
       ];
-      return this.#take(caption, places, 0, width, height);
+      const clear = places.filter((place) => !this.#isAmbiguous(node, place, width, height));
+      return this.#take(caption, clear, 0, width, height);
     });
   }
 
