@@ -141,9 +141,20 @@ fn a_large_snapshot_is_replaced_only_after_a_log_of_its_size() {
     // Each snapshot is at least twice as large as the one before, so eight steps lead from two entries to
     // four hundred. Without the rule there would be hundreds of snapshots.
     assert!(snapshots.len() < 12, "snapshots at {snapshots:?}");
-    let before = wait("a snapshot that is larger than the log behind it", || {
-        let status = cluster.members[&1].node.status();
-        (status.snapshot_bytes > 200_000).then_some(status)
+    // A snapshot that becomes due while another one is built is left out. On a busy machine, more writes are needed.
+    let member = &cluster.members[&1];
+    wait("a snapshot that replaces the small ones", || {
+        cluster.write(&"x".repeat(1_000));
+        (member.node.status().snapshot_bytes > 200_000).then_some(())
+    });
+    let last = *member.node.applied().borrow();
+    let before = wait("a snapshot of the whole log", || {
+        let status = member.node.status();
+        if status.snapshot_index == last {
+            return Some(status);
+        }
+        member.block(member.node.trigger_snapshot()).unwrap();
+        None
     });
     cluster.crash(1);
     cluster.start(1);
