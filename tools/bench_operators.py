@@ -26,6 +26,7 @@ QUERIES = {
     "two steps, counted": "MATCH (:N)-[:R]->(:N)-[:R]->(:N) RETURN count(*)",
     "cycles": "MATCH (a:N)-[:R]->(b)-[:R]->(a) RETURN count(*)",
     "optional match": "MATCH (a:N) OPTIONAL MATCH (a)-[:R]->(b) WHERE b.x < 900 RETURN count(b)",
+    "unwind": "MATCH (n:N) UNWIND [n.x, n.i] AS y RETURN sum(y)",
     "hash join": "MATCH (a:N), (b:N) WHERE a.x = b.x AND b.i < 1000 RETURN count(*)",
 }
 STATEMENTS = (

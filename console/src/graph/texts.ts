@@ -1,6 +1,7 @@
 /**
  * Finds places for captions and for the types of relationships, so that no text covers a node or another text.
- * A caption is always nearer to its own node than to any other. A text for which there is no room is left out. It appears when the user zooms in.
+ * A caption is always nearer to its own node than to any other. A text for which there is no room is
+ * left out. It appears when the user zooms in.
  */
 import { curveOf, loopOf, type Point, pointOn, readableAngle } from "./curve.ts";
 import type { SceneLine, SceneNode } from "./scene.ts";
@@ -52,7 +53,7 @@ export class TextPlacer {
   }
 
   /** Takes the first of the places that is free, if there is one. */
-  #take(text: string, places: Point[], angle: number, width: number, height: number): PlacedText[] {
+  #take(text: string, places: Iterable<Point>, angle: number, width: number, height: number): PlacedText[] {
     for (const place of places) {
       const cells = this.#cells(place, angle, width + 2 * this.#cell, height);
       if (cells.some((cell) => this.#used.has(cell))) continue;
@@ -71,6 +72,13 @@ export class TextPlacer {
     });
   }
 
+  /** Tests one place after the other, because most captions take the first. */
+  *#unambiguous(own: SceneNode, places: Point[], width: number, height: number): Iterable<Point> {
+    for (const place of places) {
+      if (!this.#isAmbiguous(own, place, width, height)) yield place;
+    }
+  }
+
   /** Places captions below, above or beside their nodes, between `left` and `right`. Important nodes choose first. */
   captions(nodes: SceneNode[], left: number, right: number): PlacedText[] {
     const height = CAPTION_PIXELS / this.#scale;
@@ -86,8 +94,7 @@ export class TextPlacer {
         { x: inside(x + radius + half), y },
         { x: inside(x - radius - half), y },
       ];
-      const clear = places.filter((place) => !this.#isAmbiguous(node, place, width, height));
-      return this.#take(caption, clear, 0, width, height);
+      return this.#take(caption, this.#unambiguous(node, places, width, height), 0, width, height);
     });
   }
 

@@ -75,6 +75,7 @@ impl<'a> Execution<'a> {
         };
         let mut context = Context::new(access, parameters, clock_and_seed, limits, cancel);
         context.use_services(services);
+        context.statement.plan = Some(plan);
         context.statement.reads = is_write.then(ReadSet::default);
         let runner = with_room(plan.levels(), || Runner::open(plan, &mut context))?;
         if is_write && context.graph().is_restricted() {

@@ -7,6 +7,7 @@
 use triomphe::Arc;
 
 use crate::pages::own_slice;
+use crate::prefetch::Counted;
 use crate::{FloatList, KeyId, Value, ValueRef};
 
 /// The number of entities in a page, which is the number of bits in a mask.
@@ -27,6 +28,19 @@ enum Values {
     Strings(Arc<[Option<std::sync::Arc<str>>]>),
     FloatLists(Arc<[Option<FloatList>]>),
     Any(Arc<[Value]>),
+}
+
+impl Counted for Column {
+    #[inline(always)]
+    fn prefetch_count(&self) {
+        match &self.values {
+            Values::Integers(all) => all.prefetch_count(),
+            Values::Floats(all) => all.prefetch_count(),
+            Values::Strings(all) => all.prefetch_count(),
+            Values::FloatLists(all) => all.prefetch_count(),
+            Values::Any(all) => all.prefetch_count(),
+        }
+    }
 }
 
 impl Column {
@@ -143,7 +157,7 @@ fn item<T>(all: &[T], present: u64, slot: usize) -> &T {
 }
 
 /// Returns the item of a slot for writing. If the slot has no value yet, the function makes room for it.
-fn room_for<T: Clone + Default>(all: &mut Arc<[T]>, present: u64, slot: usize) -> &mut T {
+fn room_for<T: Clone + Default + Counted>(all: &mut Arc<[T]>, present: u64, slot: usize) -> &mut T {
     if all.len() == SLOTS {
         return &mut own_slice(all)[slot];
     }
@@ -164,7 +178,7 @@ fn room_for<T: Clone + Default>(all: &mut Arc<[T]>, present: u64, slot: usize) -
     &mut all[at]
 }
 
-fn clear<T: Clone + Default>(all: &mut Arc<[T]>, present: u64, slot: usize) {
+fn clear<T: Clone + Default + Counted>(all: &mut Arc<[T]>, present: u64, slot: usize) {
     *room_for(all, present, slot) = T::default();
     if all.len() < SLOTS {
         own_slice(all)[rank(present, slot)..].rotate_left(1);

@@ -14,8 +14,8 @@ use crate::{
 };
 
 const DIRECTIONS: [Direction; 2] = [Direction::Outgoing, Direction::Incoming];
-/// With this many relationships, starting threads to build the adjacency is worth its price.
-const THREADS_FROM: u64 = 20_000;
+/// With this many entities, starting threads to load a snapshot is worth its price.
+pub(crate) const THREADS_FROM: u64 = 20_000;
 
 impl Graph {
     pub(crate) fn create_node(

@@ -254,11 +254,6 @@ impl Graph {
         Slices { chunks: self.sides[direction as usize].chunks(id, type_id), restricted, rest: &[] }
     }
 
-    /// Brings the relationships of these nodes into the processor's cache, and has no other effect.
-    pub fn prefetch_adjacency(&self, ids: &[u32], direction: Direction, type_id: Option<TypeId>) {
-        self.sides[direction as usize].prefetch(ids, type_id);
-    }
-
     #[inline]
     pub fn degree(&self, id: NodeId, direction: Direction, type_id: Option<TypeId>) -> u64 {
         match self.relationship_sight() {

@@ -20,7 +20,7 @@ pub(crate) type IndexKey = SmallVec<[Equivalent; 1]>;
 #[derive(Clone)]
 pub(crate) struct Index {
     pub(crate) definition: IndexDefinition,
-    entries: Entries,
+    pub(crate) entries: Entries,
     /// The number of entries.
     len: u64,
     /// The number of distinct keys in `entries`.

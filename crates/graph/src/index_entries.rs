@@ -8,9 +8,9 @@ use std::cmp::Ordering;
 use std::ops::{Deref, RangeInclusive};
 use std::sync::Arc;
 
-use crate::Value;
 use crate::compare::{Equivalent, order};
 use crate::sorted_set::SortedSet;
+use crate::{NodeId, Value};
 
 /// The sizes of the leaves are chosen so that they fill allocations of 768 and 1,024 bytes.
 #[derive(Clone, Default)]
@@ -160,6 +160,22 @@ impl Entries {
         let from = self.strings.after(|entry| (entry.head, entry.key.as_deref()) < wanted);
         from.take_while(move |entry| (entry.head, entry.key.as_deref()) == wanted)
             .map(|entry| entry.id.into())
+    }
+
+    /// Loads the entries of these keys into the processor's cache. Returns entities that probably have the keys.
+    pub(crate) fn prefetch(&self, keys: &[&Value]) -> Vec<NodeId> {
+        let (mut integers, mut heads) = (Vec::with_capacity(keys.len()), Vec::new());
+        for key in keys {
+            match key {
+                Value::Integer(number) => integers.push(*number),
+                Value::String(text) => heads.push((Head::of(text), Some(&**text))),
+                _ => {}
+            }
+        }
+        let by_integer =
+            self.integers.prefetch(&integers, |entry, key| entry.key < *key).map(|entry| entry.id);
+        let by_string = self.strings.prefetch(&heads, |entry, key| (entry.head, entry.key.as_deref()) < *key);
+        by_integer.chain(by_string.map(|entry| entry.id)).map(|id| NodeId(id.into())).collect()
     }
 
     /// Yields the entities whose key is a string that begins with `prefix`.

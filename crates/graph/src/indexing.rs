@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use smallvec::SmallVec;
+
 use crate::compare::Equivalent;
 use crate::covering::Numbers;
 use crate::draft::{constraint_fact, index_fact};
@@ -23,13 +25,15 @@ fn whole_key(keys: &[KeyId], properties: &Properties) -> Option<IndexKey> {
 
 /// Returns the keys under which an index stores an entity with these properties. The index must cover the
 /// entity.
-pub(crate) fn index_keys(definition: &IndexDefinition, properties: &Properties) -> Vec<IndexKey> {
+pub(crate) fn index_keys(definition: &IndexDefinition, properties: &Properties) -> SmallVec<[IndexKey; 1]> {
     match &definition.kind {
         IndexKind::Range | IndexKind::Text | IndexKind::Point => {
             whole_key(&definition.keys, properties).into_iter().collect()
         }
-        IndexKind::Fulltext { analyzer, .. } => fulltext::index_keys(analyzer, &definition.keys, properties),
-        IndexKind::Vector { .. } => Vec::new(),
+        IndexKind::Fulltext { analyzer, .. } => {
+            fulltext::index_keys(analyzer, &definition.keys, properties).into()
+        }
+        IndexKind::Vector { .. } => SmallVec::new(),
     }
 }
 
@@ -39,6 +43,8 @@ fn covers_node(definition: &IndexDefinition, labels: &Labels) -> bool {
 
 /// An index entry without its entity: the number of the index, and the key.
 pub(crate) type IndexEntryKey = (u32, IndexKey);
+/// The entries of one entity, which are mostly one or two.
+type IndexEntryKeys = SmallVec<[IndexEntryKey; 2]>;
 
 impl Graph {
     fn check_name(&self, name: &Arc<str>) -> Result<(), ApplyError> {
@@ -188,7 +194,7 @@ impl Graph {
     }
 
     /// Returns all index entries of a node with these labels and properties.
-    pub(crate) fn index_entries(&self, labels: &Labels, properties: &Properties) -> Vec<IndexEntryKey> {
+    pub(crate) fn index_entries(&self, labels: &Labels, properties: &Properties) -> IndexEntryKeys {
         self.entries_in(&self.indexes_of(labels), properties)
     }
 
@@ -199,18 +205,14 @@ impl Graph {
         with: &Labels,
         without: &Labels,
         properties: &Properties,
-    ) -> Vec<IndexEntryKey> {
+    ) -> IndexEntryKeys {
         let mut indexes = self.indexes_of(with);
         let is_new = |index: &Index| !covers_node(&index.definition, without);
         indexes.retain(|number| self.indexes.get(*number).is_some_and(is_new));
         self.entries_in(&indexes, properties)
     }
 
-    pub(crate) fn relationship_entries(
-        &self,
-        type_id: TypeId,
-        properties: &Properties,
-    ) -> Vec<IndexEntryKey> {
+    pub(crate) fn relationship_entries(&self, type_id: TypeId, properties: &Properties) -> IndexEntryKeys {
         let indexes = self.indexes.about(std::iter::once(EntityKind::Relationship(type_id)));
         self.entries_in(&indexes, properties)
     }
@@ -219,8 +221,8 @@ impl Graph {
         self.indexes.about(labels.as_slice().iter().map(|label| EntityKind::Node(*label)))
     }
 
-    pub(crate) fn entries_in(&self, indexes: &Numbers, properties: &Properties) -> Vec<IndexEntryKey> {
-        let mut entries = Vec::new();
+    pub(crate) fn entries_in(&self, indexes: &Numbers, properties: &Properties) -> IndexEntryKeys {
+        let mut entries = IndexEntryKeys::new();
         for number in indexes {
             let Some(index) = self.indexes.get(*number) else { continue };
             entries.extend(index_keys(&index.definition, properties).into_iter().map(|key| (*number, key)));
@@ -242,7 +244,7 @@ impl Graph {
         Ok(())
     }
 
-    pub(crate) fn insert_entries(&mut self, entries: Vec<IndexEntryKey>, id: u64) {
+    pub(crate) fn insert_entries(&mut self, entries: IndexEntryKeys, id: u64) {
         for (number, key) in entries {
             if let Some(index) = self.indexes.get_mut(number) {
                 index.insert(key, id);
@@ -250,7 +252,7 @@ impl Graph {
         }
     }
 
-    pub(crate) fn remove_entries(&mut self, entries: Vec<IndexEntryKey>, id: u64) {
+    pub(crate) fn remove_entries(&mut self, entries: IndexEntryKeys, id: u64) {
         for (number, key) in entries {
             if let Some(index) = self.indexes.get_mut(number) {
                 index.remove(key, id);

@@ -5,9 +5,10 @@
 //! in the whole program that changes the content of a graph. Both dereference to [`Graph`], which has all the
 //! functions that read.
 //!
-//! This crate is deterministic: it uses no clock, no randomness, no I/O and no threads, and no result depends
-//! on the iteration order of a hash map. The one exception is which neighbours an approximate search in
-//! [`vector`] misses: that depends on how far the caller has run the builders.
+//! This crate is deterministic: it uses no clock, no randomness and no I/O, and no result depends on the timing
+//! of threads or on the iteration order of a hash map.
+//! The one exception is which neighbours an approximate search in [`vector`] misses: that depends on how far the
+//! caller has run the builders.
 
 mod adjacency;
 pub mod analyzer;
@@ -33,6 +34,7 @@ pub mod limits;
 mod nodes;
 mod pages;
 mod pattern_counts;
+mod prefetch;
 mod properties;
 mod readers;
 mod record;

@@ -6,6 +6,7 @@ use triomphe::Arc;
 
 use crate::column::{SLOTS, slots_of};
 use crate::pages::Pages;
+use crate::prefetch::{Counted, prefetch};
 use crate::properties::place;
 use crate::record::NodeRecord;
 
@@ -25,6 +26,13 @@ struct Page {
     each: Option<Arc<[NodeRecord; SLOTS]>>,
 }
 
+impl Counted for Page {
+    #[inline(always)]
+    fn prefetch_count(&self) {
+        self.each.prefetch_count();
+    }
+}
+
 impl Page {
     #[inline]
     fn get(&self, slot: usize) -> Option<&NodeRecord> {
@@ -38,6 +46,14 @@ impl Nodes {
     pub(crate) fn get(&self, id: u64) -> Option<&NodeRecord> {
         let (page, slot) = place(id);
         self.pages.get(page)?.get(slot)
+    }
+
+    /// Starts to load what `get` reads first.
+    #[inline]
+    pub(crate) fn prefetch(&self, id: u64) {
+        if let Some(page) = self.pages.get(place(id).0) {
+            prefetch(page);
+        }
     }
 
     /// Returns whether the node exists or was deleted.

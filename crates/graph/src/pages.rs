@@ -8,21 +8,53 @@
 
 use triomphe::Arc;
 
+use crate::prefetch::{Counted, prefetch_counts};
+
 /// Each level of the tree uses this many bits of an index.
 const BITS: u32 = 5;
 const FAN_OUT: usize = 1 << BITS;
 
 #[derive(Clone, Default)]
-enum Tree<T> {
+enum Tree<T: Counted> {
     #[default]
     Empty,
-    Leaf(Arc<[T; FAN_OUT]>),
-    Inner(Arc<[Tree<T>; FAN_OUT]>),
+    Leaf(Arc<Items<T>>),
+    Inner(Arc<Items<Tree<T>>>),
+}
+
+impl<T: Counted> Counted for Tree<T> {
+    #[inline(always)]
+    fn prefetch_count(&self) {
+        match self {
+            Tree::Empty => {}
+            Tree::Leaf(items) => items.prefetch_count(),
+            Tree::Inner(children) => children.prefetch_count(),
+        }
+    }
+}
+
+/// The content of a tree node. It prefetches all reference counts before it changes any.
+#[derive(Default)]
+struct Items<T: Counted>([T; FAN_OUT]);
+
+impl<T: Counted + Clone> Clone for Items<T> {
+    #[inline]
+    fn clone(&self) -> Self {
+        prefetch_counts(&self.0);
+        Items(self.0.clone())
+    }
+}
+
+impl<T: Counted> Drop for Items<T> {
+    #[inline]
+    fn drop(&mut self) {
+        prefetch_counts(&self.0);
+    }
 }
 
 /// The vector. The tree grows higher with the largest index that was written, which must be below 2^60.
 #[derive(Clone, Default)]
-pub(crate) struct Pages<T> {
+pub(crate) struct Pages<T: Counted> {
     root: Tree<T>,
     /// The number of bits of an index that the levels below the root use.
     shift: u32,
@@ -30,8 +62,9 @@ pub(crate) struct Pages<T> {
 
 /// Returns a slice for writing. A slice that another version shares is copied first.
 #[inline]
-pub(crate) fn own_slice<T: Clone>(slice: &mut Arc<[T]>) -> &mut [T] {
+pub(crate) fn own_slice<T: Clone + Counted>(slice: &mut Arc<[T]>) -> &mut [T] {
     if !slice.is_unique() {
+        prefetch_counts(slice);
         *slice = slice.iter().cloned().collect();
     }
     Arc::get_mut(slice).unwrap_or_else(|| unreachable!("a new copy has one owner"))
@@ -51,7 +84,7 @@ pub(crate) fn own<T: Clone>(shared: &mut Arc<T>) -> &mut T {
     Arc::get_mut(shared).unwrap_or_else(|| unreachable!("a new copy has one owner"))
 }
 
-impl<T: Clone + Default> Tree<T> {
+impl<T: Clone + Default + Counted> Tree<T> {
     #[cold]
     fn new(shift: u32) -> Self {
         if shift == 0 { Tree::Leaf(Arc::default()) } else { Tree::Inner(Arc::default()) }
@@ -68,15 +101,15 @@ impl<T: Clone + Default> Tree<T> {
         let mut slots = (from.saturating_sub(base) >> shift)..FAN_OUT as u64;
         match self {
             Tree::Empty => None,
-            Tree::Leaf(items) => slots.find_map(|slot| visit(base + slot, &items[slot as usize])),
+            Tree::Leaf(items) => slots.find_map(|slot| visit(base + slot, &items.0[slot as usize])),
             Tree::Inner(children) => slots.find_map(|slot| {
-                children[slot as usize].find(shift - BITS, base + (slot << shift), from, visit)
+                children.0[slot as usize].find(shift - BITS, base + (slot << shift), from, visit)
             }),
         }
     }
 }
 
-impl<T: Clone + Default> Pages<T> {
+impl<T: Clone + Default + Counted> Pages<T> {
     /// Returns the item at `index`, or None if its leaf does not exist.
     #[inline(always)]
     pub(crate) fn get(&self, index: u64) -> Option<&T> {
@@ -85,10 +118,10 @@ impl<T: Clone + Default> Pages<T> {
             return None;
         }
         while let Tree::Inner(children) = tree {
-            tree = &children[(index >> shift) as usize % FAN_OUT];
+            tree = &children.0[(index >> shift) as usize % FAN_OUT];
             shift -= BITS;
         }
-        if let Tree::Leaf(items) = tree { Some(&items[index as usize % FAN_OUT]) } else { None }
+        if let Tree::Leaf(items) = tree { Some(&items.0[index as usize % FAN_OUT]) } else { None }
     }
 
     /// Returns the item at `index` for writing. Creates its leaf if it does not exist.
@@ -101,9 +134,9 @@ impl<T: Clone + Default> Pages<T> {
         loop {
             match tree {
                 Tree::Empty => *tree = Tree::new(shift),
-                Tree::Leaf(items) => return &mut own(items)[index as usize % FAN_OUT],
+                Tree::Leaf(items) => return &mut own(items).0[index as usize % FAN_OUT],
                 Tree::Inner(children) => {
-                    tree = &mut own(children)[(index >> shift) as usize % FAN_OUT];
+                    tree = &mut own(children).0[(index >> shift) as usize % FAN_OUT];
                     shift -= BITS;
                 }
             }
@@ -113,8 +146,8 @@ impl<T: Clone + Default> Pages<T> {
     #[cold]
     fn grow(&mut self) {
         if !matches!(self.root, Tree::Empty) {
-            let mut children: [Tree<T>; FAN_OUT] = Default::default();
-            children[0] = std::mem::take(&mut self.root);
+            let mut children = Items::default();
+            children.0[0] = std::mem::take(&mut self.root);
             self.root = Tree::Inner(Arc::new(children));
         }
         self.shift += BITS;
@@ -156,7 +189,7 @@ mod tests {
 
     #[test]
     fn what_was_never_written_is_absent_and_searches_skip_it() {
-        let mut pages = Pages::<u32>::default();
+        let mut pages = Pages::<u64>::default();
         *pages.get_mut(5_000_000) = 9;
         assert_eq!(pages.get(0), None);
         assert_eq!(pages.get(u64::MAX), None);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::pages::Pages;
+use crate::prefetch::Counted;
 use crate::{Direction, LabelId, TypeId};
 
 /// The key of a count of relationships: the label of the node at one end, whether that is the start
@@ -20,6 +21,8 @@ struct OfLabel {
     total: [u64; 2],
     by_type: Pages<[u64; 2]>,
 }
+
+impl Counted for OfLabel {}
 
 impl PatternCounts {
     pub(crate) fn get(&self, (label, direction, type_id): PatternKey) -> u64 {

@@ -6,6 +6,7 @@
 use triomphe::Arc;
 
 use crate::pages::own;
+use crate::prefetch::{Counted, prefetch, prefetch_counts};
 
 #[derive(Clone, Default)]
 pub(crate) struct SortedSet<T, const N: usize> {
@@ -20,11 +21,28 @@ enum Tree<T, const N: usize> {
     Inner(Arc<Inner<T, N>>),
 }
 
-#[derive(Clone)]
+impl<T, const N: usize> Counted for Tree<T, N> {
+    #[inline(always)]
+    fn prefetch_count(&self) {
+        match self {
+            Tree::Empty => {}
+            Tree::Leaf(row) => row.prefetch_count(),
+            Tree::Inner(inner) => inner.prefetch_count(),
+        }
+    }
+}
+
 struct Inner<T, const N: usize> {
     /// `bounds[i]` is above all items of child `i - 1`, and not above any of child `i`. `bounds[0]` is not used.
     bounds: Row<T, N>,
     children: Row<Tree<T, N>, N>,
+}
+
+impl<T: Clone, const N: usize> Clone for Inner<T, N> {
+    fn clone(&self) -> Self {
+        prefetch_counts(&self.children.items);
+        Inner { bounds: self.bounds.clone(), children: self.children.clone() }
+    }
 }
 
 /// Up to `N` items, without an allocation of their own.
@@ -233,6 +251,33 @@ impl<T: Ord + Clone + Default, const N: usize> SortedSet<T, N> {
         let (leaf, next) = self.root.descend(&is_before);
         Items { root: &self.root, leaf: &leaf[count_before(leaf, is_before)..], next }
     }
+
+    /// Searches many keys side by side, one level of the tree at a time, so that their cache misses overlap.
+    /// Yields the first item that is not before each key, unless that item is in another leaf.
+    pub(crate) fn prefetch<'s, K>(
+        &'s self,
+        keys: &'s [K],
+        is_before: impl Fn(&T, &K) -> bool,
+    ) -> impl Iterator<Item = &'s T> {
+        let mut trees = vec![&self.root; keys.len()];
+        // All leaves have the same depth.
+        while let Some(Tree::Inner(_)) = trees.first() {
+            for (tree, key) in trees.iter_mut().zip(keys) {
+                let Tree::Inner(inner) = tree else { continue };
+                *tree = &inner.children.items
+                    [count_before(&inner.bounds.all()[1..], |bound| is_before(bound, key))];
+                match tree {
+                    Tree::Empty => {}
+                    Tree::Leaf(row) => prefetch(&**row),
+                    Tree::Inner(inner) => prefetch(&**inner),
+                }
+            }
+        }
+        trees.into_iter().zip(keys).filter_map(move |(tree, key)| {
+            let Tree::Leaf(row) = tree else { return None };
+            row.all().get(count_before(row.all(), |item| is_before(item, key)))
+        })
+    }
 }
 
 pub(crate) struct Items<'a, T, const N: usize> {
@@ -276,6 +321,9 @@ mod tests {
                 }
             }
             assert!(set.after(|item| *item < from).eq(model.range(from..)));
+            let keys = [from, from + count, 0];
+            let firsts: Vec<_> = keys.iter().filter_map(|key| model.range(key..).next()).collect();
+            assert!(set.prefetch(&keys, |item, key| item < key).all(|item| firsts.contains(&item)));
             assert!(old.after(|_| false).eq(&old_model));
         }
         assert!(model.iter().all(|item| set.remove(item)) && matches!(set.root, Tree::Empty));

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use crate::{Copied, NodeId, RelationshipId};
 
 /// A Cypher value. `Node`, `Relationship` and `Path` are references into the graph of the statement, not copies.
+// With a tag of one byte, the compiler moves a value in pieces that are not aligned, for which the processor stalls.
 #[derive(Clone, Debug, Default)]
+#[repr(u64)]
 pub enum Value {
     #[default]
     Null,
@@ -31,6 +33,8 @@ pub enum Value {
     Duration(Arc<Duration>),
     Point(Arc<Point>),
 }
+
+const _: () = assert!(size_of::<Option<Value>>() == 24, "rows and columns are sized for values of 24 bytes");
 
 /// A map value. Its keys are sorted and unique.
 #[derive(Clone, Debug, Default)]

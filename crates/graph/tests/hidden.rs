@@ -373,8 +373,7 @@ fn what_is_hidden_exists_for_no_function_that_reads() {
 /// A new function that reads must be compared above, or be listed here with those that show no content.
 #[test]
 fn every_public_function_that_reads_is_compared() {
-    const SHOW_NO_CONTENT: [&str; 12] = [
-        "prefetch_adjacency",
+    const SHOW_NO_CONTENT: [&str; 11] = [
         "transaction_number",
         "schema_epoch",
         "fingerprint",

@@ -44,6 +44,12 @@ pub trait StateMachine: Send + 'static {
     /// last entry.
     fn apply(&mut self, entries: Vec<CommittedEntry>) -> Vec<Applied>;
 
+    /// Returns a handle that keeps the memory of the current state. The caller takes it before `apply` and drops it
+    /// after the proposers have their answers, so that they do not wait until what the entries replaced is freed.
+    fn keep_state(&self) -> Option<Box<dyn Send>> {
+        None
+    }
+
     /// Returns whether the machine was created with a state that is not empty, and that a new group begins with.
     fn is_seeded(&self) -> bool {
         false

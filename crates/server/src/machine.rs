@@ -352,6 +352,10 @@ impl StateMachine for Machine {
         results
     }
 
+    fn keep_state(&self) -> Option<Box<dyn Send>> {
+        Some(Box::new(self.state.view.clone()))
+    }
+
     fn is_seeded(&self) -> bool {
         self.is_seeded
     }

@@ -98,8 +98,12 @@ def measure_node(nodes: int, batch: int) -> Iterator[Figure]:
         yield Figure("making the graph", _processor_s(node) - empty_s, "s of processor")
         yield memory("the peak while it was made, with the log", "VmHWM")
         _take_snapshot(cluster, node)
+        node.stop()
+        began = time.perf_counter()
         node.restart(TIMEOUT_S)
+        start_s = time.perf_counter() - began
         yield Figure("a start without a graph", empty_s, "s of processor")
+        yield Figure("a start from a snapshot", start_s, "s by the clock")
         yield Figure("a start from a snapshot", _processor_s(node), "s of processor")
         yield memory("the peak of that start", "VmHWM")
         before_s = _processor_s(node)

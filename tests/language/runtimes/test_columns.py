@@ -35,6 +35,11 @@ QUERIES = (
     "MATCH p = (a:A)-[:R*2]->(b) WHERE a.i < 50 UNWIND nodes(p) AS n RETURN n.some, count(*)",
     "MATCH (a:A) CALL (a) { MATCH (a)-[r]->(b) RETURN b ORDER BY r.w LIMIT 1 } RETURN sum(b.i)",
     "MATCH (a:A) RETURN a.some AS x UNION MATCH (b:B) RETURN b.i AS x",
+    "MATCH (a:A) UNWIND split(toUpper(a.s), '1') AS part RETURN part, count(*), min(a.i)",
+    "MATCH (a:A) UNWIND a.mixed AS x UNWIND [[], a.some, [x, a.i]][a.i % 4] AS y RETURN a.i, y",
+    "MATCH (a:A)-[:R]->() WHERE a.i < 90 UNWIND a.packed AS x RETURN a.some, count(*)",
+    "MATCH (a:A) WITH collect(a) AS all UNWIND [1, 2] AS i UNWIND all AS a RETURN i, a.s",
+    "MATCH (a:A) RETURN sum(COUNT { UNWIND [a.i, a.some] AS x MATCH (a)-[:S]->(b) WHERE b.i < x })",
     "UNWIND range(1, 3) AS i MATCH (a:A) WHERE a.s ENDS WITH toString(i) RETURN i, count(*)",
 )
 

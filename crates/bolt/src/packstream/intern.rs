@@ -55,11 +55,9 @@ fn intern(slots: &mut Vec<Option<Arc<str>>>, slot_count: usize, bytes_max: usize
 /// Hashes the length and three samples of eight bytes, which is enough to spread the strings of one client
 /// over the slots.
 fn fingerprint(bytes: &[u8]) -> u64 {
-    let sample = |at: usize| {
-        let mut word = [0; 8];
-        let part = &bytes[at.min(bytes.len())..(at + 8).min(bytes.len())];
-        word[..part.len()].copy_from_slice(part);
-        u64::from_le_bytes(word)
+    let sample = |at: usize| match bytes[at..].first_chunk() {
+        Some(word) => u64::from_le_bytes(*word),
+        None => bytes[at..].iter().fold(0, |word, byte| word << 8 | u64::from(*byte)),
     };
     let mut hash = bytes.len() as u64;
     for word in [sample(0), sample(bytes.len() / 2), sample(bytes.len().saturating_sub(8))] {

@@ -16,6 +16,7 @@ pub(super) const NONE: u32 = u32::MAX;
 
 /// A value of one of the first seven types is never `Other`.
 #[derive(Clone, Copy, Debug)]
+#[repr(u64)] // For the same reason as in `Value`.
 pub(super) enum Cell<'c> {
     Null,
     Boolean(bool),

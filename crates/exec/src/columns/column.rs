@@ -62,6 +62,14 @@ impl<'a> Column<'a> {
         self.cell(row).to_value()
     }
 
+    /// Returns the values of a column that has this many rows.
+    pub(super) fn into_values(self, rows: usize) -> Vec<Value> {
+        match self {
+            Column::Values(values) => values,
+            other => (0..rows).map(|row| other.value(row)).collect(),
+        }
+    }
+
     /// Returns a column with the values at the positions `rows`.
     pub(super) fn pick(&self, rows: &[u32]) -> Self {
         match self {

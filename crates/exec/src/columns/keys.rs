@@ -1,6 +1,8 @@
 //! A hash table that gives each different key a number, in the order in which the keys first appear. A key has
 //! one value from each of some columns. Keys are compared by equivalence.
 
+use std::collections::hash_map::Entry;
+
 use rustc_hash::FxHashMap;
 use samyama_graph::Value;
 use smallvec::SmallVec;
@@ -121,17 +123,20 @@ impl<'a> Keys<'a> {
         for (row, mut code) in codes(columns, rows).into_iter().enumerate() {
             let count = self.numbers.len() as u32;
             numbers.push(loop {
-                match self.numbers.get(&code).copied() {
-                    Some(found) if is_exact || is_same(&self.columns, found, columns, row) => break found,
-                    Some(_) => code = next_code(code),
-                    None => {
+                match self.numbers.entry(code) {
+                    Entry::Occupied(found)
+                        if is_exact || is_same(&self.columns, *found.get(), columns, row) =>
+                    {
+                        break *found.get();
+                    }
+                    Entry::Occupied(_) => code = next_code(code),
+                    Entry::Vacant(place) => {
                         for (own, column) in self.columns.iter_mut().zip(columns) {
                             own.push_from(column, row);
                             bytes += column.bytes(row);
                         }
                         new.push(row as u32);
-                        self.numbers.insert(code, count);
-                        break count;
+                        break *place.insert(count);
                     }
                 }
             });

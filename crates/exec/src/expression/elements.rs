@@ -17,18 +17,45 @@ use crate::functions::{Range, range_of};
 
 /// An iterator over the elements of a value.
 pub(crate) enum Elements {
-    List { items: Arc<Vec<Value>>, at: usize },
+    List {
+        items: Arc<Vec<Value>>,
+        at: usize,
+    },
+    /// The elements of a list that nothing else refers to. They need not be cloned.
+    Owned(std::vec::IntoIter<Value>),
     Range(Range),
     Single(Option<Value>),
 }
 
 impl Elements {
+    /// Returns None if the value is null.
+    pub(crate) fn of(value: Value) -> Option<Self> {
+        Some(match value {
+            Value::Null => return None,
+            Value::List(items) => match Arc::try_unwrap(items) {
+                Ok(items) => Elements::Owned(items.into_iter()),
+                Err(items) => Elements::List { items, at: 0 },
+            },
+            single => Elements::Single(Some(single)),
+        })
+    }
+
+    /// Returns the elements that are left, except those of a range.
+    #[inline]
+    pub(crate) fn rest(&self) -> &[Value] {
+        match self {
+            Elements::List { items, at } => &items[*at..],
+            Elements::Owned(items) => items.as_slice(),
+            Elements::Range(_) => &[],
+            Elements::Single(value) => value.as_slice(),
+        }
+    }
+
     /// Returns how many elements are left.
     pub(crate) fn left(&self) -> u64 {
         match self {
-            Elements::List { items, at } => (items.len() - at) as u64,
             Elements::Range(range) => range.left(),
-            Elements::Single(value) => u64::from(value.is_some()),
+            _ => self.rest().len() as u64,
         }
     }
 }
@@ -36,6 +63,7 @@ impl Elements {
 impl Iterator for Elements {
     type Item = Value;
 
+    #[inline]
     fn next(&mut self) -> Option<Value> {
         match self {
             Elements::List { items, at } => {
@@ -43,6 +71,7 @@ impl Iterator for Elements {
                 *at += 1;
                 Some(item)
             }
+            Elements::Owned(items) => items.next(),
             Elements::Range(range) => range.next().map(Value::Integer),
             Elements::Single(value) => value.take(),
         }
@@ -65,11 +94,7 @@ impl Node {
             }
             return Ok(Some(Elements::Range(range_of(&bounds, true)?)));
         }
-        Ok(match self.evaluate(row, context)? {
-            Value::List(items) => Some(Elements::List { items, at: 0 }),
-            Value::Null => None,
-            single => Some(Elements::Single(Some(single))),
-        })
+        self.evaluate(row, context).map(Elements::of)
     }
 }
 

@@ -38,10 +38,7 @@ pub(super) fn property(value: &Value, key: KeyRef, context: &mut Context<'_>) ->
             let kept = left.properties.iter().find(|(one, _)| Some(*one) == key);
             Ok(kept.map_or(Value::Null, |(_, value)| value.clone()))
         }
-        other => {
-            let name = context.tokens.key_name(key).clone();
-            property_of_value(other, &name)
-        }
+        other => property_of_value(other, context.tokens.key_name(key)),
     }
 }
 

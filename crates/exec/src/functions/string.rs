@@ -1,7 +1,10 @@
 //! Functions on strings. Lengths and positions count code points. Neo4j counts UTF-16 units, which only
 //! differ for characters outside the Basic Multilingual Plane.
 
+use std::sync::Arc;
+
 use samyama_graph::Value;
+use smallvec::{SmallVec, smallvec};
 use unicode_normalization::UnicodeNormalization as _;
 
 use super::{Function, strict, string_argument, whole_argument, wrong_type};
@@ -9,10 +12,10 @@ use crate::ExecError;
 use crate::expression::Context;
 
 pub(super) static FUNCTIONS: &[Function] = &[
-    strict("tolower", 1..=1, |a, _| Ok(Value::from(string_argument("toLower", &a[0])?.to_lowercase()))),
-    strict("lower", 1..=1, |a, _| Ok(Value::from(string_argument("lower", &a[0])?.to_lowercase()))),
-    strict("toupper", 1..=1, |a, _| Ok(Value::from(string_argument("toUpper", &a[0])?.to_uppercase()))),
-    strict("upper", 1..=1, |a, _| Ok(Value::from(string_argument("upper", &a[0])?.to_uppercase()))),
+    strict("tolower", 1..=1, |a, _| string_argument("toLower", &a[0]).map(lower_case)),
+    strict("lower", 1..=1, |a, _| string_argument("lower", &a[0]).map(lower_case)),
+    strict("toupper", 1..=1, |a, _| string_argument("toUpper", &a[0]).map(upper_case)),
+    strict("upper", 1..=1, |a, _| string_argument("upper", &a[0]).map(upper_case)),
     strict("char_length", 1..=1, |a, _| length("char_length", &a[0])),
     strict("character_length", 1..=1, |a, _| length("character_length", &a[0])),
     strict("substring", 2..=3, substring),
@@ -39,6 +42,24 @@ pub(super) static FUNCTIONS: &[Function] = &[
         _ => Ok(Value::Null),
     }),
 ];
+
+fn lower_case(text: &str) -> Value {
+    with_case(text, str::make_ascii_lowercase, str::to_lowercase)
+}
+
+fn upper_case(text: &str) -> Value {
+    with_case(text, str::make_ascii_uppercase, str::to_uppercase)
+}
+
+/// A text in ASCII keeps its length, so it needs only one allocation.
+fn with_case(text: &str, change_ascii: fn(&mut str), convert: fn(&str) -> String) -> Value {
+    if !text.is_ascii() {
+        return Value::from(convert(text));
+    }
+    let mut copy = Arc::<str>::from(text);
+    change_ascii(Arc::get_mut(&mut copy).unwrap_or_else(|| unreachable!("a new copy has one owner")));
+    Value::String(copy)
+}
 
 /// Returns the text in a Unicode normal form. The default is NFC.
 fn normal(text: &str, form: Option<&Value>) -> Result<String, ExecError> {
@@ -114,8 +135,8 @@ fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecEr
     if text.is_empty() {
         return Ok(Value::from(vec![arguments[0].clone()]));
     }
-    let delimiters: Vec<&str> = match &arguments[1] {
-        Value::String(delimiter) => vec![delimiter],
+    let delimiters: SmallVec<[&str; 1]> = match &arguments[1] {
+        Value::String(delimiter) => smallvec![&**delimiter],
         Value::List(items) if items.iter().any(Value::is_null) => return Ok(Value::Null),
         Value::List(items) => {
             items.iter().map(|item| string_argument("split", item)).collect::<Result<_, ExecError>>()?
@@ -131,8 +152,11 @@ fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecEr
         && let [byte] = delimiter.as_bytes()
     {
         // Parts are mostly short, so a plain loop is faster than the search of `str::split`.
-        let mut parts = Vec::with_capacity(text.bytes().filter(|own| own == byte).count() + 1);
-        let mut start = 0;
+        let count = text.bytes().filter(|own| own == byte).count() + 1;
+        if count == 1 {
+            return Ok(Value::from(vec![arguments[0].clone()]));
+        }
+        let (mut parts, mut start) = (Vec::with_capacity(count), 0);
         for part in text.as_bytes().split(|own| own == byte) {
             parts.push(Value::from(&text[start..start + part.len()]));
             start += part.len() + 1;

@@ -30,6 +30,7 @@ mod join;
 mod load_csv;
 mod load_json;
 mod longer;
+mod lookahead;
 mod merge;
 mod names;
 mod ordered_seek;

@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 use rustc_hash::FxHashSet;
 use samyama_graph::{Equivalent, Value};
 
+use super::lookahead::{Lookahead, WINDOW};
 use super::{Operate, Source};
 use crate::ExecError;
 use crate::expression::{Context, Elements, Expression, value_bytes};
@@ -211,6 +212,21 @@ pub(super) struct Unwind {
     pub(super) list: Expression,
     /// The remaining elements for the current input row.
     pub(super) items: Option<Elements>,
+    /// None until a list is long enough for it.
+    pub(super) lookahead: Option<Lookahead>,
+}
+
+impl Unwind {
+    /// Prefetches what the next elements need, once for each window of them.
+    fn look_ahead(&mut self, context: &Context<'_>) {
+        let rest = self.items.as_ref().map_or(&[][..], Elements::rest);
+        if rest.len().is_multiple_of(WINDOW)
+            && let (Some(window), Some(plan)) = (rest.first_chunk(), context.statement.plan)
+        {
+            let new = || Lookahead::new(&plan.root().input, self.slot, context.graph());
+            self.lookahead.get_or_insert_with(new).prefetch(window, context.graph());
+        }
+    }
 }
 
 impl Operate for Unwind {
@@ -222,6 +238,7 @@ impl Operate for Unwind {
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
         loop {
             context.step()?;
+            self.look_ahead(context);
             if let Some(item) = self.items.as_mut().and_then(Iterator::next) {
                 row[self.slot] = item;
                 return Ok(true);

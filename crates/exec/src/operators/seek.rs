@@ -9,6 +9,7 @@ use samyama_graph::compare::{Comparison, compare, equals};
 use samyama_graph::{
     Bound, EntityKind, Equivalent, Graph, IndexId, IndexKind, IndexRange, KeyId, NodeId, Value,
 };
+use smallvec::{SmallVec, smallvec};
 
 use super::statement::is_simple;
 use super::{Operate, Source};
@@ -47,7 +48,7 @@ impl Predicates {
         &self,
         row: &mut [Value],
         context: &mut Context<'_>,
-    ) -> Result<Vec<IndexRange>, ExecError> {
+    ) -> Result<SmallVec<[IndexRange; 1]>, ExecError> {
         let p = self;
         let mut equal = Vec::with_capacity(p.equal.len());
         for expression in &p.equal {
@@ -64,15 +65,15 @@ impl Predicates {
             })
         };
         let (lower, upper) = (bound(&p.lower, row, context)?, bound(&p.upper, row, context)?);
-        let (Some(lower), Some(upper)) = (lower, upper) else { return Ok(Vec::new()) };
+        let (Some(lower), Some(upper)) = (lower, upper) else { return Ok(SmallVec::new()) };
         let (mut prefix, mut fragment) = (None, None);
         for (text, expression) in [(&mut prefix, &p.prefix), (&mut fragment, &p.fragment)] {
             let Some(expression) = expression else { continue };
-            let Value::String(value) = expression.evaluate(row, context)? else { return Ok(Vec::new()) };
+            let Value::String(value) = expression.evaluate(row, context)? else { return Ok(SmallVec::new()) };
             *text = Some(value);
         }
         let Some(list) = &p.in_list else {
-            return Ok(vec![IndexRange { equal, lower, upper, prefix, fragment }]);
+            return Ok(smallvec![IndexRange { equal, lower, upper, prefix, fragment }]);
         };
         let list = list.evaluate(row, context)?;
         let mut distinct: Vec<_> =

@@ -12,7 +12,7 @@ use super::schema_errors;
 use crate::expression::{Context, value_bytes};
 use crate::profile::ProfileEntry;
 use crate::shared_memory::growth_of;
-use crate::{Access, Counters, ExecError, Read, ReadSet, ServerServices};
+use crate::{Access, Counters, ExecError, Plan, Read, ReadSet, ServerServices};
 
 /// The part of the [`Context`] that only operators use.
 #[derive(Default)]
@@ -24,6 +24,8 @@ pub struct Statement<'a> {
     pub effects: Vec<Effect>,
     pub counters: Counters,
     pub services: Option<&'a dyn ServerServices>,
+    /// The plan that runs. An UNWIND looks up in it what its elements are used for.
+    pub(crate) plan: Option<&'a Plan>,
     /// The file that LOAD CSV read last, with the current line, for `file()` and `linenumber()`.
     pub csv: Option<(Arc<str>, u64)>,
     /// Relationships that left the graph because a node at one of their ends was deleted. The statement must

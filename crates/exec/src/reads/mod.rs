@@ -7,16 +7,18 @@
 //! labels of a deleted node, is looked up in the graph on which the statement ran.
 
 mod between;
+mod ids;
 mod lookups;
 #[cfg(test)]
 mod tests;
 
 use std::sync::Arc;
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 use samyama_graph::{Direction, Effect, Graph, NodeId, RelationshipId, Value};
 
 use self::between::Between;
+use self::ids::Ids;
 use self::lookups::{Lookups, add_lookup, add_lookups, lookups_of};
 
 /// One thing that a statement read.
@@ -92,8 +94,8 @@ pub struct ReadSet {
 
 #[derive(Clone, Debug, Default)]
 struct Reads {
-    nodes: FxHashSet<NodeId>,
-    relationships: FxHashSet<RelationshipId>,
+    nodes: Ids<NodeId>,
+    relationships: Ids<RelationshipId>,
     /// For each node and direction, the type restrictions of the reads. None means that all types were read.
     sides: FxHashMap<(NodeId, Direction), Option<Vec<TypeNames>>>,
     all_nodes: bool,
@@ -156,8 +158,8 @@ impl Reads {
         match read {
             Read::PropertyKeys => self.property_keys = true,
             _ if self.everything => return,
-            Read::Node(id) => drop(self.nodes.insert(id)),
-            Read::Relationship(id) => drop(self.relationships.insert(id)),
+            Read::Node(id) => self.nodes.insert(id),
+            Read::Relationship(id) => self.relationships.insert(id),
             Read::Adjacency(Side { node, direction, types }) => {
                 self.add_side((node, direction), types.as_ref());
             }
@@ -192,7 +194,12 @@ impl Reads {
     }
 
     fn keep_bounds(&mut self) {
-        if self.nodes.len() + self.relationships.len() + self.sides.len() > ReadSet::READS_MAX {
+        let exceeds = |nodes: usize, relationships: usize| {
+            nodes + relationships + self.sides.len() > ReadSet::READS_MAX
+        };
+        if exceeds(self.nodes.len_max(), self.relationships.len_max())
+            && exceeds(self.nodes.len(), self.relationships.len())
+        {
             self.add_everything();
         }
     }

@@ -7,6 +7,7 @@ use triomphe::{Arc, HeaderSlice};
 
 use super::group::Group;
 use crate::column::rank;
+use crate::prefetch::{Counted, prefetch};
 use crate::{Adjacent, TypeId};
 
 /// The number of nodes in a page.
@@ -84,6 +85,13 @@ fn shift(content: &mut Content, slot: usize, from: usize, change: i16) {
     }
 }
 
+impl Counted for Block {
+    #[inline(always)]
+    fn prefetch_count(&self) {
+        self.content.prefetch_count();
+    }
+}
+
 impl Block {
     /// Builds a block from pairs of a slot and an entry, which must be sorted.
     pub(super) fn from_sorted(type_id: TypeId, pairs: impl Iterator<Item = (usize, Adjacent)>) -> Self {
@@ -110,6 +118,12 @@ impl Block {
     #[inline]
     pub(super) fn entries_from(&self, slot: usize) -> &[Adjacent] {
         &self.content.slice[self.content.header.range(slot).start..]
+    }
+
+    /// Starts to load everything that a change has to copy.
+    #[inline]
+    pub(super) fn prefetch(&self) {
+        prefetch(&*self.content);
     }
 
     pub(super) fn is_empty(&self) -> bool {

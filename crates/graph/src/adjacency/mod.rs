@@ -13,6 +13,7 @@ use triomphe::Arc;
 use self::block::{Block, Entries, SLOTS};
 use self::group::Group;
 use crate::pages::{Pages, own_slice};
+use crate::prefetch::{Counted, prefetch};
 use crate::relationships::Relationships;
 use crate::{Adjacent, Direction, NodeId, TypeId};
 
@@ -34,6 +35,16 @@ enum Page {
 impl Default for Page {
     fn default() -> Self {
         Page::Other(None)
+    }
+}
+
+impl Counted for Page {
+    #[inline(always)]
+    fn prefetch_count(&self) {
+        match self {
+            Page::One(block) => block.prefetch_count(),
+            Page::Other(blocks) => blocks.prefetch_count(),
+        }
     }
 }
 
@@ -159,6 +170,18 @@ impl Adjacency {
         }
         let starts: Vec<_> = blocks.iter().map(|(block, slot)| block.entries_from(*slot)).collect();
         black_box(starts.iter().filter_map(|entries| Some(entries.first()?.neighbour)).max());
+    }
+
+    /// Does the same as `prefetch` for nodes that will get a relationship, which copies their whole blocks.
+    pub(crate) fn prefetch_for_insert(&self, nodes: &[NodeId], type_id: TypeId) {
+        let pages: Vec<_> = nodes.iter().filter_map(|node| self.pages.get(node.0 / SLOTS as u64)).collect();
+        pages.iter().for_each(|page| prefetch(*page));
+        pages.iter().for_each(|page| prefetch(page.blocks()));
+        for blocks in pages.iter().map(|page| page.blocks()) {
+            if let Some(at) = position(blocks, type_id) {
+                blocks[at].prefetch();
+            }
+        }
     }
 
     /// Yields each type that occurs at a node, with its number of relationships.

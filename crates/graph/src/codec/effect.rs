@@ -146,9 +146,23 @@ pub(super) fn put_properties(out: &mut Vec<u8>, properties: &[(KeyId, Value)]) {
     }
 }
 
-pub(super) fn take_properties(bytes: &mut &[u8]) -> Result<Vec<(KeyId, Value)>, FormatError> {
+fn take_properties(bytes: &mut &[u8]) -> Result<Vec<(KeyId, Value)>, FormatError> {
+    let mut properties = Vec::new();
+    append_properties(bytes, &mut properties)?;
+    Ok(properties)
+}
+
+/// Does the same as `take_properties`, but appends to a list. Returns the number of properties.
+#[inline]
+pub(super) fn append_properties(
+    bytes: &mut &[u8],
+    out: &mut Vec<(KeyId, Value)>,
+) -> Result<usize, FormatError> {
     let count = bytes.take_count()?;
-    (0..count).map(|_| Ok((take_key(bytes)?, decode_value(bytes)?))).collect()
+    for _ in 0..count {
+        out.push((take_key(bytes)?, decode_value(bytes)?));
+    }
+    Ok(count)
 }
 
 pub(super) fn token_kind_tag(kind: TokenKind) -> u8 {

@@ -5,6 +5,7 @@ mod accounts;
 mod builder;
 mod databases;
 mod effect;
+mod loader;
 mod snapshot;
 mod value;
 

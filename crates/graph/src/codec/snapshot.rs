@@ -7,15 +7,14 @@
 //! compared with the one in the header, which also finds damage that the checksums miss.
 
 use std::io::{self, Read, Write};
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 
-use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
+use samyama_bytes::{FormatError, ReadBytes, WriteBytes};
 
 use super::effect::*;
-use crate::{
-    ApplyError, Effect, Graph, KeyId, LabelId, NodeId, RelationshipEnds, RelationshipId, TokenKind, TypeId,
-    Value, View,
-};
+use super::loader::{Loader, Records};
+use crate::entities::THREADS_FROM;
+use crate::{ApplyError, Graph, TokenKind, View};
 
 pub(super) const MAGIC: &[u8; 8] = b"SAMYGRPH";
 pub(super) const VERSION: u16 = 1;
@@ -31,10 +30,10 @@ pub(super) const HEADER: u8 = 1;
 pub(super) const TOKENS: u8 = 2;
 pub(super) const NODES: u8 = 3;
 pub(super) const RELATIONSHIPS: u8 = 4;
-const SCHEMA: u8 = 5;
+pub(super) const SCHEMA: u8 = 5;
 pub(super) const END: u8 = 6;
 /// Only written if a user or role was changed, so that earlier versions can read the other snapshots.
-const ACCOUNTS: u8 = 7;
+pub(super) const ACCOUNTS: u8 = 7;
 
 /// Writes the graph. The view is immutable, so the database can accept writes in the meantime.
 ///
@@ -200,15 +199,50 @@ pub fn read_snapshot(input: &mut dyn Read) -> io::Result<View> {
         return Err(damaged("the header is missing"));
     }
     let header = Header::decode(&mut &header[..]).map_err(|error| damaged(format!("header: {error}")))?;
+    let sections = std::iter::from_fn(|| read_records(input).transpose());
+    let is_large = header.nodes.saturating_add(header.relationships) >= THREADS_FROM;
+    let loader = if is_large { load_on_two_threads(sections) } else { load(sections) }?;
+    header.finish(loader.finish().map_err(refused)?)
+}
+
+fn load(sections: impl Iterator<Item = io::Result<Records>>) -> io::Result<Loader> {
     let mut loader = Loader::default();
-    loop {
-        let (kind, section) = read_section(input)?;
-        if kind == END {
-            break;
-        }
-        loader.load(kind, &mut &section[..]).map_err(|error| damaged(error.to_string()))?;
+    for records in sections {
+        loader.load(records?).map_err(refused)?;
     }
-    header.finish(loader)
+    Ok(loader)
+}
+
+/// Does the same as `load`. This thread reads and decodes the sections, and another one adds them to the graph.
+fn load_on_two_threads(sections: impl Iterator<Item = io::Result<Records>>) -> io::Result<Loader> {
+    std::thread::scope(|scope| {
+        let (sender, receiver) = mpsc::sync_channel(1);
+        let thread = std::thread::Builder::new().name("samyama-load".into());
+        let Ok(thread) = thread.spawn_scoped(scope, move || load(receiver.into_iter())) else {
+            return load(sections);
+        };
+        for records in sections {
+            // The other thread returns the first error, whether it is its own or one that it receives.
+            let is_error = records.is_err();
+            if sender.send(records).is_err() || is_error {
+                break;
+            }
+        }
+        drop(sender);
+        thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
+}
+
+/// Reads and decodes the next section. Returns None at the end of the snapshot.
+fn read_records(input: &mut dyn Read) -> io::Result<Option<Records>> {
+    match read_section(input)? {
+        (END, _) => Ok(None),
+        (kind, bytes) => Records::decode(kind, &bytes).map(Some).map_err(|error| damaged(error.to_string())),
+    }
+}
+
+fn refused(error: ApplyError) -> io::Error {
+    damaged(error.to_string())
 }
 
 fn damaged(what: impl Into<String>) -> io::Error {
@@ -259,11 +293,7 @@ impl Header {
         })
     }
 
-    fn finish(self, loader: Loader) -> io::Result<View> {
-        let Loader { mut graph, schema, .. } = loader;
-        let indexed =
-            graph.build_adjacency(|graph| schema.iter().try_for_each(|effect| graph.change(effect)));
-        indexed.map_err(|error| damaged(error.to_string()))?;
+    fn finish(self, mut graph: Graph) -> io::Result<View> {
         if (graph.node_count(), graph.relationship_count()) != (self.nodes, self.relationships) {
             return Err(damaged("it holds another number of nodes or relationships than its header says"));
         }
@@ -279,91 +309,6 @@ impl Header {
         graph.next_relationship = self.next_relationship;
         graph.next_index = self.next_index;
         Ok(View::from_graph(graph))
-    }
-}
-
-/// Builds a graph from the records of a snapshot.
-#[derive(Default)]
-struct Loader {
-    graph: Graph,
-    /// The next free id of each kind of token.
-    tokens: [u32; 3],
-    /// The effects that create indexes and constraints. They are applied last.
-    schema: Vec<Effect>,
-}
-
-fn refused(error: ApplyError) -> Result<(), FormatError> {
-    malformed(error.to_string())
-}
-
-impl Loader {
-    fn load(&mut self, kind: u8, bytes: &mut &[u8]) -> Result<(), FormatError> {
-        while !bytes.is_empty() {
-            match kind {
-                TOKENS => self.load_token(bytes)?,
-                NODES => self.load_node(bytes)?,
-                RELATIONSHIPS => self.load_relationship(bytes)?,
-                SCHEMA => self.load_index(bytes)?,
-                ACCOUNTS => match decode_effect(bytes)? {
-                    effect @ (Effect::SetUser { .. }
-                    | Effect::SetRole { .. }
-                    | Effect::SetDatabase { .. }
-                    | Effect::SetAlias { .. }) => self.apply(&effect)?,
-                    other => return malformed(format!("{other:?} among the users and databases")),
-                },
-                _ => return malformed(format!("unknown section kind {kind}")),
-            }
-        }
-        Ok(())
-    }
-
-    fn apply(&mut self, effect: &Effect) -> Result<(), FormatError> {
-        self.graph.change(effect).or_else(refused)
-    }
-
-    fn load_token(&mut self, bytes: &mut &[u8]) -> Result<(), FormatError> {
-        let kind = take_token_kind(bytes)?;
-        let next = &mut self.tokens[usize::from(token_kind_tag(kind))];
-        let id = *next;
-        *next += 1;
-        let name = bytes.take_text()?.into();
-        self.apply(&Effect::CreateToken { kind, id, name })
-    }
-
-    fn load_node(&mut self, bytes: &mut &[u8]) -> Result<(), FormatError> {
-        let id = NodeId(bytes.take_uint()?);
-        if bytes.take_u8()? == 0 {
-            return self.graph.mark_deleted_node(id).or_else(refused);
-        }
-        let count = bytes.take_count()?;
-        let labels: Result<Vec<_>, FormatError> =
-            (0..count).map(|_| bytes.take_small().map(LabelId)).collect();
-        let effect = Effect::CreateNode { id, labels: labels?, properties: take_properties(bytes)? };
-        self.apply(&effect)
-    }
-
-    fn load_relationship(&mut self, bytes: &mut &[u8]) -> Result<(), FormatError> {
-        let id = RelationshipId(bytes.take_uint()?);
-        if bytes.take_u8()? == 0 {
-            return self.graph.mark_deleted_relationship(id).or_else(refused);
-        }
-        let (start, end) = (NodeId(bytes.take_uint()?), NodeId(bytes.take_uint()?));
-        let type_id = TypeId(bytes.take_small()?);
-        let properties: Vec<(KeyId, Value)> = take_properties(bytes)?;
-        self.graph
-            .record_relationship(id, RelationshipEnds { start, end, type_id }, &properties)
-            .or_else(refused)
-    }
-
-    fn load_index(&mut self, bytes: &mut &[u8]) -> Result<(), FormatError> {
-        let effect = if bytes.take_u8()? == 0 {
-            Effect::CreateIndex(take_index(bytes)?)
-        } else {
-            let (constraint, index) = take_constraint(bytes)?;
-            Effect::CreateConstraint { constraint, index }
-        };
-        self.schema.push(effect);
-        Ok(())
     }
 }
 

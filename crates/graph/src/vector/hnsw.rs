@@ -14,7 +14,8 @@ use smallvec::{SmallVec, smallvec};
 
 use super::Similarity;
 use super::chunks::Chunks;
-use super::numbers::{Quantized, Vector, prefetch};
+use super::numbers::{Quantized, Vector};
+use crate::prefetch::prefetch;
 
 /// The most links of a point in one layer. With their number they fill two cache lines.
 const LINKS_MAX: usize = 31;
@@ -25,6 +26,10 @@ const INSERT_CANDIDATES: usize = 100;
 /// The number of points that a search takes from one layer to the next. With a single one, it can end in the
 /// wrong cluster.
 const DESCENT_CANDIDATES: usize = 4;
+/// The number of points from which a search estimates the share that its filter accepts.
+const SAMPLE_POINTS: usize = 256;
+/// A search without a filter compares at least this many points for each one that it finds.
+const VISITS_PER_FIND_MIN: usize = 8;
 
 #[derive(Clone, Copy, Default)]
 #[repr(align(64))]
@@ -140,10 +145,22 @@ impl Hnsw {
     /// Returns the vectors and entities of points near the query, about the nearest first. Returns None if the
     /// search gave up.
     pub(super) fn search(&self, query: &Vector, beam: &Beam<'_>) -> Option<Vec<(&Vector, &[u64])>> {
+        if !self.accepts_enough(beam) {
+            return None;
+        }
         let query = Quantized::new(query, self.similarity);
         let found = self.search_layer(&query, &self.descend(&query, 0), 0, beam)?;
         let content = |near: &Near| (&self.points.get(near.point).vector, &self.entities.get(near.point)[..]);
         Some(found.iter().map(content).collect())
+    }
+
+    /// Returns false if a sample shows that so few points are accepted that the search would give up later anyway.
+    fn accepts_enough(&self, beam: &Beam<'_>) -> bool {
+        let (Some(accepts), len @ 1..) = (beam.accepts, self.points.len() as u64) else { return true };
+        let needed = (SAMPLE_POINTS * beam.width * VISITS_PER_FIND_MIN) / beam.visits_max;
+        let sample = (0..SAMPLE_POINTS as u32).map(|number| (hash(number) % len) as u32);
+        let accepted = sample.filter(|point| self.entities.get(*point).iter().any(|id| accepts(*id)));
+        accepted.take(needed).count() == needed
     }
 
     fn height(&self) -> usize {
@@ -247,9 +264,14 @@ impl Hnsw {
     }
 }
 
-/// Returns the highest layer of a point. A hash of its number takes the place of a random number.
-fn top_layer(point: u32) -> usize {
+/// Returns a hash of a number, which takes the place of a random number.
+fn hash(number: u32) -> u64 {
     const MULTIPLIER: u64 = 0x9E37_79B9_7F4A_7C15;
-    let hash = (u64::from(point) + 1).wrapping_mul(MULTIPLIER);
-    (hash ^ (hash >> 32)).wrapping_mul(MULTIPLIER).leading_zeros() as usize / 4
+    let hash = (u64::from(number) + 1).wrapping_mul(MULTIPLIER);
+    (hash ^ (hash >> 32)).wrapping_mul(MULTIPLIER)
+}
+
+/// Returns the highest layer of a point.
+fn top_layer(point: u32) -> usize {
+    hash(point).leading_zeros() as usize / 4
 }

@@ -10,8 +10,8 @@ use imbl::ordmap::DiffItem;
 
 use super::entries::Space;
 use super::hnsw::Beam;
-use super::numbers::prefetch;
 use super::{APPROXIMATE_MIN, Similarity, Vector};
+use crate::prefetch::prefetch;
 use crate::{Graph, IndexId};
 
 /// By default, a search in the HNSW graph keeps twice as many candidates as were asked for, and this many more.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use super::Similarity;
 use crate::Value;
+use crate::prefetch::prefetch;
 
 /// A distance between rounded vectors is used if it is this many times as large as its largest possible error.
 const DISTANCE_PER_ERROR_MIN: f64 = 8.0;
@@ -113,20 +114,6 @@ impl Quantized {
     pub(super) fn prefetch_bytes(&self) {
         prefetch(&*self.bytes);
     }
-}
-
-/// Asks the processor to load the beginning of a value into its cache. Does not wait for it.
-#[inline]
-pub(super) fn prefetch<T: ?Sized>(value: &T) {
-    #[cfg(target_arch = "x86_64")]
-    for offset in (0..size_of_val(value).min(512) + 64_usize.saturating_sub(align_of_val(value))).step_by(64)
-    {
-        use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
-        // SAFETY: Every x86-64 processor has this instruction, and it does not fault for any address.
-        unsafe { _mm_prefetch::<_MM_HINT_T0>(std::ptr::from_ref(value).cast::<i8>().wrapping_add(offset)) };
-    }
-    #[cfg(not(target_arch = "x86_64"))]
-    let _ = value;
 }
 
 /// Adds `term` over all pairs of numbers. It computes with 64 bits, in which finite numbers cannot overflow.

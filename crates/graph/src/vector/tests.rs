@@ -113,7 +113,8 @@ fn searches_are_right_before_during_and_after_the_build() {
     assert!(view.request_vector_builds().is_empty());
     assert!(check(&view, -0.5, |_| true) < LEN / 10);
     assert!(check(&view, -0.5, |id| id % 2 == 0) < LEN / 5);
-    assert!(check(&view, -0.5, |id| id % 500 == 0) >= LEN, "a narrow filter leads to the scan");
+    let looks = check(&view, -0.5, |id| id % 500 == 0);
+    assert!((LEN..LEN + 300).contains(&looks), "a narrow filter leads to the scan at once: {looks}");
 }
 
 #[test]

@@ -163,6 +163,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
             // A panic here is not contained, because the state may contain only half of an entry. The node
             // ends, and starts again from what is on disk.
             failpoints::pass(Place::Apply);
+            let replaced = self.inner.get_mut().keep_state();
             let outcomes = self.inner.get_mut().apply(batch);
             assert!(
                 outcomes.len() == responders.len(),
@@ -177,6 +178,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
                     responder.send(Outcome(outcome));
                 }
             }
+            drop(replaced);
         }
     }
 

@@ -77,7 +77,7 @@ impl StoreBuilder<Cfg<Tokio>, LogStore<Tokio>, Machine<Tokio>, TempDir> for Suit
                 let options = LogOptions { segment_bytes: 4096, sync: true, memory_bytes_max: 100 };
                 let (log, writer, repair) = Log::open(disk, [7; 24], options).unwrap();
                 assert!(repair.is_none(), "a new log needs no repair");
-                std::thread::spawn(move || writer.run());
+                writer.spawn();
                 log
             }
             #[cfg(feature = "rocksdb")]
@@ -85,7 +85,7 @@ impl StoreBuilder<Cfg<Tokio>, LogStore<Tokio>, Machine<Tokio>, TempDir> for Suit
                 let path = directory.path().join("log");
                 let (found, backend) = crate::log::rocks::RocksLog::open(&path, &[7; 24], true, 100).unwrap();
                 let (node, writer) = crate::log::NodeLog::over(found, Box::new(backend), 100);
-                std::thread::spawn(move || writer.run());
+                writer.spawn();
                 node.group(crate::GroupId::FIRST).unwrap()
             }
         };

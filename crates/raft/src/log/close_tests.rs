@@ -27,7 +27,7 @@ async fn nothing_is_written_after_a_log_is_closed() {
     let options = LogOptions { segment_bytes: 1 << 16, sync: true, memory_bytes_max: 1_000 };
     let (node, writer, _) = NodeLog::open(world.disk("log"), [7; 24], options).unwrap();
     let old = node.group(GroupId::FIRST).unwrap();
-    let thread = std::thread::spawn(move || writer.run());
+    let thread = writer.spawn();
     append(&old, 0);
     // The writer writes this mark a moment later, without another append.
     old.save_committed(id(0));
@@ -52,7 +52,7 @@ async fn a_group_can_be_closed_and_opened_again_beside_others() {
     let world = World::default();
     let options = LogOptions { segment_bytes: 1 << 16, sync: true, memory_bytes_max: 1_000 };
     let (node, writer, _) = NodeLog::open(world.disk("log"), [7; 24], options).unwrap();
-    let thread = std::thread::spawn(move || writer.run());
+    let thread = writer.spawn();
     let (first, second) = (node.group(GroupId::FIRST).unwrap(), node.group(GroupId(5)).unwrap());
     append(&first, 0);
     append(&second, 0);

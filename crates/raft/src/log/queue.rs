@@ -161,14 +161,13 @@ impl WriterLoop {
         receiver
     }
 
-    /// Lets the backend start the threads that prepare its files, unless it has them already. A simulation has none.
+    /// Lets the backend start the threads that prepare its files. A simulation has none.
     pub(crate) fn start_helpers(&mut self) {
         self.backend.begin();
     }
 
     /// Runs until the log is closed or dropped. This blocks and needs a thread of its own.
     pub(crate) fn run(mut self) {
-        self.start_helpers();
         let mut patience = COMMIT_MARK_DELAY;
         while !self.is_over || self.held.is_some() {
             if let Some(held) = self.held.take() {
@@ -182,10 +181,8 @@ impl WriterLoop {
                     patience = COMMIT_MARK_DELAY;
                 }
                 Err(RecvTimeoutError::Timeout) => {
-                    self.look_around();
-                    self.write_batch(None);
-                    let is_short = self.backend.gauges().shortage().is_some();
-                    patience = if is_short { ROOM_RETRY } else { LOOK_EVERY };
+                    self.write_mark();
+                    patience = self.idle_patience();
                 }
                 Err(RecvTimeoutError::Disconnected) => {
                     self.write_batch(None);
@@ -195,22 +192,35 @@ impl WriterLoop {
         }
     }
 
+    /// Starts the helpers, and runs on a thread of its own.
+    #[cfg(test)]
+    pub(crate) fn spawn(mut self) -> std::thread::JoinHandle<()> {
+        self.start_helpers();
+        std::thread::spawn(move || self.run())
+    }
+
     /// Runs as a task, whose thread is blocked during each flush. Awaits `goes_on` before each batch; what queues in
     /// that time joins the batch. Returns the writer if `goes_on` says no, and None when the log is closed or dropped.
     pub async fn run_as_task<T: Runtime, F: Future<Output = bool>>(
         mut self,
         goes_on: impl Fn() -> F,
     ) -> Option<Self> {
+        let mut patience = COMMIT_MARK_DELAY;
         loop {
-            if T::Rt::timeout(COMMIT_MARK_DELAY, self.bell.notified()).await.is_err() {
+            if T::Rt::timeout(patience, self.bell.notified()).await.is_err() {
                 self.write_mark();
+                patience = self.idle_patience();
             }
             loop {
                 if !goes_on().await {
                     return Some(self);
                 }
                 match self.step() {
-                    Step::Wrote => {}
+                    Step::Wrote => patience = COMMIT_MARK_DELAY,
+                    Step::Idle if self.held.is_some() => {
+                        patience = ROOM_RETRY;
+                        break;
+                    }
                     Step::Idle => break,
                     Step::Ended => return None,
                 }
@@ -240,13 +250,18 @@ impl WriterLoop {
         }
     }
 
-    /// Writes the newest commit marks and checks whether a shortage of disk space has ended. A task
+    /// Writes the newest commit marks and checks whether a shortage of disk space has ended. The writer
     /// calls this when nothing has queued for [`COMMIT_MARK_DELAY`].
     pub(super) fn write_mark(&mut self) {
         self.look_around();
         if self.held.is_none() && !self.is_over {
             self.write_batch(None);
         }
+    }
+
+    /// Returns how long a writer that has found nothing to do waits before it looks again.
+    fn idle_patience(&self) -> Duration {
+        if self.backend.gauges().shortage().is_some() { ROOM_RETRY } else { LOOK_EVERY }
     }
 
     /// Checks whether a shortage of disk space has ended.

@@ -164,7 +164,7 @@ fn zeros_ahead_never_reach_what_a_faster_pen_has_written() {
     let disk = || Arc::new(SlowZeros(RealDisk::new(directory.path()).unwrap(), sender.clone()));
     let options = LogOptions { segment_bytes: 32 << 20, sync: true, memory_bytes_max: 1_000 };
     let (log, writer, _) = Log::open(disk(), OWNER, options).unwrap();
-    let thread = std::thread::spawn(move || writer.run());
+    let thread = writer.spawn();
     let acknowledged = Arc::new(AtomicUsize::new(0));
     append(&log, 10, &acknowledged);
     begun.recv().unwrap();

@@ -431,9 +431,6 @@ impl RaftLogBackend for Segments {
     }
 
     fn begin(&mut self) {
-        if self.helper.is_some() {
-            return;
-        }
         let (sender, errands) = channel();
         let spare = Arc::clone(&self.spare);
         // A panic of the helper thread is not contained: the writer would wait for ever for a part of the

@@ -200,10 +200,15 @@ impl<'a> Formula<'a> {
             Kind::Case(conditions, results) => branches::case(conditions, results, chunk, context)?,
             Kind::Coalesce(arguments) => branches::coalesce(arguments, chunk, context)?,
             Kind::Function(function, arguments) => {
-                let (columns, mut values) = (Self::evaluate_all(arguments, chunk, context)?, Vec::new());
+                let columns = Self::evaluate_all(arguments, chunk, context)?;
+                let mut values = vec![Value::Null; columns.len()];
                 for_rows(rows, context, |row, context| {
-                    values.clear();
-                    values.extend(columns.iter().map(|column| column.value(row)));
+                    // A constant is cloned once, because all threads share its reference count.
+                    for (value, column) in values.iter_mut().zip(&columns) {
+                        if row == 0 || !matches!(column, Column::Same(_)) {
+                            *value = column.value(row);
+                        }
+                    }
                     function.call(&values, context)
                 })?
             }

@@ -31,12 +31,17 @@ fn aggregates_of(operator: &Operator) -> &[plan::Aggregate] {
 
 impl<'a> Grouping<'a> {
     /// Returns the group of each row, and creates the groups that are new.
-    fn groups_of(&mut self, keys: &[Column<'a>], rows: usize, context: &mut Context<'a>) -> Result<Vec<u32>> {
+    fn groups_of(
+        &mut self,
+        keys: &[&Column<'a>],
+        rows: usize,
+        context: &mut Context<'a>,
+    ) -> Result<Vec<u32>> {
         if rows == 0 {
             return Ok(Vec::new());
         }
         let is_one = keys.iter().all(|key| matches!(key, Column::Same(_)));
-        let inserted = self.groups.keys.insert(&Vec::from_iter(keys), if is_one { 1 } else { rows });
+        let inserted = self.groups.keys.insert(keys, if is_one { 1 } else { rows });
         self.charged_bytes += inserted.bytes;
         context.memory.charge(inserted.bytes)?;
         for aggregate in &mut self.groups.aggregates {
@@ -82,8 +87,9 @@ impl<'a> Sink<'a> for Grouping<'a> {
     }
 
     fn add(&mut self, chunk: &Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
-        let keys = Formula::evaluate_all(&mut self.keys, chunk, context)?;
-        let groups = self.groups_of(&keys, chunk.rows, context)?;
+        let keys: Vec<_> =
+            self.keys.iter_mut().map(|key| key.evaluate(chunk, context)).collect::<Result<_>>()?;
+        let groups = self.groups_of(&Vec::from_iter(keys.iter().map(|key| &**key)), chunk.rows, context)?;
         for (aggregate, formulas) in self.groups.aggregates.iter_mut().zip(&mut self.arguments) {
             let arguments = Formula::evaluate_all(formulas, chunk, context)?;
             aggregate.add(Input { groups: groups.clone(), arguments }, chunk.weights.as_deref(), context)?;
@@ -96,7 +102,7 @@ impl<'a> Sink<'a> for Grouping<'a> {
     }
 
     fn merge(&mut self, part: Groups<'a>, context: &mut Context<'a>) -> Result<()> {
-        let groups = self.groups_of(&part.keys.columns, part.keys.len(), context)?;
+        let groups = self.groups_of(&Vec::from_iter(&part.keys.columns), part.keys.len(), context)?;
         let mut pairs = self.groups.aggregates.iter_mut().zip(part.aggregates);
         pairs.try_for_each(|(own, other)| own.merge(other, &groups, context))
     }

@@ -7,13 +7,14 @@ mod join;
 mod scan;
 mod simple;
 mod union;
+mod unwind;
 
 pub(super) use self::simple::count;
 use super::pipeline::Stage;
 use super::steps::{Role, Step, runs_for_chunks};
 use super::{Result, Setting, sinks};
 use crate::expression::Context;
-use crate::plan::Operator;
+use crate::plan::{Expression, Operator};
 
 pub(super) type Built<'a> = Result<Box<dyn Stage<'a> + 'a>>;
 
@@ -30,6 +31,10 @@ pub(super) fn build<'a>(step: &Step<'a>, setting: Setting<'a>, context: &mut Con
         O::Expand(o) => Ok(Box::new(expand::Expand::new(o, step.need, setting.graph))),
         O::Filter(_) => simple::filter(step, setting, context),
         O::Projection(o) => simple::projection(o, needed, setting, context),
+        // The row runtime computes the numbers of a range one at a time.
+        O::Unwind(o) if !matches!(&o.list, Expression::Function { name, .. } if &**name == "range") => {
+            unwind::build(o, needed, setting, context)
+        }
         O::Distinct(o) if step.role() == Role::Source => {
             sinks::stage::<sinks::Grouping>(step, &o.input, setting, context)
         }

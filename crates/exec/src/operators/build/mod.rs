@@ -307,6 +307,7 @@ impl<'p> Builder<'p> {
                 slot: slot(o.slot),
                 list: self.compile(&o.list)?,
                 items: None,
+                lookahead: None,
                 input: self.build(&o.input)?,
             }),
             Plan::Union(o) => {

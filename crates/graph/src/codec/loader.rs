@@ -1,0 +1,153 @@
+//! Builds a graph from the sections of a snapshot, in two steps that can run on two threads: [`Records::decode`]
+//! reads the bytes of a section, and [`Loader::load`] adds its records to the graph.
+
+use samyama_bytes::{FormatError, ReadBytes, malformed};
+
+use super::effect::*;
+use super::snapshot::{ACCOUNTS, NODES, RELATIONSHIPS, SCHEMA, TOKENS};
+use crate::{
+    ApplyError, Effect, Graph, KeyId, LabelId, NodeId, RelationshipEnds, RelationshipId, TokenKind, TypeId,
+    Value,
+};
+
+/// The content of one section. The labels and properties of all records follow each other in two lists, so that a
+/// record needs no allocation.
+#[derive(Default)]
+pub(super) struct Records {
+    records: Vec<Record>,
+    labels: Vec<LabelId>,
+    properties: Vec<(KeyId, Value)>,
+}
+
+/// The fields `labels` and `properties` say how many items of those lists belong to the record.
+enum Record {
+    Token(TokenKind, Box<str>),
+    Node {
+        id: NodeId,
+        labels: usize,
+        properties: usize,
+    },
+    DeletedNode(NodeId),
+    Relationship {
+        id: RelationshipId,
+        ends: RelationshipEnds,
+        properties: u32,
+    },
+    DeletedRelationship(RelationshipId),
+    /// An effect that creates an index or a constraint.
+    Schema(Box<Effect>),
+    /// An effect on users, roles, databases or aliases.
+    Account(Box<Effect>),
+}
+
+impl Records {
+    pub(super) fn decode(kind: u8, mut bytes: &[u8]) -> Result<Self, FormatError> {
+        let (mut all, bytes) = (Records::default(), &mut bytes);
+        while !bytes.is_empty() {
+            let record = match kind {
+                TOKENS => Record::Token(take_token_kind(bytes)?, bytes.take_text()?.into()),
+                NODES => all.take_node(bytes)?,
+                RELATIONSHIPS => all.take_relationship(bytes)?,
+                SCHEMA => Record::Schema(Box::new(take_schema(bytes)?)),
+                ACCOUNTS => Record::Account(Box::new(take_account(bytes)?)),
+                _ => return malformed(format!("unknown section kind {kind}")),
+            };
+            all.records.push(record);
+        }
+        Ok(all)
+    }
+
+    fn take_node(&mut self, bytes: &mut &[u8]) -> Result<Record, FormatError> {
+        let id = NodeId(bytes.take_uint()?);
+        if bytes.take_u8()? == 0 {
+            return Ok(Record::DeletedNode(id));
+        }
+        let labels = bytes.take_count()?;
+        for _ in 0..labels {
+            self.labels.push(LabelId(bytes.take_small()?));
+        }
+        Ok(Record::Node { id, labels, properties: append_properties(bytes, &mut self.properties)? })
+    }
+
+    fn take_relationship(&mut self, bytes: &mut &[u8]) -> Result<Record, FormatError> {
+        let id = RelationshipId(bytes.take_uint()?);
+        if bytes.take_u8()? == 0 {
+            return Ok(Record::DeletedRelationship(id));
+        }
+        let (start, end) = (NodeId(bytes.take_uint()?), NodeId(bytes.take_uint()?));
+        let ends = RelationshipEnds { start, end, type_id: TypeId(bytes.take_small()?) };
+        // A section has fewer than 2^32 bytes, and each property takes some of them.
+        let properties = append_properties(bytes, &mut self.properties)? as u32;
+        Ok(Record::Relationship { id, ends, properties })
+    }
+}
+
+fn take_schema(bytes: &mut &[u8]) -> Result<Effect, FormatError> {
+    if bytes.take_u8()? == 0 {
+        return Ok(Effect::CreateIndex(take_index(bytes)?));
+    }
+    let (constraint, index) = take_constraint(bytes)?;
+    Ok(Effect::CreateConstraint { constraint, index })
+}
+
+fn take_account(bytes: &mut &[u8]) -> Result<Effect, FormatError> {
+    match decode_effect(bytes)? {
+        effect @ (Effect::SetUser { .. }
+        | Effect::SetRole { .. }
+        | Effect::SetDatabase { .. }
+        | Effect::SetAlias { .. }) => Ok(effect),
+        other => malformed(format!("{other:?} among the users and databases")),
+    }
+}
+
+/// A graph that is being loaded. It has no adjacency and no indexes yet.
+#[derive(Default)]
+pub(super) struct Loader {
+    graph: Graph,
+    /// The effects that create indexes and constraints. They are applied last.
+    schema: Vec<Effect>,
+}
+
+impl Loader {
+    pub(super) fn load(&mut self, section: Records) -> Result<(), ApplyError> {
+        let (graph, mut all_labels, mut all_properties) =
+            (&mut self.graph, &section.labels[..], &section.properties[..]);
+        for record in section.records {
+            match record {
+                Record::Token(kind, name) => {
+                    let id = graph.tokens.of(kind).len();
+                    graph.change(&Effect::CreateToken { kind, id, name: name.into() })?;
+                }
+                Record::Node { id, labels, properties } => {
+                    graph.create_node(
+                        id,
+                        next(&mut all_labels, labels),
+                        next(&mut all_properties, properties),
+                    )?;
+                }
+                Record::DeletedNode(id) => graph.mark_deleted_node(id)?,
+                Record::Relationship { id, ends, properties } => {
+                    graph.record_relationship(id, ends, next(&mut all_properties, properties as usize))?;
+                }
+                Record::DeletedRelationship(id) => graph.mark_deleted_relationship(id)?,
+                Record::Schema(effect) => self.schema.push(*effect),
+                Record::Account(effect) => graph.change(&effect)?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Builds the adjacency and the indexes, side by side.
+    pub(super) fn finish(self) -> Result<Graph, ApplyError> {
+        let Loader { mut graph, schema } = self;
+        graph.build_adjacency(|graph| schema.iter().try_for_each(|effect| graph.change(effect)))?;
+        Ok(graph)
+    }
+}
+
+/// Takes the first `count` items off a slice.
+fn next<'a, T>(items: &mut &'a [T], count: usize) -> &'a [T] {
+    let (first, rest) = items.split_at(count);
+    *items = rest;
+    first
+}
