@@ -24,7 +24,7 @@ from samyama import _core
 from samyama._conversation import Conversation, Statements
 from samyama._directory import node_id_of
 from samyama._results import FETCH_ROWS, EagerResult, Result
-from samyama.config.schema import Cluster, Listen, Log, Node, Reads, Settings
+from samyama.config.schema import Cluster, Listen, Log, Reads, Settings
 from samyama.cypher.compile import check_procedure as check
 from samyama.cypher.procedures import defined
 from samyama.errors import TransientError
@@ -115,7 +115,9 @@ class Database:
         id = 1 if path is None else node_id_of(Path(path)) or 1
         settings = msgspec.structs.replace(
             base,
-            node=Node(id=id, data_directory="" if path is None else str(path)),
+            node=msgspec.structs.replace(
+                base.node, id=id, data_directory="" if path is None else str(path)
+            ),
             listen=Listen(bolt="", peer="127.0.0.1:0", http=""),
             log=Log(level=log_level, format=base.log.format),
         )

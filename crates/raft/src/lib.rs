@@ -46,6 +46,7 @@ mod moving;
 pub mod network;
 mod news;
 pub mod panics;
+pub mod polling;
 mod process;
 mod public;
 mod repeated;

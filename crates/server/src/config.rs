@@ -45,6 +45,14 @@ pub struct NodeSection {
     pub id: u64,
     /// Empty if nothing is kept on disk. Only a node that is alone may do that.
     pub data_directory: String,
+    pub poll_us: u64,
+}
+
+impl NodeSection {
+    /// Returns how long a thread may look for new work before it sleeps.
+    pub fn poll_time(&self) -> std::time::Duration {
+        std::time::Duration::from_micros(self.poll_us)
+    }
 }
 
 #[derive(Clone, Debug, Deserialize)]

@@ -96,6 +96,7 @@ impl Door {
             }
             return;
         };
+        samyama_raft::polling::watch(stream.socket());
         let door = Arc::clone(self);
         door.connections.open.fetch_add(1, Ordering::Relaxed);
         // At log level debug, each line about the connection names it by this span. At other levels the span

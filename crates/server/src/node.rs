@@ -19,6 +19,7 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 use samyama_raft::network::PeerStream;
 use samyama_raft::panics::{self, EndNode};
+use samyama_raft::polling::Poller;
 use samyama_raft::{Fatal, GroupId, Member, NodeConfig, RaftProcess, StreamHandler, Tokio, failpoints};
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Handle, Runtime};
@@ -107,7 +108,7 @@ impl Node {
         let verify = std::env::var("SAMYAMA_VERIFY").is_ok_and(|level| level == "all");
         let machine = Machine::new(Arc::clone(&shared), verify).with_seed(seed);
         let inbound = Arc::new(Inbound::default());
-        let serving = serving_runtime(progress.end_node())?;
+        let serving = serving_runtime(progress.end_node(), config.node.poll_time())?;
         let mut http = None;
         // HTTP is there while the log is read, which can take minutes: probes would end a node that is silent.
         let HomeLog { consensus, process: raft, thread } =
@@ -366,7 +367,8 @@ fn open_log(
         return Ok(HomeLog { consensus: Consensus::Alone(alone), process: None, thread: None });
     }
     let in_directory = |error| about_directory(&config.node.data_directory, error);
-    let Opening { thread, process, member } = begin_to_open(raft_config, machine, Arc::clone(inbound))?;
+    let Opening { thread, process, member } =
+        begin_to_open(raft_config, config.node.poll_time(), machine, Arc::clone(inbound))?;
     let process = process.recv().map_err(|_| raft_thread_ended())?.map_err(in_directory)?;
     starting.follow(process.start_progress());
     locked()?;
@@ -381,12 +383,20 @@ struct Opening {
     member: Receiver<io::Result<Member<Tokio>>>,
 }
 
-fn begin_to_open(config: NodeConfig, machine: Machine, inbound: Arc<Inbound>) -> io::Result<Opening> {
-    let runtime = Builder::new_current_thread().enable_all().build()?;
+fn begin_to_open(
+    config: NodeConfig,
+    poll_time: Duration,
+    machine: Machine,
+    inbound: Arc<Inbound>,
+) -> io::Result<Opening> {
+    let mut builder = Builder::new_current_thread();
+    let poller = Poller::for_runtime(&mut builder, poll_time)?;
+    let runtime = builder.enable_all().build()?;
     let (stop, stopped) = oneshot::channel();
     let (process_sender, process) = sync_channel(1);
     let (member_sender, member) = sync_channel(1);
     let thread = panics::spawn_thread("samyama-raft", move || {
+        poller.enter();
         runtime.block_on(async move {
             let process = match RaftProcess::start(config, inbound).await {
                 Ok(process) => process,
@@ -440,13 +450,18 @@ fn about_directory(directory: &str, error: io::Error) -> io::Error {
 }
 
 /// Creates the serving runtime, with a thread for each core.
-fn serving_runtime(end_node: EndNode) -> io::Result<Runtime> {
+fn serving_runtime(end_node: EndNode, poll_time: Duration) -> io::Result<Runtime> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    Builder::new_multi_thread()
+    let mut builder = Builder::new_multi_thread();
+    let poller = Poller::for_runtime(&mut builder, poll_time)?;
+    builder
         .worker_threads(cores)
         .max_blocking_threads(2 * POOL_THREADS_MAX + COMPOSITES_MAX + STREAMS_WAITING_MAX)
         .thread_name("samyama-serve")
-        .on_thread_start(move || panics::belong_to(Some(Arc::clone(&end_node))))
+        .on_thread_start(move || {
+            panics::belong_to(Some(Arc::clone(&end_node)));
+            poller.enter();
+        })
         .enable_all()
         .build()
 }

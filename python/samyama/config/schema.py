@@ -59,6 +59,15 @@ class Node(_Section, frozen=True):
             description="Where the log and the snapshots live. One node only; created when missing."
         ),
     ] = "samyama-data"
+    poll_us: Annotated[
+        int,
+        Meta(
+            ge=0,
+            le=2_000,
+            description="While requests follow each other closely and cores are free, up to two threads look for new"
+            " work this long before they sleep. Answers come sooner, and the node shows more processor time. 0: never.",
+        ),
+    ] = 500
 
 
 class Listen(_Section, frozen=True):

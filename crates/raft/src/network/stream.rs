@@ -81,6 +81,7 @@ pub(crate) async fn accept(stream: TcpStream, tls: Option<&PeerTls>) -> io::Resu
 }
 
 fn prepare(stream: &TcpStream) -> io::Result<()> {
+    crate::polling::watch(stream);
     // Small messages must not wait until there is more to send.
     stream.set_nodelay(true)
 }

@@ -1,7 +1,7 @@
 //! The settings of a node in memory. The kernel chooses the ports.
 
 pub const SETTINGS: &str = r#"{
-    "node": {"id": 1, "data_directory": ""},
+    "node": {"id": 1, "data_directory": "", "poll_us": 500},
     "listen": {"bolt": "127.0.0.1:0", "peer": "127.0.0.1:0", "http": "127.0.0.1:0", "insecure": false},
     "tls": {"certificate_file": "", "key_file": "", "clients": "required", "peers": "off", "authority_file": ""},
     "advertise": {"bolt": "", "peer": "", "http": ""},
