@@ -177,8 +177,9 @@ pub trait GraphRows: Send {
 pub trait SpareCores: Sync {
     fn free(&self) -> usize;
 
-    /// Is called on a new thread. Runs `work` there if a core is still free, and returns how long it took.
-    fn run(&self, work: &dyn Fn()) -> Option<Duration>;
+    /// Runs `own` on this thread. Beside it, runs `help` on another thread for each number below `helpers` for which
+    /// a core is still free. Waits for all of them, and returns how long each of these helpers has worked.
+    fn share(&self, helpers: usize, help: &(dyn Fn(usize) + Sync), own: &mut dyn FnMut()) -> Vec<Duration>;
 }
 
 /// The disk space for rows that do not fit into memory.

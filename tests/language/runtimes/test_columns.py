@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import subprocess
+import sys
 from collections.abc import Iterator
 from typing import Any
 
@@ -36,6 +38,7 @@ QUERIES = (
     "MATCH (a:A) CALL (a) { MATCH (a)-[r]->(b) RETURN b ORDER BY r.w LIMIT 1 } RETURN sum(b.i)",
     "MATCH (a:A) RETURN a.some AS x UNION MATCH (b:B) RETURN b.i AS x",
     "MATCH (a:A) UNWIND split(toUpper(a.s), '1') AS part RETURN part, count(*), min(a.i)",
+    "MATCH (a:A) UNWIND split([',é,,' + a.s, '', ',', null, a.s][a.i % 5], ',') AS x RETURN a.i, x",
     "MATCH (a:A) UNWIND a.mixed AS x UNWIND [[], a.some, [x, a.i]][a.i % 4] AS y RETURN a.i, y",
     "MATCH (a:A)-[:R]->() WHERE a.i < 90 UNWIND a.packed AS x RETURN a.some, count(*)",
     "MATCH (a:A) WITH collect(a) AS all UNWIND [1, 2] AS i UNWIND all AS a RETURN i, a.s",
@@ -132,3 +135,38 @@ def test_a_transaction_that_reads_much_has_columns_and_stays_serializable() -> N
         with pytest.raises(SamyamaError) as refused:
             transaction.commit()
         assert refused.value.retryable
+
+
+def test_a_wrong_argument_of_split_has_one_error_in_all_runtimes(
+    database: samyama.Database,
+) -> None:
+    errors = set()
+    for runtime in ("slotted", "pipelined"):
+        with pytest.raises(SamyamaError, match="split") as raised:
+            database.execute(
+                f"CYPHER runtime={runtime} MATCH (a:A) UNWIND split(a.mixed, ',') AS x RETURN count(x)"
+            ).consume()
+        errors.add(str(raised.value))
+    assert len(errors) == 1
+
+
+@pytest.mark.skipif(os.cpu_count() == 1, reason="the machine has no spare core")
+def test_a_forked_process_gets_helper_threads_of_its_own() -> None:
+    program = """
+import os, samyama, signal
+def read():
+    with samyama.open() as db:
+        db.execute("UNWIND range(1, 5000) AS i CREATE (:A {i: i})").consume()
+        summary = db.execute("CYPHER runtime=parallel PROFILE MATCH (a:A) RETURN sum(a.i)").consume()
+        print(summary.profile["args"]["Threads"] > 1, flush=True)
+read()
+if os.fork() == 0:
+    signal.alarm(120)
+    read()
+    os._exit(0)
+os.wait()
+"""
+    done = subprocess.run(
+        [sys.executable, "-c", program], capture_output=True, text=True, check=True
+    )
+    assert done.stdout.split() == ["True", "True"], done.stderr

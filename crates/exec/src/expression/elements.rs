@@ -13,7 +13,7 @@ use smallvec::SmallVec;
 
 use super::{Context, Expression, Node};
 use crate::ExecError;
-use crate::functions::{Range, range_of};
+use crate::functions::{Parts, Range, range_of};
 
 /// An iterator over the elements of a value.
 pub(crate) enum Elements {
@@ -24,6 +24,8 @@ pub(crate) enum Elements {
     /// The elements of a list that nothing else refers to. They need not be cloned.
     Owned(std::vec::IntoIter<Value>),
     Range(Range),
+    /// The result of `split`, whose list is never created.
+    Parts(Parts),
     Single(Option<Value>),
 }
 
@@ -40,13 +42,13 @@ impl Elements {
         })
     }
 
-    /// Returns the elements that are left, except those of a range.
+    /// Returns the elements that are left, except those that are computed one at a time.
     #[inline]
     pub(crate) fn rest(&self) -> &[Value] {
         match self {
             Elements::List { items, at } => &items[*at..],
             Elements::Owned(items) => items.as_slice(),
-            Elements::Range(_) => &[],
+            Elements::Range(_) | Elements::Parts(_) => &[],
             Elements::Single(value) => value.as_slice(),
         }
     }
@@ -55,6 +57,7 @@ impl Elements {
     pub(crate) fn left(&self) -> u64 {
         match self {
             Elements::Range(range) => range.left(),
+            Elements::Parts(parts) => parts.left() as u64,
             _ => self.rest().len() as u64,
         }
     }
@@ -73,6 +76,7 @@ impl Iterator for Elements {
             }
             Elements::Owned(items) => items.next(),
             Elements::Range(range) => range.next().map(Value::Integer),
+            Elements::Parts(parts) => parts.next(),
             Elements::Single(value) => value.take(),
         }
     }

@@ -31,6 +31,7 @@ pub use entity::{element_id, id_of_element_id};
 pub(crate) use entity::{make_virtual, names_in};
 pub(crate) use list::{Range, range_of};
 pub use space::point as point_of_map;
+pub(crate) use string::Parts;
 pub use temporal::{temporal_of_text, zone_offset_at_instant, zone_offset_at_local};
 pub use text::to_text;
 

@@ -128,6 +128,39 @@ fn replace(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, Exec
     Ok(Value::from(text.replacen(search, by, limit)))
 }
 
+/// The parts of a text between the occurrences of one ASCII character.
+pub(crate) struct Parts {
+    text: Arc<str>,
+    delimiter: u8,
+    /// Where the next part begins. It is behind the end of the text after the last part.
+    start: usize,
+}
+
+impl Parts {
+    pub(crate) fn new(text: Arc<str>, delimiter: u8) -> Self {
+        debug_assert!(delimiter.is_ascii(), "any other byte is a part of a character");
+        Parts { text, delimiter, start: 0 }
+    }
+
+    pub(crate) fn left(&self) -> usize {
+        let rest = self.text.as_bytes().get(self.start..);
+        rest.map_or(0, |rest| rest.iter().filter(|byte| **byte == self.delimiter).count() + 1)
+    }
+}
+
+impl Iterator for Parts {
+    type Item = Value;
+
+    #[inline]
+    fn next(&mut self) -> Option<Value> {
+        let rest = self.text.get(self.start..)?;
+        // Parts are mostly short, so a plain loop is faster than the search of `str::split`.
+        let len = rest.bytes().position(|byte| byte == self.delimiter).unwrap_or(rest.len());
+        self.start += len + 1;
+        Some(Value::String(if len == self.text.len() { Arc::clone(&self.text) } else { rest[..len].into() }))
+    }
+}
+
 /// Splits a text at a delimiter, or at any delimiter in a list. An empty delimiter splits
 /// it into single characters.
 fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
@@ -149,19 +182,12 @@ fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecEr
         return Ok(Value::from(text.chars().map(|c| Value::from(c.to_string())).collect::<Vec<_>>()));
     }
     if let [delimiter] = delimiters[..]
-        && let [byte] = delimiter.as_bytes()
+        && let ([byte], Value::String(whole)) = (delimiter.as_bytes(), &arguments[0])
     {
-        // Parts are mostly short, so a plain loop is faster than the search of `str::split`.
-        let count = text.bytes().filter(|own| own == byte).count() + 1;
-        if count == 1 {
-            return Ok(Value::from(vec![arguments[0].clone()]));
-        }
-        let (mut parts, mut start) = (Vec::with_capacity(count), 0);
-        for part in text.as_bytes().split(|own| own == byte) {
-            parts.push(Value::from(&text[start..start + part.len()]));
-            start += part.len() + 1;
-        }
-        return Ok(Value::from(parts));
+        let parts = Parts::new(Arc::clone(whole), *byte);
+        let mut list = Vec::with_capacity(parts.left());
+        list.extend(parts);
+        return Ok(Value::from(list));
     }
     let mut parts = Vec::new();
     let (mut part_start, mut at) = (0, 0);

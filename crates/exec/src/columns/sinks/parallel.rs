@@ -31,7 +31,7 @@ const ROUND_CHUNKS_MAX: usize = 1_024;
 const COMPUTED_CHUNK_WEIGHT: usize = 128;
 /// A cheap filter is applied before the rows are divided if there are no more chunks than this.
 const FILTERED_CHUNKS_MAX: usize = 16;
-/// Starting a thread is worth its price if the morsels that are left would take this long.
+/// Waking a helper is worth its price if the morsels that are left would take this long.
 const WORK_MIN: Duration = Duration::from_micros(600);
 
 pub(super) fn fill<'a, S: Sink<'a>>(
@@ -164,9 +164,9 @@ impl<P> Shared<'_, P> {
 }
 
 /// Ends the helpers if the statement's own thread fails or panics.
-struct StopOnDrop(CancelFlag);
+struct StopOnDrop<'f>(&'f CancelFlag);
 
-impl Drop for StopOnDrop {
+impl Drop for StopOnDrop<'_> {
     fn drop(&mut self) {
         self.0.raise();
     }
@@ -219,22 +219,23 @@ impl<'a> Round<'_, 'a> {
             stretches: Mutex::new(std::iter::once(at..self.morsels.len()).collect()),
             done: Mutex::default(),
         };
-        let times: Vec<Duration> = std::thread::scope(|scope| -> Result<_> {
-            let _stop = StopOnDrop(shared.fork.stop.clone());
-            let start = |stretch| {
-                let thread = std::thread::Builder::new().name("samyama-helper".into());
-                thread
-                    .spawn_scoped(scope, move || self.cores.run(&|| self.help::<S>(Some(stretch), shared)))
-                    .ok()
-            };
-            let threads: Vec<_> = (0..helpers).filter_map(|_| start(shared.split()?)).collect();
+        let stretches: Vec<usize> = (0..helpers).map_while(|_| shared.split()).collect();
+        let help = |helper: usize| self.help::<S>(Some(stretches[helper]), shared);
+        let mut outcome = Ok(());
+        let times = self.cores.share(stretches.len(), &help, &mut || {
+            let stop = StopOnDrop(&shared.fork.stop);
             while let Some(morsel) = shared.next_morsel(0) {
                 at = morsel + 1;
-                self.run_here(morsel..at, sink, pipeline, context)?;
+                outcome = self.run_here(morsel..at, sink, pipeline, context);
+                if outcome.is_err() {
+                    return;
+                }
             }
             self.help::<S>(shared.split(), shared);
-            Ok(threads.into_iter().filter_map(|thread| thread.join().ok()?).collect())
-        })?;
+            // The helpers finish the morsels that they have begun.
+            std::mem::forget(stop);
+        });
+        outcome?;
         context.statement.helpers = context.statement.helpers.max(times.len());
         if let Some(number) = self.step.number {
             context.profile_of(number).time += times.into_iter().sum();

@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 
+use samyama_graph::Value;
+
 use super::Built;
 use crate::columns::chunk::{Chunk, positions};
 use crate::columns::column::{Column, NEW_BYTES_MAX, new_bytes};
@@ -9,13 +11,17 @@ use crate::columns::formula::Formula;
 use crate::columns::pipeline::Stage;
 use crate::columns::{Result, Setting};
 use crate::expression::{Context, Elements};
-use crate::plan::{self, SlotSet};
+use crate::functions::Parts;
+use crate::plan::{self, Expression, SlotSet};
+use crate::{ExecError, Parameters};
 
 /// The lists of this many rows are computed together. Those of a whole chunk could need too much memory.
 const LISTS_MAX: usize = 32;
 
 struct Unwind<'a> {
-    list: Formula<'a>,
+    /// The list, or the text that is split if there is a `delimiter`.
+    source: Formula<'a>,
+    delimiter: Option<u8>,
     slot: u32,
     needed: SlotSet,
     input: Chunk<'a>,
@@ -31,25 +37,42 @@ pub(super) fn build<'a>(
     setting: Setting<'a>,
     context: &mut Context<'a>,
 ) -> Built<'a> {
-    let list = Formula::compile(&plan.list, setting, context)?;
-    Ok(Box::new(Unwind {
-        list,
-        slot: plan.slot,
-        needed,
-        input: Chunk::default(),
-        at: 0,
-        lists: VecDeque::new(),
-    }))
+    let (source, delimiter) = match as_split(&plan.list, context.parameters) {
+        Some((text, delimiter)) => (text, Some(delimiter)),
+        None => (&plan.list, None),
+    };
+    let (source, input, lists) =
+        (Formula::compile(source, setting, context)?, Chunk::default(), VecDeque::new());
+    Ok(Box::new(Unwind { source, delimiter, slot: plan.slot, needed, input, at: 0, lists }))
+}
+
+/// Recognises `split(text, ',')` with one ASCII character, whose parts need no list.
+fn as_split<'a>(list: &'a Expression, parameters: &Parameters) -> Option<(&'a Expression, u8)> {
+    let Expression::Function { name, arguments } = list else { return None };
+    let ("split", [text, delimiter]) = (&**name, &arguments[..]) else { return None };
+    let Value::String(delimiter) = delimiter.given(parameters)? else { return None };
+    let [byte] = delimiter.as_bytes() else { return None };
+    Some((text, *byte))
 }
 
 impl<'a> Unwind<'a> {
     fn compute_lists(&mut self, context: &mut Context<'a>) -> Result<()> {
         let rows = positions(self.at..self.input.rows.min(self.at + LISTS_MAX));
         self.at += rows.len();
-        let lists = self.list.evaluate_for(&self.input, &rows, context)?.into_values(rows.len());
         context.steps(rows.len())?;
-        self.lists
-            .extend(rows.into_iter().zip(lists).filter_map(|(row, list)| Some((row, Elements::of(list)?))));
+        let values = self.source.evaluate_for(&self.input, &rows, context)?.into_values(rows.len());
+        for (row, value) in rows.into_iter().zip(values) {
+            let elements = match (value, self.delimiter) {
+                (Value::Null, _) => None,
+                (list, None) => Elements::of(list),
+                (Value::String(text), Some(delimiter)) => Some(Elements::Parts(Parts::new(text, delimiter))),
+                // The row runtime then runs the plan again, and the client gets its error.
+                (_, Some(_)) => {
+                    return Err(ExecError::type_error("InvalidArgumentType", "split() takes a String"));
+                }
+            };
+            self.lists.extend(elements.map(|elements| (row, elements)));
+        }
         Ok(())
     }
 }
