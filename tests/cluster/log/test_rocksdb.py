@@ -72,26 +72,38 @@ def test_killed_nodes_keep_every_acknowledged_write() -> None:
 
 
 @pytest.mark.skipif(not may_mount(), reason="not run: needs root, to mount a small file system")
-def test_a_full_disk_stops_the_node_and_loses_nothing() -> None:
-    with closing(Cluster(1, settings=ROCKSDB)) as cluster, SmallDisk(cluster.nodes[0], 64) as disk:
+def test_a_full_disk_refuses_writes_until_there_is_room_and_loses_nothing() -> None:
+    with closing(Cluster(1, settings=ROCKSDB)) as cluster, SmallDisk(cluster.nodes[0], 160) as disk:
         node, acknowledged = cluster.nodes[0], []
         cluster.start()
-        disk.fill(leave_bytes=1 << 20)
 
-        def write_on() -> None:
-            with BoltConnection(node.bolt, timeout_s=60) as connection:
-                for i in range(1_000):
+        def write(i: int) -> BoltFailure | None:
+            try:
+                with BoltConnection(node.bolt, timeout_s=60) as connection:
                     connection.run("CREATE (:N {i: $i, s: $s})", {"i": i, "s": f"{i:100000}"})
-                    acknowledged.append(i)
+            except BoltFailure as failure:
+                return failure
+            acknowledged.append(i)
+            return None
 
-        with pytest.raises((BoltFailure, ConnectionLost)):
-            write_on()
-        wait_until("the node to stop", lambda: not node.alive, 60)
-        assert "make room and start it again" in node.log_tail()
+        # The log itself fills the disk.
+        disk.fill(leave_bytes=70 << 20)
+        refused = next(filter(None, map(write, range(1_000))))
+        assert "no room for the log" in refused.message
+        assert numbers(cluster) == acknowledged
+        disk.free()
+        wait_until("writes to come back", lambda: write(1_000) is None, 60)
+        # Another program takes all space at once. The next write waits, and its outcome is unknown.
+        disk.fill()
+        assert write(1_001) is not None
+        assert node.alive
+        node.kill()
+        node.start()
+        wait_until("the start to be refused", lambda: not node.alive, 60)
+        assert "then start the node again" in node.log_tail()
         disk.free()
         cluster.start()
-        assert acknowledged
-        assert set(acknowledged) <= set(numbers(cluster))
+        assert numbers(cluster) == acknowledged
 
 
 def test_a_log_moves_into_rocksdb_and_back() -> None:

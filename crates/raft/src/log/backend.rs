@@ -36,8 +36,7 @@ pub trait RaftLogBackend: Send {
     /// Returns the figures that this backend updates.
     fn gauges(&self) -> Arc<Gauges>;
 
-    /// Called before anything is written, except in a simulation. The backend may start helper threads here. It can be
-    /// called again later.
+    /// Called before anything is written, except in a simulation. The backend may start helper threads here.
     fn begin(&mut self) {}
 
     /// Called when nothing more will be written. When it returns, no write is in progress, so another process

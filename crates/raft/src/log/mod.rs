@@ -37,6 +37,8 @@ pub(crate) mod rocks;
 #[cfg(all(test, feature = "rocksdb"))]
 mod rocks_damage_tests;
 #[cfg(feature = "rocksdb")]
+mod rocks_room;
+#[cfg(feature = "rocksdb")]
 mod rocks_witness;
 #[cfg(test)]
 mod room_tests;

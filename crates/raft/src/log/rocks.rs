@@ -24,6 +24,7 @@ use samyama_bytes::{FormatError, ReadBytes, WriteBytes};
 
 use super::backend::{EntryReader, Gauges, RaftLogBackend, Recovered, RecoveredGroup, WriteError};
 use super::format::Record;
+use super::rocks_room::Room;
 use super::rocks_witness::Witness;
 use super::types::{EntryKind, LogEntry, LogId, Vote};
 use crate::{GroupId, Leadership, LogIndex};
@@ -40,6 +41,7 @@ pub(crate) struct RocksLog {
     gauges: Arc<Gauges>,
     sync: bool,
     witness: Witness,
+    room: Room,
     /// The number of batches so far. RocksDB's own sequence number can go back after a column family was dropped.
     batches: u64,
 }
@@ -102,13 +104,21 @@ impl RocksLog {
     /// newest entries of each group that are returned.
     ///
     /// # Errors
-    /// When the directory belongs to another node, or RocksDB cannot open it.
+    /// When the directory belongs to another node, the disk is full, or RocksDB cannot open it.
     pub(crate) fn open(
         path: &Path,
         owner: &[u8; 24],
         sync: bool,
         memory_bytes_max: usize,
     ) -> io::Result<(Recovered, RocksLog)> {
+        // RocksDB writes files when it opens a database.
+        let (room, gauges) = (Room(path.to_owned()), Arc::<Gauges>::default());
+        if let Err(WriteError::NoRoom(why) | WriteError::Failed(why)) = room.check(0, &gauges) {
+            return Err(io::Error::new(
+                io::ErrorKind::StorageFull,
+                format!("{why}; then start the node again"),
+            ));
+        }
         let families = Db::list_cf(&options(), path).unwrap_or_else(|_| vec![DEFAULT.to_owned()]);
         let db = Db::open_cf(&options(), path, &families).map_err(other)?;
         let (witness, synced) = Witness::open(path)?;
@@ -127,7 +137,7 @@ impl RocksLog {
             Some(found) if found == expected => {}
             Some(_) => return Err(other("the log belongs to another node, or has another format")),
         }
-        let log = RocksLog { db: Arc::new(db), gauges: Arc::default(), sync, witness, batches };
+        let log = RocksLog { db: Arc::new(db), gauges, sync, witness, room, batches };
         let mut recovered = Recovered::default();
         for family in families.iter().filter(|family| *family != DEFAULT) {
             let group = family.parse().map_err(other)?;
@@ -251,6 +261,11 @@ fn entries<'a>(
 
 impl RaftLogBackend for RocksLog {
     fn write(&mut self, records: &[(GroupId, Record)]) -> Result<(), WriteError> {
+        let payload_bytes = |(_, record): &(GroupId, Record)| match record {
+            Record::Entry(entry) => entry.payload.len() as u64,
+            _ => 0,
+        };
+        self.room.check(records.iter().map(payload_bytes).sum(), &self.gauges)?;
         self.try_write(records).map_err(|error| {
             WriteError::Failed(format!(
                 "{error}: the node must stop. If the disk is full, make room and start it again"
@@ -264,6 +279,10 @@ impl RaftLogBackend for RocksLog {
 
     fn gauges(&self) -> Arc<Gauges> {
         Arc::clone(&self.gauges)
+    }
+
+    fn idle(&mut self) -> Result<(), WriteError> {
+        self.room.check(0, &self.gauges)
     }
 }
 

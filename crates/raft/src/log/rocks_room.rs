@@ -1,0 +1,39 @@
+//! Keeps RocksDB away from a full disk.
+//!
+//! After a write that has failed, RocksDB takes no further one, and some of its builds end the process. It also cannot
+//! reserve space as the segment files do. So the free space is looked at before each write.
+
+use std::path::PathBuf;
+
+use super::backend::{Gauges, WriteError};
+
+/// With less free space, new writes are refused. The rest is for votes, for what was accepted before, and for the
+/// tables that RocksDB writes in the background.
+const FREE_BYTES_MIN: u64 = 64 << 20;
+/// A batch is written only if this much is free behind it.
+const MARGIN_BYTES: u64 = 4 << 20;
+
+/// The free space of the directory of the log.
+pub(super) struct Room(pub(super) PathBuf);
+
+impl Room {
+    /// Sets or clears the shortage in `gauges`.
+    ///
+    /// # Errors
+    /// [`WriteError::NoRoom`] if a batch of this size must wait.
+    pub(super) fn check(&self, batch_bytes: u64, gauges: &Gauges) -> Result<(), WriteError> {
+        // If the space cannot be measured, the write itself finds out what is wrong.
+        let Ok(disk) = rustix::fs::statvfs(&self.0) else { return Ok(()) };
+        let left_bytes = disk.f_bavail.saturating_mul(disk.f_frsize).saturating_sub(batch_bytes);
+        let why = || {
+            format!(
+                "{}: no room for the log (RocksDB needs {} MiB of free space). Writes are refused until space is freed or \
+                 the volume is enlarged",
+                self.0.display(),
+                FREE_BYTES_MIN >> 20
+            )
+        };
+        gauges.set_shortage((left_bytes < FREE_BYTES_MIN).then(why));
+        if left_bytes < MARGIN_BYTES { Err(WriteError::NoRoom(why())) } else { Ok(()) }
+    }
+}
