@@ -87,7 +87,11 @@ def loads(cluster: Cluster, connection: BoltConnection) -> Iterator[tuple[str, L
 def main() -> None:
     columns = ["load", "a second", "all", *PARTS]
     print("|", " | ".join(columns), "|\n" + "| --- " * len(columns) + "|")
-    with Cluster(3) as cluster, BoltConnection(cluster.leader().bolt, timeout_s=60) as connection:
+    # Polling would count as work.
+    with (
+        Cluster(3, settings={"node": {"poll_us": 0}}) as cluster,
+        BoltConnection(cluster.leader().bolt, timeout_s=60) as connection,
+    ):
         for name, load in loads(cluster, connection):
             row = [f"{name}, {load.connections} × {load.depth}", *profile(cluster, load)]
             print("|", " | ".join(row), "|", flush=True)
