@@ -162,7 +162,7 @@ WITH collect([label, {{
   count: coalesce(total, reduce(sum = 0, x IN parts | CASE WHEN x.type = 'RELATIONSHIP' THEN sum + x.count ELSE sum END)),
   properties: `map from pairs`([x IN parts WHERE x.type <> 'RELATIONSHIP' | [x.property, {{type: x.type}}]]),
   relationships: `map from pairs`([x IN parts WHERE x.type = 'RELATIONSHIP' AND elementType = 'node' |
-    [x.property, {{direction: 'out', count: x.count, labels: x.other}}]])
+    [x.property, {{direction: 'out', count: x.count, labels: apoc.coll.sort(x.other)}}]])
 }}]) AS pairs
 RETURN `map from pairs`(pairs) AS value
 """
