@@ -176,6 +176,7 @@ def test_numbers_in_the_configuration_say_their_unit() -> None:
     from samyama.config.schema import Settings
 
     units = (
+        "_us",
         "_ms",
         "_ms_min",
         "_ms_max",

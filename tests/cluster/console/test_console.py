@@ -15,7 +15,7 @@ from playwright.sync_api import expect
 from tests.cluster.console.browser import BUILT, CHROMIUM, Console, open_console
 from tests.paths import ROOT
 
-from samyama.testing import Cluster, wait_until
+from samyama.testing import Cluster, Node, wait_until
 
 pytestmark = pytest.mark.cluster
 
@@ -226,12 +226,18 @@ def test_the_cluster_page_sees_a_leader_die_and_another_appear(
     page = console.page
     page.get_by_role("link", name="Cluster").click()
     expect(page.get_by_role("heading", name="Healthy")).to_be_visible()
-    leader = cluster.leader()
-    expect(page.get_by_label(f"Node {leader.id}", exact=True)).to_contain_text("leads neo4j")
+
+    def shown_leader() -> Node | None:
+        """Ask the cluster each time, because a busy machine can cause further elections."""
+        now = cluster.leader()
+        card = page.get_by_label(f"Node {now.id}", exact=True)
+        return now if "leads neo4j" in (card.text_content() or "") else None
+
+    leader = wait_until("the page to show the leader", shown_leader, 60)
     leader.kill()
     expect(page.get_by_label(f"Node {leader.id}", exact=True)).to_contain_text("does not answer")
-    next_leader = cluster.wait_for_leader(other_than=leader.id)
-    expect(page.get_by_label(f"Node {next_leader.id}", exact=True)).to_contain_text("leads neo4j")
+    cluster.wait_for_leader(other_than=leader.id)
+    wait_until("the page to show the next leader", shown_leader, 60)
     expect(page.get_by_role("heading", name="It works, but look at this")).to_be_visible()
     leader.restart()
     expect(page.get_by_role("heading", name="Healthy")).to_be_visible()
