@@ -373,7 +373,9 @@ fn what_is_hidden_exists_for_no_function_that_reads() {
 /// A new function that reads must be compared above, or be listed here with those that show no content.
 #[test]
 fn every_public_function_that_reads_is_compared() {
-    const SHOW_NO_CONTENT: [&str; 11] = [
+    const SHOW_NO_CONTENT: [&str; 13] = [
+        "prefetch_adjacency",
+        "prefetch_nodes_by_key",
         "transaction_number",
         "schema_epoch",
         "fingerprint",
@@ -388,6 +390,7 @@ fn every_public_function_that_reads_is_compared() {
     ];
     let sources = [
         include_str!("../src/graph.rs"),
+        include_str!("../src/prefetch.rs"),
         include_str!("../src/rules.rs"),
         include_str!("../src/verify.rs"),
         include_str!("../src/security/seen.rs"),

@@ -14,6 +14,7 @@ use super::pipeline::Stage;
 use super::steps::{Role, Step, runs_for_chunks};
 use super::{Result, Setting, sinks};
 use crate::expression::Context;
+use crate::functions::{Function, lookup};
 use crate::plan::{Expression, Operator};
 
 pub(super) type Built<'a> = Result<Box<dyn Stage<'a> + 'a>>;
@@ -31,10 +32,7 @@ pub(super) fn build<'a>(step: &Step<'a>, setting: Setting<'a>, context: &mut Con
         O::Expand(o) => Ok(Box::new(expand::Expand::new(o, step.need, setting.graph))),
         O::Filter(_) => simple::filter(step, setting, context),
         O::Projection(o) => simple::projection(o, needed, setting, context),
-        // The row runtime computes the numbers of a range one at a time.
-        O::Unwind(o) if !matches!(&o.list, Expression::Function { name, .. } if &**name == "range") => {
-            unwind::build(o, needed, setting, context)
-        }
+        O::Unwind(o) if !is_range(&o.list) => unwind::build(o, needed, setting, context),
         O::Distinct(o) if step.role() == Role::Source => {
             sinks::stage::<sinks::Grouping>(step, &o.input, setting, context)
         }
@@ -54,4 +52,9 @@ pub(super) fn build<'a>(step: &Step<'a>, setting: Setting<'a>, context: &mut Con
         O::CartesianProduct(o) => join::build(&o.right, &o.right_slots, [&[], &[]], step, setting, context),
         _ => by_row::build(step, setting, context),
     }
+}
+
+/// Returns whether a list is a call of `range()`, whose numbers the row runtime computes one at a time.
+fn is_range(list: &Expression) -> bool {
+    matches!(list, Expression::Function { name, .. } if lookup(name).is_some_and(Function::is_range))
 }
