@@ -93,7 +93,8 @@ fn check_vote(from: MemberId, request: &Request, term: impl Fn() -> Term) -> Res
         | Request::Moved { .. }
         | Request::Beat { .. }
         | Request::Led
-        | Request::Lateness => {
+        | Request::Lateness
+        | Request::Silence { .. } => {
             return Ok(());
         }
     };

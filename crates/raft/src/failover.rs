@@ -3,7 +3,7 @@
 //! When a process ends, its kernel closes its connections and refuses new ones. A follower notices both
 //! within a millisecond: the heartbeat connection from the leader ends, and the leader's address refuses
 //! connections. If the process hangs, the network is cut or the machine is dead, neither happens, and the
-//! election timeout applies as usual.
+//! election timeout applies ([`crate::silence`]).
 //!
 //! If all remaining voters stood for election, they would split the votes. So each of them first asks the
 //! others how far their logs go. Only the most advanced one takes over; of several that are equal, the one
@@ -18,9 +18,11 @@
 use std::time::Duration;
 
 use openraft::AsyncRuntime;
-use openraft::raft::TransferLeaderRequest;
+use openraft::raft::{FlushPoint, TransferLeaderRequest};
 
+use crate::consensus::types::Cfg;
 use crate::idle::IdleMember;
+use crate::inner::Inner;
 use crate::log::Vote;
 use crate::member::Member;
 use crate::messages::{Answer, Request};
@@ -67,10 +69,18 @@ impl<T: Runtime> Member<T> {
             return;
         }
         tracing::info!("the process of node {peer}, which led, is gone: this node stands for election");
-        inner.wake();
-        inner.watched.elections.stand(Reason::ProcessEnded);
-        let request = TransferLeaderRequest::new(flushed.vote, inner.id, flushed.last_log_id);
-        match inner.raft.handle_transfer_leader(request).await {
+        inner.take_over(flushed, Reason::ProcessEnded).await;
+    }
+}
+
+impl<T: Runtime> Inner<T> {
+    /// Stands for election as if the leader had handed leadership to this node. Nothing happens if this node has
+    /// accepted another vote since `flushed`.
+    pub(crate) async fn take_over(&self, flushed: FlushPoint<Cfg<T>>, reason: Reason) {
+        self.wake();
+        self.watched.elections.stand(reason);
+        let request = TransferLeaderRequest::new(flushed.vote, self.id, flushed.last_log_id);
+        match self.raft.handle_transfer_leader(request).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => tracing::debug!("it cannot: {error}"),
             // The watcher finds out what has happened to the node.

@@ -53,6 +53,7 @@ mod repeated;
 mod roster;
 mod runtime;
 mod secrets;
+mod silence;
 mod starting;
 mod status;
 pub mod watch;

@@ -47,6 +47,7 @@ use crate::messages::{Answer, Request};
 use crate::moved::record_address;
 use crate::network::GroupAnswerer;
 use crate::runtime::Runtime;
+use crate::silence::watch_leaders;
 use crate::starting::StartStep;
 use crate::{
     Applied, Election, Fatal, GroupId, Leadership, LogIndex, MemberId, NodeAddress, NodeConfig, ProposeError,
@@ -163,6 +164,7 @@ impl<T: Runtime> Member<T> {
         inner.beats.add(group, Arc::downgrade(&idle));
         if group == GroupId::FIRST {
             member.spawn(watch_nodes(Arc::clone(&inner)));
+            member.spawn(watch_leaders(Arc::clone(&inner)));
             let beats = Arc::clone(&inner.beats);
             member.spawn(async move { beats.lateness.measure::<T>().await });
         }
@@ -226,7 +228,11 @@ impl<T: Runtime> Member<T> {
                 let answering = pin!(async {
                     failpoints::pass(Place::PeerAnswer);
                     let request = Request::decode(request).map_err(|error| error.to_string());
-                    match request.and_then(|request| inner.admit(from, request)) {
+                    let request = request.and_then(|request| inner.admit(from, request));
+                    if matches!(request, Ok(Request::Append { .. } | Request::Beat { .. })) {
+                        inner.beats.silence.hear(from, T::now());
+                    }
+                    match request {
                         Ok(Request::Moved { address }) => {
                             match inner.change_members(Change::Move { id: from, address }).await {
                                 Ok(()) => Answer::AddressRecorded,
@@ -238,6 +244,7 @@ impl<T: Runtime> Member<T> {
                             inner.beats.hear(from, version, led, now, patience)
                         }
                         Ok(Request::Lateness) => Answer::Lateness { mean_us: inner.beats.lateness.mean_us() },
+                        Ok(Request::Silence { leader }) => inner.tell_silence(leader),
                         Ok(Request::Led) => Answer::Led { groups: inner.beats.led_groups() },
                         Ok(request) => match inner.wake_for(from, &request) {
                             Ok(()) => {

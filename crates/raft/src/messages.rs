@@ -107,6 +107,10 @@ pub enum Request {
     Led,
     /// Asks how slow a node is: how much later than planned its timers fire.
     Lateness,
+    /// A follower that wants to stand for election asks whether the leader is silent towards this voter too.
+    Silence {
+        leader: MemberId,
+    },
 }
 
 /// The answer to a request.
@@ -160,6 +164,11 @@ pub enum Answer {
     },
     Lateness {
         mean_us: u32,
+    },
+    /// Whether the leader has been silent for the shortest election timeout, and the last entry in the voter's log.
+    Silence {
+        is_silent: bool,
+        last: Option<LogId>,
     },
 }
 
@@ -215,6 +224,10 @@ impl Request {
             }
             Request::Led => out.put_u8(10),
             Request::Lateness => out.put_u8(11),
+            Request::Silence { leader } => {
+                out.put_u8(12);
+                out.put_u64(*leader);
+            }
             Request::Beat { version, led } => {
                 out.put_u8(9);
                 out.put_u64(*version);
@@ -294,6 +307,7 @@ impl Request {
             }
             10 => Request::Led,
             11 => Request::Lateness,
+            12 => Request::Silence { leader: input.take_u64()? },
             kind => return malformed(format!("a request of the unknown kind {kind}")),
         })
     }
@@ -370,6 +384,11 @@ impl Answer {
                 out.put_u8(16);
                 out.put_u32(*mean_us);
             }
+            Answer::Silence { is_silent, last } => {
+                out.put_u8(17);
+                out.put_u8(u8::from(*is_silent));
+                LogId::put_optional(last.as_ref(), &mut out);
+            }
             Answer::Led { groups } => {
                 out.put_u8(15);
                 out.put_u32(groups.len() as u32);
@@ -421,6 +440,7 @@ impl Answer {
                 Answer::Led { groups: groups.collect::<Result<_, _>>()? }
             }
             16 => Answer::Lateness { mean_us: input.take_u32()? },
+            17 => Answer::Silence { is_silent: input.take_u8()? != 0, last: LogId::take_optional(input)? },
             kind => return malformed(format!("an answer of the unknown kind {kind}")),
         })
     }

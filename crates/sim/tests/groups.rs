@@ -146,6 +146,49 @@ fn a_node_that_leads_forty_groups_dies() {
     });
 }
 
+/// The other group is idle by then, and the checked one is under load. Both must have their election timeout.
+#[test]
+fn a_silent_leader_is_replaced_after_150_to_300_ms() {
+    for nodes in [3, 5] {
+        tell(4, &setup(nodes, 1), |cluster| async move {
+            let groups = [others(&cluster), vec![CHECKED]].concat();
+            join_all(groups.iter().map(|group| move_leader(&cluster, *group, 1))).await;
+            sleep(Duration::from_secs(2)).await;
+            cluster.ids()[1..].iter().for_each(|other| cluster.network.block(1, *other));
+            let began = now();
+            let took = join_all(groups.iter().map(async |group| {
+                let term = |running: &Running| member(running, *group).status().term;
+                let before = term(&cluster.running(1).unwrap());
+                let stands = || cluster.all_running().iter().any(|(_, running)| term(running) > before);
+                assert!(until(PATIENCE, stands).await, "nobody stands for election in group {group}");
+                now() - began
+            }));
+            // The last heartbeat may be 60 ms old, and the clocks of some nodes run a tenth too fast.
+            let expected = Duration::from_millis(75)..Duration::from_millis(320);
+            let took = took.await;
+            assert!(took.iter().all(|time| expected.contains(time)), "the elections began after {took:?}");
+            cluster.network.unblock_all();
+        });
+    }
+}
+
+#[test]
+fn a_follower_that_alone_does_not_hear_the_leader_deposes_nobody() {
+    tell(3, &setup(3, 1), |cluster| async move {
+        let groups = [others(&cluster), vec![CHECKED]].concat();
+        join_all(groups.iter().map(|group| move_leader(&cluster, *group, 1))).await;
+        sleep(Duration::from_secs(2)).await;
+        let terms = || -> Vec<_> {
+            groups.iter().map(|group| member(&cluster.running(3).unwrap(), *group).status().term).collect()
+        };
+        let before = terms();
+        cluster.network.block(1, 2);
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(terms(), before);
+        cluster.network.unblock_all();
+    });
+}
+
 #[test]
 fn the_members_of_one_group_change_while_another_is_under_load() {
     tell(2, &setup(3, 1), |cluster| async move {

@@ -203,15 +203,15 @@ class Raft(_Section, frozen=True):
     election_timeout_ms_min: Annotated[
         Milliseconds,
         Meta(
-            description="Shortest time after the end of a silent leader's lease until a follower stands."
+            description="Shortest time for which a leader is silent before a follower stands for election."
         ),
     ] = 150
     election_timeout_ms_max: Annotated[
         Milliseconds,
         Meta(
-            description="Longest such time; also the leader's lease, and how long a member may take to be dialled"
-            " (three round trips, four with TLS; twice as long for a client's session that is relayed) or to say"
-            " nothing. Above 480 a failover may take a second."
+            description="Longest such time; also how long a leader accepts writes without hearing from a majority, and"
+            " how long a member may take to be dialled (three round trips, four with TLS; twice as long for a"
+            " client's session that is relayed) or to say nothing."
         ),
     ] = 300
     heartbeat_interval_ms: Annotated[

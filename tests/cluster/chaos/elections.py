@@ -10,25 +10,47 @@ from __future__ import annotations
 import statistics
 import sys
 import time
+from collections.abc import Sequence
+from typing import NamedTuple
 
 import click
 
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection
 
+NEWEST_LEADER = (
+    "CALL samyama.elections() YIELD atMillis, leader WHERE leader IS NOT NULL RETURN max(atMillis)"
+)
 
-def silence_ms(cluster: Cluster) -> float:
-    """Pause the leader, and return the time until a write through a follower is acknowledged."""
+
+class Replacement(NamedTuple):
+    """The times from the moment at which the leader was paused."""
+
+    #: Until another node had won the election.
+    elected_ms: float
+    #: Until a write that a follower had relayed to the paused leader was acknowledged.
+    written_ms: float
+
+
+def silence_leader(cluster: Cluster) -> Replacement:
+    """Pause the leader until a write through a follower is acknowledged."""
     leader, follower = cluster.leader(), cluster.followers()[0]
     with BoltConnection(follower.bolt, timeout_s=30) as connection:
         connection.run("CREATE ()")
-        began_s = time.monotonic()
+        began_ms = time.time() * 1000
         leader.pause()
         connection.run("CREATE ()")
-        took_s = time.monotonic() - began_s
+        written_ms = time.time() * 1000
+        elected_ms = connection.run(NEWEST_LEADER).value
     leader.resume()
     cluster.wait_equal()
-    return took_s * 1000
+    return Replacement(elected_ms - began_ms, written_ms - began_ms)
+
+
+def _spread(times_ms: Sequence[float]) -> str:
+    return (
+        f"{min(times_ms):.0f} to {max(times_ms):.0f} ms, median {statistics.median(times_ms):.0f}"
+    )
 
 
 @click.command()
@@ -45,12 +67,12 @@ def main(nodes: int, count: int, timeout_ms: int) -> None:
         "heartbeat_interval_ms": timeout_ms // 3,
     }
     with Cluster(nodes, settings={"raft": raft}) as cluster:
-        times_ms = [silence_ms(cluster) for _ in range(count)]
+        elected_ms, written_ms = zip(*(silence_leader(cluster) for _ in range(count)), strict=True)
     click.echo(
-        f"{count} silent leaders: the next write after {min(times_ms):.0f} to {max(times_ms):.0f} ms, "
-        f"median {statistics.median(times_ms):.0f}"
+        f"{count} silent leaders: another one leads after {_spread(elected_ms)}; "
+        f"the next write after {_spread(written_ms)}"
     )
-    sys.exit(max(times_ms) >= 1000)
+    sys.exit(max(written_ms) >= 1000)
 
 
 if __name__ == "__main__":

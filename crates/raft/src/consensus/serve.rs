@@ -111,7 +111,7 @@ impl<T: Runtime> Server<T> {
             // `Member::answerer` has handled it, because only the task for membership changes may do this.
             Request::Moved { .. } => Err("an address is not recorded here".into()),
             // `Member::answerer` has handled these, because they are about all groups.
-            Request::Beat { .. } | Request::Led | Request::Lateness => {
+            Request::Beat { .. } | Request::Led | Request::Lateness | Request::Silence { .. } => {
                 Err("only one group is asked here".into())
             }
             Request::ReadIndex => {

@@ -15,6 +15,7 @@ use crate::lateness::Lateness;
 use crate::messages::{Answer, GroupMembers, LedGroup, Request};
 use crate::network::Channel;
 use crate::runtime::Runtime;
+use crate::silence::Silence;
 use crate::{GroupId, Leadership, MemberId};
 
 /// What a node knows about the idle groups of all nodes. All members of a node share it.
@@ -24,6 +25,7 @@ pub(crate) struct Beats {
     /// Notified when this node may have to send or watch heartbeats again.
     begun: Notify,
     pub(crate) lateness: Lateness,
+    pub(crate) silence: Silence,
 }
 
 #[derive(Default)]
@@ -97,6 +99,11 @@ impl State {
 impl Beats {
     pub(crate) fn add(&self, group: GroupId, member: Weak<dyn IdleMember>) {
         self.state.lock().members.insert(group, member);
+    }
+
+    /// Returns the members of all groups on this node.
+    pub(crate) fn members(&self) -> Vec<Arc<dyn IdleMember>> {
+        self.state.lock().members.values().filter_map(Weak::upgrade).collect()
     }
 
     /// Returns the groups besides the first one that this node leads.

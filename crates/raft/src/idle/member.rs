@@ -59,6 +59,9 @@ pub(crate) trait IdleMember: Send + Sync {
 
     /// Returns all members, each with whether it votes, if this node leads.
     fn led_members(&self) -> Option<Vec<(MemberId, bool)>>;
+
+    /// Starts an attempt to take over, if the node `silent` leads the group.
+    fn replace_if_led_by(self: Arc<Self>, silent: MemberId);
 }
 
 impl<T: Runtime> IdleMember for Inner<T> {
@@ -95,6 +98,12 @@ impl<T: Runtime> IdleMember for Inner<T> {
             return None;
         }
         Some(members(&metrics(self)))
+    }
+
+    fn replace_if_led_by(self: Arc<Self>, silent: MemberId) {
+        if *self.watched.leader.borrow() == Some(silent) {
+            drop(T::Rt::spawn(async move { self.replace_silent(silent).await }));
+        }
     }
 }
 

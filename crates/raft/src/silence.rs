@@ -1,0 +1,173 @@
+//! Starts an election when the node of a leader has been silent for an election timeout.
+//!
+//! openraft begins to count its election timeout only after the leader's lease, so at 150 to 300 ms it stands for election
+//! after 450 to 600 ms. This module has the timeout of the Raft paper instead. Each node notes when another one last sent it
+//! entries or a heartbeat, for any group. After a random time between the shortest and the longest election timeout, it asks
+//! the other voters of each group that the silent node leads. If a majority has heard nothing for the shortest timeout
+//! either, and their logs go no further than its own, it takes over as after the end of a process ([`crate::failover`]).
+//!
+//! The question changes nothing at the voters, so a node that alone is cut off deposes nobody. openraft's own timer keeps
+//! running, and covers all other cases: for example a node that is alive, but no longer leads one of its groups.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use openraft::AsyncRuntime;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use crate::inner::{Inner, metrics};
+use crate::messages::{Answer, Request};
+use crate::network::Channel;
+use crate::runtime::Runtime;
+use crate::{MemberId, Reason};
+
+/// When this node has last heard from each node that leads, or has led. All members of a node share it.
+#[derive(Default)]
+pub(crate) struct Silence {
+    nodes: Mutex<BTreeMap<MemberId, Heard>>,
+    /// Notified when a node is heard for the first time, or again after its timeout.
+    begun: Notify,
+}
+
+struct Heard {
+    at: Instant,
+    /// Whether the timeout has passed since then. One silence starts one attempt to take over.
+    has_timed_out: bool,
+}
+
+impl Silence {
+    /// Notes that a node has sent entries or a heartbeat.
+    pub(crate) fn hear(&self, node: MemberId, now: Instant) {
+        let before = self.nodes.lock().insert(node, Heard { at: now, has_timed_out: false });
+        if before.is_none_or(|before| before.has_timed_out) {
+            self.begun.notify_one();
+        }
+    }
+
+    /// Returns false for a node that was never heard, because this node may have started just now.
+    fn has_lasted(&self, node: MemberId, now: Instant, length: Duration) -> bool {
+        self.nodes.lock().get(&node).is_some_and(|heard| now - heard.at >= length)
+    }
+
+    /// Returns the beginning of the longest silence that has not timed out yet.
+    fn oldest(&self) -> Option<Instant> {
+        self.nodes.lock().values().filter(|heard| !heard.has_timed_out).map(|heard| heard.at).min()
+    }
+
+    /// Takes a time during which this node did not run out of every silence.
+    fn discount(&self, stall: Duration, now: Instant) {
+        self.nodes.lock().values_mut().for_each(|heard| heard.at = now.min(heard.at + stall));
+    }
+
+    /// Returns the nodes whose timeout has passed since the last call.
+    fn take_timed_out(&self, now: Instant, timeout: Duration) -> Vec<MemberId> {
+        let mut nodes = self.nodes.lock();
+        let due = nodes.iter_mut().filter(|(_, heard)| !heard.has_timed_out && now - heard.at >= timeout);
+        due.map(|(node, heard)| {
+            heard.has_timed_out = true;
+            *node
+        })
+        .collect()
+    }
+}
+
+/// The task that waits for the timeouts. `inner` is the member of the first group.
+pub(crate) async fn watch_leaders<T: Runtime>(inner: Arc<Inner<T>>) {
+    let (silence, interval) =
+        (&inner.beats.silence, Duration::from_millis(inner.config.heartbeat_interval_ms));
+    let mut timeout = inner.patience_with_leader();
+    loop {
+        let Some(oldest) = silence.oldest() else {
+            silence.begun.notified().await;
+            continue;
+        };
+        // A process that was stopped, or got no processor, has not read what the leader sent in that time. The short
+        // sleeps show how long that was.
+        let began = T::now();
+        let pause = (oldest + timeout).saturating_duration_since(began).min(interval);
+        T::Rt::sleep(pause).await;
+        let now = T::now();
+        let stall = (now - began).saturating_sub(pause);
+        if stall > interval {
+            silence.discount(stall, now);
+        }
+        for node in silence.take_timed_out(now, timeout) {
+            inner.beats.members().into_iter().for_each(|member| member.replace_if_led_by(node));
+            timeout = inner.patience_with_leader();
+        }
+    }
+}
+
+impl<T: Runtime> Inner<T> {
+    /// Answers [`Request::Silence`].
+    pub(crate) fn tell_silence(&self, leader: MemberId) -> Answer {
+        Answer::Silence { is_silent: self.is_silent(leader), last: self.log.ends().1 }
+    }
+
+    /// Returns whether `leader` leads this group as far as this node knows, and has been silent for the shortest timeout.
+    fn is_silent(&self, leader: MemberId) -> bool {
+        let shortest = Duration::from_millis(self.config.election_timeout_ms_min);
+        *self.watched.leader.borrow() == Some(leader)
+            && self.beats.silence.has_lasted(leader, T::now(), shortest)
+    }
+
+    /// Takes over from a silent leader if a majority of the voters agrees.
+    pub(crate) async fn replace_silent(&self, leader: MemberId) {
+        let Some(flushed) = self.raft.watch_log_progress().get() else { return };
+        if self.would_be_elected(leader).await && self.is_silent(leader) {
+            tracing::info!("node {leader}, which led, is silent: this node stands for election");
+            self.take_over(flushed, Reason::Silence).await;
+        }
+    }
+
+    /// Returns as soon as a majority has agreed, because further nodes may be silent too.
+    async fn would_be_elected(&self, leader: MemberId) -> bool {
+        // While the members change there are two sets of voters, and each needs its majority.
+        let sets = metrics(self).membership_config.get_joint_config().clone();
+        let voters: BTreeSet<MemberId> = sets.iter().flatten().copied().collect();
+        if !voters.contains(&self.id) {
+            return false;
+        }
+        let (own_last, ttl) = (self.log.ends().1, Duration::from_millis(self.config.election_timeout_ms_min));
+        let others = voters.into_iter().filter(|voter| ![self.id, leader].contains(voter));
+        let mut answers: FuturesUnordered<_> = others
+            .map(|voter| {
+                let call = self.call(voter, Channel::Heartbeat, &Request::Silence { leader }, ttl);
+                async move { (voter, call.await.map(Answer::decode)) }
+            })
+            .collect();
+        let mut agreed = BTreeSet::from([self.id]);
+        while let Some((voter, answer)) = answers.next().await {
+            if matches!(answer, Ok(Ok(Answer::Silence { is_silent: true, last })) if last <= own_last) {
+                agreed.insert(voter);
+            }
+            if sets.iter().all(|set| set.intersection(&agreed).count() > set.len() / 2) {
+                return true;
+            }
+        }
+        false
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_silence_times_out_once_and_a_stall_of_this_node_does_not_count() {
+        let (silence, start) = (Silence::default(), Instant::now());
+        let (at, timeout) = (|ms| start + Duration::from_millis(ms), Duration::from_millis(200));
+        silence.hear(1, at(0));
+        silence.hear(2, at(100));
+        assert_eq!(silence.take_timed_out(at(200), timeout), [1]);
+        assert_eq!(silence.oldest(), Some(at(100)));
+        silence.discount(Duration::from_secs(5), at(5_250));
+        assert!(silence.take_timed_out(at(5_250), timeout).is_empty());
+        assert_eq!(silence.take_timed_out(at(5_300), timeout), [2]);
+        assert!(silence.has_lasted(1, at(5_300), timeout) && !silence.has_lasted(3, at(5_300), timeout));
+    }
+}
