@@ -9,10 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use samyama_bolt::client::{Client, ClientError, Introduction, Response};
-use samyama_bolt::{Auth, Limits, ServerConfig, TransactionOptions, Version, serve_connection};
+use samyama_bolt::{Auth, Limits, ServerConfig, TransactionOptions, Version, serve_connection, serve_stream};
 use samyama_graph::{Map, Value};
 use script::Script;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 async fn server() -> std::net::SocketAddr {
@@ -39,7 +39,7 @@ const NEWEST: Version = Version::new(5, 8);
 
 /// Returns the next answer in short form: S for SUCCESS (S+ if there are more records), R for RECORD, I for
 /// IGNORED, and F with the last part of the code for FAILURE.
-async fn short(client: &mut Client) -> String {
+async fn short(client: &mut Client<impl AsyncRead + AsyncWrite + Unpin>) -> String {
     let answer =
         tokio::time::timeout(Duration::from_secs(10), client.response()).await.expect("an answer comes");
     match answer {
@@ -55,7 +55,7 @@ async fn short(client: &mut Client) -> String {
     }
 }
 
-async fn answers(client: &mut Client, count: usize) -> String {
+async fn answers(client: &mut Client<impl AsyncRead + AsyncWrite + Unpin>, count: usize) -> String {
     let mut all = Vec::new();
     for _ in 0..count {
         all.push(short(client).await);
@@ -63,7 +63,7 @@ async fn answers(client: &mut Client, count: usize) -> String {
     all.join(" ")
 }
 
-fn run(client: &mut Client, query: &str) {
+fn run(client: &mut Client<impl AsyncRead + AsyncWrite + Unpin>, query: &str) {
     client.send_run(query, &Map::new(), Some(&TransactionOptions::default())).expect("it can be written");
 }
 
@@ -190,4 +190,23 @@ async fn what_has_arrived_behind_a_statement_is_announced_with_it() {
         }
         other => panic!("{other:?}"),
     }
+}
+
+/// The server reads on while it cannot write. It once waited for further bytes afterwards, with those requests in its queue.
+#[tokio::test]
+async fn requests_that_arrive_while_answers_are_stuck_are_answered() {
+    // The pipe holds only a part of the first result.
+    let (stream, other_end) = tokio::io::duplex(256);
+    let config = Arc::new(ServerConfig::new("http://127.0.0.1:7474/".into(), Limits::default()));
+    tokio::spawn(serve_stream(other_end, None, Arc::new(Script), config, None));
+    let introduction =
+        Introduction { version: NEWEST, user_agent: Arc::from("test"), utc_patch: true, auth: Auth::none() };
+    let mut client = Client::connect(stream, &introduction).await.expect("it lets us in");
+    for query in ["rows 1000", "rows 1"] {
+        run(&mut client, query);
+        client.send_pull(None, None, false);
+        client.flush().await.expect("it is sent");
+        short(&mut client).await;
+    }
+    assert!(answers(&mut client, 1003).await.ends_with("R S S R S"));
 }

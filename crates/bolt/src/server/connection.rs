@@ -197,6 +197,10 @@ where
                 }
             }
             self.flush().await?;
+            // The flush reads on while it waits, so requests may have arrived meanwhile.
+            if self.input.has_requests() {
+                continue;
+            }
             match self.input.take_end() {
                 None => self.fill().await?,
                 Some(End::Closed) => return Ok(()),

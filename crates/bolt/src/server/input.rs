@@ -132,6 +132,11 @@ impl<R: AsyncRead + Unpin> Input<R> {
         announced
     }
 
+    /// Returns true if [`Input::next`] has a request without reading.
+    pub fn has_requests(&self) -> bool {
+        !self.queue.is_empty()
+    }
+
     /// Returns true if a RESET waits behind the running request.
     pub fn reset_is_queued(&self) -> bool {
         self.resets_queued > 0
