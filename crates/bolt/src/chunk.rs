@@ -11,6 +11,8 @@ pub const CHUNK_BYTES_MAX: usize = u16::MAX as usize;
 
 /// The buffer space that is reserved for the next read.
 const READ_BYTES_MIN: usize = 8 * 1024;
+/// Each read that fills the buffer doubles that space, up to this size. Writes that are read together share a log entry.
+const READ_BYTES_MAX: usize = 64 * 1024;
 
 /// A message was longer than allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +29,8 @@ pub struct Dechunker {
     in_message: bool,
     /// The number of bytes at the front of `received` that belong to the message that was returned last.
     handed_out: usize,
+    /// The buffer space that is reserved for the next read, or 0 before the first one.
+    read_bytes: usize,
 }
 
 impl Dechunker {
@@ -43,11 +47,15 @@ impl Dechunker {
     /// Returns the same buffer with enough free space for a large read. The space that happens to be free
     /// might hold only one message when eight have arrived.
     pub fn roomy_buffer(&mut self) -> &mut BytesMut {
-        let buffer = self.buffer();
-        if buffer.capacity() - buffer.len() < READ_BYTES_MIN / 2 {
-            buffer.reserve(READ_BYTES_MIN.max(buffer.len()));
+        self.release();
+        let (len, free) = (self.received.len(), self.received.capacity() - self.received.len());
+        if free == 0 || self.read_bytes == 0 {
+            self.read_bytes = (2 * self.read_bytes).clamp(READ_BYTES_MIN, READ_BYTES_MAX);
         }
-        buffer
+        if free < self.read_bytes / 2 {
+            self.received.reserve(self.read_bytes.max(len));
+        }
+        &mut self.received
     }
 
     /// Returns how many bytes have arrived that do not belong to a returned message.
@@ -103,7 +111,7 @@ impl Dechunker {
     /// Frees buffers that have grown beyond `bytes_kept` in a burst.
     pub fn shrink(&mut self, bytes_kept: usize) {
         if self.received.is_empty() && self.received.capacity() > bytes_kept {
-            self.received = BytesMut::new();
+            (self.received, self.read_bytes) = (BytesMut::new(), 0);
         }
         if !self.in_message && self.assembled.capacity() > bytes_kept {
             self.assembled = Vec::new();

@@ -75,7 +75,7 @@ pub const LINGER_BYTES_MAX: usize = 64 * 1024 * 1024;
 pub const LINGER_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// How many waiting statements a backend is told about in advance.
-pub const ANNOUNCED_MAX: usize = 64;
+pub const ANNOUNCED_MAX: usize = 256;
 
 /// Limits of a load: connections, unanswered requests on each, threads, and duration.
 pub const LOAD_CONNECTIONS_MAX: usize = 10_000;

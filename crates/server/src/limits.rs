@@ -13,15 +13,14 @@ pub const POOL_CONFLICTS_MAX: u32 = 3;
 /// The largest number of entries that are proposed and not yet applied.
 pub const ENTRIES_IN_FLIGHT_MAX: usize = 32;
 /// With this many entries in flight, a further one waits until it is large enough (`ENTRY_BYTES_WORTH_IT`) or
-/// the last one is old enough (`ENTRY_SPACING`). An additional entry costs every node as much as fifty small
+/// the last one is old enough (`ENTRY_SPACING_MIN`). An additional entry costs every node as much as fifty small
 /// transactions in an entry that is sent anyway. Two are enough for the disk: one is being flushed while the
 /// other waits.
 pub const ENTRIES_IN_FLIGHT_USUAL: usize = 2;
 /// Send a further entry at once when it holds at least this many bytes.
 pub const ENTRY_BYTES_WORTH_IT: usize = 64 * 1024;
-/// Send a further entry of any size when the last one was sent at least this long ago. If commits take that
-/// long, the other members are far away.
-pub const ENTRY_SPACING: Duration = Duration::from_millis(2);
+/// Send a further entry of any size when the last one was sent half a commit ago, but at least this long ago.
+pub const ENTRY_SPACING_MIN: Duration = Duration::from_millis(2);
 /// The lane seals an entry when it holds this many bytes. A much larger one could delay a heartbeat.
 pub const ENTRY_BYTES_TARGET: usize = 256 * 1024;
 /// The largest body of one record of the log. A larger entry goes out in parts.

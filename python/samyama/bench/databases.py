@@ -24,7 +24,7 @@ __all__ = ["measure_databases"]
 WRITE = "CREATE (:Item {id: $id})"
 CONNECTIONS = 64
 #: The requests under way on each connection.
-DEPTHS = (1, 16, 64)
+DEPTHS = (1, 16, 64, 256)
 PATIENCE_S = 120.0
 
 

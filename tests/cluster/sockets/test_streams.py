@@ -109,3 +109,24 @@ def test_a_text_that_is_too_long_is_told_so(connection: BoltConnection) -> None:
         connection.run(f"RETURN size('{'x' * 9_000_000}')")
     assert caught.value.code == "Neo.ClientError.Request.Invalid"
     assert connection.run("RETURN 1").value == 1
+
+
+def test_writes_behind_a_long_one_keep_their_order_and_still_share_entries(
+    cluster: Cluster,
+) -> None:
+    """The lane refuses the writes behind one that runs on the pool. They once came back one by one."""
+    count, leader = 200, cluster.leader()
+    append = "MATCH (l:List) SET l.items = l.items + $item + [row IN $rows WHERE row = []]"
+    # So many rows in a parameter send a write to the pool at once.
+    rows = {1: [[0]] * 5_000}
+    with BoltConnection(leader.bolt, timeout_s=30) as connection:
+        connection.run("CREATE (:List {items: []})")
+        for _ in range(2):
+            connection.run(append, {"item": 0, "rows": []})
+        before = leader.status().applied_index
+        runs = [(RUN, append, {"item": i, "rows": rows.get(i, [])}, {}) for i in range(count)]
+        connection.send(*(message for run in runs for message in (run, (PULL, {"n": -1}))))
+        for _ in range(2 * count):
+            connection.summary([])
+        assert connection.run("MATCH (l:List) RETURN l.items").value == [0, 0, *range(count)]
+    assert leader.status().applied_index - before < count / 4

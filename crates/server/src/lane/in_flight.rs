@@ -16,7 +16,7 @@ use samyama_raft::{Applied, LogIndex, ProposeError};
 
 use super::open::Waiter;
 use crate::entry::{EntryHeader, Opening};
-use crate::limits::LANE_TICK;
+use crate::limits::{ENTRY_SPACING_MIN, LANE_TICK};
 
 pub type Outcome = Result<(LogIndex, Applied), ProposeError>;
 pub type Proposal = Pin<Box<dyn Future<Output = Outcome> + Send>>;
@@ -27,7 +27,7 @@ pub type Arrival = (u64, Outcome);
 /// An entry on its way through the log.
 pub struct Entry {
     pub header: EntryHeader,
-    pub proposed: Instant,
+    proposed: Instant,
     bytes: usize,
     pub waiters: Vec<Waiter>,
     /// The value of [`InFlight::awake`] when the entry was proposed.
@@ -59,6 +59,8 @@ pub struct InFlight {
     awake: Duration,
     /// When the last tick was.
     ticked: Instant,
+    /// The time from the proposal of the last committed entry to its outcome.
+    commit_time: Duration,
 }
 
 impl InFlight {
@@ -70,6 +72,7 @@ impl InFlight {
             bytes: 0,
             awake: Duration::ZERO,
             ticked: now,
+            commit_time: Duration::ZERO,
         }
     }
 
@@ -85,8 +88,13 @@ impl InFlight {
         self.bytes
     }
 
-    pub fn newest(&self) -> Option<&Entry> {
-        self.entries.back()
+    /// Returns when an entry that is held back is proposed at the latest, or None if nothing is in flight.
+    ///
+    /// Long commits mean distant members or busy nodes. Distant members call for more entries in flight, and busy nodes
+    /// for fewer. A distance of half a commit serves both: about three are in flight, however long commits take.
+    pub fn next_proposal_at(&self) -> Option<Instant> {
+        let spacing = (self.commit_time / 2).clamp(ENTRY_SPACING_MIN, LANE_TICK);
+        self.entries.back().map(|newest| newest.proposed + spacing)
     }
 
     pub fn newest_mut(&mut self) -> Option<&mut Entry> {
@@ -116,7 +124,11 @@ impl InFlight {
 
     /// Notes an outcome. If it is a refusal, returns the entry's opening and the jobs that waited for it,
     /// with the reason.
-    pub fn note(&mut self, (number, outcome): Arrival) -> Option<(Opening, Vec<Waiter>, ProposeError)> {
+    pub fn note(
+        &mut self,
+        (number, outcome): Arrival,
+        now: Instant,
+    ) -> Option<(Opening, Vec<Waiter>, ProposeError)> {
         let entry = self.entries.get_mut((number - self.first) as usize)?;
         match outcome {
             Err(
@@ -129,6 +141,7 @@ impl InFlight {
                 Some((entry.header.opening, std::mem::take(&mut entry.waiters), error))
             }
             outcome => {
+                self.commit_time = now.saturating_duration_since(entry.proposed);
                 entry.state = EntryState::Arrived(outcome);
                 None
             }

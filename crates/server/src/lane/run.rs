@@ -19,8 +19,8 @@ use crate::engine::{self, Failed, Ran, RunOn, Statement};
 use crate::entry::{EntryHeader, Opening};
 use crate::host::Host;
 use crate::limits::{
-    ENTRIES_IN_FLIGHT_MAX, ENTRIES_IN_FLIGHT_USUAL, ENTRY_BYTES_TARGET, ENTRY_BYTES_WORTH_IT, ENTRY_SPACING,
-    LANE_PAUSE, LANE_TICK, LANE_TURN_STATEMENTS_MAX, LEADER_WAIT, PARTS_IN_FLIGHT_MAX, RESOLVE_TIMEOUT,
+    ENTRIES_IN_FLIGHT_MAX, ENTRIES_IN_FLIGHT_USUAL, ENTRY_BYTES_TARGET, ENTRY_BYTES_WORTH_IT, LANE_PAUSE,
+    LANE_TICK, LANE_TURN_STATEMENTS_MAX, LEADER_WAIT, PARTS_IN_FLIGHT_MAX, RESOLVE_TIMEOUT,
 };
 use crate::shared::{Fate, Shared};
 
@@ -232,14 +232,14 @@ impl Lane {
 
     /// Returns the time at which a held-back entry is proposed at the latest.
     fn next_entry_at(&self) -> Instant {
-        self.in_flight.newest().map_or_else(|| self.host.now(), |newest| newest.proposed + ENTRY_SPACING)
+        self.in_flight.next_proposal_at().unwrap_or_else(|| self.host.now())
     }
 
     /// Returns true if the entry that is being filled may be proposed now.
     ///
     /// Few entries with many transactions cost less than many small ones. Two entries in flight keep the disk
     /// busy, and further statements collect in the next one meanwhile. Where commits take long for other
-    /// reasons, such as distant members, more entries are proposed, but at a distance of `ENTRY_SPACING`.
+    /// reasons, such as distant members, more entries are proposed, but at a distance ([`InFlight::next_proposal_at`]).
     fn may_propose(&self) -> bool {
         let bytes = self.core.open.as_ref().map_or(0, |open| open.head.batch_bytes());
         match self.in_flight.len() {
@@ -392,7 +392,7 @@ impl Lane {
 
     /// Handles the outcome of a proposal.
     fn arrived(&mut self, arrival: Arrival) {
-        match self.in_flight.note(arrival) {
+        match self.in_flight.note(arrival, self.host.now()) {
             None => {}
             Some((opening, waiters, ProposeError::NoRoom(why))) => {
                 self.refuse_writes(opening, waiters, &Refusal::NoRoom(why));

@@ -8,7 +8,7 @@
 //! 2. The plans by the whole text. Drivers that use parameters send the same text again and again.
 //! 3. The plans by the text without its literals (`strip.rs`), so that `{id: 1}` and `{id: 2}` share a plan.
 //!
-//! A key contains everything on which a plan depends: the text, the type class of each parameter, the type of
+//! A key contains everything on which a plan depends: the database, the text, the type class of each parameter, the type of
 //! each literal, the epoch of the graph's indexes and rough size, and the epoch of the procedures that were
 //! defined on this node. Each key is compiled only once at a time. Errors are not cached. They are made from
 //! the original text, so that their positions fit.
@@ -131,12 +131,10 @@ thread_local! {
 }
 
 /// The plans that one thread has run lately, in front of those that all threads share. Using them takes no
-/// lock, and writes no counter that another thread writes. They belong to the cache that the thread has used
-/// last, and are dropped when the thread uses another one.
+/// lock, and writes no counter that another thread writes. They may be plans of several databases, because
+/// each key contains the number of its cache.
 #[derive(Default)]
 struct Own {
-    /// The number of the cache that the thread has used last.
-    of: Option<u64>,
     /// How often the thread has looked for a plan here.
     questions: u32,
     plans: HashMap<Box<str>, Arc<Prepared>, FxBuildHasher>,
@@ -218,8 +216,8 @@ impl PlanCache {
     /// Returns the thread's own copy of a plan. If there is none yet, it is made from the shared plan.
     fn own(&self, own: &mut Own, key: &str) -> Option<Arc<Prepared>> {
         own.questions += 1;
-        if own.of != Some(self.number) || own.questions >= THREAD_PLANS_QUESTIONS {
-            *own = Own { of: Some(self.number), ..Own::default() };
+        if own.questions >= THREAD_PLANS_QUESTIONS {
+            *own = Own::default();
         }
         if let Some(prepared) = own.plans.get(key) {
             self.metrics.hits_raw.add(1);
@@ -360,7 +358,8 @@ impl PlanCache {
         let epoch = ENVIRONMENT.with_borrow_mut(|known| {
             if known.of != Some(of) {
                 let epoch = catalog::plan_epoch(graph);
-                *known = Environment { of: Some(of), epoch, text: format!("{epoch:x}.{procedures:x}") };
+                let text = format!("{:x}.{epoch:x}.{procedures:x}", self.number);
+                *known = Environment { of: Some(of), epoch, text };
             }
             key.push_str(&known.text);
             known.epoch

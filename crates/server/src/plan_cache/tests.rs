@@ -168,7 +168,7 @@ async fn a_thread_keeps_plans_of_its_own_as_long_as_they_hold() {
 
     let elsewhere = Bench::new(1 << 20);
     assert!(remembered(&elsewhere).is_none(), "another database has not seen the text");
-    assert!(remembered(&bench).is_some(), "and this one has not forgotten it");
+    assert!(Arc::ptr_eq(&first, &remembered(&bench).expect("kept")), "and the thread has kept its copy");
     bench.cache.define_procedures(Arc::from(*b"procedures"));
     assert!(remembered(&bench).is_none(), "it was made with other procedures");
 }

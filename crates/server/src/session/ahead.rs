@@ -6,8 +6,9 @@
 //!
 //! They take effect in the order in which the client has sent them, and none takes effect unless the one
 //! before it has. If a write fails, the lane refuses those behind it ([`Refusal::Behind`]). If the client is
-//! told of the failure, Bolt ignores the requests behind it, and those writes never run. Otherwise the
-//! session hands in each of them again when it is its turn.
+//! told of the failure, Bolt ignores the requests behind it, and those writes never run. The lane also
+//! refuses them if the write before them takes long, or has filled the entry. The session then hands them in
+//! again, together, when it is the turn of the first.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -75,20 +76,26 @@ impl Ahead {
 
 impl BoltSession {
     /// Hands a write to the lane, together with those behind it that can go with it. Returns the reply to the
-    /// first.
-    pub(super) async fn submit(&mut self, pending: &Pending) -> Reply {
+    /// first. `was_behind` tells that the lane has refused this write with [`Refusal::Behind`], which means that it
+    /// has refused all that were handed in behind it too.
+    pub(super) async fn submit(&mut self, pending: &Pending, was_behind: bool) -> Reply {
         let database = &pending.admitted.terms.database;
-        let cancel = self.new_cancel_flag();
-        let now = now_ns();
-        let mut statements = vec![Arc::new(self.statement_with(pending, cancel.clone(), now))];
         let mut followers = Vec::new();
-        while let Some(next) = self.ahead.announced.front()
+        if was_behind {
+            followers.extend(self.ahead.submitted.drain(..).map(|refused| refused.admitted));
+        }
+        // No statement may overtake those that still wait for their turn with a reply of the lane.
+        while self.ahead.submitted.is_empty()
+            && let Some(next) = self.ahead.announced.front()
             && let Some(admitted) = self.foresee(next, database)
         {
-            statements.push(Arc::new(self.statement_of(&admitted, cancel.clone(), now)));
             self.ahead.announced.pop_front();
             followers.push(admitted);
         }
+        let (cancel, now) = (self.new_cancel_flag(), now_ns());
+        let first = self.statement_with(pending, cancel.clone(), now);
+        let behind = followers.iter().map(|admitted| self.statement_of(admitted, cancel.clone(), now));
+        let statements = std::iter::once(first).chain(behind).map(Arc::new).collect();
         let mut replies = database.lane.run_in_order(statements);
         let own = replies.pop_front();
         for (admitted, reply) in followers.into_iter().zip(replies) {

@@ -61,18 +61,20 @@ impl BoltSession {
 
     /// Tries once to get the write done by the node that leads now.
     async fn attempt(&mut self, pending: &mut Pending) -> Result<Started, Undone<Failure>> {
+        let mut was_behind = false;
         if let Some(submitted) = pending.submitted.take() {
             let reply = submitted.await.unwrap_or(Reply::Refused(Refusal::Unknown));
             // If the lane refused it because of the statement before it, it is tried again like any other
             // write.
-            if !matches!(reply, Reply::Refused(Refusal::Behind)) {
+            was_behind = matches!(reply, Reply::Refused(Refusal::Behind));
+            if !was_behind {
                 return self.replied(pending, reply).await;
             }
         }
         match self.place_of_writes(&pending.admitted.terms.database)? {
             WritePlace::There(node) => self.relay_write(node, pending).await,
             WritePlace::Here => {
-                let reply = self.submit(pending).await;
+                let reply = self.submit(pending, was_behind).await;
                 self.replied(pending, reply).await
             }
         }
