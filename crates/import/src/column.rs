@@ -92,7 +92,7 @@ impl<'a> Column<'a> {
         self.valid.is_some_and(|bits| bits[row / 8] >> (row % 8) & 1 == 0)
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn key(&self, row: usize) -> Result<Option<Key<'a>>, String> {
         match self.cells {
             _ if self.is_null(row) => Ok(None),

@@ -10,6 +10,11 @@ use crate::text::digits;
 pub const MISSING: u32 = u32::MAX;
 pub const SEVERAL: u32 = u32::MAX - 1;
 
+/// The array for small integers may have this many places for each key. It then takes no more memory than a hash table.
+const DENSE_PLACES_PER_KEY: usize = 4;
+/// It may have this many places more, because keys often begin at a number such as 10,000.
+const DENSE_LEN_FREE: usize = 1 << 16;
+
 /// A key. The text `7` and the integer 7 are the same key, so that CSV can refer to Parquet. The text `07` is another.
 #[derive(Clone, Copy)]
 pub enum Key<'a> {
@@ -43,16 +48,25 @@ impl fmt::Display for Key<'_> {
 /// The nodes of one ID space.
 #[derive(Default)]
 pub struct Keys {
-    integers: FxHashMap<i64, u32>,
+    /// The node of each small integer, or [`MISSING`]. Keys are often consecutive numbers, and for these an array is
+    /// several times as small and as fast as a hash table.
+    dense: Vec<u32>,
+    /// The integers that were too large for `dense` when they came, and the negative ones. No key is in both.
+    sparse: FxHashMap<i64, u32>,
     texts: FxHashMap<Box<[u8]>, u32>,
+    /// The number of integers that were inserted.
+    integers: usize,
 }
 
 impl Keys {
     /// Returns the id of the node with this key, [`MISSING`] or [`SEVERAL`].
-    #[inline]
+    #[inline(always)]
     pub fn get(&self, key: Key<'_>) -> u32 {
         let found = match key {
-            Key::Integer(number) => self.integers.get(&number),
+            Key::Integer(number) => {
+                let dense = usize::try_from(number).ok().and_then(|place| self.dense.get(place));
+                dense.filter(|node| **node != MISSING).or_else(|| self.sparse.get(&number))
+            }
             Key::Text(text) => self.texts.get(text),
         };
         found.copied().unwrap_or(MISSING)
@@ -60,11 +74,40 @@ impl Keys {
 
     pub fn insert(&mut self, key: Key<'_>, node: u32) {
         let place = match key {
-            Key::Integer(number) => self.integers.entry(number).or_insert(node),
-            Key::Text(text) => self.texts.entry(text.into()).or_insert(node),
+            Key::Integer(number) => self.place_of(number),
+            Key::Text(text) => self.texts.entry(text.into()).or_insert(MISSING),
         };
-        if *place != node {
-            *place = SEVERAL;
+        *place = if *place == MISSING || *place == node { node } else { SEVERAL };
+    }
+
+    fn place_of(&mut self, number: i64) -> &mut u32 {
+        self.integers += 1;
+        let dense_len_max = DENSE_LEN_FREE + DENSE_PLACES_PER_KEY * self.integers;
+        match usize::try_from(number) {
+            Ok(place) if place < dense_len_max && !self.sparse.contains_key(&number) => {
+                self.dense.resize(self.dense.len().max(place + 1), MISSING);
+                &mut self.dense[place]
+            }
+            _ => self.sparse.entry(number).or_insert(MISSING),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_integer_is_found_and_its_repetition_noticed_wherever_it_is_kept() {
+        let (mut keys, late) = (Keys::default(), DENSE_LEN_FREE as i64 + 100);
+        let first = [3, -3, i64::MAX, late];
+        (0..).zip(first).for_each(|(node, key)| keys.insert(Key::Integer(key), node));
+        // The array grows beyond `late`, which stays in the hash table.
+        (1..200).for_each(|step| keys.insert(Key::Integer(late + step), 9));
+        assert!(keys.dense.len() > late as usize && keys.sparse.contains_key(&late));
+        assert_eq!(first.map(|key| keys.get(Key::Integer(key))), [0, 1, 2, 3]);
+        assert_eq!([4, -4, late + 200].map(|key| keys.get(Key::Integer(key))), [MISSING; 3]);
+        first.iter().for_each(|key| keys.insert(Key::Integer(*key), 7));
+        assert_eq!(first.map(|key| keys.get(Key::Integer(key))), [SEVERAL; 4]);
     }
 }

@@ -1,4 +1,7 @@
-"""Builds a seed: a whole graph in the format of a snapshot's content. One thread reads while another encodes."""
+"""Builds a seed: a whole graph in the format of a snapshot's content.
+
+One thread reads and writes the files while another encodes.
+"""
 
 from __future__ import annotations
 
@@ -56,12 +59,17 @@ def build_seed(
     encoder = _core.GraphEncoder(connect(nodes, relationships))
     reader, seed = _Reader(dialect, rejects), Seed(records)
     parts = reader.read(nodes + relationships)
+    sections = b""
+
+    def write_and_read(encoded: bytes) -> _Part | None:
+        records.write(encoded)
+        return next(parts, None)
+
     with ThreadPoolExecutor(1) as thread:
         reading = thread.submit(next, parts, None)
         while (part := reading.result()) is not None:
-            reading = thread.submit(next, parts, None)
+            reading = thread.submit(write_and_read, sections)
             sections, rejected = encoder.add(part.batch)
-            records.write(sections)
             for row, reason in rejected:
                 cells = [_cell(column[row]) for column in part.columns]
                 if not rejects.add(
@@ -75,6 +83,7 @@ def build_seed(
             progress(
                 f"{seed.nodes:,} nodes, {seed.relationships:,} relationships: {part.file.path.name}"
             )
+    records.write(sections)
     rejects.check()
     seed.start, seed.end, seed.fingerprint = encoder.finish(
         [list(names) for names in reader.tokens.values()]

@@ -70,7 +70,9 @@ impl SnapshotBuilder {
     /// Returns the sections with the records that were added since the last call.
     pub fn take_sections(&mut self) -> Vec<u8> {
         self.end_section();
-        std::mem::take(&mut self.sections)
+        // The next sections will be about as long.
+        let room = Vec::with_capacity(self.sections.len() + SECTION_BYTES);
+        std::mem::replace(&mut self.sections, room)
     }
 
     /// Returns what precedes all sections, and the graph's fingerprint. `tokens` are the labels, the relationship
