@@ -162,6 +162,7 @@ impl Core {
     /// refused and has to be handed in again.
     fn run(&mut self, mut job: Job, todo: &mut Todo) {
         let mut behind = std::mem::take(&mut job.behind);
+        let before = self.open.as_ref().filter(|_| !behind.is_empty()).map(Open::waiting);
         let mut ran = self.run_one(job, todo);
         while let Some(next) = behind.pop_front() {
             let has_room = |open: &Open| open.head.batch_bytes() < ENTRY_BYTES_TARGET;
@@ -171,6 +172,9 @@ impl Core {
                 ran = false;
                 refuse(next, Refusal::Behind);
             }
+        }
+        if let (Some(open), Some(before)) = (&mut self.open, before) {
+            open.tie_to_last_transaction(before);
         }
     }
 

@@ -26,20 +26,30 @@ pub struct Waiter {
     pub outcome: Option<Result<Ran, ExecError>>,
     /// The number of its transaction, if it has one in the log.
     pub number: Option<u64>,
-    /// The keys of that transaction.
+    /// For a job without effects: the number of a later transaction of its session, in the same entry. If that one is
+    /// applied, this job must not run again, because it would then run after it.
+    pub followed_by: Option<u64>,
+    /// The keys of its transaction.
     pub keys: Keys,
     /// The open transaction that goes back to the session.
     pub transaction: Option<Box<Transaction>>,
 }
 
+/// The lengths of the two lists of jobs that wait for the entry that is being filled.
+#[derive(Clone, Copy)]
+pub(super) struct Waiting {
+    dependents: usize,
+    waiters: usize,
+}
+
 impl Waiter {
     pub fn new(job: Job, outcome: Result<Ran, ExecError>) -> Self {
-        Self { job, outcome: Some(outcome), number: None, keys: Keys::default(), transaction: None }
+        Self { outcome: Some(outcome), ..Self::again(job) }
     }
 
     /// Makes a job wait until another transaction with its key is applied.
     fn again(job: Job) -> Self {
-        Self { job, outcome: None, number: None, keys: Keys::default(), transaction: None }
+        Self { job, outcome: None, number: None, followed_by: None, keys: Keys::default(), transaction: None }
     }
 
     /// Takes back a job of which nothing has taken effect. Returns the job, to run it again, if no result of
@@ -158,6 +168,21 @@ impl Open {
         if self.head.batch_is_empty() { self.dependents.push(waiter) } else { self.waiters.push(waiter) }
     }
 
+    /// Returns how many jobs wait, for [`Open::tie_to_last_transaction`].
+    pub(super) fn waiting(&self) -> Waiting {
+        Waiting { dependents: self.dependents.len(), waiters: self.waiters.len() }
+    }
+
+    /// The jobs that have run since `before` are writes of one session, in their order. Lets those without effects share the
+    /// fate of the last transaction behind them.
+    pub(super) fn tie_to_last_transaction(&mut self, before: Waiting) {
+        let own = &self.waiters[before.waiters..];
+        let Some(last) = own.iter().rposition(|waiter| waiter.number.is_some()) else { return };
+        let (number, count) = (own[last].number, last + self.dependents.len() - before.dependents);
+        self.waiters.splice(before.waiters..before.waiters, self.dependents.drain(before.dependents..));
+        self.waiters[before.waiters..][..count].iter_mut().for_each(|waiter| waiter.followed_by = number);
+    }
+
     /// Returns the job if it may take effect with these keys. Otherwise the job is answered, is refused, or
     /// has to wait. The error is true if it was answered.
     pub(super) fn admit(&mut self, job: Job, keys: &Keys, shared: &Shared) -> Result<Job, bool> {
@@ -216,7 +241,7 @@ impl Open {
             keys = keyed.keys;
         }
         let (outcome, number) = (Some(Ok(ran)), Some(number));
-        self.waiters.push(Waiter { job, outcome, number, keys, transaction: None });
+        self.waiters.push(Waiter { job, outcome, number, followed_by: None, keys, transaction: None });
     }
 
     /// Puts new tokens on the head, as a transaction of their own.

@@ -511,7 +511,7 @@ impl Lane {
         let (shared, sender) = (Arc::clone(&self.shared), self.pool.clone());
         self.host.spawn(Box::pin(async move {
             for waiter in waiters {
-                let fate = match waiter.number {
+                let fate = match waiter.number.or(waiter.followed_by) {
                     Some(number) => shared.resolve(opening, number, timeout).await,
                     None => Fate::Never,
                 };

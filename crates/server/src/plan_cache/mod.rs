@@ -8,10 +8,10 @@
 //! 2. The plans by the whole text. Drivers that use parameters send the same text again and again.
 //! 3. The plans by the text without its literals (`strip.rs`), so that `{id: 1}` and `{id: 2}` share a plan.
 //!
-//! A key contains everything on which a plan depends: the database, the text, the type class of each parameter, the type of
-//! each literal, the epoch of the graph's indexes and rough size, and the epoch of the procedures that were
-//! defined on this node. Each key is compiled only once at a time. Errors are not cached. They are made from
-//! the original text, so that their positions fit.
+//! A key contains everything on which a plan depends: the database, the text, the type class of each
+//! parameter, the type of each literal, the epoch of the graph's indexes and rough size, and the epoch of the
+//! procedures that were defined on this node. Each key is compiled only once at a time. Errors are not cached.
+//! They are made from the original text, so that their positions fit.
 
 mod generations;
 mod notifications;

@@ -17,6 +17,7 @@ use samyama_bolt::{Announced, Failure};
 use samyama_exec::{PlanKind, PlanMode};
 use samyama_graph::Map;
 use tokio::sync::oneshot;
+use tokio::sync::oneshot::error::TryRecvError;
 
 use super::admit::{Admitted, admit};
 use super::databases::SessionDatabase;
@@ -76,12 +77,13 @@ impl Ahead {
 
 impl BoltSession {
     /// Hands a write to the lane, together with those behind it that can go with it. Returns the reply to the
-    /// first. `was_behind` tells that the lane has refused this write with [`Refusal::Behind`], which means that it
-    /// has refused all that were handed in behind it too.
-    pub(super) async fn submit(&mut self, pending: &Pending, was_behind: bool) -> Reply {
+    /// first.
+    pub(super) async fn submit(&mut self, pending: &Pending) -> Reply {
         let database = &pending.admitted.terms.database;
         let mut followers = Vec::new();
-        if was_behind {
+        // If this is another attempt, writes behind it were in the lane before. After an unknown outcome some of
+        // them may be committed, so only the lane's word on each of them allows to hand them in again.
+        if self.ahead.submitted.iter_mut().all(|submitted| is_refused_as_behind(&mut submitted.reply)) {
             followers.extend(self.ahead.submitted.drain(..).map(|refused| refused.admitted));
         }
         // No statement may overtake those that still wait for their turn with a reply of the lane.
@@ -131,6 +133,20 @@ impl BoltSession {
     }
 }
 
+/// Returns whether the reply has come and is [`Refusal::Behind`]. The reply can still be awaited afterwards.
+fn is_refused_as_behind(receiver: &mut oneshot::Receiver<Reply>) -> bool {
+    let reply = match receiver.try_recv() {
+        Ok(reply) => reply,
+        Err(TryRecvError::Empty) => return false,
+        Err(TryRecvError::Closed) => Reply::Refused(Refusal::Unknown),
+    };
+    let is_behind = matches!(reply, Reply::Refused(Refusal::Behind));
+    let (sender, again) = oneshot::channel();
+    drop(sender.send(reply));
+    *receiver = again;
+    is_behind
+}
+
 /// Adds to a failure that it also concerns the next `behind` statements, which are in the lane already.
 ///
 /// That is only so if the outcome of the failed statement is unknown. Then those behind it may have been
@@ -142,4 +158,23 @@ pub(super) fn with_those_behind(mut failure: Failure, refusal: &Refusal, behind:
             .push_str(&format!(" The same holds for the next {behind} statements on this connection."));
     }
     failure
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_write_that_certainly_has_not_run_is_handed_in_again_and_its_reply_is_kept() {
+        for (sent, expected) in
+            [(Some(Refusal::Behind), true), (Some(Refusal::Unknown), false), (None, false)]
+        {
+            let (sender, mut receiver) = oneshot::channel();
+            assert!(!is_refused_as_behind(&mut receiver), "the lane may still commit it");
+            drop(sent.clone().map(|refusal| sender.send(Reply::Refused(refusal))));
+            assert_eq!(is_refused_as_behind(&mut receiver), expected);
+            let kept = sent.unwrap_or(Refusal::Unknown);
+            assert!(matches!(receiver.try_recv(), Ok(Reply::Refused(refusal)) if refusal == kept));
+        }
+    }
 }

@@ -61,20 +61,18 @@ impl BoltSession {
 
     /// Tries once to get the write done by the node that leads now.
     async fn attempt(&mut self, pending: &mut Pending) -> Result<Started, Undone<Failure>> {
-        let mut was_behind = false;
         if let Some(submitted) = pending.submitted.take() {
             let reply = submitted.await.unwrap_or(Reply::Refused(Refusal::Unknown));
             // If the lane refused it because of the statement before it, it is tried again like any other
             // write.
-            was_behind = matches!(reply, Reply::Refused(Refusal::Behind));
-            if !was_behind {
+            if !matches!(reply, Reply::Refused(Refusal::Behind)) {
                 return self.replied(pending, reply).await;
             }
         }
         match self.place_of_writes(&pending.admitted.terms.database)? {
             WritePlace::There(node) => self.relay_write(node, pending).await,
             WritePlace::Here => {
-                let reply = self.submit(pending, was_behind).await;
+                let reply = self.submit(pending).await;
                 self.replied(pending, reply).await
             }
         }

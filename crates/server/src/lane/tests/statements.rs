@@ -142,6 +142,26 @@ async fn what_stood_behind_is_never_run_again_by_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_write_without_effects_does_not_run_again_after_those_behind_it() {
+    let bench = Arc::new(Bench::new(1).await);
+    bench.next(&[Fortune::Lose]);
+    // It has an effect only if it runs after the increments.
+    let late = || {
+        statement(|draft: &mut Draft| match integer(draft, NodeId(0)) {
+            2 => increment(0)(draft),
+            _ => done(draft, ReadSet::default(), Vec::new()),
+        })
+    };
+    let receivers =
+        bench.lane.run_in_order(vec![late(), statement(increment(0)), late(), statement(increment(0))]);
+    bench.until("the proposal to be lost", |log| log.lost.len() == 1).await;
+    bench.elect(2, Some(true));
+    assert_eq!(outcomes(receivers).await, [Ok(true), Ok(true), Ok(true), Ok(true)]);
+    assert_eq!(bench.counter(0), 2);
+    bench.check_replica();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn an_unknown_outcome_is_found_out() {
     for committed in [true, false] {
         let bench = Arc::new(Bench::new(1).await);
