@@ -242,7 +242,7 @@ def test_secondaries_serve_reads_and_no_write_waits_for_them() -> None:
 def test_the_benchmark_of_databases_prints_all_figures() -> None:
     options = ["--count", "3", "--seconds", "0.5", "--rounds", "1"]
     done = CliRunner().invoke(bench.command, ["databases", *options], catch_exceptions=False)
-    assert done.output.count("ratio") == 3
+    assert done.output.count("ratio") == 4
     assert "kill -9 of the node that leads 1:" in done.output
 
 
