@@ -438,7 +438,10 @@ impl<T: Runtime> Member<T> {
         self.inner.watched.is_stopping.store(true, Ordering::Release);
         self.inner.leases.own.close();
         self.inner.beats.remove(self.inner.group);
-        if let Err(error) = self.inner.raft.shutdown().await {
+        // If openraft's `shutdown` is dropped while it waits, all later calls of openraft panic. As a task of its own it
+        // goes on when the caller gives up.
+        let raft = self.inner.raft.clone();
+        if let Err(error) = T::Rt::spawn(async move { raft.shutdown().await }).await.and_then(|ended| ended) {
             tracing::warn!("consensus did not end cleanly: {error}");
         }
         for task in self.inner.tasks.lock().drain(..) {
