@@ -19,7 +19,8 @@ def test_neovis_draws_a_graph(nodes: int) -> None:
     with Cluster(nodes) as cluster:
         done = command((cluster.followers() or cluster.nodes)[0].bolt)
     assert done.returncode == 0, done.stdout + done.stderr
-    drawn = json.loads(done.stdout.splitlines()[-1])
+    # The messages of the browser's console can come before or after the result.
+    drawn = json.loads([line for line in done.stdout.splitlines() if line.startswith("{")][-1])
     assert drawn == {"nodes": ["a", "b"], "relationships": 1}
 
 
