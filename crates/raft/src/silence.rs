@@ -58,7 +58,7 @@ impl Silence {
         self.nodes.lock().values().filter(|heard| !heard.has_timed_out).map(|heard| heard.at).min()
     }
 
-    /// Takes a time during which this node did not run out of every silence.
+    /// Shortens every silence by `stall`, a time during which this node did not run.
     fn discount(&self, stall: Duration, now: Instant) {
         self.nodes.lock().values_mut().for_each(|heard| heard.at = now.min(heard.at + stall));
     }
@@ -127,8 +127,9 @@ impl<T: Runtime> Inner<T> {
     /// Returns as soon as a majority has agreed, because further nodes may be silent too.
     async fn would_be_elected(&self, leader: MemberId) -> bool {
         // While the members change there are two sets of voters, and each needs its majority.
-        let sets = metrics(self).membership_config.get_joint_config().clone();
-        let voters: BTreeSet<MemberId> = sets.iter().flatten().copied().collect();
+        let members = metrics(self).membership_config;
+        let sets = members.get_joint_config();
+        let voters: BTreeSet<MemberId> = members.voter_ids().collect();
         if !voters.contains(&self.id) {
             return false;
         }

@@ -113,6 +113,13 @@ async fn move_leader(cluster: &Cluster, group: GroupId, to: MemberId) {
     }
 }
 
+/// Makes one node the leader of all groups, and returns the groups.
+async fn lead_all_from(cluster: &Cluster, node: MemberId) -> Vec<GroupId> {
+    let groups = [others(cluster), vec![CHECKED]].concat();
+    join_all(groups.iter().map(|group| move_leader(cluster, *group, node))).await;
+    groups
+}
+
 async fn change(cluster: &Cluster, group: GroupId, step: Change) {
     insist(cluster, group, move |member| member.change_members(step)).await;
 }
@@ -135,9 +142,8 @@ fn groups_lose_their_leaders_one_by_one_and_together() {
 #[test]
 fn a_node_that_leads_forty_groups_dies() {
     tell(2, &setup(3, 38), |cluster| async move {
-        let groups = [others(&cluster), vec![CHECKED]].concat();
+        let groups = lead_all_from(&cluster, 1).await;
         assert_eq!(groups.len(), 40);
-        join_all(groups.iter().map(|group| move_leader(&cluster, *group, 1))).await;
         sleep(Duration::from_millis(200)).await;
         cluster.crash(1, End::PowerLost);
         let died = now();
@@ -151,8 +157,7 @@ fn a_node_that_leads_forty_groups_dies() {
 fn a_silent_leader_is_replaced_after_150_to_300_ms() {
     for nodes in [3, 5] {
         tell(4, &setup(nodes, 1), |cluster| async move {
-            let groups = [others(&cluster), vec![CHECKED]].concat();
-            join_all(groups.iter().map(|group| move_leader(&cluster, *group, 1))).await;
+            let groups = lead_all_from(&cluster, 1).await;
             sleep(Duration::from_secs(2)).await;
             cluster.ids()[1..].iter().for_each(|other| cluster.network.block(1, *other));
             let began = now();
@@ -175,8 +180,7 @@ fn a_silent_leader_is_replaced_after_150_to_300_ms() {
 #[test]
 fn a_follower_that_alone_does_not_hear_the_leader_deposes_nobody() {
     tell(3, &setup(3, 1), |cluster| async move {
-        let groups = [others(&cluster), vec![CHECKED]].concat();
-        join_all(groups.iter().map(|group| move_leader(&cluster, *group, 1))).await;
+        let groups = lead_all_from(&cluster, 1).await;
         sleep(Duration::from_secs(2)).await;
         let terms = || -> Vec<_> {
             groups.iter().map(|group| member(&cluster.running(3).unwrap(), *group).status().term).collect()

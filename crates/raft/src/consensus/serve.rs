@@ -110,7 +110,7 @@ impl<T: Runtime> Server<T> {
             Request::Room => Ok(Answer::Room { has_room: self.log.shortage().is_none() }),
             // `Member::answerer` has handled it, because only the task for membership changes may do this.
             Request::Moved { .. } => Err("an address is not recorded here".into()),
-            // `Member::answerer` has handled these, because they are about all groups.
+            // `Member::answerer` has handled these, because they need what the node knows for all its groups.
             Request::Beat { .. } | Request::Led | Request::Lateness | Request::Silence { .. } => {
                 Err("only one group is asked here".into())
             }

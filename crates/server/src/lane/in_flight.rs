@@ -91,7 +91,8 @@ impl InFlight {
     /// Returns when an entry that is held back is proposed at the latest, or None if nothing is in flight.
     ///
     /// Long commits mean distant members or busy nodes. Distant members call for more entries in flight, and busy nodes
-    /// for fewer. A distance of half a commit serves both: about three are in flight, however long commits take.
+    /// for fewer. A distance of half a commit serves both: about three are in flight, as long as a commit takes at
+    /// most two ticks of the lane.
     pub fn next_proposal_at(&self) -> Option<Instant> {
         let spacing = (self.commit_time / 2).clamp(ENTRY_SPACING_MIN, LANE_TICK);
         self.entries.back().map(|newest| newest.proposed + spacing)
