@@ -98,16 +98,20 @@ class IsolationBench:
         limits = Limits(query_timeout_ms=TIMEOUT_MS)
         self.database = samyama.open(settings=Settings(limits=limits, log=Log(level="error")))
         for statement in self.schema:
-            self.database.execute(statement).consume()
+            self._set_up(statement)
+
+    def _set_up(self, statement: str) -> None:
+        """Run a statement without the time limit, which is meant for random queries."""
+        self.database.execute(samyama.Query(statement, timeout=0)).consume()
 
     def close(self) -> None:
         self.database.close()
 
     def load(self, graph: GraphSpec) -> bool:
         """False: the constraints do not allow it."""
-        self.database.execute("MATCH (n) DETACH DELETE n").consume()
+        self._set_up("MATCH (n) DETACH DELETE n")
         try:
-            self.database.execute(graph.create()).consume()
+            self._set_up(graph.create())
         except SamyamaError:
             return False
         return True

@@ -154,15 +154,19 @@ class Engine:
     def close(self) -> None:
         self.database.close()
 
+    def _set_up(self, statement: str) -> samyama.Result:
+        """Run a statement without the time limit, which is meant for random queries."""
+        return self.database.execute(samyama.Query(statement, timeout=0))
+
     def load(self, spec: GraphSpec) -> None:
-        self.database.execute("MATCH (n) DETACH DELETE n").consume()
-        record = self.database.execute(spec.create(ids=True)).single()
+        self._set_up("MATCH (n) DETACH DELETE n").consume()
+        record = self._set_up(spec.create(ids=True)).single()
         self.numbers = _numbers(record.data())
 
     def number_by_id(self) -> None:
         """Entities are known by their place in the order in which they were made."""
-        nodes = [record[0].id for record in self.database.execute(_ALL_NODES)]
-        relationships = [record[0].id for record in self.database.execute(_ALL_RELATIONSHIPS)]
+        nodes = [record[0].id for record in self._set_up(_ALL_NODES)]
+        relationships = [record[0].id for record in self._set_up(_ALL_RELATIONSHIPS)]
         self.numbers = {
             "node": {id: at for at, id in enumerate(sorted(nodes))},
             "relationship": {id: at for at, id in enumerate(sorted(relationships))},
@@ -182,16 +186,16 @@ class Engine:
         """Make a role with these GRANT and DENY statements, and a user of the same name who has it."""
         if name not in self._users:
             # Hashing the password takes longer than everything else here.
-            self.database.execute(user_statement(name)).consume()
+            self._set_up(user_statement(name)).consume()
             self._users.add(name)
         for statement in role_statements(name, privileges):
-            self.database.execute(statement).consume()
+            self._set_up(statement).consume()
 
     def prepare(self, statements: Sequence[str]) -> None:
         """Run these statements unless this engine has run them before."""
         for statement in statements:
             if statement not in self._prepared:
-                self.database.execute(statement).consume()
+                self._set_up(statement).consume()
                 self._prepared.add(statement)
 
     def try_write(self, text: str, parameters: Mapping[str, Any] | None = None) -> Answer:

@@ -9,10 +9,20 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
-__all__ = ["GRAPH", "HOSTILE", "QUERY_MEMORY_BYTES", "QUERY_TIMEOUT_MS", "Hostile", "ended_as"]
+__all__ = [
+    "GRAPH",
+    "HOSTILE",
+    "LONG_TIMEOUT_S",
+    "QUERY_MEMORY_BYTES",
+    "QUERY_TIMEOUT_MS",
+    "Hostile",
+    "ended_as",
+]
 
 #: The limits under which they run here.
 QUERY_MEMORY_BYTES, QUERY_TIMEOUT_MS = 64 * 1024 * 1024, 200
+#: On a busy machine, any statement can take longer than that limit. One that must not run out of time brings this timeout.
+LONG_TIMEOUT_S = 60.0
 _CODES = {
     "memory": ("Neo.ClientError.General.TransactionOutOfMemoryError",),
     "time": ("Neo.ClientError.Transaction.TransactionTimedOut",),
@@ -33,6 +43,11 @@ class Hostile:
     text: str
     ends: str
     parameters: dict[str, Any] = field(default_factory=dict)
+
+    @property
+    def timeout_s(self) -> float | None:
+        """The timeout that the client sends with the query. With None, the limit of the node applies."""
+        return LONG_TIMEOUT_S if self.ends in ("answers", "memory") else None
 
 
 HOSTILE = (

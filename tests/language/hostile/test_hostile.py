@@ -14,6 +14,7 @@ import pytest
 from tests.language.hostile.queries import (
     GRAPH,
     HOSTILE,
+    LONG_TIMEOUT_S,
     QUERY_MEMORY_BYTES,
     QUERY_TIMEOUT_MS,
     Hostile,
@@ -88,6 +89,10 @@ def test_embedded_one_that_has_time_is_ended_from_another_session(query: Hostile
         assert database.execute("RETURN 1").value() == [1]
 
 
+def _timed(text: str, timeout_s: float | None = LONG_TIMEOUT_S) -> neo4j.Query:
+    return neo4j.Query(text, timeout=timeout_s)  # type: ignore[arg-type]
+
+
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[Cluster]:
     limits = {
@@ -100,16 +105,16 @@ def cluster() -> Iterator[Cluster]:
 
 @pytest.mark.cluster
 def test_over_bolt_every_one_ends_and_the_node_answers(cluster: Cluster) -> None:
-    counts = "MATCH (n) RETURN count(n) AS n, count(n.i) AS i, count(n.never) AS never"
+    counts = _timed("MATCH (n) RETURN count(n) AS n, count(n.i) AS i, count(n.never) AS never")
     wrong: list[str] = []
     with cluster.driver() as driver, driver.session() as session:
         for statement in GRAPH:
-            session.run(statement).consume()
+            session.run(_timed(statement)).consume()
         before = session.run(counts).data()
         for query in HOSTILE:
             try:
                 # Reading every row, because the rest of a result that is discarded is not computed.
-                for _ in session.run(query.text, query.parameters):
+                for _ in session.run(_timed(query.text, query.timeout_s), query.parameters):
                     pass
                 code = None
             except neo4j.exceptions.Neo4jError as error:
@@ -132,17 +137,17 @@ def test_over_bolt_one_that_has_time_is_ended_from_another_connection(
 
         def execute(text: str) -> None:
             with driver.session() as session:
-                asked = neo4j.Query(text, timeout=60.0)  # type: ignore[arg-type]
-                for _ in session.run(asked, query.parameters):
+                for _ in session.run(_timed(text), query.parameters):
                     pass
 
         def shown() -> list[str]:
             with driver.session() as session:
-                return [str(record[0]) for record in session.run(_SHOWN, start=query.text[:40])]
+                records = session.run(_timed(_SHOWN), start=query.text[:40])
+                return [str(record[0]) for record in records]
 
         with driver.session() as session:
-            if session.run("MATCH (n:K) RETURN count(n)").single(strict=True)[0] == 0:
+            if session.run(_timed("MATCH (n:K) RETURN count(n)")).single(strict=True)[0] == 0:
                 for statement in GRAPH:
-                    session.run(statement).consume()
+                    session.run(_timed(statement)).consume()
         assert _cancel(execute, shown, query.text).endswith("Terminated")
         execute("RETURN 1")

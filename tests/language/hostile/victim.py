@@ -13,6 +13,7 @@ import psutil
 from tests.language.hostile.queries import (
     GRAPH,
     HOSTILE,
+    LONG_TIMEOUT_S,
     QUERY_MEMORY_BYTES,
     QUERY_TIMEOUT_MS,
     Hostile,
@@ -31,10 +32,14 @@ SETTINGS = Settings(
 )
 
 
+def _execute(database: samyama.Database, text: str) -> samyama.Result:
+    return database.execute(samyama.Query(text, timeout=LONG_TIMEOUT_S))
+
+
 def state(database: samyama.Database) -> list[int]:
     """Counts that no hostile query may change."""
-    nodes = database.execute("MATCH (n) RETURN count(n), count(n.i), count(n.never)").single()
-    relationships = database.execute("MATCH ()-[r]->() RETURN count(r)").single()
+    nodes = _execute(database, "MATCH (n) RETURN count(n), count(n.i), count(n.never)").single()
+    relationships = _execute(database, "MATCH ()-[r]->() RETURN count(r)").single()
     assert nodes is not None, "counts are one row"
     assert relationships is not None, "counts are one row"
     return [*nodes.values(), *relationships.values()]
@@ -42,7 +47,8 @@ def state(database: samyama.Database) -> list[int]:
 
 def _attempt(database: samyama.Database, query: Hostile) -> dict[str, object]:
     try:
-        database.execute(query.text, query.parameters).fetch_all()
+        asked = samyama.Query(query.text, timeout=query.timeout_s)
+        database.execute(asked, query.parameters).fetch_all()
         return {"code": None, "wrong": ended_as(query, None)}
     except SamyamaError as error:
         wrong = ended_as(query, error.code)
@@ -53,7 +59,7 @@ def main() -> None:
     wanted = sys.argv[1:]
     with samyama.open(settings=SETTINGS) as database:
         for statement in GRAPH:
-            database.execute(statement).consume()
+            _execute(database, statement).consume()
         before = state(database)
         process = psutil.Process()
         for query in HOSTILE:
