@@ -120,6 +120,18 @@ impl Database {
         self.read_point_within(self.read_timeout).await
     }
 
+    /// Waits until this node has applied everything that was acknowledged before this call, for example the creation of
+    /// a user on another node. Returns false if that could not be found out in time, or if nothing can be new.
+    pub async fn catch_up(&self, timeout: Duration) -> bool {
+        if self.read_point_now().is_some() {
+            return false;
+        }
+        match tokio::time::timeout(timeout, self.read_point()).await {
+            Ok(Ok(point)) => self.shared.wait_for(point, timeout).await,
+            _ => false,
+        }
+    }
+
     /// Like [`Database::read_point`], but with another time limit.
     pub async fn read_point_within(&self, timeout: Duration) -> Result<LogIndex, ReadError> {
         if let Some(point) = self.read_point_now() {

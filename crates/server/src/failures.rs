@@ -41,6 +41,8 @@ pub const STALE_KEY: &str = "Neo.ClientError.Cluster.KeyOutdated";
 
 /// The code for what the user has no privilege for.
 pub const FORBIDDEN: &str = "Neo.ClientError.Security.Forbidden";
+/// The code for a user who has to choose a new password first.
+pub const CREDENTIALS_EXPIRED: &str = "Neo.ClientError.Security.CredentialsExpired";
 pub const FORBIDDEN_STATUS: &str = "42NFF";
 /// The code for a client that has not logged on, or not with the right password.
 pub const UNAUTHORIZED: &str = "Neo.ClientError.Security.Unauthorized";
@@ -491,7 +493,7 @@ pub fn cannot_impersonate(name: &str) -> Failure {
 /// Returns the failure for a user who has to choose a new password before anything else.
 pub fn credentials_expired() -> Failure {
     failure(
-        "Neo.ClientError.Security.CredentialsExpired",
+        CREDENTIALS_EXPIRED,
         FORBIDDEN_STATUS,
         "The password has to be changed first: ALTER CURRENT USER SET PASSWORD FROM 'old' TO 'new'.",
     )

@@ -26,11 +26,12 @@ WHO = "SHOW CURRENT USER YIELD user RETURN user"
 PREFIX = "Neo.ClientError.Security."
 
 
-def with_authentication(size: int, directory: Path) -> Cluster:
+def with_authentication(size: int, directory: Path, *, links: bool = False) -> Cluster:
     """Make a cluster in which clients have to log on. It is not started yet."""
     log = {"slow_query_ms": 1, "slow_query_parameters": True}
     audit = {"authentication": "on", "audit_file": "audit.jsonl"}
-    cluster = Cluster(size, settings={"security": audit, "log": log}, directory=directory)
+    settings = {"security": audit, "log": log}
+    cluster = Cluster(size, settings=settings, directory=directory, links=links)
     for node in cluster:
         node.environment["SAMYAMA_INITIAL_PASSWORD"] = PASSWORD
     return cluster
@@ -214,6 +215,38 @@ def test_three_nodes_have_the_same_users(tmp_path: Path, monkeypatch: pytest.Mon
             BoltConnection(first.bolt, auth={"scheme": "samyama-relayed", "principal": "neo4j"})
         users = {node.id: ask(node, "SHOW USERS YIELD user RETURN user") for node in cluster}
         assert set(map(tuple, users.values())) == {("ada", "neo4j")}
+
+
+def test_a_node_that_is_behind_does_not_refuse_what_was_just_allowed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)
+    with with_authentication(3, tmp_path, links=True) as cluster:
+        leader, late = cluster.leader(), cluster.followers()[0]
+        ask(leader, "CREATE USER ada SET PASSWORD 'from the admin'")
+        with (
+            driver(late, ("ada", "from the admin")) as as_ada,
+            driver(late) as as_admin,
+            driver(leader) as changes,
+        ):
+            for own in (as_ada, as_admin):
+                own.verify_connectivity()
+            cluster.links.delay(leader.id, late.id, 80)
+
+            changes.execute_query("ALTER USER ada SET PASSWORD CHANGE NOT REQUIRED")
+            with as_ada.session() as session:
+                assert session.run("RETURN 1").value() == [1]
+
+            changes.execute_query("GRANT ROLE admin TO ada")
+            with as_ada.session() as session:
+                assert session.run("SHOW USERS YIELD user").value() == ["ada", "neo4j"]
+
+            changes.execute_query("CREATE USER bob SET PASSWORD 'never used'")
+            with (
+                as_admin.session(impersonated_user="bob") as session,
+                session.begin_transaction() as transaction,
+            ):
+                assert transaction.run(WHO).value() == ["bob"]
 
 
 def test_a_drawn_password_is_printed_once_and_has_to_be_changed(tmp_path: Path) -> None:

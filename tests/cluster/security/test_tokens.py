@@ -288,8 +288,6 @@ def test_roles_of_a_token_hold_on_every_node(
         ask(follower, "CREATE USER ada SET PASSWORD 'on one node' CHANGE NOT REQUIRED", admin)
         (created,) = [event for event in audit(leader) if "CREATE USER ada" in event["what"]]
         assert (created["event"], created["user"]) == ("accounts_changed", "olga")
-        # A follower knows the new user only after it has applied the entry.
-        cluster.wait_equal()
         with (
             neo4j.GraphDatabase.driver(follower.bolt_uri, auth=admin) as own,
             own.session(impersonated_user="ada") as session,

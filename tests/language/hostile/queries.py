@@ -21,7 +21,7 @@ __all__ = [
 
 #: The limits under which they run here.
 QUERY_MEMORY_BYTES, QUERY_TIMEOUT_MS = 64 * 1024 * 1024, 200
-#: On a busy machine, any statement can take longer than that limit. One that must not run out of time brings this timeout.
+#: On a busy machine, any statement can exceed that time. One that must not run out of time brings this timeout.
 LONG_TIMEOUT_S = 60.0
 _CODES = {
     "memory": ("Neo.ClientError.General.TransactionOutOfMemoryError",),

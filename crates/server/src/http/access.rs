@@ -21,7 +21,7 @@ use samyama_raft::Standing;
 
 use super::{Pages, console, text};
 use crate::principal::Principal;
-use crate::security::{Client, Identity, Place};
+use crate::security::{Client, Identity, NEWS_TIMEOUT, Place};
 use crate::web_pages::is_own_name;
 
 /// The pages that need no user. The files of the console need none either, because its users log on over Bolt.
@@ -77,8 +77,12 @@ impl Asked {
         let logged_on = security.log_on(home, &auth, client).await;
         let principal = logged_on.map_err(|failure| log_on(&failure.message))?.principal;
         let name = principal.name().to_owned();
-        self.check_privilege(pages, principal)
-            .map_err(|why| text(StatusCode::FORBIDDEN, format!("{why}\n")))?;
+        let mut checked = self.check_privilege(pages, principal.clone());
+        // The user may have got the privilege on another node a moment ago.
+        if checked.is_err() && home.catch_up(NEWS_TIMEOUT).await {
+            checked = self.check_privilege(pages, principal);
+        }
+        checked.map_err(|why| text(StatusCode::FORBIDDEN, format!("{why}\n")))?;
         Ok(name)
     }
 

@@ -30,7 +30,7 @@ pub const RELAYED_EXTERNAL: &str = "samyama-relayed-external";
 const PEER_PROTOCOL_WITH_ACCOUNTS: u16 = 3;
 
 /// How long a node that does not know a password asks the other members whether the user was changed.
-const NEWS_TIMEOUT: Duration = Duration::from_millis(500);
+pub const NEWS_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// How long a client that logs on waits for the first user to be created.
 const FIRST_USER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -195,7 +195,7 @@ impl Security {
             database.shared.with_published(|published| user.all_roles(published.view.accounts()).is_some())
         };
         // The user may have got a role on another node a moment ago.
-        let is_welcome = may_log_on() || (has_news(database).await && may_log_on());
+        let is_welcome = may_log_on() || (database.catch_up(NEWS_TIMEOUT).await && may_log_on());
         if !is_welcome {
             let why =
                 "the user is suspended, or has no role: neither in the database, nor by oidc.group_roles";
@@ -253,7 +253,7 @@ impl Security {
             return Err(failures::too_many_attempts());
         }
         let mut fits = self.passwords.fits(password, stored.as_ref()).await;
-        if !fits && has_news(database).await {
+        if !fits && database.catch_up(NEWS_TIMEOUT).await {
             let newer = stored_hash(database, name);
             if newer != stored {
                 fits = self.passwords.fits(password, newer.as_ref()).await;
@@ -296,18 +296,6 @@ fn stored_hash(database: &Database, name: &str) -> Option<Arc<str>> {
         let user = published.view.accounts().user(name)?;
         user.password.clone().filter(|_| !user.is_suspended)
     })
-}
-
-/// Waits until this node has applied everything that was acknowledged before this call, for example the creation of
-/// a user on another node. Returns false if that could not be found out in time, or if nothing can be new.
-async fn has_news(database: &Database) -> bool {
-    if database.read_point_now().is_some() {
-        return false;
-    }
-    match tokio::time::timeout(NEWS_TIMEOUT, database.read_point()).await {
-        Ok(Ok(point)) => database.shared.wait_for(point, NEWS_TIMEOUT).await,
-        _ => false,
-    }
 }
 
 /// Returns whether only programs on this machine can reach an address such as `127.0.0.1:7687`. An empty address

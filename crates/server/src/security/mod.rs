@@ -37,6 +37,6 @@ pub use self::audit::{Audit, Event};
 pub use self::authority::{Acting, Authority};
 pub use self::first_user::{FirstUser, ensure_first_user};
 pub use self::identity::{Clearance, Identity, Place, may_access};
-pub use self::logon::{Client, LoggedOn, RELAYED, RELAYED_EXTERNAL, Security};
+pub use self::logon::{Client, LoggedOn, NEWS_TIMEOUT, RELAYED, RELAYED_EXTERNAL, Security};
 pub use self::passwords::{HashingFailed, Passwords};
 pub use self::strangers::Strangers;

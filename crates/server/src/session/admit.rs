@@ -1,7 +1,7 @@
 //! Decides whether a statement may run.
 //!
-//! [`admit`] is the only way to get an [`Admitted`] statement, and nothing else can be run, relayed or handed
-//! to the lane. So whatever has to hold for every statement is checked here and nowhere else.
+//! Only this module can make an [`Admitted`] statement, and nothing else can be run, relayed or handed to the
+//! lane. So whatever has to hold for every statement is checked here and nowhere else.
 
 use std::sync::Arc;
 
@@ -10,6 +10,7 @@ use samyama_exec::plan::{CURRENT_PASSWORD, Operator};
 use samyama_exec::{Parameters, Plan, PlanKind, PlanMode};
 use samyama_graph::Map;
 
+use super::BoltSession;
 use super::options::Terms;
 use crate::failures;
 use crate::plan_cache::Prepared;
@@ -41,14 +42,54 @@ pub fn clearance(process: &Process, identity: &Identity, terms: &Terms) -> Resul
     })
 }
 
-/// Checks that a statement has all its parameters, and that its transaction and its user may run it.
-pub fn admit(
+impl BoltSession {
+    /// Runs a check of what the user may do. This node may not have applied a change yet that allows it, such as a
+    /// GRANT or a new password. So after a refusal it catches up with the leader, and checks once more.
+    pub(super) async fn authorize<T>(&self, check: impl Fn() -> Result<T, Failure>) -> Result<T, Failure> {
+        match check() {
+            Err(refusal)
+                if [failures::FORBIDDEN, failures::CREDENTIALS_EXPIRED].contains(&&*refusal.code) =>
+            {
+                let catching_up = Box::pin(self.process.home().catch_up(self.process.settings.read_timeout));
+                if self.interrupt.guard(catching_up).await? { check() } else { Err(refusal) }
+            }
+            checked => checked,
+        }
+    }
+
+    /// Admits a statement that passes [`check`].
+    pub(super) async fn admit(
+        &self,
+        prepared: Arc<Prepared>,
+        (query, parameters): (Arc<str>, Arc<Map>),
+        terms: Arc<Terms>,
+    ) -> Result<Admitted, Failure> {
+        let checked = self.authorize(|| check(&prepared, &parameters, &terms, &self.identity, &self.process));
+        let authority = checked.await?;
+        Ok(Admitted { prepared, query, parameters, terms, authority, _private: () })
+    }
+}
+
+/// Does the same as [`BoltSession::admit`], but never waits. Returns None if the statement is refused.
+pub fn admit_now(
     prepared: Arc<Prepared>,
     (query, parameters): (Arc<str>, Arc<Map>),
     terms: Arc<Terms>,
     identity: &Identity,
     process: &Process,
-) -> Result<Admitted, Failure> {
+) -> Option<Admitted> {
+    let authority = check(&prepared, &parameters, &terms, identity, process).ok()?;
+    Some(Admitted { prepared, query, parameters, terms, authority, _private: () })
+}
+
+/// Checks that a statement has all its parameters, and that its transaction and its user may run it.
+fn check(
+    prepared: &Prepared,
+    parameters: &Arc<Map>,
+    terms: &Terms,
+    identity: &Identity,
+    process: &Process,
+) -> Result<Authority, Failure> {
     let plan = &prepared.plan;
     if plan.kind() != PlanKind::Read && terms.database.is_read_only() {
         return Err(failures::read_only_database(&terms.database.name));
@@ -64,15 +105,15 @@ pub fn admit(
     if !identity.is_relayed() && parameters.iter().any(|(name, _)| is_from_session(name)) {
         return Err(failures::invalid("The name of a parameter must not begin with the character 0."));
     }
-    let Clearance { authority, must_change_password } = clearance(process, identity, &terms)?;
-    if must_change_password && !changes_own_password(&prepared, &parameters) {
+    let Clearance { authority, must_change_password } = clearance(process, identity, terms)?;
+    if must_change_password && !changes_own_password(prepared, parameters) {
         return Err(failures::credentials_expired());
     }
     authority.check(plan)?;
     if changes_accounts(plan) && !process.security.members_know_accounts() {
         return Err(failures::members_too_old());
     }
-    Ok(Admitted { prepared, query, parameters, terms, authority, _private: () })
+    Ok(authority)
 }
 
 /// Returns whether a parameter was added by a session, and not by a client.

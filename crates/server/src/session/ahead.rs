@@ -19,7 +19,7 @@ use samyama_graph::Map;
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
-use super::admit::{Admitted, admit};
+use super::admit::{Admitted, admit_now};
 use super::databases::SessionDatabase;
 use super::statement::Pending;
 use super::{BoltSession, options};
@@ -129,7 +129,7 @@ impl BoltSession {
             return None;
         }
         let text = (Arc::clone(&next.query), Arc::clone(&next.parameters));
-        admit(prepared, text, terms, &self.identity, &self.process).ok()
+        admit_now(prepared, text, terms, &self.identity, &self.process)
     }
 }
 

@@ -80,7 +80,7 @@ use samyama_bolt::{
 use samyama_exec::{ExecError, PlanKind, PlanMode};
 use samyama_graph::{Map, Value};
 
-use self::admit::{Admitted, admit, changes_accounts, clearance};
+use self::admit::{Admitted, changes_accounts, clearance};
 use self::ahead::Ahead;
 use self::databases::{Databases, SessionDatabase};
 use self::result::Rows;
@@ -160,7 +160,7 @@ impl Session for BoltSession {
         let (terms, options) = self.terms(options).await?;
         self.log_on_late(&terms).await?;
         if !self.identity.is_relayed() {
-            clearance(&self.process, &self.identity, &terms)?;
+            self.authorize(|| clearance(&self.process, &self.identity, &terms)).await?;
         }
         let Some(admission) = self.process.admit_transaction() else {
             return Err(failure(
@@ -230,7 +230,7 @@ impl Session for BoltSession {
             }
         };
         self.check_graphs(&prepared, &terms)?;
-        let admitted = admit(prepared, (query, parameters), terms, &self.identity, &self.process);
+        let admitted = self.admit(prepared, (query, parameters), terms).await;
         let admitted = admitted.inspect_err(|failure| self.note_refusal(failure))?;
         let admitted = if changes_accounts(&admitted.prepared.plan) {
             self.interrupt.guard(Box::pin(self.hash_passwords(admitted))).await??
