@@ -179,6 +179,8 @@ struct Memory {
     had_leader: bool,
     /// The applied index when a snapshot was last triggered.
     snapshot_asked_at: LogIndex,
+    /// The index of the newest snapshot in the last round.
+    snapshot_seen: LogIndex,
     /// The size of the log when a snapshot was last triggered, or its size after a later purge. None in the first
     /// round.
     bytes_at_snapshot: Option<u64>,
@@ -204,6 +206,7 @@ impl Default for Memory {
             state: ServerState::Learner,
             had_leader: false,
             snapshot_asked_at: 0,
+            snapshot_seen: 0,
             bytes_at_snapshot: None,
             purged_for: 0,
             purge_asked: 0,
@@ -312,7 +315,11 @@ impl Memory {
     /// changes. Also triggers one if the group is idle and its old entries keep the log of the node long.
     async fn trigger_snapshot<T: Runtime>(&mut self, inner: &Inner<T>, current: &Metrics<T>) {
         let applied = *inner.watched.applied.borrow();
-        let since = current.snapshot.as_ref().map_or(0, |id| id.index()).max(self.snapshot_asked_at);
+        let newest = current.snapshot.as_ref().map_or(0, |id| id.index());
+        // openraft ignores a trigger while it builds a snapshot. That snapshot then ends before the trigger.
+        let was_ignored = newest != self.snapshot_seen && newest < self.snapshot_asked_at;
+        self.snapshot_seen = newest;
+        let since = newest.max(self.snapshot_asked_at);
         let bytes = inner.log.status().bytes;
         let is_long = applied.saturating_sub(since) >= inner.config.snapshot_log_entries;
         // A purge makes the log shorter. What counts is what was added since the last snapshot.
@@ -322,7 +329,7 @@ impl Memory {
         let is_large = new_bytes >= inner.config.snapshot_log_bytes;
         let share = inner.snapshot_bytes().saturating_mul(inner.config.snapshot_log_percent) / 100;
         let is_due = (is_long || is_large) && new_bytes >= share;
-        if applied > since && (is_due || inner.log.is_holding()) {
+        if was_ignored || (applied > since && (is_due || inner.log.is_holding())) {
             self.snapshot_asked_at = applied;
             self.bytes_at_snapshot = Some(bytes);
             if let Err(error) = inner.raft.trigger().snapshot().await {

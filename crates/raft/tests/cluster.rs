@@ -164,6 +164,22 @@ fn a_large_snapshot_is_replaced_only_after_a_log_of_its_size() {
 }
 
 #[test]
+fn a_snapshot_that_becomes_due_during_another_is_built_after_it() {
+    const INTERVAL: u64 = 100;
+    let cluster = Cluster::new(1, |config| config.snapshot_log_entries = INTERVAL);
+    let gate = SNAPSHOT_GATE.lock().unwrap();
+    cluster.write(GATED);
+    for n in 0..4 * INTERVAL + 50 {
+        cluster.write(&format!("w{n}"));
+    }
+    drop(gate);
+    wait("a snapshot less than an interval before the end of the log", || {
+        let status = cluster.members[&1].node.status();
+        (status.snapshot_index + INTERVAL > status.applied_index).then_some(())
+    });
+}
+
+#[test]
 fn a_snapshot_that_takes_its_time_to_be_read_is_installed() {
     let mut cluster = Cluster::new(3, |config| config.snapshot_log_entries = 50);
     cluster.write("slow to decode");

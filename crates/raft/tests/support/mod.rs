@@ -27,9 +27,16 @@ pub struct Journal(pub Arc<Mutex<Payloads>>);
 /// The state of one moment, for a snapshot.
 struct Frozen(Vec<(u64, Vec<u8>)>);
 
+/// A snapshot that contains this payload is not finished while a test holds `SNAPSHOT_GATE`.
+pub const GATED: &str = "waits at the gate";
+pub static SNAPSHOT_GATE: Mutex<()> = Mutex::new(());
+
 impl SnapshotSource for Frozen {
     fn write(&self, out: &mut dyn Write) -> io::Result<()> {
         for (index, payload) in &self.0 {
+            if payload == GATED.as_bytes() {
+                drop(SNAPSHOT_GATE.lock());
+            }
             out.write_all(&index.to_le_bytes())?;
             out.write_all(&(payload.len() as u32).to_le_bytes())?;
             out.write_all(payload)?;
