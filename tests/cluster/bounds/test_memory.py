@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 
+import psutil
 import pytest
 from tests.cluster.bounds.groups import MemoryGroup, may_limit_memory
 
@@ -122,6 +123,22 @@ def first_word(node: Node) -> str:
         return text if "step" in text else ""
 
     return wait_until("HTTP to answer", answer, 20, every_s=0.002)
+
+
+def test_an_idle_node_returns_the_memory_that_its_start_has_freed() -> None:
+    """The start reads a log that creates 120 MB of texts and deletes them again."""
+    with Cluster(1, settings={"raft": {"snapshot_log_bytes": 1_024 * MIB}}) as cluster:
+        node = cluster.leader()
+
+        def resident_bytes() -> int:
+            return int(psutil.Process(node.pid).memory_info().rss)
+
+        empty_bytes = resident_bytes()
+        for _ in range(12):
+            assert run(node, GROW + " RETURN count(*)", text="y" * 1_000) == "10000"
+        assert run(node, "MATCH (n) DELETE n RETURN count(*)") == "120000"
+        node.restart()
+        wait_until("the process to shrink", lambda: resident_bytes() < empty_bytes + 90 * MIB, 60)
 
 
 def test_half_received_messages_count() -> None:

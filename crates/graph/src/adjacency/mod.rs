@@ -14,6 +14,7 @@ use self::block::{Block, Entries, SLOTS};
 use self::group::Group;
 use crate::pages::{Pages, own_slice};
 use crate::prefetch::{Counted, prefetch};
+use crate::record::RelationshipRecord;
 use crate::relationships::Relationships;
 use crate::{Adjacent, Direction, NodeId, TypeId};
 
@@ -86,21 +87,38 @@ fn slot(node: NodeId) -> usize {
     node.0 as usize % SLOTS
 }
 
+fn node_and_neighbour(record: RelationshipRecord, direction: Direction) -> (u32, u32) {
+    match direction {
+        Direction::Outgoing => (record.start, record.end),
+        Direction::Incoming => (record.end, record.start),
+    }
+}
+
+/// Counts the entries of each `SORTED_TOGETHER` nodes. Buckets that grew as they were filled would need twice the
+/// memory.
+fn bucket_sizes(relationships: &Relationships, direction: Direction) -> Vec<usize> {
+    let mut sizes = Vec::new();
+    relationships.for_each(|_, record| {
+        let Some(record) = record else { return };
+        let bucket = (node_and_neighbour(record, direction).0 / SORTED_TOGETHER) as usize;
+        if bucket >= sizes.len() {
+            sizes.resize(bucket + 1, 0);
+        }
+        sizes[bucket] += 1;
+    });
+    sizes
+}
+
 impl Adjacency {
     /// Builds the adjacency of all relationships, which is several times as fast as inserting each.
     pub(crate) fn build(relationships: &Relationships, direction: Direction) -> Self {
         // The number beside an entry has the page within the bucket in its highest byte, then the type, then the slot.
-        let mut buckets = Vec::<Vec<(u32, Adjacent)>>::new();
+        let mut buckets: Vec<Vec<(u32, Adjacent)>> =
+            bucket_sizes(relationships, direction).into_iter().map(Vec::with_capacity).collect();
         relationships.for_each(|id, record| {
             let Some(record) = record else { return };
-            let (node, neighbour) = match direction {
-                Direction::Outgoing => (record.start, record.end),
-                Direction::Incoming => (record.end, record.start),
-            };
+            let (node, neighbour) = node_and_neighbour(record, direction);
             let (bucket, within) = ((node / SORTED_TOGETHER) as usize, node % SORTED_TOGETHER);
-            if bucket >= buckets.len() {
-                buckets.resize_with(bucket + 1, Vec::new);
-            }
             let place =
                 (within / SLOTS as u32) << 24 | u32::from(record.type_id) << 8 | (within % SLOTS as u32);
             buckets[bucket].push((place, Adjacent { neighbour, relationship: id as u32 }));
@@ -226,7 +244,6 @@ impl<'a> Iterator for Chunks<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::RelationshipRecord;
 
     const COUNT: u32 = 60_000;
 

@@ -27,10 +27,8 @@ const GROWTH_PERCENT: u64 = 90;
 /// A statement that has added less than this to the graph relies on the last measurement.
 const GROWTH_UNMEASURED_BYTES: usize = 1 << 20;
 const MEASURE_EVERY: Duration = Duration::from_millis(100);
-/// The allocator keeps freed memory for a second. After this many measurements it is told to return it.
-const RETURN_EVERY: u32 = 12;
-/// Less than this is not worth returning.
-const RETURNED_BYTES_MIN: u64 = 32 << 20;
+/// The allocator keeps freed memory for a second. It is told to return it each time after this many measurements.
+const RETURN_EVERY: u64 = 12;
 
 /// The figures from which the keeper decides.
 #[derive(Clone, Copy, Debug, Default)]
@@ -163,25 +161,20 @@ impl MemoryKeeper {
 
 /// Measures again and again, until the keeper is dropped.
 pub async fn keep_measuring(keeper: Weak<MemoryKeeper>) {
-    let mut rounds = 0_u32;
-    loop {
+    for round in 1_u64.. {
         tokio::time::sleep(MEASURE_EVERY).await;
         let Some(keeper) = keeper.upgrade() else { return };
-        let returned = keeper.measured(|figures| {
-            // What the allocator has not returned after some seconds is used for something else.
-            figures.returned -= figures.returned / 32;
-            figures.returned
-        });
-        rounds = if returned < RETURNED_BYTES_MIN { 0 } else { rounds + 1 };
-        if rounds == RETURN_EVERY {
-            rounds = 0;
+        // What the allocator has not returned after some seconds is used for something else.
+        keeper.measured(|figures| figures.returned -= figures.returned / 32);
+        if round.is_multiple_of(RETURN_EVERY) {
             return_freed_memory();
         }
     }
 }
 
 /// Makes the allocator return freed memory to the system. It does so when a thread ends; an idle process
-/// would keep the memory for ever.
+/// would keep the memory for ever. The keeper cannot tell whether there is any: a start, a bulk write and a
+/// delete all free memory that nobody has taken from it.
 fn return_freed_memory() {
     // If no thread can be started now, it is tried again later.
     drop(std::thread::Builder::new().name("samyama-return".into()).spawn(|| drop(vec![0_u8; 64])));
