@@ -140,7 +140,11 @@ impl Entries {
     /// Returns the first entity with this key.
     pub(crate) fn find(&self, key: &[Equivalent]) -> Option<u64> {
         match key {
-            [Equivalent(value)] if let Some(key) = as_integer(value) => self.with_integers(key..=key).next(),
+            [Equivalent(value)] if let Some(key) = as_integer(value) => {
+                // Each new key is looked up first, and new keys often ascend.
+                self.integers.last().filter(|last| last.key >= key)?;
+                self.with_integers(key..=key).next()
+            }
             [Equivalent(Value::String(text))] => self.with_string(text).next(),
             _ => self.others_from(key).next().filter(|(own, _)| ***own == *key).map(|(_, id)| id),
         }

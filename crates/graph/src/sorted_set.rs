@@ -106,6 +106,13 @@ fn count_before<T>(items: &[T], is_before: impl Fn(&T) -> bool) -> usize {
     skipped + items[skipped..].iter().take(7).filter(|item| is_before(item)).count()
 }
 
+/// Does the same as `count_before`. At the end of the whole set it tries the last item first, because keys often
+/// ascend.
+#[inline]
+fn place_for<T>(items: &[T], is_last: bool, is_before: impl Fn(&T) -> bool) -> usize {
+    if is_last && items.last().is_some_and(&is_before) { items.len() } else { count_before(items, is_before) }
+}
+
 impl<T: Ord + Clone + Default, const N: usize> Inner<T, N> {
     /// Drops a child that is empty, and joins a leaf with its neighbour if both together are at most half full.
     fn tidy(&mut self, at: usize) {
@@ -144,13 +151,13 @@ impl<T: Ord + Clone + Default, const N: usize> Tree<T, N> {
                 None
             }
             Tree::Leaf(row) => {
-                let at = count_before(row.all(), |other| *other < item);
+                let at = place_for(row.all(), is_last, |other| *other < item);
                 assert!(row.all().get(at) != Some(&item), "an entry was added to an index twice");
                 own(row).insert_or_split(at, item, is_last).map(Self::leaf)
             }
             Tree::Inner(inner) => {
                 let Inner { bounds, children } = own(inner);
-                let at = count_before(&bounds.all()[1..], |bound| *bound <= item);
+                let at = place_for(&bounds.all()[1..], is_last, |bound| *bound <= item);
                 let (bound, child) = children.items[at].insert(item, is_last && at + 1 == bounds.len)?;
                 let bounds = bounds.insert_or_split(at + 1, bound, is_last);
                 let children = children.insert_or_split(at + 1, child, is_last);
@@ -238,6 +245,15 @@ impl<T: Ord + Clone + Default, const N: usize> SortedSet<T, N> {
     /// Removes an item. Returns false if it was not there.
     pub(crate) fn remove(&mut self, item: &T) -> bool {
         self.root.remove(item)
+    }
+
+    /// Returns the greatest item.
+    pub(crate) fn last(&self) -> Option<&T> {
+        let mut tree = &self.root;
+        while let Tree::Inner(inner) = tree {
+            tree = inner.children.all().last()?;
+        }
+        if let Tree::Leaf(row) = tree { row.all().last() } else { None }
     }
 
     /// Yields the items in descending order, from the last one for which `is_before` is true.

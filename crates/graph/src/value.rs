@@ -62,6 +62,19 @@ impl Map {
         Self { entries }
     }
 
+    /// Builds a map from pairs in any order.
+    ///
+    /// # Errors
+    /// Returns a key that occurs twice.
+    pub fn from_distinct(mut entries: Vec<(Arc<str>, Value)>) -> Result<Self, Arc<str>> {
+        // Keys mostly differ in their first byte. A loop finds that sooner than a call of `memcmp`.
+        entries.sort_unstable_by(|(a, _), (b, _)| a.bytes().cmp(b.bytes()));
+        match entries.windows(2).find(|pair| pair[0].0.bytes().eq(pair[1].0.bytes())) {
+            Some(twice) => Err(Arc::clone(&twice[0].0)),
+            None => Ok(Self { entries }),
+        }
+    }
+
     pub fn insert(&mut self, key: Arc<str>, value: Value) {
         match self.entries.binary_search_by(|(k, _)| k.as_ref().cmp(key.as_ref())) {
             Ok(i) => self.entries[i].1 = value,

@@ -3,12 +3,14 @@
 //! Nodes, relationships, paths, temporal values, durations and points become objects of the classes in
 //! `samyama.types`. That module creates the objects, and this file only passes their parts.
 
+use std::cell::RefCell;
 use std::collections::HashMap;
 use std::sync::Arc;
 
 use pyo3::exceptions::{PyOverflowError, PyTypeError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyByteArray, PyBytes, PyDict, PyFloat, PyInt, PyList, PyString, PyTuple};
+use samyama_bolt::packstream::Interner;
 use samyama_graph::{
     Copied, CopiedNode, CopiedRelationship, Date, DateTime, Duration, LocalDateTime, LocalTime, Map, NodeId,
     Path, Point, RelationshipId, Time, Value, Zone,
@@ -23,18 +25,24 @@ const DEPTH_MAX: usize = 256;
 /// The rows that a pull returns, and the summary if they were the last ones.
 pub type Pulled<'py> = (Bound<'py, PyList>, Option<Bound<'py, PyAny>>);
 
+thread_local! {
+    /// The rows of a bulk write all have the same keys, which therefore share their memory.
+    static KEYS: RefCell<Interner> = RefCell::default();
+}
+
 pub fn map_to_rust(dict: &Bound<'_, PyDict>) -> PyResult<Map> {
     converted(|| map_at(dict, 0))
 }
 
 fn map_at(dict: &Bound<'_, PyDict>, depth: usize) -> PyResult<Map> {
-    let mut map = Map::new();
+    let mut pairs = Vec::with_capacity(dict.len());
     for (key, value) in dict {
         let key =
             key.cast::<PyString>().map_err(|_| PyTypeError::new_err("the keys of a map are strings"))?;
-        map.insert(Arc::from(key.to_str()?), to_rust(&value, depth + 1)?);
+        let key = key.to_str()?;
+        pairs.push((KEYS.with_borrow_mut(|keys| keys.key(key)), to_rust(&value, depth + 1)?));
     }
-    Ok(map)
+    Map::from_distinct(pairs).map_err(|key| PyValueError::new_err(format!("a map has the key `{key}` twice")))
 }
 
 fn to_rust(value: &Bound<'_, PyAny>, depth: usize) -> PyResult<Value> {

@@ -216,13 +216,7 @@ impl<'a, 'c> Decoder<'a, 'c> {
                 let key = decoder.string()?;
                 pairs.push((decoder.interner.key(key), decoder.value()?));
             }
-            // The pairs are sorted first, so that each one is appended at the end of the map. Otherwise a
-            // client could choose an order in which every insertion is slow.
-            pairs.sort_by(|(a, _), (b, _)| a.cmp(b));
-            if let Some(twice) = pairs.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-                return Err(DecodeError::DuplicateKey { key: Arc::clone(&twice[0].0) });
-            }
-            Ok(Map::from_pairs(pairs))
+            Map::from_distinct(pairs).map_err(|key| DecodeError::DuplicateKey { key })
         })
     }
 
