@@ -249,6 +249,43 @@ def test_a_node_that_is_behind_does_not_refuse_what_was_just_allowed(
                 assert transaction.run(WHO).value() == ["bob"]
 
 
+def test_a_node_that_is_behind_does_not_show_what_was_just_denied(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)
+    count = "MATCH (n) RETURN count(n)"
+    run, pull = 0x10, (0x3F, {"n": -1})
+    with (
+        with_authentication(3, tmp_path, links=True) as cluster,
+        driver(cluster.leader()) as changes,
+    ):
+        late = cluster.followers()[0]
+        changes.execute_query("CREATE (:A), (:B), (:C)")
+        changes.execute_query("CREATE USER ada SET PASSWORD 'a reader' CHANGE NOT REQUIRED")
+        changes.execute_query("GRANT ROLE reader TO ada")
+        auth = {"scheme": "basic", "principal": "ada", "credentials": "a reader"}
+        with (
+            BoltConnection(late.bolt, auth=auth) as ada,
+            BoltConnection(late.bolt, auth=auth) as other,
+        ):
+            assert ada.run(count).value == 3
+            cluster.links.delay(cluster.leader().id, late.id, 80)
+
+            changes.execute_query("DENY TRAVERSE ON GRAPH * NODES A TO reader")
+            ada.begin(mode="r")
+            assert ada.run(count).value == 2, "in a transaction"
+            ada.commit()
+
+            changes.execute_query("DENY TRAVERSE ON GRAPH * NODES B TO reader")
+            ada.send((run, count, {}, {}))
+            ada.summary()
+            assert other.run(count).value == 1, "a read that waits for its read point"
+            rows: list[list[int]] = []
+            ada.send(pull)
+            ada.summary(rows)
+            assert rows == [[1]], "a read that finds the read point of another"
+
+
 def test_a_drawn_password_is_printed_once_and_has_to_be_changed(tmp_path: Path) -> None:
     settings = {"security": {"authentication": "on"}}
     with Cluster(1, settings=settings, directory=tmp_path) as cluster:

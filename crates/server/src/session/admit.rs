@@ -57,6 +57,14 @@ impl BoltSession {
         }
     }
 
+    /// Returns what the user of a statement may do now. A read calls this once it has its view: the statement may have
+    /// been admitted before this node had applied a REVOKE, and must not see newer data with the older privileges.
+    pub(super) fn authority_now(&self, admitted: &Admitted) -> Result<Authority, Failure> {
+        let authority = clearance(&self.process, &self.identity, &admitted.terms)?.authority;
+        authority.check(&admitted.prepared.plan)?;
+        Ok(authority)
+    }
+
     /// Admits a statement that passes [`check`].
     pub(super) async fn admit(
         &self,

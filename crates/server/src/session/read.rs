@@ -8,7 +8,7 @@ use samyama_bolt::Failure;
 use samyama_exec::ExecError;
 
 use super::BoltSession;
-use super::admit::clearance;
+use super::admit::Admitted;
 use super::options::Terms;
 use super::result::{self, Rows};
 use super::statement::{Pending, Running};
@@ -66,7 +66,7 @@ impl BoltSession {
         let timeout = pending.admitted.terms.client_timeout;
         let since = self.read_since(&pending);
         let is_long = loop {
-            match self.read_at_once(&statement, &pending.admitted.terms, since) {
+            match self.read_at_once(&mut statement, &pending.admitted, since) {
                 Some(Ok((Some(rows), basis))) => return Ok(pending.running(rows, basis)),
                 Some(Ok((None, _))) => match statement.naps.left() {
                     Some(nap) => self.sleep(&statement, nap).await?,
@@ -77,8 +77,7 @@ impl BoltSession {
             }
         };
         let (published, basis) = self.read_view(&pending.admitted.terms, since).await?;
-        // A privilege may have been taken from the user on another node since RUN. This node knows it by now.
-        statement.authority = clearance(&self.process, &self.identity, &pending.admitted.terms)?.authority;
+        statement.authority = self.authority_now(&pending.admitted)?;
         let (statement, view) = (Arc::new(statement), published.view.clone());
         let (process, database) = (&self.process, &pending.admitted.terms.database);
         let rows = if is_long {
@@ -116,14 +115,22 @@ impl BoltSession {
     /// This does not clone the Arc of the view; a clone would make all threads write one shared counter.
     fn read_at_once(
         &self,
-        statement: &Statement,
-        terms: &Terms,
+        statement: &mut Statement,
+        admitted: &Admitted,
         since: Instant,
     ) -> Option<Result<(Option<Rows>, Basis), ExecError>> {
-        let (asked, staleness) = terms.known_point(since)?;
-        terms.database.shared.with_published(|published| {
-            let run = || result::read_here(&terms.database, statement, &published.view);
-            (published.index >= asked).then(|| Ok((run()?, Basis { staleness, ..published.basis() })))
+        let database = &admitted.terms.database;
+        let (asked, staleness) = admitted.terms.known_point(since)?;
+        database.shared.with_published(|published| {
+            if published.index < asked {
+                return None;
+            }
+            if statement.authority.user.is_some() {
+                // If the user is refused now, the caller's other way finds that too, and reports it.
+                statement.authority = self.authority_now(admitted).ok()?;
+            }
+            let rows = result::read_here(database, statement, &published.view);
+            Some(rows.map(|rows| (rows, Basis { staleness, ..published.basis() })))
         })
     }
 }

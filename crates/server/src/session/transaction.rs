@@ -180,7 +180,9 @@ impl BoltSession {
             _ => self.read_view(&open.terms, Instant::now()).await?.0,
         };
         open.mode = Mode::Reading(Some(Arc::clone(&published)));
-        let statement = Arc::new(self.statement(&pending, open.began_ns));
+        let mut statement = self.statement(&pending, open.began_ns);
+        statement.authority = self.authority_now(&pending.admitted)?;
+        let statement = Arc::new(statement);
         let reading = result::read(&self.process, &open.terms.database, statement, published.view.clone());
         let rows = self.interrupt.guard(reading).await?;
         let rows = rows.map_err(|error| of_execution(&error, pending.admitted.terms.client_timeout))?;
