@@ -54,10 +54,10 @@ fn three_nodes_survive_their_leader_and_lose_nothing() {
 
 #[test]
 fn a_leader_whose_process_is_gone_is_replaced_before_its_lease_ends() {
-    // With the election timeout alone, an election would begin after seven seconds at the earliest.
+    // With the election timeout alone, an election would begin after five seconds at the earliest.
     let mut cluster = Cluster::new(3, |config| {
-        config.election_timeout_ms_min = 3_000;
-        config.election_timeout_ms_max = 4_000;
+        config.election_timeout_ms_min = 5_000;
+        config.election_timeout_ms_max = 6_000;
     });
     cluster.write("before");
     // A node that has just started may still stand for election.
@@ -75,7 +75,7 @@ fn a_leader_whose_process_is_gone_is_replaced_before_its_lease_ends() {
     let crashed = Instant::now();
     cluster.write("after");
     let took = crashed.elapsed();
-    assert!(took < Duration::from_secs(4), "it was replaced after {took:?}: the lease had ended");
+    assert!(took < Duration::from_secs(4), "it was replaced after {took:?}: the timeout had passed");
     assert_eq!(
         cluster.members[&cluster.leader()].node.status().term,
         term + 1,

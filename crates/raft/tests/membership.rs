@@ -124,7 +124,11 @@ fn one_node_grows_to_three_and_five_and_shrinks_back() {
 
 #[test]
 fn a_wiped_node_is_replaced_under_a_new_id_from_a_snapshot() {
-    let mut cluster = Cluster::new(3, |config| config.snapshot_log_entries = 50);
+    let mut cluster = Cluster::new(3, |config| {
+        config.snapshot_log_entries = 50;
+        // The leader must stay the same, also on a busy machine.
+        (config.election_timeout_ms_min, config.election_timeout_ms_max) = (1_000, 2_000);
+    });
     for n in 0..300 {
         cluster.write(&format!("w{n}"));
     }

@@ -6,6 +6,7 @@ import time
 from typing import Any
 
 import pytest
+from tests.cluster.steady import STEADY
 
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -27,7 +28,7 @@ def bounded(node: Node, ms: int) -> tuple[Any, int]:
 def test_a_bounded_read_is_not_older_than_it_says_and_works_for_so_long_without_a_majority() -> (
     None
 ):
-    with Cluster(3, links=True, settings={"reads": {"timeout_ms": 1_000}}) as cluster:
+    with Cluster(3, links=True, settings={"reads": {"timeout_ms": 3_000}}) as cluster:
         with BoltConnection(cluster.leader().bolt) as connection:
             for i in range(1, 50):
                 connection.run("CREATE ()")
@@ -76,7 +77,7 @@ def leased(node: Node) -> tuple[Any, str]:
 
 
 def test_a_leader_with_a_lease_asks_nobody_and_others_ask_it() -> None:
-    with Cluster(3) as cluster:
+    with Cluster(3, settings=STEADY) as cluster:
         old = cluster.leader()
         assert leased(old) == (0, "linearizable"), "nobody has wanted a lease before"
         wait_until("a lease", lambda: leased(old) == (0, "lease"))

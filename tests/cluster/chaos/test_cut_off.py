@@ -17,7 +17,11 @@ pytestmark = pytest.mark.cluster
 
 #: Of a proposal; what is unknown by then is told so.
 COMMIT_TIMEOUT_MS = 1_500
-SETTINGS = {"limits": {"commit_timeout_ms": COMMIT_TIMEOUT_MS}}
+SETTINGS = {
+    "limits": {"commit_timeout_ms": COMMIT_TIMEOUT_MS},
+    # The node must still lead when its links are cut, also on a busy machine.
+    "raft": {"election_timeout_ms_min": 500, "election_timeout_ms_max": 1_000},
+}
 #: The limit, the wait for a leader, and what a busy machine takes.
 PATIENCE_S = 15.0
 UNKNOWN = "Neo.DatabaseError.Transaction.TransactionCommitFailed"

@@ -8,6 +8,7 @@ import threading
 from typing import Any
 
 import pytest
+from tests.cluster.steady import STEADY
 from tests.command import cluster_command
 
 from samyama.testing import Cluster
@@ -20,7 +21,7 @@ def data(*arguments: str) -> Any:
 
 
 def test_a_cluster_from_well_to_lost_and_back() -> None:
-    with Cluster(3) as cluster, cluster.driver() as driver:
+    with Cluster(3, settings=STEADY) as cluster, cluster.driver() as driver:
         first = cluster.nodes[0]
         driver.execute_query("UNWIND range(1, 5) AS i CREATE (:N {i: i})-[:R]->(:N)")
         cluster.wait_equal()
@@ -73,7 +74,7 @@ def test_a_cluster_from_well_to_lost_and_back() -> None:
 
 
 def test_leadership_goes_where_it_is_sent() -> None:
-    with Cluster(3) as cluster:
+    with Cluster(3, settings=STEADY) as cluster:
         leader, target = cluster.leader(), cluster.followers()[0]
         asked = cluster.nodes[0].http
         sent = cluster_command("transfer-leader", str(target.id), asked)

@@ -7,6 +7,7 @@ import socket
 from contextlib import ExitStack
 
 import pytest
+from tests.cluster.steady import STEADY
 
 from samyama.testing import Cluster, Node, wait_until
 
@@ -18,7 +19,7 @@ def lines(node: Node, text: str) -> list[str]:
 
 
 def test_members_and_leaders_are_told_in_words() -> None:
-    with Cluster(3) as cluster:
+    with Cluster(3, settings=STEADY) as cluster:
         leader = cluster.leader()
         followers = cluster.followers()
         for follower in followers:

@@ -10,6 +10,7 @@ from tests.cluster.operations.upgrade import Client
 from tests.cluster.security.certificates import Files
 from tests.cluster.security.floods import Writing, flood, target_of
 from tests.cluster.security.peer_client import PeerClient, Refused
+from tests.cluster.steady import STEADY
 
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection
@@ -86,10 +87,10 @@ def test_strangers_get_nothing_even_with_the_secret(files: Files, tmp_path: Path
 
 
 def test_writes_go_on_while_strangers_begin_handshakes(files: Files) -> None:
-    with Cluster(3, settings=files.settings("off", "required")) as cluster:
+    with Cluster(3, settings={**files.settings("off", "required"), **STEADY}) as cluster:
         leader = cluster.leader()
         writing, term = Writing(leader), leader.status().term
-        assert flood(cluster, "handshakes", 1.5) > 0
+        assert flood(cluster, "handshakes", 3.0) > 0
         before = writing.count
         wait_until("another write", lambda: writing.count > before)
         assert writing.stop() > 0

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 
 import pytest
 from tests.cluster.sockets.gone import BEGIN, PULL, RUN, WAYS, cpu_s, memory_bytes, reading
+from tests.cluster.steady import STEADY
 
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -37,7 +38,7 @@ GROWN_BYTES_MAX = 96 << 20
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[Cluster]:
-    with Cluster(3) as cluster:
+    with Cluster(3, settings=STEADY) as cluster:
         with cluster.driver() as driver:
             driver.execute_query("UNWIND range(1, 40) AS i CREATE (:B {i: i})")
             driver.execute_query("MATCH (a:B), (b:B) WHERE a.i < b.i CREATE (a)-[:R]->(b)")
@@ -136,7 +137,7 @@ def test_clients_that_do_not_read_hurt_nobody(cluster: Cluster) -> None:
 
 def test_a_time_limit_holds_for_who_does_not_read(cluster: Cluster) -> None:
     node = cluster.leader()
-    limited = {"tx_timeout": 1_000}
+    limited = {"tx_timeout": 3_000}
     never_reads = reading(node.bolt, (RUN, PATHS, {}, limited), (PULL, {"n": -1}))
     half_read = BoltConnection(node.bolt)
     half_read.send((RUN, PATHS, {}, limited), (PULL, {"n": 1}))

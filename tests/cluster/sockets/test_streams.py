@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 from tests.cluster.sockets.gone import BEGIN, PULL, RUN
+from tests.cluster.steady import STEADY
 
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -21,7 +22,7 @@ LATE = "UNWIND range(1, 100000) AS x RETURN 1 / (x - 70000)"
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[Cluster]:
-    with Cluster(3) as cluster:
+    with Cluster(3, settings=STEADY) as cluster:
         yield cluster
 
 

@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import neo4j
 import pytest
+from tests.cluster.steady import STEADY
 from tests.cluster.transactions.driver_load import RetryCount
 
 from samyama.testing import Cluster
@@ -34,7 +35,11 @@ def rewire(transaction: neo4j.ManagedTransaction, key: int, call: int) -> None:
 
 @pytest.mark.parametrize("nodes", [1, 3])
 def test_who_meets_nobody_is_never_refused(nodes: int) -> None:
-    with Cluster(nodes) as cluster, cluster.driver() as driver, RetryCount() as retries:
+    with (
+        Cluster(nodes, settings=STEADY) as cluster,
+        cluster.driver() as driver,
+        RetryCount() as retries,
+    ):
         for text in (
             "CREATE CONSTRAINT FOR (c:C) REQUIRE c.key IS UNIQUE",
             "CREATE INDEX FOR (c:C) ON (c.call)",

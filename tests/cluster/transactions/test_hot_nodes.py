@@ -8,6 +8,7 @@ from collections import Counter, defaultdict
 import msgspec
 import neo4j
 import pytest
+from tests.cluster.steady import STEADY
 from tests.cluster.transactions.driver_load import DriverLoad, Outcome, RetryCount
 
 from samyama.testing import Cluster, Worker
@@ -32,7 +33,7 @@ def run(cluster: Cluster, load: DriverLoad) -> Outcome:
 
 @pytest.mark.parametrize("nodes", [1, 3])
 def test_sixty_four_clients_increment_one_counter(nodes: int) -> None:
-    with Cluster(nodes) as cluster, cluster.driver() as driver:
+    with Cluster(nodes, settings=STEADY) as cluster, cluster.driver() as driver:
         driver.execute_query("CREATE (:Counter {n: 0})")
         load = DriverLoad("increment", [node.bolt for node in cluster])
         outcome = run(cluster, load)
@@ -54,7 +55,7 @@ def test_sixty_four_clients_increment_one_counter(nodes: int) -> None:
     ids=["1", "3", "3-constrained"],
 )
 def test_sixty_four_clients_merge_the_same_hundred_keys(nodes: int, constrained: bool) -> None:
-    with Cluster(nodes) as cluster, cluster.driver() as driver:
+    with Cluster(nodes, settings=STEADY) as cluster, cluster.driver() as driver:
         if constrained:
             driver.execute_query("CREATE CONSTRAINT FOR (m:M) REQUIRE m.key IS UNIQUE")
         load = DriverLoad("merge", [node.bolt for node in cluster])

@@ -1,0 +1,9 @@
+"""Settings for tests that need the same leader from start to end.
+
+With the default timeouts, a leader that gets no processor for 300 ms is replaced. That is correct, and it happens on a
+machine that runs many tests at once. Tests that examine elections or failover keep the defaults.
+"""
+
+__all__ = ["STEADY"]
+
+STEADY = {"raft": {"election_timeout_ms_min": 1_000, "election_timeout_ms_max": 2_000}}
