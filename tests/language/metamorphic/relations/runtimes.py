@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import itertools
+
 from tests.language.generators.choices import Choices
 from tests.language.generators.queries import Query, generate_query
 from tests.language.metamorphic.bench import Bench
@@ -9,6 +11,8 @@ from tests.language.metamorphic.check import Fault, NoVerdict
 from tests.language.metamorphic.relations.replanned import shaped
 
 __all__ = ["Runtimes"]
+
+_NUMBERS = itertools.count()
 
 
 class Runtimes:
@@ -20,7 +24,8 @@ class Runtimes:
     def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
         engine = bench.indexed if choices.chance(30) else bench.engine
         names = (choices.one(("pipelined", "parallel")), "slotted")
-        texts = [f"CYPHER runtime={name} {query.text}" for name in names]
+        # Both texts must be new. A plan that was cached for an earlier graph may return the rows in another order.
+        texts = [f"CYPHER runtime={name} {query.text} /* {next(_NUMBERS)} */" for name in names]
         columns, rows = answers = [engine.ask(text) for text in texts]
         if rows.error:
             # The column runtime may leave out what cannot change the rows, and so miss an error.
