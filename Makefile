@@ -143,6 +143,9 @@ failover: build ## long: fifty times kill -9 of the leader under load, on 3 and 
 	@$(BIN)/python -m tests.cluster.chaos.failover --nodes 5 --kills 50 --stops 20 --json $(CHAOS)/failover-5.json
 	@$(BIN)/python -m tests.cluster.chaos.elections
 
+interleavings: setup ## long: the threads of the log and of the snapshots in 20,000 interleavings each; INTERLEAVINGS=FIRST..END gives other seeds
+	@SAMYAMA_INTERLEAVINGS=$(or $(INTERLEAVINGS),0..20000) cargo test --release --quiet $(CRATES) --lib interleaving_tests
+
 log: build ## long: every crash state, flipped bits, torn tails; 200 kills of a node; snapshots of a million nodes under writes
 	@cargo test --release --quiet $(CRATES) --lib log:: -- --nocapture
 	@$(BIN)/python -m tests.cluster.log.kills --kills 200 --json $(LOGS)/kills.json

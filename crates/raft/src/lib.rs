@@ -56,6 +56,7 @@ mod secrets;
 mod silence;
 mod starting;
 mod status;
+mod threads;
 pub mod watch;
 mod watcher;
 

@@ -447,6 +447,7 @@ impl<T: Runtime> Member<T> {
         for task in self.inner.tasks.lock().drain(..) {
             task.abort();
         }
+        self.inner.server.snapshots.iter().for_each(SnapshotStore::close);
         // If it takes longer, the group cannot be opened again in this process.
         drop(T::Rt::timeout(LOG_CLOSE_PATIENCE, self.inner.log.close()).await);
     }

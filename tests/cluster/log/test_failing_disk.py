@@ -104,3 +104,22 @@ def test_a_snapshot_that_cannot_be_flushed_stops_the_node_too() -> None:
         disk.remove()
         cluster.start()
         assert acknowledged <= numbers(node)
+
+
+def test_transactions_larger_than_a_segment_on_a_slow_disk_leave_the_log_whole() -> None:
+    """Each entry fills most of a segment, so the writer needs the spare file while its helper is still making it."""
+    with Cluster(1, settings={"storage": {"segment_bytes": 4 << 20}}) as cluster:
+        node = cluster.nodes[0]
+        node.stop()
+        disk = FailingDisk(node)
+        cluster.start()
+        with BoltConnection(node.bolt, timeout_s=120) as connection:
+            for number in range(12):
+                disk.delay("fdatasync", 10 * (number % 3))
+                connection.run(
+                    "UNWIND range(1, 100) AS n CREATE (:N {i: $i, text: $text + n})",
+                    {"i": number, "text": "x" * 100_000},
+                )
+        node.kill()
+        cluster.start()
+        assert numbers(node) == set(range(12))

@@ -13,6 +13,8 @@ pub(crate) mod network;
 mod replicate;
 pub(crate) mod serve;
 pub(crate) mod snapshot_head;
+#[cfg(test)]
+mod snapshot_interleaving_tests;
 pub(crate) mod snapshots;
 pub(crate) mod store;
 #[cfg(test)]

@@ -6,6 +6,9 @@
 //! contains its own checksums. A snapshot is written under a temporary name, synced and renamed, and the
 //! directory is synced. Only then are older ones removed. The format is described in
 //! `docs/format/snapshot_file.md`.
+//!
+//! Several threads use the directory: one builds a snapshot, one receives one, and others open the newest. Each unfinished
+//! file belongs to one of them. Names are looked up and changed only under a lock, and not at all once the store is closed.
 
 use std::io::{self, Read, Write};
 use std::sync::Arc;
@@ -14,6 +17,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use super::snapshot_head::{SnapshotHead, decode_head, encode_head};
 use crate::StagedState;
 use crate::disk::{Disk, DiskFile};
+use crate::threads::{Mutex, MutexGuard};
 
 /// The function that decodes a snapshot into a state that is not installed yet.
 pub(crate) type Decode = fn(&mut dyn Read) -> io::Result<StagedState>;
@@ -43,6 +47,8 @@ pub(crate) struct SnapshotStore {
     cluster: [u8; 16],
     /// The size of the newest finished snapshot, or 0 if there is none.
     newest_bytes: Arc<AtomicU64>,
+    /// Whether the store is closed. This is also the lock on the names in the directory. It is not held during a sync.
+    is_closed: Arc<Mutex<bool>>,
 }
 
 /// A snapshot that arrives in pieces, in order. It counts as a snapshot only after [`Receiving::finish`].
@@ -66,11 +72,21 @@ impl SnapshotStore {
             disk.remove(name)?;
         }
         disk.sync_directory()?;
-        let store = SnapshotStore { disk, cluster, newest_bytes: Arc::default() };
-        if let Some(name) = store.names()?.first() {
-            store.newest_bytes.store(store.disk.open(name)?.len()?, Ordering::Relaxed);
-        }
+        let store = SnapshotStore { disk, cluster, newest_bytes: Arc::default(), is_closed: Arc::default() };
+        store.note_newest()?;
         Ok(store)
+    }
+
+    /// Gives up the directory. A thread that is still building or receiving a snapshot then fails and changes no name, so
+    /// the directory can be removed or opened again at once.
+    pub(crate) fn close(&self) {
+        *self.is_closed.lock() = true;
+    }
+
+    /// Locks the names in the directory.
+    fn lock(&self) -> io::Result<MutexGuard<'_, bool>> {
+        let is_closed = self.is_closed.lock();
+        if *is_closed { Err(io::Error::other("the database was closed")) } else { Ok(is_closed) }
     }
 
     /// Returns the size of the newest finished snapshot, or 0 if there is none.
@@ -101,14 +117,13 @@ impl SnapshotStore {
     ) -> io::Result<SnapshotFile> {
         let name = Self::name(head);
         let temporary = format!("{name}.tmp");
-        self.remove_if_there(&temporary)?;
-        let file = self.disk.open(&temporary)?;
+        let file = self.create(&temporary)?;
         let mut out = Sequential { file: Arc::clone(&file), offset: 0, buffer: Vec::new(), unsynced: 0 };
         let written = out
             .write_all(&encode_head(head, &self.cluster))
             .and_then(|()| content(&mut out))
             .and_then(|()| out.finish())
-            .and_then(|()| self.publish(&temporary, &name, &*file));
+            .and_then(|()| self.publish(&temporary, &name));
         match written {
             Ok(()) => Ok(SnapshotFile { name, content: file, store: self.clone() }),
             Err(error) => {
@@ -119,31 +134,55 @@ impl SnapshotStore {
         }
     }
 
+    /// Creates an empty file, in place of one that has this name.
+    fn create(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
+        self.remove_if_there(name)?;
+        let _names = self.lock()?;
+        self.disk.open(name)
+    }
+
     fn remove_if_there(&self, name: &str) -> io::Result<()> {
-        if self.disk.list()?.iter().any(|other| other == name) { self.disk.remove(name) } else { Ok(()) }
+        let names = self.lock()?;
+        if self.disk.list()?.iter().any(|other| other == name) {
+            // It takes long to free the space of a large file. That happens when the file is closed, without the lock.
+            let file = self.disk.open(name);
+            self.disk.remove(name)?;
+            drop((names, file));
+        }
+        Ok(())
     }
 
     /// Gives a complete file its final name and removes all older snapshots except one.
-    fn publish(&self, temporary: &str, name: &str, content: &dyn DiskFile) -> io::Result<()> {
-        self.disk.rename(temporary, name)?;
+    fn publish(&self, temporary: &str, name: &str) -> io::Result<()> {
+        let finished = {
+            let _names = self.lock()?;
+            self.disk.rename(temporary, name)?;
+            self.note_newest()?
+        };
         self.disk.sync_directory()?;
-        self.newest_bytes.store(content.len()?, Ordering::Relaxed);
-        for old in self.names()?.iter().skip(2) {
-            self.disk.remove(old)?;
-        }
+        finished.iter().skip(2).try_for_each(|old| self.remove_if_there(old))?;
         self.disk.sync_directory()
+    }
+
+    /// Notes the size of the newest snapshot, and returns the names of all, newest first.
+    fn note_newest(&self) -> io::Result<Vec<String>> {
+        let names = self.names()?;
+        if let Some(name) = names.first() {
+            self.newest_bytes.store(self.disk.open(name)?.len()?, Ordering::Relaxed);
+        }
+        Ok(names)
     }
 
     /// Returns the newest snapshot and its header.
     pub(crate) fn newest(&self) -> io::Result<Option<(SnapshotFile, SnapshotHead)>> {
-        match self.names()?.first() {
-            None => Ok(None),
-            Some(name) => {
-                let file = self.file(name)?;
-                let head = file.head()?;
-                Ok(Some((file, head)))
-            }
-        }
+        let file = {
+            // Opening would create a file that another thread has just removed.
+            let _names = self.lock()?;
+            let Some(name) = self.names()?.into_iter().next() else { return Ok(None) };
+            SnapshotFile { content: self.disk.open(&name)?, name, store: self.clone() }
+        };
+        let head = file.head()?;
+        Ok(Some((file, head)))
     }
 
     /// Reads the header of the file `name`, and checks that it fits this cluster and the name.
@@ -157,17 +196,6 @@ impl SnapshotStore {
             return damaged(format!("it was renamed: by its head it is {}", Self::name(&head)));
         }
         Ok(head)
-    }
-
-    /// Opens a finished snapshot. It never creates the file: at the next start, an empty file with a
-    /// snapshot's name would be taken for the newest snapshot.
-    pub(crate) fn file(&self, name: &str) -> io::Result<SnapshotFile> {
-        if !self.disk.list()?.iter().any(|other| other == name) {
-            let missing = format!("{}: this snapshot is not there any more", self.disk.describe(name));
-            return Err(io::Error::new(io::ErrorKind::NotFound, missing));
-        }
-        let content = self.disk.open(name)?;
-        Ok(SnapshotFile { name: name.to_owned(), content, store: self.clone() })
     }
 
     /// Returns whether the file belongs to this store.
@@ -184,8 +212,7 @@ impl SnapshotStore {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "that is no name of a snapshot"));
         }
         let receiving = format!("{name}.recv");
-        self.remove_if_there(&receiving)?;
-        let content = self.disk.open(&receiving)?;
+        let content = self.create(&receiving)?;
         Ok(Receiving { store: self.clone(), name: name.to_owned(), content, received: 0, unsynced: 0 })
     }
 
@@ -298,7 +325,7 @@ impl Receiving {
         let receiving = format!("{}.recv", self.name);
         let finished = self.read(decode).and_then(|decoded| {
             self.content.sync_data()?;
-            self.store.publish(&receiving, &self.name, &*self.content)?;
+            self.store.publish(&receiving, &self.name)?;
             Ok(decoded)
         });
         match finished {
@@ -433,15 +460,6 @@ mod tests {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "the content has the wrong checksum"));
         }
         Ok(Box::new(content.to_vec()))
-    }
-
-    #[test]
-    fn asking_for_a_snapshot_that_has_gone_makes_no_file() {
-        let world = World::default();
-        let store = SnapshotStore::open(world.disk("snapshots"), [9; 16]).unwrap();
-        let name = "snap-0000000000000003-0000000000000001";
-        assert_eq!(store.file(name).err().unwrap().kind(), io::ErrorKind::NotFound);
-        assert!(store.newest().unwrap().is_none(), "an empty file was left behind and taken for a snapshot");
     }
 
     #[test]

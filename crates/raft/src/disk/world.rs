@@ -13,9 +13,8 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
-
 use super::{Disk, DiskFile};
+use crate::threads::Mutex;
 
 const BLOCK: usize = 512;
 /// If there are more combinations than this at one point, some are drawn at random.
@@ -253,10 +252,15 @@ impl WorldDisk {
         (self.directory, name.to_owned())
     }
 
-    fn change(&self, call: Call) {
+    /// Renames or removes the file `name`.
+    fn change(&self, name: &str, call: Call) -> io::Result<()> {
         let mut state = self.world.state.lock();
+        if !state.live.names.contains_key(&self.name(name)) {
+            return Err(io::ErrorKind::NotFound.into());
+        }
         state.live.change_names(&call);
         state.calls.push(call);
+        Ok(())
     }
 }
 
@@ -279,13 +283,11 @@ impl Disk for WorldDisk {
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.change(Call::Rename { from: self.name(from), to: self.name(to) });
-        Ok(())
+        self.change(from, Call::Rename { from: self.name(from), to: self.name(to) })
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        self.change(Call::Remove { name: self.name(name) });
-        Ok(())
+        self.change(name, Call::Remove { name: self.name(name) })
     }
 
     fn sync_directory(&self) -> io::Result<()> {

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used)]
 
 use bytes::Bytes;
+use futures_util::FutureExt;
 
 use super::*;
 use crate::disk::world::World;
@@ -74,4 +75,55 @@ async fn a_group_can_be_closed_and_opened_again_beside_others() {
     let (node, ..) = NodeLog::open(world.disk("log"), [7; 24], options).unwrap();
     assert_eq!(node.groups(), [GroupId::FIRST]);
     assert_eq!(node.group(GroupId::FIRST).unwrap().ends().1, Some(id(1)));
+}
+
+/// Checks a backend. `open` opens the same log each time, as a restart does.
+pub(super) fn check_that_a_forgotten_group_begins_empty(open: impl Fn() -> (NodeLog, WriterLoop)) {
+    let group = GroupId(5);
+    let finish = |writer: &mut WriterLoop, log: Log| {
+        let closed = log.close();
+        while writer.step() == Step::Wrote {}
+        closed.now_or_never().unwrap();
+    };
+    let (node, mut writer) = open();
+    let log = node.group(group).unwrap();
+    log.save_vote(
+        Vote { leader: Leadership { term: 9, node: 1 }, committed: true },
+        FlushCallback::new(|_| {}),
+    )
+    .unwrap();
+    (0..20).for_each(|index| append(&log, index));
+    log.purge(id(3)).unwrap();
+    log.save_committed(id(19));
+    finish(&mut writer, log);
+    // The removal and the first records of the new group share a batch. Its entries need two batches.
+    drop(node.forget(group).unwrap());
+    let log = node.group(group).unwrap();
+    assert_eq!((log.ends(), log.vote(), log.committed()), ((None, None), None, None));
+    let large = LogEntry { payload: Bytes::from(vec![1; 9 << 20]), ..entry(0) };
+    log.append(vec![large.clone()], FlushCallback::new(|_| {})).unwrap();
+    append(&log, 1);
+    log.save_committed(id(1));
+    assert!(log.read(0..9, usize::MAX).unwrap() == [large.clone(), entry(1)]);
+    assert_eq!(writer.step(), Step::Wrote);
+    drop((node, writer, log));
+    let (node, mut writer) = open();
+    let log = node.group(group).unwrap();
+    assert_eq!((log.ends(), log.vote(), log.committed()), ((None, Some(id(0))), None, None));
+    assert!(log.read(0..9, usize::MAX).unwrap() == [large]);
+    finish(&mut writer, log);
+    drop(node.forget(group).unwrap());
+    while writer.step() == Step::Wrote {}
+    drop((node, writer));
+    assert!(!open().0.groups().contains(&group));
+}
+
+#[test]
+fn a_forgotten_group_begins_empty_again() {
+    let world = World::default();
+    check_that_a_forgotten_group_begins_empty(|| {
+        let options = LogOptions { segment_bytes: 1 << 16, sync: true, memory_bytes_max: 0 };
+        let (node, writer, _) = NodeLog::open(world.disk("log"), [7; 24], options).unwrap();
+        (node, writer)
+    });
 }

@@ -85,7 +85,7 @@ impl Contents {
     /// Turns the spare file into a segment that begins with these records.
     ///
     /// # Errors
-    /// Any error of the disk. Nothing has changed then, and the file is again a spare file.
+    /// Any error of the disk. If it says that there is no room, nothing has changed, and the file is again a spare file.
     pub(super) fn begin(
         &mut self,
         disk: &dyn Disk,

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use parking_lot::{Condvar, Mutex};
+use crate::threads::{Condvar, Mutex};
 
 /// How far the writer has come in a segment, and which part the helper thread is filling with zeros. The two
 /// must never write the same bytes: the zeros could overwrite records that are acknowledged.

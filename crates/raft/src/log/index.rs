@@ -8,9 +8,7 @@ use std::future::Future;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-
-use parking_lot::Mutex;
+use std::sync::atomic::Ordering;
 
 use super::backend::{EntryReader, RecoveredGroup, Repair};
 use super::format::Record;
@@ -22,6 +20,7 @@ use super::segments::LogOptions;
 use super::types::{LogEntry, LogId, Vote};
 use crate::disk::Disk;
 use crate::limits::{LOG_MEMORIES_MAX, LOG_MEMORY_SHARE};
+use crate::threads::Mutex;
 use crate::{GroupId, LogIndex};
 
 /// The number of entries whose memory is released with each append.
@@ -39,8 +38,17 @@ struct SharedLog {
     node: Arc<NodeShared>,
     group: GroupId,
     state: Mutex<GroupState>,
-    /// The last index that is durable on this node.
-    flushed: AtomicU64,
+    /// This has a lock of its own, because a callback may be called while `state` is locked.
+    flushed: Mutex<Flushed>,
+}
+
+/// Which entries are durable on this node. Only those may leave memory.
+#[derive(Clone, Copy)]
+struct Flushed {
+    /// The entries below this index are.
+    until: LogIndex,
+    /// The number of truncations. A flush that was requested before one says nothing about the entries after it.
+    truncations: u64,
 }
 
 /// What is known of a group's log without asking the disk.
@@ -56,8 +64,6 @@ pub(super) struct GroupState {
     garbage: VecDeque<LogEntry>,
     vote: Option<Vote>,
     committed: Option<LogId>,
-    /// The number of messages that were sent to the queue.
-    handed_over: u64,
     /// Whether the log was closed. Nothing is written any more.
     is_closed: bool,
 }
@@ -125,7 +131,8 @@ impl DiskRead {
 
 impl Log {
     pub(super) fn new(node: Arc<NodeShared>, group: GroupId, state: GroupState) -> Log {
-        let flushed = AtomicU64::new(state.ledger.last().map_or(0, |id| id.index));
+        let flushed =
+            Mutex::new(Flushed { until: state.ledger.last().map_or(0, |id| id.index + 1), truncations: 0 });
         Log { shared: Arc::new(SharedLog { node, group, state: Mutex::new(state), flushed }) }
     }
 
@@ -151,14 +158,13 @@ impl Log {
 
     fn enqueue(
         &self,
-        state: &mut GroupState,
+        state: &GroupState,
         records: Vec<Record>,
         callback: Option<FlushCallback>,
     ) -> io::Result<()> {
         if state.is_closed {
             return Err(io::Error::other("the log was closed"));
         }
-        state.handed_over += 1;
         self.shared.node.send(Queued { group: self.shared.group, records, callback, is_last: false })
     }
 
@@ -169,7 +175,7 @@ impl Log {
         let is_first = {
             let mut state = self.shared.state.lock();
             // If the log was closed before, the callback is dropped, and the future resolves too.
-            drop(self.enqueue(&mut state, Vec::new(), Some(callback)));
+            drop(self.enqueue(&state, Vec::new(), Some(callback)));
             !std::mem::replace(&mut state.is_closed, true)
         };
         let shared = Arc::clone(&self.shared);
@@ -193,7 +199,7 @@ impl Log {
     pub fn save_vote(&self, vote: Vote, callback: FlushCallback) -> io::Result<()> {
         let mut state = self.shared.state.lock();
         state.vote = Some(vote);
-        self.enqueue(&mut state, vec![Record::Vote(vote)], Some(callback))
+        self.enqueue(&state, vec![Record::Vote(vote)], Some(callback))
     }
 
     /// Appends entries. They can be read when this returns, and are durable when `callback` reports success.
@@ -220,15 +226,17 @@ impl Log {
         state.tail_bytes += bytes;
         self.shared.node.tail_bytes.fetch_add(bytes, Ordering::Relaxed);
         self.shorten_tail(&mut state);
-        let last = state.ledger.last().map_or(0, |id| id.index);
-        let shared = Arc::clone(&self.shared);
+        let until = state.ledger.last().map_or(0, |id| id.index + 1);
+        let (shared, truncations) = (Arc::clone(&self.shared), self.shared.flushed.lock().truncations);
         let noting = FlushCallback::new(move |outcome: Result<(), LogError>| {
-            if outcome.is_ok() {
-                shared.flushed.store(last, Ordering::Release);
+            let mut flushed = shared.flushed.lock();
+            if outcome.is_ok() && flushed.truncations == truncations {
+                flushed.until = flushed.until.max(until);
             }
+            drop(flushed);
             callback.tell(outcome);
         });
-        self.enqueue(&mut state, entries.into_iter().map(Record::Entry).collect(), Some(noting))
+        self.enqueue(&state, entries.into_iter().map(Record::Entry).collect(), Some(noting))
     }
 
     /// Removes old entries from memory if there are too many. They can then be read from disk.
@@ -241,10 +249,10 @@ impl Log {
         if node.tail_bytes.load(Ordering::Relaxed) > bytes_max * LOG_MEMORIES_MAX {
             bytes_max /= LOG_MEMORY_SHARE;
         }
-        let flushed = self.shared.flushed.load(Ordering::Acquire);
+        let flushed_until = self.shared.flushed.lock().until;
         let mut gone = 0;
         while state.tail_bytes - gone > bytes_max
-            && let Some(entry) = state.tail.pop_front_if(|entry| entry.id.index <= flushed)
+            && let Some(entry) = state.tail.pop_front_if(|entry| entry.id.index < flushed_until)
         {
             gone += entry.payload.len();
             state.garbage.push_back(entry);
@@ -282,8 +290,10 @@ impl Log {
             gone += entry.payload.len();
         }
         self.note_gone(&mut state, gone);
-        self.shared.flushed.fetch_min(keep.saturating_sub(1), Ordering::AcqRel);
-        self.enqueue(&mut state, vec![Record::TruncateAfter(last)], None)
+        let mut flushed = self.shared.flushed.lock();
+        *flushed = Flushed { until: flushed.until.min(keep), truncations: flushed.truncations + 1 };
+        drop(flushed);
+        self.enqueue(&state, vec![Record::TruncateAfter(last)], None)
     }
 
     /// Removes all entries up to and including `id`, which a snapshot covers. `id` may be later than the last
@@ -309,8 +319,10 @@ impl Log {
             id.index,
             state.ledger.first_index()
         );
-        self.shared.flushed.fetch_max(id.index, Ordering::AcqRel);
-        self.enqueue(&mut state, vec![Record::PurgeUpTo(id)], None)
+        let mut flushed = self.shared.flushed.lock();
+        flushed.until = flushed.until.max(id.index + 1);
+        drop(flushed);
+        self.enqueue(&state, vec![Record::PurgeUpTo(id)], None)
     }
 
     /// Notes that the entries up to and including `id` are committed. The mark is written with the next
@@ -320,7 +332,7 @@ impl Log {
         state.committed = Some(id);
         let SharedLog { node, group, .. } = &*self.shared;
         if !state.is_closed && !node.is_in_memory() {
-            node.marks.lock().insert(*group, CommitMark { id, behind: state.handed_over });
+            node.marks.lock().insert(*group, CommitMark { id, behind: node.sent.load(Ordering::Acquire) });
         }
     }
 
@@ -382,13 +394,11 @@ impl Log {
     pub fn status(&self) -> LogStatus {
         let state = self.shared.state.lock();
         let (fsyncs, bytes_written) = self.shared.node.gauges.written();
-        // A flush that ends after a truncation may have set `flushed` to an index that the log no longer has.
-        let last = state.ledger.last().map_or(0, |id| id.index);
         LogStatus {
             last: state.ledger.last(),
             purged: state.ledger.purged(),
             committed: state.committed,
-            flushed_index: self.shared.flushed.load(Ordering::Acquire).min(last),
+            flushed_index: self.shared.flushed.lock().until.saturating_sub(1),
             fsyncs,
             bytes_written,
             bytes: state.ledger.bytes(),

@@ -5,12 +5,11 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
-use parking_lot::{Mutex, MutexGuard};
-
 use super::backend::EntryReader;
 use super::format::{ALIGN_BYTES, HEAD_BYTES, Head, Record};
 use super::types::LogEntry;
 use crate::disk::DiskFile;
+use crate::threads::{Mutex, MutexGuard};
 use crate::{GroupId, LogIndex};
 
 /// The number of bytes that are read from a segment with one call, unless an entry is larger.

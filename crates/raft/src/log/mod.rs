@@ -23,9 +23,13 @@ mod contents;
 mod crash_tests;
 #[cfg(test)]
 mod damage_tests;
+mod errors;
 mod format;
 mod frontier;
+mod helper;
 mod index;
+#[cfg(test)]
+mod interleaving_tests;
 mod ledger;
 mod locations;
 mod node;

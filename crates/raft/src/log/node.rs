@@ -4,10 +4,8 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::mpsc::{Sender, channel};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
-use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
 use super::backend::{EntryReader, Gauges, RaftLogBackend, Recovered, Repair};
@@ -18,6 +16,7 @@ use super::recovery::{self, DamageError};
 use super::segments::LogOptions;
 use crate::GroupId;
 use crate::disk::Disk;
+use crate::threads::{Mutex, Sender, channel};
 
 /// A handle of the log of a node. It is cheap to clone, and all clones belong to the same log.
 #[derive(Clone)]
@@ -31,6 +30,8 @@ pub(super) struct NodeShared {
     /// None for a log that is kept in memory only.
     queue: Option<Queue>,
     pub(super) marks: CommitMarks,
+    /// The number of messages that were sent to the queue. It is raised before a message is sent.
+    pub(super) sent: AtomicU64,
     pub(super) gauges: Arc<Gauges>,
     /// None for a log that is kept in memory only.
     pub(super) reader: Option<Arc<dyn EntryReader>>,
@@ -68,6 +69,7 @@ impl NodeShared {
             }
             return Ok(());
         };
+        self.sent.fetch_add(1, Ordering::AcqRel);
         let sent = queue.sender.send(queued);
         queue.bell.notify_one();
         sent.map_err(|_| io::Error::other("the log's writer has ended: the node must stop"))
@@ -129,6 +131,7 @@ impl NodeLog {
         let shared = NodeShared {
             queue: Some(way),
             marks: Arc::clone(&marks),
+            sent: AtomicU64::new(0),
             gauges: backend.gauges(),
             reader: Some(backend.reader()),
             groups: Mutex::new(groups),
@@ -155,7 +158,8 @@ impl NodeLog {
         self.shared.groups.lock().keys().copied().collect()
     }
 
-    /// Deletes all that the log has of a group. Resolves when that is durable.
+    /// Deletes all that the log has of a group. Resolves when that is durable. The group can be opened again at once,
+    /// and is empty then.
     ///
     /// # Errors
     /// When the log of the group is open, or the writer has ended.
@@ -169,6 +173,8 @@ impl NodeLog {
             }
             Some(Some(state)) => {
                 self.shared.tail_bytes.fetch_sub(state.tail_bytes(), Ordering::Relaxed);
+                // A commit mark that was written after this record would bring the group back.
+                self.shared.marks.lock().remove(&group);
                 let records = vec![Record::Forget];
                 self.shared.send(Queued { group, records, callback: Some(callback), is_last: false })?;
             }

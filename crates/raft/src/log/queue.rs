@@ -8,11 +8,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError};
+use std::sync::mpsc::{RecvTimeoutError, TryRecvError};
 use std::time::Duration;
 
 use openraft::AsyncRuntime;
-use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
@@ -22,6 +21,7 @@ use super::types::LogId;
 use crate::GroupId;
 use crate::failpoints::{self, Place};
 use crate::runtime::Runtime;
+use crate::threads::{self, Mutex, Receiver};
 
 /// A batch that has this many payload bytes takes no further messages.
 const BATCH_BYTES_MAX: usize = 8 << 20;
@@ -89,13 +89,13 @@ pub(super) struct Queued {
     pub(super) is_last: bool,
 }
 
-/// The newest commit mark of a group that is not on disk. It is written only after all messages of the group that
-/// were sent before it. Otherwise the mark could stand before the entry that it names. Recovery would then report damage, or
+/// The newest commit mark of a group that is not on disk. It is written only after all messages that were sent
+/// before it. Otherwise the mark could stand before the entry that it names. Recovery would then report damage, or
 /// would regard another entry with the same index as committed.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CommitMark {
     pub(super) id: LogId,
-    /// The number of messages of the group that were sent before it.
+    /// The number of messages of all groups that were sent before it.
     pub(super) behind: u64,
 }
 
@@ -127,8 +127,8 @@ pub struct WriterLoop {
     /// Notified with every message, for a writer that runs as a task and must not block.
     bell: Arc<Notify>,
     marks: CommitMarks,
-    /// The number of messages of each group that were taken from the queue.
-    taken: BTreeMap<GroupId, u64>,
+    /// The number of messages that were taken from the queue.
+    taken: u64,
     /// A batch for which there was no room. It is written before anything else.
     held: Option<Batch>,
     /// Whether the last message was taken.
@@ -149,7 +149,7 @@ impl WriterLoop {
         marks: CommitMarks,
         is_closing: Arc<AtomicBool>,
     ) -> Self {
-        let (taken, held, is_over, failed) = (BTreeMap::new(), None, false, None);
+        let (taken, held, is_over, failed) = (0, None, false, None);
         WriterLoop { backend, queue, bell, marks, taken, held, is_over, is_closing, failed, flushed: None }
     }
 
@@ -171,7 +171,7 @@ impl WriterLoop {
         let mut patience = COMMIT_MARK_DELAY;
         while !self.is_over || self.held.is_some() {
             if let Some(held) = self.held.take() {
-                std::thread::sleep(ROOM_RETRY);
+                threads::sleep(ROOM_RETRY);
                 self.write(held);
                 continue;
             }
@@ -194,9 +194,9 @@ impl WriterLoop {
 
     /// Starts the helpers, and runs on a thread of its own.
     #[cfg(test)]
-    pub(crate) fn spawn(mut self) -> std::thread::JoinHandle<()> {
+    pub(crate) fn spawn(mut self) -> threads::JoinHandle<()> {
         self.start_helpers();
-        std::thread::spawn(move || self.run())
+        threads::spawn_thread("samyama-log", move || self.run()).unwrap_or_else(|error| panic!("{error}"))
     }
 
     /// Runs as a task, whose thread is blocked during each flush. Awaits `goes_on` before each batch; what queues in
@@ -279,7 +279,7 @@ impl WriterLoop {
         let (mut batch, mut bytes) = (Batch::default(), 0);
         let mut next = first;
         while let Some(queued) = next {
-            *self.taken.entry(queued.group).or_default() += 1;
+            self.taken += 1;
             for record in &queued.records {
                 if let Record::Entry(entry) = record {
                     bytes += entry.payload.len();
@@ -290,9 +290,8 @@ impl WriterLoop {
             self.is_over |= queued.is_last;
             next = if bytes < BATCH_BYTES_MAX && !self.is_over { self.queue.try_recv().ok() } else { None };
         }
-        let taken = &self.taken;
         self.marks.lock().retain(|group, mark| {
-            let is_early = taken.get(group).copied().unwrap_or(0) < mark.behind;
+            let is_early = self.taken < mark.behind;
             if !is_early {
                 batch.records.push((*group, Record::Committed(mark.id)));
             }

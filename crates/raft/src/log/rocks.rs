@@ -141,7 +141,10 @@ impl RocksLog {
         let mut recovered = Recovered::default();
         for family in families.iter().filter(|family| *family != DEFAULT) {
             let group = family.parse().map_err(other)?;
-            recovered.groups.insert(GroupId(group), log.recover(family, memory_bytes_max)?);
+            let found = log.recover(family, memory_bytes_max)?;
+            if found.vote.is_some() || found.ledger.last().is_some() {
+                recovered.groups.insert(GroupId(group), found);
+            }
         }
         Ok((recovered, log))
     }
@@ -211,11 +214,14 @@ impl RocksLog {
         Ok(())
     }
 
-    fn try_write(&mut self, records: &[(GroupId, Record)]) -> io::Result<()> {
+    /// Writes one batch. Only its last record may be a `Forget`.
+    fn write_batch(&mut self, records: &[(GroupId, Record)]) -> io::Result<()> {
         let mut batch = WriteBatch::default();
         for (group, record) in records {
             if *record == Record::Forget {
                 batch.delete(format!("{GROUP_KEY}{group}"));
+                // The column family is dropped after the batch, and a crash may come between the two.
+                batch.delete_range_cf(&self.family(*group)?, [0], [u8::MAX]);
             } else {
                 self.put(&mut batch, *group, record)?;
             }
@@ -266,7 +272,9 @@ impl RaftLogBackend for RocksLog {
             _ => 0,
         };
         self.room.check(records.iter().map(payload_bytes).sum(), &self.gauges)?;
-        self.try_write(records).map_err(|error| {
+        // Records after a `Forget` may be those of the same group, which was opened again.
+        let mut batches = records.split_inclusive(|(_, record)| *record == Record::Forget);
+        batches.try_for_each(|batch| self.write_batch(batch)).map_err(|error| {
             WriteError::Failed(format!(
                 "{error}: the node must stop. If the disk is full, make room and start it again"
             ))
@@ -350,6 +358,16 @@ mod tests {
         let all = log.reader().read(GroupId(0), 0..9).unwrap();
         assert!(all.is_empty(), "entry 0 is purged, so nothing follows without a gap");
         assert_eq!(log.reader().read(GroupId(0), 1..9).unwrap(), [entry(1, 20), entry(2, 30), entry(3, 5)]);
+    }
+
+    #[test]
+    fn a_forgotten_group_begins_empty_again() {
+        let directory = tempfile::tempdir().unwrap();
+        let open = || {
+            let (recovered, backend) = RocksLog::open(directory.path(), &OWNER, true, 0).unwrap();
+            NodeLog::over(recovered, Box::new(backend), 0)
+        };
+        super::super::close_tests::check_that_a_forgotten_group_begins_empty(open);
     }
 
     #[test]

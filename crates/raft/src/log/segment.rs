@@ -81,7 +81,7 @@ fn fill_with_zeros(file: &dyn DiskFile, until: u64) -> io::Result<()> {
 /// Turns the spare file into a segment. `records` are the encoded records with which it begins.
 ///
 /// # Errors
-/// Any error of the disk. The file is then again a spare file.
+/// Any error of the disk. If it says that there is no room, the file is again a spare file.
 pub(super) fn begin(
     disk: &dyn Disk,
     spare: &dyn DiskFile,
@@ -99,10 +99,11 @@ pub(super) fn begin(
     };
     if let Err(error) = write() {
         // The next attempt may write fewer records, and zeros must follow them.
-        fill_with_zeros(spare, bytes.len() as u64)?;
+        fill_with_zeros(spare, bytes.len() as u64).map_err(io::Error::other)?;
         return Err(error);
     }
-    disk.sync_directory()
+    // The file is a segment now. A second attempt would overwrite it, so no error counts as a lack of room.
+    disk.sync_directory().map_err(io::Error::other)
 }
 
 fn encode_header(first_sequence: u64, owner: &[u8; 24], checkpoint: &Checkpoint) -> Vec<u8> {

@@ -1,6 +1,7 @@
 //! The log as segment files. This is the backend that a node uses.
 //!
-//! Each batch takes one write and one `fdatasync`, whatever the number of groups that have records in it. A helper thread prepares two things, so that the writer
+//! Each batch takes one write and one `fdatasync`, whatever the number of groups that have records in it. A helper thread
+//! (`helper.rs`) prepares two things, so that the writer
 //! does not wait for them: zeros after the write position, and the spare file for the next segment, once half
 //! of the current segment is used. If there is no room for a spare file, new writes should be refused
 //! ([`Gauges::shortage`]). What was accepted until then goes into the other half of the current segment
@@ -13,25 +14,21 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{Receiver, Sender, channel};
-use std::thread::JoinHandle;
-
-use parking_lot::Mutex;
 
 use super::backend::{EntryReader, Gauges, RaftLogBackend, WriteError};
 use super::contents::{Begun, Contents};
+use super::errors::{classify, failed};
 use super::format::{HEAD_BYTES, Place, Record, extent_of, seed, write_record};
 use super::frontier::Frontier;
+use super::helper::{Helper, Job, SpareResult};
 use super::segment::{self, HEADER_BYTES};
-use crate::disk::{Disk, DiskFile, OutOfFiles};
-use crate::{GroupId, panics};
+use crate::GroupId;
+use crate::disk::{Disk, DiskFile};
+use crate::threads::{Receiver, channel};
 
 /// The number of zero bytes that the helper thread is asked to write at a time. It is asked again when less
 /// than half of this number is left after the write position.
 const ZEROS_AHEAD_BYTES: u64 = 4 << 20;
-/// The number of zero bytes written with one call. The writer waits for at most one such call.
-const ZEROS_PIECE_BYTES: u64 = 256 << 10;
 /// The room that each segment keeps for its seal.
 const SEAL_BYTES: u64 = 64;
 /// When a segment begins, old entries of a group are repeated in it if they are at most this large together.
@@ -91,105 +88,19 @@ pub(super) struct Segments {
     /// None if it could not be opened; then no zeros are written ahead, and syncs take longer.
     helpers_file: Option<Arc<dyn DiskFile>>,
     buffer: Vec<u8>,
-    spare: Arc<Spare>,
+    spare: Spare,
     gauges: Arc<Gauges>,
-    /// Sends errands to the helper thread. None if there is no such thread, as in a simulation.
-    helper: Option<Sender<Errand>>,
-    /// The helper thread.
-    thread: Option<JoinHandle<()>>,
+    helper: Helper,
 }
 
-/// The file for the next segment. Usually the helper thread makes it. If the writer needs it earlier, the
-/// writer does.
-struct Spare {
-    disk: Arc<dyn Disk>,
-    segment_bytes: u64,
-    file: Mutex<Option<Arc<dyn DiskFile>>>,
-    /// Whether the helper thread has been asked to make the file.
-    is_asked_for: AtomicBool,
-    gauges: Arc<Gauges>,
-}
-
-/// Work for the helper thread.
-enum Errand {
-    Zeros(Zeros),
-    Spare,
-    /// Remove these segments, which are no longer needed.
-    Remove(Vec<String>),
-}
-
-/// A part of a segment, after the write position, that is to be filled with zeros.
-struct Zeros {
-    file: Arc<dyn DiskFile>,
-    from: u64,
-    until: u64,
-    frontier: Arc<Frontier>,
-}
-
-impl Spare {
-    fn is_there(&self) -> bool {
-        self.file.lock().is_some()
-    }
-
-    /// Makes the file if there is none yet.
-    fn prepare(&self) -> Result<(), WriteError> {
-        let mut file = self.file.lock();
-        if file.is_none() {
-            *file = Some(self.make()?);
-        }
-        self.gauges.set_shortage(None);
-        Ok(())
-    }
-
-    fn take(&self) -> Result<Arc<dyn DiskFile>, WriteError> {
-        self.prepare()?;
-        self.file.lock().take().map_or_else(|| self.make(), Ok)
-    }
-
-    fn give_back(&self, file: Arc<dyn DiskFile>) {
-        *self.file.lock() = Some(file);
-    }
-
-    fn make(&self) -> Result<Arc<dyn DiskFile>, WriteError> {
-        segment::make_spare(&*self.disk, self.segment_bytes).map_err(|error| {
-            let error = classify(&*self.disk, "", &error);
-            if let WriteError::NoRoom(why) = &error {
-                self.gauges.set_shortage(Some(why.clone()));
-            }
-            error
-        })
-    }
-}
-
-fn is_no_room(error: &io::Error) -> bool {
-    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
-}
-
-fn classify(disk: &dyn Disk, name: &str, error: &io::Error) -> WriteError {
-    if OutOfFiles::is(error) {
-        return WriteError::NoRoom(format!(
-            "{}: no file can be opened for the log: {error}. The disk is well. Writes are refused until others close files \
-             or sockets; reads go on. Raise the limit (`ulimit -n`, LimitNOFILE of systemd) before the next start",
-            disk.describe("")
-        ));
-    }
-    if is_no_room(error) {
-        return WriteError::NoRoom(format!(
-            "{}: no room for the log ({error}). Writes are refused until space is freed or the volume is enlarged; reads \
-             go on, and nothing needs to be restarted",
-            disk.describe("")
-        ));
-    }
-    failed(disk, name, error)
-}
-
-fn failed(disk: &dyn Disk, name: &str, error: &io::Error) -> WriteError {
-    WriteError::Failed(format!(
-        "{}: writing or flushing the log failed: {error}. What the file holds is not known any more, so this node stops, \
-         and nothing was acknowledged since. Free space or replace the disk, then start it again; if the log is then \
-         refused, remove this node from the cluster and add a new one",
-        disk.describe(name)
-    ))
+/// Who owns the file for the next segment.
+enum Spare {
+    /// Nobody: there is none, or the writer has taken it to begin a segment.
+    Absent,
+    /// The helper, until it has answered.
+    Requested(Receiver<SpareResult>),
+    /// The writer.
+    Ready(Arc<dyn DiskFile>),
 }
 
 impl Segments {
@@ -202,13 +113,6 @@ impl Segments {
         let len = position.file.len()?;
         let first_sequence = position.contents.segments.last().map_or(0, |segment| segment.first_sequence);
         let gauges = Arc::<Gauges>::default();
-        let spare = Spare {
-            disk: Arc::clone(&disk),
-            segment_bytes: options.segment_bytes,
-            file: Mutex::default(),
-            is_asked_for: AtomicBool::new(false),
-            gauges: Arc::clone(&gauges),
-        };
         // Space for a segment is usually reserved when it is made, and then this call needs none. If the call
         // fails, only the present length of the file is certain to have space.
         let is_reserved = position.file.reserve(options.segment_bytes).is_ok();
@@ -222,10 +126,9 @@ impl Segments {
             frontier: Arc::new(Frontier::at(position.offset)),
             helpers_file: disk.open(&segment::name(first_sequence)).ok(),
             buffer: Vec::new(),
-            spare: Arc::new(spare),
+            spare: Spare::Absent,
+            helper: Helper::new(Arc::clone(&disk), Arc::clone(&gauges)),
             gauges,
-            helper: None,
-            thread: None,
             disk,
             owner,
             options,
@@ -270,7 +173,9 @@ impl Segments {
 
     /// Seals and syncs the current segment, then starts the next one.
     fn rotate(&mut self) -> Result<(), WriteError> {
-        let spare = self.spare.take()?;
+        // The helper writes no more zeros into this segment, and so gets to the spare file sooner.
+        self.frontier.advance(u64::MAX);
+        let spare = self.take_spare()?;
         let name = self.name();
         if !self.is_sealed {
             self.buffer.clear();
@@ -288,7 +193,7 @@ impl Segments {
         let Begun { offset, sequence } = match begun {
             Ok(begun) => begun,
             Err(error) => {
-                self.spare.give_back(spare);
+                self.spare = Spare::Ready(spare);
                 return Err(classify(&*self.disk, &name, &error));
             }
         };
@@ -302,8 +207,8 @@ impl Segments {
         self.reserved = self.options.segment_bytes.max(offset);
         self.is_sealed = false;
         self.look_for_holding_groups();
-        let removed = self.remove_superfluous();
-        removed.map_err(|error| failed(&*self.disk, &name, &error))
+        self.remove_superfluous();
+        Ok(())
     }
 
     /// Adds the few old entries of idle groups to the records with which the next segment begins.
@@ -370,34 +275,53 @@ impl Segments {
         Ok(())
     }
 
-    /// Removes segments that are no longer needed. Nothing waits for the removal. If a segment is still there
-    /// after a restart, it is removed later.
-    fn remove_superfluous(&mut self) -> io::Result<()> {
+    /// Removes segments that are no longer needed. Nothing waits for the removal.
+    fn remove_superfluous(&mut self) {
         let names = self.position.contents.take_superfluous();
-        match &self.helper {
-            Some(helper) if !names.is_empty() => {
-                drop(helper.send(Errand::Remove(names)));
-                Ok(())
-            }
-            _ => remove(&*self.disk, &names),
+        if !names.is_empty() {
+            self.helper.submit(Job::Remove(names));
         }
+    }
+
+    /// Asks the helper for the spare file, and returns the channel for its answer.
+    fn request_spare(&self) -> Receiver<SpareResult> {
+        let (answer, answers) = channel();
+        self.helper.submit(Job::Spare { bytes: self.options.segment_bytes, answer });
+        answers
+    }
+
+    /// Returns the spare file. Waits for the helper if the file is not made yet.
+    fn take_spare(&mut self) -> SpareResult {
+        let answers = match std::mem::replace(&mut self.spare, Spare::Absent) {
+            Spare::Ready(file) => return Ok(file),
+            Spare::Requested(answers) => match answers.recv() {
+                // The answer may be old, and space may have been freed since.
+                Ok(Err(WriteError::NoRoom(_))) | Err(_) => self.request_spare(),
+                Ok(made) => return made,
+            },
+            Spare::Absent => self.request_spare(),
+        };
+        answers.recv().unwrap_or_else(|_| Err(WriteError::Failed("the log's helper thread has ended".into())))
     }
 
     /// Prepares what the writer will need soon: the next spare file, and zeros after the write position.
     fn look_ahead(&mut self) -> Result<(), WriteError> {
-        if self.position.offset > self.options.segment_bytes / 2 && !self.spare.is_there() {
-            match &self.helper {
-                Some(helper) if !self.spare.is_asked_for.swap(true, Ordering::AcqRel) => {
-                    drop(helper.send(Errand::Spare));
-                }
-                Some(_) => {}
-                None => match self.spare.prepare() {
-                    Ok(()) | Err(WriteError::NoRoom(_)) => {}
-                    Err(error) => return Err(error),
-                },
+        if let Spare::Requested(answers) = &self.spare {
+            match answers.try_recv() {
+                Ok(Ok(file)) => self.spare = Spare::Ready(file),
+                Ok(Err(WriteError::NoRoom(_))) => self.spare = Spare::Absent,
+                Ok(Err(error)) => return Err(error),
+                Err(_) => {}
             }
         }
-        let (Some(helper), Some(file)) = (&self.helper, &self.helpers_file) else { return Ok(()) };
+        let is_due =
+            self.position.offset > self.options.segment_bytes / 2 || self.gauges.shortage().is_some();
+        if is_due && matches!(self.spare, Spare::Absent) {
+            self.spare = Spare::Requested(self.request_spare());
+        }
+        let Some(file) = self.helpers_file.as_ref().filter(|_| self.helper.has_thread()) else {
+            return Ok(());
+        };
         let from = self.zeros_until;
         if self.position.offset + ZEROS_AHEAD_BYTES / 2 > from && from < self.options.segment_bytes {
             let until = (from + ZEROS_AHEAD_BYTES).min(self.options.segment_bytes);
@@ -405,7 +329,7 @@ impl Segments {
             // where there are no zeros yet, which is slower but just as correct.
             self.zeros_until = until;
             let (file, frontier) = (Arc::clone(file), Arc::clone(&self.frontier));
-            drop(helper.send(Errand::Zeros(Zeros { file, from, until, frontier })));
+            self.helper.submit(Job::Zeros { file, from, until, frontier });
         }
         Ok(())
     }
@@ -414,11 +338,10 @@ impl Segments {
 impl RaftLogBackend for Segments {
     fn write(&mut self, records: &[(GroupId, Record)]) -> Result<(), WriteError> {
         self.make_room(records.iter().map(|(_, record)| room_for(record)).sum())?;
-        let written = self.put_records(records).and_then(|()| {
-            let frees = |record: &Record| matches!(record, Record::PurgeUpTo(_) | Record::Forget);
-            if records.iter().any(|(_, record)| frees(record)) { self.remove_superfluous() } else { Ok(()) }
-        });
-        written.map_err(|error| failed(&*self.disk, &self.name(), &error))?;
+        self.put_records(records).map_err(|error| failed(&*self.disk, &self.name(), &error))?;
+        if records.iter().any(|(_, record)| matches!(record, Record::PurgeUpTo(_) | Record::Forget)) {
+            self.remove_superfluous();
+        }
         self.look_ahead()
     }
 
@@ -431,24 +354,13 @@ impl RaftLogBackend for Segments {
     }
 
     fn begin(&mut self) {
-        let (sender, errands) = channel();
-        let spare = Arc::clone(&self.spare);
-        // A panic of the helper thread is not contained: the writer would wait for ever for a part of the
-        // file that the helper has claimed.
-        let thread = panics::spawn_thread("samyama-log-ahead", move || run_errands(&errands, &spare));
-        if let Ok(thread) = thread {
-            (self.helper, self.thread) = (Some(sender), Some(thread));
-        }
+        self.helper.start();
     }
 
     fn end(&mut self) {
         // Claims the rest of the segment, so that the helper thread writes no more zeros.
         self.frontier.advance(u64::MAX);
-        self.helper = None;
-        if let Some(thread) = self.thread.take() {
-            // If the thread has panicked, it has ended too, and the node ends with it.
-            drop(thread.join());
-        }
+        self.helper.stop();
     }
 
     fn idle(&mut self) -> Result<(), WriteError> {
@@ -463,45 +375,4 @@ fn room_for(record: &Record) -> u64 {
         _ => HEAD_BYTES,
     };
     extent_of(payload) as u64
-}
-
-fn remove(disk: &dyn Disk, names: &[String]) -> io::Result<()> {
-    for name in names {
-        disk.remove(name)?;
-    }
-    if names.is_empty() { Ok(()) } else { disk.sync_directory() }
-}
-
-fn run_errands(errands: &Receiver<Errand>, spare: &Spare) {
-    while let Ok(errand) = errands.recv() {
-        match errand {
-            // Errors are ignored: without zeros a sync is slower, and nothing else changes.
-            Errand::Zeros(zeros) => drop(fill_with_zeros(&zeros)),
-            Errand::Remove(names) => {
-                if let Err(error) = remove(&*spare.disk, &names) {
-                    tracing::warn!("{names:?}, not needed any more, could not be removed: {error}");
-                }
-            }
-            Errand::Spare => {
-                if let Err(WriteError::Failed(why)) = spare.prepare() {
-                    // The writer will hit the same error when it needs the file, and reports it then.
-                    tracing::warn!("{why}");
-                }
-                spare.is_asked_for.store(false, Ordering::Release);
-            }
-        }
-    }
-}
-
-fn fill_with_zeros(zeros: &Zeros) -> io::Result<()> {
-    let bytes = vec![0; ZEROS_PIECE_BYTES as usize];
-    let mut at = zeros.from;
-    while let Some(piece) = zeros.frontier.claim(at, zeros.until, ZEROS_PIECE_BYTES) {
-        let len = (piece.end - piece.start) as usize;
-        let written = zeros.file.write_all_at(&bytes[..len], piece.start);
-        zeros.frontier.release();
-        written?;
-        at = piece.end;
-    }
-    zeros.file.sync_data()
 }

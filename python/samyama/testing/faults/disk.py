@@ -81,8 +81,15 @@ class FailingDisk:
 
     def fail(self, call: str, error: int = errno.EIO) -> None:
         """Let every call of this kind fail from now on: ``fdatasync``, ``fsync`` or ``pwrite``."""
+        self._order(f"{call} {error}")
+
+    def delay(self, call: str, delay_ms: int) -> None:
+        """Let every call of this kind take ``delay_ms`` longer from now on. :meth:`mend` ends a delay at once."""
+        self._order(f"{call} {-delay_ms}")
+
+    def _order(self, text: str) -> None:
         prepared = self._directory / "orders.new"
-        prepared.write_text(f"{call} {error}", "ascii")
+        prepared.write_text(text, "ascii")
         os.replace(prepared, self._orders)
 
     def mend(self) -> None:

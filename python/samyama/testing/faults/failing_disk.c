@@ -4,7 +4,8 @@
    FAILING_DISK_ORDERS  a file; while it exists its content says what fails: "CALL ERRNO", for example "fdatasync 5"
    FAILING_DISK_REPORT  a file; a line for every call that failed, and for every later call of the same kind
 
-   CALL is fdatasync, fsync or pwrite. From the moment the orders appear, all such calls fail, as on a dead disk. */
+   CALL is fdatasync, fsync or pwrite. From the moment the orders appear, all such calls fail, as on a dead disk.
+   With "CALL -MILLISECONDS" they succeed, after this delay or when the orders disappear. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -36,6 +37,10 @@ static int ordered(const char *call, int fd) {
     close(file);
     text[length < 0 ? 0 : length] = 0;
     if (sscanf(text, "%31s %d", wanted, &number) != 2 || strcmp(wanted, call) != 0) return 0;
+    if (number < 0) {
+        for (; number < 0 && access(orders, F_OK) == 0; number += 10) usleep(10000);
+        return 0;
+    }
     if (report != NULL && (file = open(report, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644)) >= 0) {
         int written = snprintf(text, sizeof text, "%s\n", call);
         if (write(file, text, written) < 0) abort();

@@ -1,0 +1,89 @@
+//! Explores the interleavings of the threads that use the snapshots of one group: one builds snapshots, one receives them
+//! from the leader, and one opens the newest to send it. Meanwhile the group may be closed and opened again.
+#![allow(clippy::unwrap_used)]
+
+use std::io::{self, Read};
+
+use bytes::Bytes;
+
+use super::snapshot_head::SnapshotHead;
+use super::snapshots::SnapshotStore;
+use crate::disk::world::{Image, World, crash_states};
+use crate::log::LogId;
+use crate::threads::scheduler::{draw, explore};
+use crate::threads::spawn_thread;
+use crate::{Leadership, StagedState};
+
+const CONTENT: [u8; 100] = [5; 100];
+
+fn open(world: &World) -> SnapshotStore {
+    SnapshotStore::open(world.disk("snapshots"), [9; 16]).unwrap()
+}
+
+fn head(index: u64) -> SnapshotHead {
+    let last = Some(LogId { leader: Leadership { term: 3, node: 1 }, index });
+    SnapshotHead { last, membership_id: last, membership: Bytes::new(), ids_max: 3 }
+}
+
+fn decode(input: &mut dyn Read) -> io::Result<StagedState> {
+    let mut content = [0; CONTENT.len()];
+    input.read_exact(&mut content)?;
+    assert_eq!(content, CONTENT);
+    Ok(Box::new(()))
+}
+
+fn build(store: &SnapshotStore, index: u64) -> io::Result<()> {
+    store.write(&head(index), |out| out.write_all(&CONTENT)).map(drop)
+}
+
+fn receive(store: &SnapshotStore, index: u64) -> io::Result<()> {
+    let sent = open(&World::default()).write(&head(index), |out| out.write_all(&CONTENT))?;
+    store.copy(&sent)?.finish(decode).map(drop)
+}
+
+/// Reads the newest snapshot, and returns its index.
+fn read_newest(store: &SnapshotStore) -> Option<u64> {
+    let (file, head) = store.newest().unwrap()?;
+    file.decode(decode).unwrap();
+    head.last.map(|id| id.index)
+}
+
+#[test]
+fn snapshots_are_built_received_and_read_at_the_same_time() {
+    explore(300, || {
+        let world = World::default();
+        let store = open(&world);
+        build(&store, 1).unwrap();
+        let threads = [build, receive].map(|make| {
+            let (store, first) = (store.clone(), 2 + draw(3));
+            let last = first + draw(3);
+            spawn_thread("snapshots", move || {
+                (first..=last).try_for_each(|index| make(&store, index)).map(|()| last)
+            })
+        });
+        let seen: Vec<_> = (0..3).map(|_| read_newest(&store).unwrap()).collect();
+        assert!(seen.is_sorted(), "the newest snapshot went back: {seen:?}");
+        let newest = threads.map(|thread| thread.unwrap().join().unwrap().unwrap()).into_iter().max();
+        assert_eq!(read_newest(&store), newest);
+        assert_eq!(world.live().names().len(), 2, "{:?}", world.live().names());
+    });
+}
+
+#[test]
+fn the_threads_of_a_closed_group_leave_its_snapshots_alone() {
+    explore(150, || {
+        let world = World::default();
+        let (old, make) = (open(&world), [build, receive][draw(2) as usize]);
+        let same = old.clone();
+        // Nobody waits for this thread when the group is closed, and nobody looks at its result.
+        let thread = spawn_thread("snapshots", move || drop(make(&same, 5))).unwrap();
+        old.close();
+        let store = open(&world);
+        make(&store, 5).unwrap();
+        thread.join().unwrap();
+        assert_eq!(read_newest(&store), Some(5));
+        crash_states(&Image::default(), &world.calls(), |_, image| {
+            read_newest(&open(&World::after(image)));
+        });
+    });
+}

@@ -1,0 +1,120 @@
+//! The second thread of the log. It makes the spare file, writes zeros after the write position, and removes old
+//! segments, so that the writer does not wait for these.
+//!
+//! Each file has one owner at a time (`docs/decisions/0307-one-owner-for-each-file.md`). The writer hands a file over with a
+//! [`Job`], and does not touch it until the answer has come, if ever. Only the current segment is shared, and its
+//! [`Frontier`] gives each byte one owner.
+
+use std::io;
+use std::sync::Arc;
+
+use super::backend::{Gauges, WriteError};
+use super::errors::classify;
+use super::frontier::Frontier;
+use super::segment;
+use crate::disk::{Disk, DiskFile};
+use crate::threads::{JoinHandle, Receiver, Sender, channel, spawn_thread};
+
+/// The number of zero bytes written with one call. The writer waits for at most one such call.
+const ZEROS_PIECE_BYTES: u64 = 256 << 10;
+
+/// The spare file, or the reason why there is none.
+pub(super) type SpareResult = Result<Arc<dyn DiskFile>, WriteError>;
+
+/// Work for the helper.
+pub(super) enum Job {
+    /// Fill a part of a segment, after the write position, with zeros.
+    Zeros { file: Arc<dyn DiskFile>, from: u64, until: u64, frontier: Arc<Frontier> },
+    /// Make a spare file of this size, and send it back.
+    Spare { bytes: u64, answer: Sender<SpareResult> },
+    /// Remove these segments, which are no longer needed. If one is still there after a restart, it is removed later.
+    Remove(Vec<String>),
+}
+
+/// Does jobs in the order in which they are submitted: on its thread, or at once if it has none, as in a simulation.
+pub(super) struct Helper {
+    disk: Arc<dyn Disk>,
+    gauges: Arc<Gauges>,
+    thread: Option<(Sender<Job>, JoinHandle<()>)>,
+}
+
+impl Helper {
+    pub(super) fn new(disk: Arc<dyn Disk>, gauges: Arc<Gauges>) -> Helper {
+        Helper { disk, gauges, thread: None }
+    }
+
+    /// Starts the thread, if the system allows it.
+    pub(super) fn start(&mut self) {
+        let (sender, jobs) = channel();
+        let helper = Helper::new(Arc::clone(&self.disk), Arc::clone(&self.gauges));
+        // A panic of the thread is not contained: the writer would wait for ever for a part of the file that the
+        // helper has claimed.
+        let thread = spawn_thread("samyama-log-ahead", move || helper.run_all(&jobs));
+        self.thread = thread.ok().map(|thread| (sender, thread));
+    }
+
+    /// Waits until all jobs are done, and ends the thread.
+    pub(super) fn stop(&mut self) {
+        if let Some((sender, thread)) = self.thread.take() {
+            drop(sender);
+            // If the thread has panicked, it has ended too, and the node ends with it.
+            let _ = thread.join();
+        }
+    }
+
+    pub(super) fn has_thread(&self) -> bool {
+        self.thread.is_some()
+    }
+
+    pub(super) fn submit(&self, job: Job) {
+        match &self.thread {
+            // This fails only after a panic of the thread, which ends the node.
+            Some((sender, _)) => drop(sender.send(job)),
+            None => self.run(job),
+        }
+    }
+
+    fn run_all(&self, jobs: &Receiver<Job>) {
+        while let Ok(job) = jobs.recv() {
+            self.run(job);
+        }
+    }
+
+    fn run(&self, job: Job) {
+        match job {
+            // Errors are ignored: without zeros a sync is slower, and nothing else changes.
+            Job::Zeros { file, from, until, frontier } => {
+                drop(fill_with_zeros(&*file, from, until, &frontier))
+            }
+            Job::Remove(names) => {
+                let removed = names.iter().try_for_each(|name| self.disk.remove(name));
+                if let Err(error) = removed.and_then(|()| self.disk.sync_directory()) {
+                    tracing::warn!("{names:?}, not needed any more, could not be removed: {error}");
+                }
+            }
+            Job::Spare { bytes, answer } => {
+                let made = segment::make_spare(&*self.disk, bytes);
+                let made = made.map_err(|error| classify(&*self.disk, "", &error));
+                match &made {
+                    Ok(_) => self.gauges.set_shortage(None),
+                    Err(WriteError::NoRoom(why)) => self.gauges.set_shortage(Some(why.clone())),
+                    Err(WriteError::Failed(_)) => {}
+                }
+                drop(answer.send(made));
+            }
+        }
+    }
+}
+
+fn fill_with_zeros(file: &dyn DiskFile, from: u64, until: u64, frontier: &Frontier) -> io::Result<()> {
+    let bytes = vec![0; ZEROS_PIECE_BYTES as usize];
+    let mut at = from;
+    while let Some(piece) = frontier.claim(at, until, ZEROS_PIECE_BYTES) {
+        let len = (piece.end - piece.start) as usize;
+        let written = file.write_all_at(&bytes[..len], piece.start);
+        frontier.release();
+        written?;
+        at = piece.end;
+    }
+    if at == from { Ok(()) } else { file.sync_data() }
+}

@@ -1,0 +1,20 @@
+//! Locks, channels and threads for code whose interleavings the tests explore.
+//!
+//! In the product these are the usual types. In the tests of this crate they are wrappers that let a seeded scheduler
+//! decide which thread runs next (`scheduler.rs`, `docs/decisions/0307-one-owner-for-each-file.md`).
+
+#[cfg(test)]
+mod scheduled;
+#[cfg(test)]
+pub(crate) mod scheduler;
+
+#[cfg(not(test))]
+pub(crate) use {
+    crate::panics::spawn_thread,
+    parking_lot::{Condvar, Mutex, MutexGuard},
+    std::sync::mpsc::{Receiver, Sender, channel},
+    std::thread::{JoinHandle, sleep},
+};
+
+#[cfg(test)]
+pub(crate) use scheduled::*;
