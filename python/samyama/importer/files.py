@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+import codecs
 import csv
-import io
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -15,8 +15,18 @@ import pyarrow.csv
 import pyarrow.parquet
 
 from samyama.importer.header import BadInput
+from samyama.importer.quotes import check_quotes
 
-__all__ = ["Dialect", "about", "is_csv", "read_batches", "read_csv", "read_header"]
+__all__ = [
+    "Dialect",
+    "about",
+    "first_lines",
+    "is_csv",
+    "read_batches",
+    "read_csv",
+    "read_header",
+    "split_line",
+]
 
 #: CSV is read in blocks of this size. A row must fit into one.
 BLOCK_BYTES = 4 << 20
@@ -54,24 +64,40 @@ def read_header(path: Path, dialect: Dialect) -> list[str]:
     """Return the first row of a CSV file, or the names of the columns of another file."""
     if path.suffix.lower() in _PARQUET:
         return list(pyarrow.parquet.read_schema(path).names)
-    with pa.input_stream(path) as stream:
-        if not is_csv(path):
+    if not is_csv(path):
+        with pa.input_stream(path) as stream:
             return list(_open_arrow(stream)[0].names)
-        lines = io.BufferedReader(stream).readline(BLOCK_BYTES).splitlines()
+    lines = first_lines(path)
     if not lines or not lines[0]:
         raise BadInput("the first line is empty, and must be the header")
-    line = lines[0].decode("utf-8-sig")
-    return next(csv.reader([line], delimiter=dialect.delimiter, quotechar=dialect.quote))
+    return split_line(lines[0], 1, dialect)
 
 
-def read_batches(path: Path, columns: int) -> Iterator[Any]:
-    """Yield the record batches of a Parquet or Arrow file."""
+def first_lines(path: Path) -> list[bytes]:
+    """Return the lines in the first block of a CSV file."""
+    with pa.input_stream(path) as stream:
+        start: bytes = stream.read(BLOCK_BYTES)
+    return start.removeprefix(codecs.BOM_UTF8).splitlines()
+
+
+def split_line(line: bytes, number: int, dialect: Dialect) -> list[str]:
+    """Return the fields of a line of a header. Raises: BadInput: its quotes are wrong."""
+    options: dict[str, Any] = {"delimiter": dialect.delimiter, "quotechar": dialect.quote}
+    try:
+        return next(csv.reader([line.decode()], strict=True, **options))
+    except csv.Error as error:
+        raise BadInput(f"line {number}: the quotes of the header are wrong: {error}") from None
+
+
+def read_batches(path: Path, columns: int, names: list[str] | None) -> Iterator[Any]:
+    """Yield the record batches of a Parquet or Arrow file: the columns with these ``names``, or all of them."""
     with pa.input_stream(path) as stream:
         if path.suffix.lower() in _PARQUET:
             batches = pyarrow.parquet.ParquetFile(stream).iter_batches(BATCH_ROWS)
         else:
             batches = _open_arrow(stream)[1]
-        for batch in batches:
+        for whole in batches:
+            batch = whole if names is None else whole.select(names)
             if batch.num_columns != columns:
                 raise BadInput(f"it has {batch.num_columns} columns, and its header has {columns}")
             batch.validate(full=True)
@@ -107,13 +133,16 @@ def read_csv(
         map(bytes.strip, start.replace(b"\r", b"\n").split(b"\n", skipped)[skipped:])
     ):
         return  # pyarrow refuses a file without rows.
-    # An unclosed quote would silently swallow the rows after it.
-    line_break = BadInput("a field has a line break: close its quote, or give --multiline-fields")
-    swallowing = []
+    with pa.input_stream(path) as stream:
+        check_quotes(
+            stream,
+            dialect.delimiter,
+            dialect.quote,
+            multiline=dialect.multiline_fields,
+            block_bytes=BLOCK_BYTES,
+        )
 
     def misshapen(row: Any) -> str:
-        if "\n" in row.text and not dialect.multiline_fields:
-            swallowing.append(row.number)
         why = f"it has {row.actual_columns} fields, and the header has {columns}"
         return "skip" if reject(row.number, why, row.text) else "error"
 
@@ -135,10 +164,4 @@ def read_csv(
         quoted_strings_can_be_null=False,
     )
     with pyarrow.csv.open_csv(path, reading, parsing, converting) as reader:
-        for batch in reader:
-            texts = (bytes(column.buffers()[2] or b"") for column in batch.columns)
-            if not dialect.multiline_fields and any(b"\n" in text for text in texts):
-                raise line_break
-            yield batch
-    if swallowing:
-        raise line_break
+        yield from reader

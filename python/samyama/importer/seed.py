@@ -154,7 +154,7 @@ class _Reader:
                 file.path, columns, self._dialect, file.skipped, file.reject_misshapen
             )
         else:
-            batches = read_batches(file.path, columns)
+            batches = read_batches(file.path, columns, source.columns)
         for rows in batches:
             yield _Part(self._batch(source, rows), file, first, rows.columns)
             first += len(rows)

@@ -6,7 +6,7 @@ import glob
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from samyama.importer.files import Dialect, about, is_csv, read_header
+from samyama.importer.files import Dialect, about, first_lines, is_csv, read_header, split_line
 from samyama.importer.header import BadInput, Field, parse_header
 
 __all__ = ["Source", "connect", "parse_source"]
@@ -21,6 +21,8 @@ class Source:
     names: list[str]
     paths: list[Path]
     fields: list[Field]
+    #: The name of the column of each field, in files that are not CSV. None: they are matched by position.
+    columns: list[str] | None = None
     #: The columns with keys, each as its position and the number of its ID space. :func:`connect` finds them.
     keys: list[tuple[int, int]] = field(default_factory=list)
 
@@ -39,28 +41,81 @@ def parse_source(argument: str, dialect: Dialect, *, of_nodes: bool) -> Source:
         if not found or not all(Path(name).is_file() for name in found):
             raise BadInput(f"{pattern}: there is no such regular file")
         paths += [Path(name) for name in found]
-    _check_same_columns([path for path in paths if not is_csv(path)], dialect)
     with about(paths[0]):
-        fields = parse_header(read_header(paths[0], dialect), of_nodes=of_nodes)
+        header = read_header(paths[0], dialect)
+        fields = parse_header(header, of_nodes=of_nodes)
         names = [*(prefix.split(":") if of_nodes else [prefix]), *(one.label for one in fields)]
         source = Source(of_nodes, [name for name in names if name], paths, fields)
         if not of_nodes and not prefix and source.position("type") is None:
             raise BadInput("the relationships have no type: add a :TYPE column, or write TYPE=file")
+    _check_no_second_header(paths[1:], header, dialect)
+    _match_columns(source, dialect)
     at = source.position("id")
     if at is not None and fields[at].kind is None and dialect.id_type == "integer":
         fields[at] = replace(fields[at], kind="integer")
     return source
 
 
-def _check_same_columns(paths: list[Path], dialect: Dialect) -> None:
-    """Columns are matched by position, so another order would silently swap properties."""
-    first = None
-    for path in paths:
+def _check_no_second_header(paths: list[Path], header: list[str], dialect: Dialect) -> None:
+    """A header in a later file would become a node. A single word may also be a value, so it is let through."""
+    for path in filter(is_csv, paths) if len(header) > 1 or ":" in header[0] else ():
         with about(path):
-            names = read_header(path, dialect)
-            first = first or names
-            if names != first:
-                raise BadInput(f"it has the columns {names}, and {paths[0]} has {first}")
+            line = b"".join(first_lines(path)[:1]).decode(errors="replace")
+            if line.replace(dialect.quote, "") == dialect.delimiter.join(header):
+                raise BadInput("line 1 repeats the header, which only the first file may have")
+
+
+def _match_columns(source: Source, dialect: Dialect) -> None:
+    """Decide which column of the Parquet and Arrow files belongs to which field. Raises: BadInput."""
+    columns = {}
+    for path in source.paths:
+        if not is_csv(path):
+            with about(path):
+                columns[path] = read_header(path, dialect)
+    if columns and is_csv(source.paths[0]):
+        with about(source.paths[0]):
+            source.columns = _column_names(source, dialect)
+    for path, names in columns.items():
+        with about(path):
+            if source.columns is None:
+                _check_positions(source, names, next(iter(columns.items())))
+            elif wrong := [name for name in source.columns if names.count(name) != 1]:
+                raise BadInput(
+                    f"line 2 of {source.paths[0]} needs one column `{wrong[0]}`, and there are {names}"
+                )
+    if source.columns is not None:
+        source.paths = source.paths[1:]
+
+
+def _column_names(source: Source, dialect: Dialect) -> list[str] | None:
+    """Return the second line of a header file. As for neo4j-admin, it names the column of each field."""
+    lines = [(n, line) for n, line in enumerate(first_lines(source.paths[0]), 1) if line.strip()]
+    if len(lines) == 1:
+        return None
+    if len(lines) > 2 or any(map(is_csv, source.paths[1:])):
+        raise BadInput(
+            f"line {lines[-1][0]}: the header of Parquet or Arrow files has no rows, only perhaps a second line"
+            " with the names of their columns; give rows of CSV with an option of their own"
+        )
+    number, line = lines[1]
+    names = split_line(line, number, dialect)
+    if len(names) != len(source.fields):
+        raise BadInput(
+            f"line {number} names {len(names)} columns, and the header has {len(source.fields)} fields"
+        )
+    return names
+
+
+def _check_positions(source: Source, names: list[str], first: tuple[Path, list[str]]) -> None:
+    """Columns are matched by position, so another order would silently swap properties."""
+    if names != first[1]:
+        raise BadInput(f"it has the columns {names}, and {first[0]} has {first[1]}")
+    for one, name in zip(source.fields, names, strict=False):
+        if one.name in names and one.name != name and one.text != name:
+            raise BadInput(
+                f"its column `{name}` would become `{one.text}`, although it has a column `{one.name}`;"
+                f" name the column of each field in a second line of {source.paths[0]}"
+            )
 
 
 def connect(nodes: list[Source], relationships: list[Source]) -> int:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import csv
 import gzip
+import io
 import json
 from decimal import Decimal
 from pathlib import Path
@@ -12,10 +14,13 @@ import pyarrow as pa
 import pyarrow.parquet
 import pytest
 from click.testing import CliRunner
+from hypothesis import given
+from hypothesis import strategies as st
 
 import samyama
 from samyama.cli import main
-from samyama.importer import files
+from samyama.importer import files, quotes
+from samyama.importer.header import BadInput
 from samyama.inspect import open_snapshot
 
 
@@ -145,6 +150,35 @@ def test_relationships_find_nodes_by_any_key_across_formats() -> None:
         assert snapshot.scan(lambda *_: None).fingerprint == snapshot.header.fingerprint
 
 
+def test_the_second_line_of_a_header_names_the_columns() -> None:
+    table = pa.table({"film": ["Metropolis"], "unused": [0], "key": ["m"]})
+    pyarrow.parquet.write_table(table, "1.parquet")
+    pyarrow.parquet.write_table(pa.table({"key": ["n"], "film": ["Nosferatu"]}), "2.parquet")
+    run("--nodes h.csv,1.parquet,2.parquet", h="id:ID,title\nkey,film\n")
+    assert ask("MATCH (n) RETURN properties(n) ORDER BY n.id") == [
+        [{"id": "m", "title": "Metropolis"}],
+        [{"id": "n", "title": "Nosferatu"}],
+    ]
+
+
+@given(st.text('a,"\r\n', max_size=30), st.integers(1, 9))
+def test_quotes_are_refused_where_a_strict_reader_refuses_them(text: str, piece_bytes: int) -> None:
+    class Pieces(io.BytesIO):
+        def read(self, _: int | None = None) -> bytes:
+            return super().read(piece_bytes)
+
+    def check() -> None:
+        quotes.check_quotes(Pieces(text.encode()), ",", '"', multiline=True, block_bytes=99)
+
+    try:
+        list(csv.reader(io.StringIO(text, newline=""), strict=True))
+    except csv.Error:
+        with pytest.raises(BadInput):
+            check()
+    else:
+        check()
+
+
 def test_bad_rows_are_listed_and_only_left_out_if_that_is_allowed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -193,6 +227,18 @@ def test_values_that_no_property_can_have_are_rejected() -> None:
         ("--nodes f.csv", "a:ID;b:int\n", "--delimiter"),
         ("--nodes f.csv", 'a,b\n1,"open\n2,x\n', "line break"),
         ("--nodes f.csv --bad-tolerance 1", 'a,b\n"open,1\n2,x\n', "line break"),
+        ("--nodes f.csv", 'a,b\n1,"open', "f.csv: line 2: a field has a line break"),
+        ("--nodes f.csv", 'a,b\r1,"x\ry"\r', "f.csv: line 2: a field has a line break"),
+        ("--nodes f.csv --multiline-fields", 'a,b\n1,"open\n2,x\n', "f.csv: line 2: a quote is"),
+        ("--nodes f.csv --multiline-fields", 'a\n"x\ny"\n"open\n"z"\n', "f.csv: line 4: a field"),
+        ("--nodes f.csv --bad-tolerance 9", 'a,b\r\n1,2\r\n"a"b,3\r\n', "f.csv: line 3: a field"),
+        ("--nodes f.csv", 'a\n"a\\"b"\n', "f.csv: line 2: a field goes on"),
+        ("--nodes f.csv", '"a"b,c\n1,2\n', "f.csv: line 1: the quotes"),
+        ("--nodes f.csv,f.csv", "a,b\n1,2\n", "f.csv: line 1 repeats the header"),
+        ("--nodes f.csv,pair.parquet", "x,y\na,c\n", "line 2 of f.csv needs one column `c`"),
+        ("--nodes f.csv,pair.parquet", "x,y\na\n", "f.csv: line 2 names 1 columns"),
+        ("--nodes f.csv,pair.parquet", "x,y\na,b\n1,2\n", "f.csv: line 3: "),
+        ("--nodes f.csv,pair.parquet", "b:int,a:int\n", "column `a` would become `b:int`"),
         pytest.param("--nodes f.csv", "a:int\n" + "x\n" * 2000, "1,000 or more", id="all bad"),
         ("--nodes f.csv,map.parquet", "a,b\n", "it has 1 columns"),
         ("--nodes map.parquet", "", "cannot be a struct"),
@@ -206,6 +252,7 @@ def test_values_that_no_property_can_have_are_rejected() -> None:
 def test_a_bad_file_is_named_and_nothing_is_made(arguments: str, text: str, message: str) -> None:
     pyarrow.parquet.write_table(pa.table({"a": [{"b": 1}]}), "map.parquet")
     pyarrow.parquet.write_table(pa.table({"b": [1]}), "other.parquet")
+    pyarrow.parquet.write_table(pa.table({"a": [1], "b": [2]}), "pair.parquet")
     Path("cut.parquet").write_bytes(Path("map.parquet").read_bytes()[:-9])
     assert message in run(f"--nodes good.csv {arguments}", 1, good=":ID\n1\n", f=text)
 

@@ -95,7 +95,13 @@ impl Reader {
                     self.again = next.filter(|next| *next != b'\n');
                     break FieldEnd::Record;
                 }
-                Some(b'"') if text.is_empty() && !quoted => {
+                Some(_) if quoted => {
+                    return Err(failed(format!(
+                        "line {}: a field goes on after its closing quote; write a quote within a field twice",
+                        self.next_line
+                    )));
+                }
+                Some(b'"') if text.is_empty() => {
                     quoted = true;
                     self.quoted(&mut text, bytes)?;
                 }
