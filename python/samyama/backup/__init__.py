@@ -5,8 +5,8 @@ returns them. It can therefore be taken from a running cluster or from an embedd
 restored into either, also by a later version. The file has counts and a checksum, so a damaged or
 incomplete one is refused.
 
-A backup does not hold element ids (entities get new ones), the log, user-defined procedures, or the
-configuration.
+A backup does not hold users, roles or privileges, element ids (entities get new ones), the log,
+user-defined procedures, or the configuration.
 """
 
 from samyama.backup.export import export_graph

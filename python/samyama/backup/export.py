@@ -12,10 +12,11 @@ from contextlib import contextmanager
 from typing import Any
 
 from samyama._database import Session, Transaction
+from samyama._results import Summary
 from samyama.backup.file import Contents, Head, new_head
 from samyama.backup.values import encode
 
-__all__ = ["Export", "export_graph"]
+__all__ = ["Export", "export_graph", "require_graph"]
 
 
 class Export:
@@ -26,6 +27,8 @@ class Export:
         count = transaction.run("MATCH (n) RETURN count(n) AS nodes")
         nodes = count.single(strict=True)["nodes"]
         summary = count.consume()
+        require_graph(summary)
+        self._require_everything()
         relationships = transaction.run("MATCH ()-[r]->() RETURN count(r) AS n")
         self.head: Head = new_head(program, summary.index, summary.term)
         self._schema = [*self._constraints(), *self._indexes()]
@@ -34,6 +37,14 @@ class Export:
             nodes=nodes,
             relationships=relationships.single(strict=True)["n"],
         )
+
+    def _require_everything(self) -> None:
+        """What a user may not see does not exist for them, so no query would notice that it is missing."""
+        if not self._transaction.run("CALL samyama.seesEverything()").single(strict=True)[0]:
+            raise ValueError(
+                "the privileges of this user hide a part of the database, and a backup must be complete:"
+                " use one who has MATCH {*} on all of its graph, and no DENY of TRAVERSE, READ or MATCH"
+            )
 
     def _constraints(self) -> Iterator[dict[str, Any]]:
         query = "SHOW CONSTRAINTS YIELD name, createStatement RETURN createStatement ORDER BY name"
@@ -50,19 +61,33 @@ class Export:
             yield {"index": record[0]}
 
     def records(self) -> Iterator[dict[str, Any]]:
-        """Yield all records, in an order in which they can be loaded."""
+        """Yield all records, in an order in which they can be loaded.
+
+        Raises: ValueError: the user's privileges have changed in the meantime, so that something may be missing.
+        """
         yield from self._schema
+        self._require_everything()
         nodes = self._transaction.run(
             "MATCH (n) RETURN id(n) AS id, labels(n) AS labels, properties(n) AS properties"
         )
         for id, labels, properties in nodes:
             yield {"n": id, "l": labels, "p": _properties(properties)}
+        self._require_everything()
         relationships = self._transaction.run(
             "MATCH (s)-[r]->(e) RETURN id(r) AS id, type(r) AS type, id(s) AS s, id(e) AS e,"
             " properties(r) AS properties"
         )
         for id, type, start, end, properties in relationships:
             yield {"r": id, "t": type, "s": start, "e": end, "p": _properties(properties)}
+        self._require_everything()
+
+
+def require_graph(summary: Summary) -> None:
+    """Raises: ValueError: the statement was sent to ``system``, where the first database answers for the graph."""
+    if summary.database == "system":
+        raise ValueError(
+            "`system` has no graph: a backup holds no users, roles or privileges. Name another database"
+        )
 
 
 def _properties(properties: dict[str, Any]) -> dict[str, Any]:
@@ -75,6 +100,8 @@ def export_graph(session: Session, program: str) -> Iterator[Export]:
 
     The transaction has no time limit: the view that it holds needs more memory only as the graph
     changes.
+
+    Raises: ValueError: the database is ``system``, or the user may not see all of it.
     """
     with session.begin_transaction(timeout=0) as transaction:
         yield Export(transaction, program)

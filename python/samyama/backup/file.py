@@ -18,6 +18,8 @@ from typing import IO, Any
 
 import msgspec
 
+from samyama.backup.records import check_record
+
 __all__ = ["BackupDamaged", "BackupFile", "Contents", "Head"]
 
 VERSION = 1
@@ -209,6 +211,10 @@ class _BackupReader:
             if "end" in record:
                 self._check_end(line)
                 return
+            try:
+                check_record(record)
+            except (ValueError, msgspec.ValidationError) as error:
+                raise self._fail(str(error)) from None
             self._digest.update(line)
             _count(self._counted, record)
             yield record

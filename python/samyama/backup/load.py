@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from samyama._database import Session, Transaction
+from samyama.backup.export import require_graph
 from samyama.backup.file import Contents
 from samyama.backup.values import decode
 from samyama.export.literals import quote_name
@@ -36,11 +37,11 @@ def load_graph(
     records: Iterable[dict[str, Any]],
     progress: Callable[[Contents], None] = lambda _: None,
 ) -> Contents:
-    """Load all records and return their numbers.
+    """Load all records, as :meth:`BackupFile.read` has checked them, and return their numbers.
 
     Raises:
         NotEmpty: there are nodes, indexes or constraints already.
-        ValueError: a record cannot be loaded, although the checksum of the file is right.
+        ValueError: the database is ``system``, or a record cannot be loaded although the file is undamaged.
         SamyamaError: the database refuses a record, for example because it violates a constraint.
     """
     _require_empty(session)
@@ -52,7 +53,9 @@ def load_graph(
 
 
 def _require_empty(session: Session) -> None:
-    nodes = session.run("MATCH (n) RETURN count(n) AS n").single(strict=True)[0]
+    count = session.run("MATCH (n) RETURN count(n) AS n")
+    nodes = count.single(strict=True)[0]
+    require_graph(count.consume())
     if nodes:
         raise NotEmpty(f"there are {nodes} nodes in it")
     rules = [
@@ -80,15 +83,13 @@ class _Loader:
             self.loaded.schema += 1
         elif "index" in record:
             self._indexes.append(str(record["index"]))
-        elif "n" in record or "r" in record:
+        else:
             if self._batch and ("n" in record) != ("n" in self._batch[0]):
                 self._flush()
             self._batch.append(record)
             self._characters += len(str(record["p"]))
             if len(self._batch) >= ROWS_MAX or self._characters >= CHARACTERS_MAX:
                 self._flush()
-        else:
-            raise ValueError(f"{record} is no record of a backup")
 
     def finish(self) -> None:
         self._flush()

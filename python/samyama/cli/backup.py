@@ -68,8 +68,9 @@ def backup(
 
     URI is bolt://HOST:PORT or neo4j://HOST:PORT, by default bolt://127.0.0.1:7687. Reads and writes
     can go on in the meantime. The file is compressed and ends with a checksum. It gets its name
-    only when it is complete and on the disk. Element ids and user-defined procedures are not in the
-    backup.
+    only when it is complete and on the disk. Users, roles and privileges are not in the backup;
+    neither are aliases, element ids and user-defined procedures. Exit code 4: nothing was written,
+    for example because the privileges of the user hide a part of the database.
 
     \b
     Example: samyama backup neo4j://127.0.0.1:7687 --to graph.backup
@@ -85,6 +86,7 @@ def backup(
         with export_graph(session, _program()) as export, _progress(export.contents) as note:
             contents = BackupFile(target).write(export.head, note(export.records()))
         click.echo(f"{target}: {_words(contents)}, log index {export.head.index}")
+    click.echo("Users, roles and privileges are not in a backup.", err=True)
 
 
 @click.command()
@@ -100,7 +102,7 @@ def restore(file: Path, target: str | None, database: str | None, check_only: bo
     The whole FILE is checked before anything is written. A new directory is created under a
     temporary name and renamed when it is complete. The database of a server must be empty. If
     loading is interrupted, it holds a part of the data, and must be emptied before the next try.
-    Exit code 1: the file is damaged.
+    Exit code 1: the file is damaged, or holds something other than data, indexes and constraints.
 
     \b
     Examples:

@@ -19,6 +19,10 @@ def fill(db: Any) -> None:
         "CREATE INDEX ages FOR (p:Person) ON (p.age)",
         "CREATE FULLTEXT INDEX words FOR (p:Person|City) ON EACH [p.text]",
         "CREATE TEXT INDEX since FOR ()-[r:KNOWS]-() ON (r.how)",
+        "CREATE VECTOR INDEX near FOR (p:Person) ON p.v OPTIONS {indexConfig: {`vector.dimensions`: 2}}",
+        "CREATE POINT INDEX places FOR (p:City) ON (p.at)",
+        "CREATE CONSTRAINT typed FOR (p:Person) REQUIRE p.age IS :: INTEGER | STRING",
+        "CREATE CONSTRAINT there FOR (p:City) REQUIRE p.name IS NOT NULL",
         "UNWIND range(1, 50) AS i CREATE (:Person {id: i, age: i % 7, text: 'number ' + i})",
         "CREATE (:City {name: 'Malmö', land: 'Sweden'})",
         """CREATE (:`Odd ``label`:B {

@@ -36,7 +36,7 @@ def source(tmp_path: Path) -> Path:
 def test_a_directory_goes_into_a_file_and_back(source: Path, tmp_path: Path) -> None:
     file, copy = str(tmp_path / "graph.backup"), tmp_path / "copy"
     said = ok("backup", "--path", str(source), "--to", file)
-    assert "55 nodes, 52 relationships, 5 indexes and constraints" in said
+    assert "55 nodes, 52 relationships, 9 indexes and constraints" in said
     assert "whole; 55 nodes" in ok("restore", file, "--check")
     ok("restore", file, "--into", str(copy))
     assert picture_of(copy) == picture_of(source)
@@ -131,6 +131,36 @@ def test_what_cannot_be_is_refused_with_a_code(source: Path, tmp_path: Path) -> 
     assert (busy.returncode, str(source) in busy.stderr) == (4, True)
 
 
+@pytest.mark.cluster
+def test_a_backup_that_would_lack_something_is_refused(tmp_path: Path) -> None:
+    file, password = tmp_path / "graph.backup", "a password"
+    with Cluster(1) as cluster:
+        uri = cluster.uri
+
+        def as_ada(*arguments: str) -> subprocess.CompletedProcess[str]:
+            return samyama_command(*arguments, "--user", "ada", SAMYAMA_PASSWORD=password)
+
+        with cluster.driver() as driver:
+            driver.execute_query("CREATE (:Open {a: 1})-[:R]->(:Secret)")
+            driver.execute_query(f"CREATE USER ada SET PASSWORD '{password}' CHANGE NOT REQUIRED")
+            driver.execute_query("GRANT ROLE admin TO ada")
+        refused = as_ada("backup", uri, "--database", "System", "--to", str(file))
+        assert (refused.returncode, "no users" in refused.stderr) == (4, True)
+        with cluster.driver(auth=("ada", password)) as driver:
+            for hidden in ("TRAVERSE ON GRAPH * NODES Secret", "READ {a} ON GRAPH *"):
+                driver.execute_query(f"DENY {hidden} TO admin")
+                refused = as_ada("backup", uri, "--to", str(file))
+                assert (refused.returncode, "hide a part" in refused.stderr) == (4, True)
+                driver.execute_query(f"REVOKE DENY {hidden} FROM admin")
+            assert list(tmp_path.iterdir()) == []
+            driver.execute_query("DENY CREATE ON GRAPH * NODES Other TO admin")
+            done = as_ada("backup", uri, "--to", str(file))
+            assert ("2 nodes" in done.stdout, "Users" in done.stderr) == (True, True)
+            driver.execute_query("MATCH (n) DETACH DELETE n")
+        refused = as_ada("restore", str(file), "--into", uri, "--database", "system")
+        assert (refused.returncode, "no users" in refused.stderr) == (4, True)
+
+
 def test_a_script_makes_the_graph_again(tmp_path: Path) -> None:
     with samyama.open(tmp_path / "source") as db:
         fill(db)
@@ -148,7 +178,7 @@ def test_bytes_have_no_literal_and_lines_can_be_read(source: Path) -> None:
     # Not splitlines: a property holds U+2028.
     lines = [json.loads(line) for line in text.rstrip("\n").split("\n")]
     assert lines[0]["samyama_backup"] == 1
-    assert lines[-1]["end"] == {"schema": 5, "nodes": 55, "relationships": 52}
+    assert lines[-1]["end"] == {"schema": 9, "nodes": 55, "relationships": 52}
     assert sum("n" in line for line in lines) == 55
 
 

@@ -131,6 +131,28 @@ def test_what_is_no_backup_is_named(tmp_path: Path, text: bytes, said: str) -> N
     assert str(file.path) in str(caught.value)
 
 
+@pytest.mark.parametrize(
+    "record",
+    [
+        {"index": "CREATE USER eve SET PASSWORD 'password'"},
+        {"constraint": "DROP DATABASE films"},
+        {"index": "CREATE INDEX i FOR (n:A) ON (n.x); DROP DATABASE films"},
+        {"index": "USE films CREATE INDEX i FOR (n:A) ON (n.x)"},
+        {"index": "EXPLAIN CREATE INDEX i FOR (n:A) ON (n.x)"},
+        {"index": "CREATE VECTOR INDEX i FOR (n:A) ON n.x OPTIONS {a: COUNT { (n) }}"},
+        {"n": 3, "l": [], "p": {}, "constraint": "DROP DATABASE films"},
+        {"n": 3, "l": "AB", "p": {}},
+        {"r": 3, "t": "R", "s": 1, "p": {}},
+        {"statement": "RETURN 1"},
+    ],
+)
+def test_a_file_with_anything_but_data_is_refused(tmp_path: Path, record: dict[str, Any]) -> None:
+    file = BackupFile(tmp_path / "f")
+    file.write(new_head("test", 1, 1), [*RECORDS, record])
+    with pytest.raises(BackupDamaged, match="line 6: "):
+        file.check()
+
+
 def test_something_behind_the_end_is_refused(tmp_path: Path) -> None:
     out = io.BytesIO()
     write_plain(out, new_head("test", 1, 1), RECORDS)

@@ -78,6 +78,10 @@ static TABLE: &[(&str, RowSource)] = &[
     ("samyama.flushtimes", Server),
     ("samyama.node", Server),
     ("samyama.replication", Server),
+    (
+        "samyama.seeseverything",
+        Engine(|_, c| Ok((vec!["everything"], vec![vec![Value::Boolean(!c.graph().is_restricted())]]))),
+    ),
     ("samyama.settings", Server),
     ("samyama.show.constraints", Engine(|_, c| Ok(show::constraints(c.graph())))),
     ("samyama.show.indexes", Engine(|_, c| Ok(show::indexes(c.graph())))),

@@ -290,6 +290,10 @@ ALL: tuple[Procedure, ...] = (
         mode="DBMS",
     ),
     _row(
+        "samyama.seesEverything() :: (everything :: BOOLEAN)",
+        "Whether the user's privileges hide no node, relationship or property of this database.",
+    ),
+    _row(
         "samyama.settings() :: (name :: STRING, value :: STRING)",
         "The settings of this node.",
         mode="DBMS",
