@@ -7,6 +7,7 @@ the new leader when a connection is lost. Each :class:`Remote` is one connection
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 
@@ -14,6 +15,7 @@ from samyama import _core, _credentials
 from samyama._authority import authority_file
 from samyama._database import AccessMode, Query, Session
 from samyama._results import FETCH_ROWS
+from samyama.errors import SamyamaError
 
 __all__ = ["Address", "Remote", "Unreachable"]
 
@@ -111,6 +113,8 @@ class Remote:
         self.members: list[str] = list(self._given.servers)
         #: ``host:port`` of the server that this is connected to.
         self.address = ""
+        #: The database whose leader is wanted. None is the user's home database.
+        self._database: str | None = None
         self._client = self._connect()
 
     def session(
@@ -121,7 +125,13 @@ class Remote:
         impersonated_user: str | None = None,
         fetch_size: int = FETCH_ROWS,
     ) -> Session:
-        """Make a session on this connection. Use only the session that was made last."""
+        """Make a session. Use only the session that was made last.
+
+        With ``neo4j://``, the connection first moves to a member that keeps the database.
+        """
+        if self._given.routed and database not in (None, self._database):
+            self._database = database
+            self._client = self._go_to_the_leader(self._client)
         return Session(
             self._client,
             default_access_mode=default_access_mode,
@@ -180,10 +190,6 @@ class Remote:
             authority_file(),
         )
 
-    @staticmethod
-    def _roles(client: _core.Client, address: str) -> dict[str, list[str]]:
-        return {server["role"]: server["addresses"] for server in client.route(address)["servers"]}
-
     def _connect(self) -> _core.Client:
         failures: list[str] = []
         for address in dict.fromkeys([*self.members, *self._given.servers]):
@@ -199,17 +205,26 @@ class Remote:
     def _go_to_the_leader(self, client: _core.Client) -> _core.Client:
         """Return a connection to the leader, or ``client`` if the leader is unknown or cannot be reached.
 
-        Staying with ``client`` is no error, because every member accepts all statements.
+        The next best is any other member that keeps the database. Staying with ``client`` is no error: if it cannot
+        run a statement, it says why.
         """
-        roles = self._roles(client, self.address)
+        try:
+            servers = client.route(self.address, self._database)["servers"]
+        except SamyamaError:
+            if self._database is None:
+                raise
+            # There is no such database, or it is stopped. The connection accepts nothing after a failure.
+            client.close()
+            return self._open(self.address)
+        roles = {server["role"]: server["addresses"] for server in servers}
         writers, routers = roles.get("WRITE", []), roles.get("ROUTE", [])
         self.members = list(dict.fromkeys([*writers, *routers]))
-        if not writers or self.address == writers[0]:
-            return client
-        try:
-            leader = self._open(writers[0])
-        except OSError:
-            return client
-        client.close()
-        self.address = writers[0]
-        return leader
+        for address in [*writers, *roles.get("READ", [])]:
+            if address == self.address:
+                break
+            with suppress(OSError):
+                nearer = self._open(address)
+                client.close()
+                self.address = address
+                return nearer
+        return client

@@ -363,11 +363,16 @@ impl Client {
         })
     }
 
-    /// Returns the server's routing table:
+    /// Returns the routing table of a database, or of the user's home database:
     /// `{"ttl": .., "db": .., "servers": [{"role": .., "addresses": [..]}]}`.
-    fn route<'py>(&self, py: Python<'py>, address: &str) -> PyResult<Bound<'py, PyAny>> {
+    fn route<'py>(
+        &self,
+        py: Python<'py>,
+        address: &str,
+        database: Option<&str>,
+    ) -> PyResult<Bound<'py, PyAny>> {
         let success = self.with(py, async move |connection| {
-            connection.client.send_route(address);
+            connection.client.send_route(address, database);
             connection.send().await?;
             connection.answer(None).await
         })?;

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import time
 from collections import Counter
+from contextlib import suppress
 from pathlib import Path
 
 import neo4j
 import pytest
 from click.testing import CliRunner
 from neo4j.exceptions import ClientError
+from tests.command import samyama_command
 
 from samyama.cli import bench
+from samyama.cluster.client import Refused, transfer_leadership
 from samyama.inspect import group_of, replay, verify
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -206,6 +209,12 @@ def test_a_database_on_one_node_is_found_from_all() -> None:
         assert sales(driver, "small") == [("small", 0)]
         rows = driver.execute_query("SHOW DATABASE small YIELD address, role, writer").records
         assert [(row["role"], row["writer"]) for row in rows] == [("primary", True)]
+        # Our own commands find it, too, whichever node leads the first database.
+        other = next(node for node in cluster if node.bolt != rows[0]["address"])
+        with suppress(Refused):
+            transfer_leadership(cluster.leader().http, other.id)
+        dumped = samyama_command("dump", other.neo4j_uri, "--database", "small")
+        assert "Sale" in dumped.stdout, dumped.stderr
         driver.execute_query("ALTER DATABASE small SET TOPOLOGY 1 PRIMARY 1 SECONDARY")
         wait_until(
             "a second copy", lambda: sum(len(s.databases) for s in cluster.statuses().values()) == 2

@@ -233,8 +233,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     }
 
     /// Writes ROUTE, which asks for the addresses of leader and followers. `address` is the address to which
-    /// this client has connected.
-    pub fn send_route(&mut self, address: &str) {
+    /// this client has connected. Without a `database`, the answer is about the user's home database.
+    pub fn send_route(&mut self, address: &str, database: Option<&str>) {
         let start = begin_message(&mut self.out);
         let mut encoder = Encoder::new(&mut self.out);
         encoder.structure(tag::ROUTE, 3);
@@ -242,7 +242,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         encoder.string("address");
         encoder.string(address);
         encoder.list(0);
-        encoder.dictionary(0);
+        encoder.dictionary(usize::from(database.is_some()));
+        if let Some(database) = database {
+            encoder.string("db");
+            encoder.string(database);
+        }
         end_message(&mut self.out, start);
     }
 
