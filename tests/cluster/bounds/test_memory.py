@@ -141,6 +141,15 @@ def test_an_idle_node_returns_the_memory_that_its_start_has_freed() -> None:
         wait_until("the process to shrink", lambda: resident_bytes() < empty_bytes + 90 * MIB, 60)
 
 
+def test_an_idle_connection_keeps_no_memory_of_its_last_request() -> None:
+    with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt, timeout_s=60) as client:
+        client.run("RETURN size($text)", {"text": "x" * 4 * MIB})
+        node = cluster.nodes[0]
+        wait_until(
+            "the memory to be free", lambda: not node.metrics()["samyama_memory_taken_bytes"]
+        )
+
+
 def test_half_received_messages_count() -> None:
     """Ten clients begin messages that nobody has memory for, and do not end them."""
     settings = {"limits": {"memory_bytes_max": 250 * MIB}}

@@ -157,6 +157,8 @@ impl<R: AsyncRead + Unpin> Input<R> {
     pub async fn fill(&mut self) {
         if self.queue.is_empty() {
             self.dechunker.shrink(BUFFER_BYTES_KEPT);
+            // The connection may now be idle for hours, and must not keep the memory of its last request.
+            self.count_memory();
         }
         std::future::poll_fn(|cx| self.poll_fill(cx)).await;
         self.decode();
