@@ -183,9 +183,16 @@ impl Passwords {
     }
 
     /// Returns whether the password belongs to the stored hash. For None it never does.
-    pub async fn fits(&self, password: &Arc<str>, stored: Option<&Arc<str>>) -> bool {
-        let (given, expected) = (Arc::clone(password), stored.cloned());
-        let fits = self.run(move || fits_now(&given, expected.as_deref())).await.unwrap_or(false);
+    ///
+    /// A right password is remembered even if the client has stopped waiting. On a busy machine a check can take
+    /// longer than a client waits, and that client would otherwise never get in.
+    pub async fn fits(self: &Arc<Self>, password: &Arc<str>, stored: Option<&Arc<str>>) -> bool {
+        let (this, password, stored) = (Arc::clone(self), Arc::clone(password), stored.cloned());
+        self.run(move || this.check_and_remember(&password, stored.as_deref())).await.unwrap_or(false)
+    }
+
+    fn check_and_remember(&self, password: &str, stored: Option<&str>) -> bool {
+        let fits = fits_now(password, stored);
         if fits && let Some(mark) = stored.and_then(|stored| self.mark(password, stored)) {
             let now = Instant::now();
             let mut remembered = self.remembered.lock();
@@ -231,6 +238,18 @@ mod tests {
         assert!(!passwords.fits(&right, None).await);
         // The answer would be true if the bytes that stand for a missing hash were compared.
         assert!(!passwords.fits(&right, Some(&"no hash".into())).await);
+    }
+
+    #[tokio::test]
+    async fn a_client_that_never_waits_long_enough_gets_in_at_last() {
+        let passwords = Passwords::start().expect("threads start");
+        let right: Arc<str> = "correct horse".into();
+        let stored = passwords.hash(&right).await.expect("there is memory");
+        let until = Instant::now() + Duration::from_secs(60);
+        while !passwords.is_remembered(&right, &stored) {
+            assert!(Instant::now() < until, "every finished check was thrown away");
+            drop(tokio::time::timeout(Duration::from_millis(2), passwords.fits(&right, Some(&stored))).await);
+        }
     }
 
     #[test]
