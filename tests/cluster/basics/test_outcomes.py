@@ -10,14 +10,14 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from typing import Any
 
 import neo4j
 import pytest
 from neo4j.exceptions import ClientError, DriverError, IncompleteCommit, Neo4jError
 
-from samyama.cluster.client import transfer_leadership
+from samyama.cluster.client import NodeUnreachable, NotNow, Refused, transfer_leadership
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import DISCARD, PULL, RUN
@@ -42,8 +42,17 @@ def whole(cluster: Cluster) -> Iterator[None]:
     cluster.wait_equal()
 
 
-def kill_leader(cluster: Cluster) -> Node:
-    leader = cluster.leader()
+def kill_leader(cluster: Cluster, but_not: Node | None = None) -> Node:
+    """Kill the leader. If that is ``but_not``, which may have won an election, it hands leadership over first."""
+
+    def another_leader() -> Node | None:
+        leader = cluster.leader()
+        if leader is not but_not:
+            return leader
+        with suppress(NodeUnreachable, NotNow, Refused):
+            transfer_leadership(leader.http, None)
+
+    leader = wait_until("a leader that may be killed", another_leader, 60)
     leader.kill()
     return leader
 
@@ -192,7 +201,7 @@ def test_a_transaction_that_cannot_go_on_unnoticed_is_told_to_run_again(cluster:
     with cluster.driver(node) as driver, driver.session() as session:
         transaction = session.begin_transaction()
         transaction.run("CREATE (t:T {id: 'r', at: rand()}) RETURN t.at AS at").single()
-        kill_leader(cluster)
+        kill_leader(cluster, but_not=node)
         with pytest.raises(Neo4jError) as caught:
             transaction.run("RETURN 1 AS one").consume()
         assert caught.value.is_retryable(), caught.value
@@ -206,7 +215,7 @@ def test_results_that_are_being_read_go_on(cluster: Cluster) -> None:
     with cluster.driver(node) as driver, driver.session(fetch_size=100) as session:
         rows = iter(session.run(query))
         got = [next(rows)["i"] for _ in range(150)]
-        killed = kill_leader(cluster)
+        killed = kill_leader(cluster, but_not=node)
         got += [row["i"] for row in rows]
         assert got == list(range(1, 3001)), "each once, in order"
         killed.start()
@@ -214,7 +223,7 @@ def test_results_that_are_being_read_go_on(cluster: Cluster) -> None:
         with session.begin_transaction() as transaction:
             rows = iter(transaction.run(query.replace("100", "200")))
             got = [next(rows)["i"] for _ in range(150)]
-            kill_leader(cluster)
+            kill_leader(cluster, but_not=node)
             got += [row["i"] for row in rows]
             transaction.commit()
         assert got == list(range(1, 3001))
@@ -396,7 +405,7 @@ def test_a_large_transaction_is_all_or_nothing(cluster: Cluster) -> None:
             writing = pool.submit(write)
             if killed_after_s is not None:
                 time.sleep(killed_after_s)
-                killed = kill_leader(cluster)
+                killed = kill_leader(cluster, but_not=node)
             writing.result(60)
         with cluster.driver(node) as driver:
             found = driver.execute_query(count).records[0]["n"]
