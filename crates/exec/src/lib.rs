@@ -14,6 +14,8 @@ mod error;
 mod execution;
 pub mod expression;
 pub mod functions;
+#[doc(hidden)]
+pub mod fuzz;
 pub mod limits;
 mod operators;
 mod parameters;

@@ -2,6 +2,7 @@
 
 ``ends``: what ends it. ``memory``: the limit of one query. ``time``: the time of a transaction. ``either``.
 ``answers``: it only looks hostile, and is answered. ``refused``: it is an error of its own. ``any``: one of these.
+``bad argument``: it is an ArgumentError.
 """
 
 from __future__ import annotations
@@ -14,18 +15,21 @@ __all__ = [
     "HOSTILE",
     "LONG_TIMEOUT_S",
     "QUERY_MEMORY_BYTES",
-    "QUERY_TIMEOUT_MS",
     "Hostile",
     "ended_as",
 ]
 
 #: The limits under which they run here.
-QUERY_MEMORY_BYTES, QUERY_TIMEOUT_MS = 64 * 1024 * 1024, 200
+QUERY_MEMORY_BYTES, SHORT_TIMEOUT_S = 64 * 1024 * 1024, 0.2
 #: On a busy machine, any statement can exceed that time. One that must not run out of time brings this timeout.
 LONG_TIMEOUT_S = 60.0
 _CODES = {
     "memory": ("Neo.ClientError.General.TransactionOutOfMemoryError",),
-    "time": ("Neo.ClientError.Transaction.TransactionTimedOut",),
+    "bad argument": ("Neo.ClientError.Statement.ArgumentError",),
+    "time": (
+        "Neo.ClientError.Transaction.TransactionTimedOut",
+        "Neo.ClientError.Transaction.TransactionTimedOutClientConfiguration",
+    ),
 }
 _CODES["either"] = (*_CODES["memory"], *_CODES["time"])
 
@@ -34,6 +38,7 @@ GRAPH = (
     "UNWIND range(1, 14) AS i CREATE (:K {i: i})",
     "MATCH (a:K), (b:K) WHERE a.i < b.i CREATE (a)-[:R {w: a.i}]->(b)",
     "UNWIND range(1, 300) AS i CREATE (:N {i: i})",
+    "CREATE FULLTEXT INDEX words IF NOT EXISTS FOR (n:K) ON EACH [n.t]",
 )
 
 
@@ -45,9 +50,21 @@ class Hostile:
     parameters: dict[str, Any] = field(default_factory=dict)
 
     @property
-    def timeout_s(self) -> float | None:
-        """The timeout that the client sends with the query. With None, the limit of the node applies."""
-        return LONG_TIMEOUT_S if self.ends in ("answers", "memory") else None
+    def timeout_s(self) -> float:
+        """The timeout that the client sends with the query."""
+        is_certain = self.ends in ("answers", "memory", "bad argument")
+        return LONG_TIMEOUT_S if is_certain else SHORT_TIMEOUT_S
+
+
+#: Each puts the value `v` into a new list or map.
+_WRAPPERS = {
+    "apoc.map.setKey": "apoc.map.setKey({}, 'k', v)",
+    "apoc.coll.pairs": "apoc.coll.pairs(v)[-1..]",
+    "a COLLECT subquery": "COLLECT { RETURN v }",
+    "a pattern comprehension": "[(n)-[:R]->(:K {i: 2}) | v]",
+    "a map projection": "n {k: v}",
+    "collect()": "COLLECT { UNWIND [1] AS one RETURN collect(v) }[0]",
+}
 
 
 HOSTILE = (
@@ -113,6 +130,37 @@ HOSTILE = (
         "a list in a list in a list",
         "RETURN size(reduce(l = [], i IN range(1, 2000000) | [l])) AS s",
         "refused",
+    ),
+    *(
+        Hostile(
+            f"a value that {name} nests without end",
+            f"MATCH (n:K {{i: 1}}) RETURN reduce(v = [1], i IN range(1, 300000) | {wrapped}) IS NULL AS x",
+            "bad argument",
+        )
+        for name, wrapped in _WRAPPERS.items()
+    ),
+    Hostile(
+        "a map that contains another one twice, again and again",
+        "RETURN reduce(m = {l: range(1, 9999)}, i IN range(1, 100) | {a: m, b: m}) IS NULL AS x",
+        "memory",
+    ),
+    Hostile(
+        "a search text with fields without end",
+        "CALL db.index.fulltext.queryNodes('words', $text) YIELD node RETURN node",
+        "bad argument",
+        {"text": "t:" * 50_000 + "a"},
+    ),
+    Hostile(
+        "a search text with parentheses without end",
+        "CALL db.index.fulltext.queryNodes('words', $text) YIELD node RETURN node",
+        "bad argument",
+        {"text": "t:(" * 50_000},
+    ),
+    Hostile(
+        "a date pattern with a very wide number",
+        "RETURN apoc.date.format(0, 'ms', $pattern) AS x",
+        "bad argument",
+        {"pattern": "d" * 70_000},
     ),
     Hostile(
         "deep lists compared",

@@ -16,7 +16,6 @@ from tests.language.hostile.queries import (
     HOSTILE,
     LONG_TIMEOUT_S,
     QUERY_MEMORY_BYTES,
-    QUERY_TIMEOUT_MS,
     Hostile,
     ended_as,
 )
@@ -89,7 +88,7 @@ def test_embedded_one_that_has_time_is_ended_from_another_session(query: Hostile
         assert database.execute("RETURN 1").value() == [1]
 
 
-def _timed(text: str, timeout_s: float | None = LONG_TIMEOUT_S) -> neo4j.Query:
+def _timed(text: str, timeout_s: float = LONG_TIMEOUT_S) -> neo4j.Query:
     return neo4j.Query(text, timeout=timeout_s)  # type: ignore[arg-type]
 
 
@@ -97,7 +96,6 @@ def _timed(text: str, timeout_s: float | None = LONG_TIMEOUT_S) -> neo4j.Query:
 def cluster() -> Iterator[Cluster]:
     limits = {
         "query_memory_bytes_max": QUERY_MEMORY_BYTES,
-        "query_timeout_ms": QUERY_TIMEOUT_MS,
     }
     with Cluster(1, settings={"limits": limits}) as cluster:
         yield cluster

@@ -15,7 +15,6 @@ from tests.language.hostile.queries import (
     HOSTILE,
     LONG_TIMEOUT_S,
     QUERY_MEMORY_BYTES,
-    QUERY_TIMEOUT_MS,
     Hostile,
     ended_as,
 )
@@ -27,7 +26,7 @@ from samyama.errors import SamyamaError
 __all__ = ["state"]
 
 SETTINGS = Settings(
-    limits=Limits(query_memory_bytes_max=QUERY_MEMORY_BYTES, query_timeout_ms=QUERY_TIMEOUT_MS),
+    limits=Limits(query_memory_bytes_max=QUERY_MEMORY_BYTES),
     log=Log(level="error"),
 )
 

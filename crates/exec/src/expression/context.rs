@@ -192,11 +192,7 @@ impl<'a> Context<'a> {
             let invalid = |problem: String| {
                 ExecError::semantic_error("InvalidRegex", format!("Invalid Regex: {problem} in `{pattern}`"))
             };
-            let translated = super::pattern::translate(pattern).map_err(invalid)?;
-            let compiled = regex::RegexBuilder::new(&format!(r"\A(?:{translated})\z"))
-                .size_limit(crate::limits::REGEX_BYTES_MAX)
-                .build()
-                .map_err(|error| invalid(error.to_string()))?;
+            let compiled = super::pattern::compile(pattern).map_err(invalid)?;
             self.regex = Some((pattern.clone(), compiled));
         }
         match &self.regex {

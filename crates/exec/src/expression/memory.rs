@@ -10,6 +10,7 @@
 //! with `ensure` may live as long.
 
 use std::cell::Cell;
+use std::sync::Arc;
 
 use samyama_graph::{Copied, Value};
 
@@ -204,20 +205,46 @@ fn copied_bytes(copied: &Copied) -> usize {
     }
 }
 
-/// Returns an error if a list or map that contains `item` would nest too deeply.
+/// Returns an error if a list or map that contains `item` would nest too deeply, or if `item` has too many parts.
+/// Everything that puts a value into a new list or map has to call this, or [`check_new`] on the result.
 pub(crate) fn check_depth(item: &Value) -> Result<(), ExecError> {
-    if matches!(item, Value::List(_) | Value::Map(_)) && depth(item) >= VALUE_DEPTH_MAX {
-        return Err(ExecError::too_deep(format!(
-            "A list or map nests more than {VALUE_DEPTH_MAX} levels deep."
-        )));
-    }
-    Ok(())
+    visit(item, VALUE_DEPTH_MAX - 1, &mut { LIST_LENGTH_MAX })
 }
 
-fn depth(value: &Value) -> usize {
-    match value {
-        Value::List(items) => 1 + items.iter().map(depth).max().unwrap_or(0),
-        Value::Map(map) => 1 + map.iter().map(|(_, item)| depth(item)).max().unwrap_or(0),
-        _ => 0,
-    }
+/// Does the same as [`check_depth`] for the parts of a value that was just made. A value that something else refers
+/// to was checked when it was made.
+pub(crate) fn check_new(value: &Value) -> Result<(), ExecError> {
+    let is_new = match value {
+        Value::List(items) => Arc::strong_count(items) == 1,
+        Value::Map(map) => Arc::strong_count(map) == 1,
+        Value::VirtualRelationship(_) => true,
+        _ => false,
+    };
+    if is_new { visit(value, VALUE_DEPTH_MAX, &mut { LIST_LENGTH_MAX }) } else { Ok(()) }
+}
+
+/// Goes through a value, at most `levels` deep. A part that is contained twice counts twice: a map that contains
+/// another one twice, a hundred times over, needs little memory, but nothing could ever compare or send it.
+fn visit(value: &Value, levels: usize, parts_left: &mut usize) -> Result<(), ExecError> {
+    let mut enter = |parts: usize| {
+        if levels == 0 {
+            let what = format!("A list or map nests more than {VALUE_DEPTH_MAX} levels deep.");
+            return Err(ExecError::too_deep(what));
+        }
+        *parts_left = parts_left.checked_sub(parts).ok_or_else(|| {
+            ExecError::memory_limit(format!("A list or map has more than {LIST_LENGTH_MAX} parts in all."))
+        })?;
+        Ok(())
+    };
+    let map = match value {
+        Value::List(items) => {
+            enter(items.len())?;
+            return items.iter().try_for_each(|item| visit(item, levels - 1, parts_left));
+        }
+        Value::Map(map) => map,
+        Value::VirtualRelationship(one) => &one.properties,
+        _ => return Ok(()),
+    };
+    enter(map.len())?;
+    map.iter().try_for_each(|(_, item)| visit(item, levels - 1, parts_left))
 }

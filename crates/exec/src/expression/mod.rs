@@ -19,7 +19,7 @@ mod logic;
 mod membership;
 mod memory;
 mod path;
-mod pattern;
+pub(crate) mod pattern;
 mod pattern_class;
 mod tokens;
 
@@ -35,8 +35,8 @@ pub(crate) use elements::Elements;
 pub(crate) use evaluate::apply_binary;
 pub(crate) use logic::compare as compare_values;
 pub use logic::{is_true, truth};
-pub(crate) use memory::check_depth;
 pub use memory::{Memory, value_bytes};
+pub(crate) use memory::{check_depth, check_new};
 pub use tokens::{KeyRef, LabelRef, Tokens, TypeRef};
 
 pub(crate) use entity::{as_list, deleted_node, deleted_relationship, entity_properties, property_by_name};

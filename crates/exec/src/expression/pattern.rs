@@ -53,8 +53,15 @@ pub(super) fn literal(c: char) -> String {
     if c.is_alphanumeric() { c.to_string() } else { format!("\\x{{{:X}}}", u32::from(c)) }
 }
 
+/// Compiles a pattern that must match a whole string, or returns a message that says what is wrong.
+pub(crate) fn compile(java: &str) -> Result<regex::Regex, String> {
+    let whole = format!(r"\A(?:{})\z", translate(java)?);
+    let compiled = regex::RegexBuilder::new(&whole).size_limit(crate::limits::REGEX_BYTES_MAX).build();
+    compiled.map_err(|error| error.to_string())
+}
+
 /// Returns the pattern in the syntax of `regex`, or a message that says what is wrong.
-pub(super) fn translate(java: &str) -> Result<String, String> {
+fn translate(java: &str) -> Result<String, String> {
     let mut translator =
         Translator { rest: java.chars().peekable(), flags: Flags::default(), depth: 0, out: String::new() };
     // The flags that applied before each open group.
@@ -310,12 +317,10 @@ impl Translator<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::translate;
+    use super::{compile, translate};
 
     fn matches(text: &str, java: &str) -> Result<bool, String> {
-        let pattern = translate(java)?;
-        let regex = regex::Regex::new(&format!(r"\A(?:{pattern})\z")).map_err(|error| error.to_string())?;
-        Ok(regex.is_match(text))
+        Ok(compile(java)?.is_match(text))
     }
 
     /// The expected results are the answers of Neo4j 5.26.

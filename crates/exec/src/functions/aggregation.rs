@@ -12,7 +12,7 @@ use samyama_graph::{Equivalent, Value};
 
 use super::sum::Sum;
 use crate::ExecError;
-use crate::expression::{Context, value_bytes};
+use crate::expression::{Context, check_depth, value_bytes};
 use crate::plan::AggregateFunction;
 
 /// The state of one aggregate over one group.
@@ -97,6 +97,7 @@ impl Accumulator {
                 }
             }
             AggregateState::Collect(values) => {
+                check_depth(value)?;
                 let bytes = value_bytes(value);
                 context.memory.charge(bytes)?;
                 self.charged_bytes += bytes;

@@ -25,7 +25,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     }),
 ];
 
-fn parse(function: &str, text: &Value, fits: fn(&Value) -> bool) -> Result<Value, ExecError> {
+pub(crate) fn parse(function: &str, text: &Value, fits: fn(&Value) -> bool) -> Result<Value, ExecError> {
     let text = string_argument(function, text)?;
     if text.trim().is_empty() {
         return Ok(Value::Null);

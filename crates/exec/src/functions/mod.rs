@@ -38,7 +38,7 @@ pub use text::to_text;
 pub(crate) use space::point_component;
 
 use crate::ExecError;
-use crate::expression::Context;
+use crate::expression::{Context, check_new};
 
 type Body = fn(&[Value], &mut Context<'_>) -> Result<Value, ExecError>;
 
@@ -65,7 +65,9 @@ impl Function {
         if self.strict && arguments.iter().any(Value::is_null) {
             return Ok(Value::Null);
         }
-        (self.body)(arguments, context)
+        let result = (self.body)(arguments, context)?;
+        check_new(&result)?;
+        Ok(result)
     }
 }
 

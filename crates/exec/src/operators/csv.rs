@@ -4,19 +4,21 @@
 //! twice or, as in Neo4j, after a backslash. LF, CRLF and CR end a record. A byte order mark and
 //! empty lines are skipped.
 
-use std::io::{BufReader, Read};
+use std::io::{BufReader, Cursor, Read};
 
 use crate::ExecError;
 use crate::limits::CSV_RECORD_BYTES_MAX;
 
+const BYTE_ORDER_MARK: &[u8] = "\u{FEFF}".as_bytes();
+
 /// A CSV file that is being read.
-pub(super) struct Reader {
+pub(crate) struct Reader {
     bytes: std::io::Bytes<BufReader<Box<dyn Read + Send>>>,
     /// A byte that was read too early and is returned by the next `take`.
     again: Option<u8>,
     delimiter: u8,
     /// The line on which the last returned record begins.
-    pub(super) line: u64,
+    pub(crate) line: u64,
     next_line: u64,
 }
 
@@ -27,34 +29,31 @@ fn failed(message: String) -> ExecError {
     }
 }
 
+fn unreadable(error: std::io::Error) -> ExecError {
+    failed(format!("the file cannot be read: {error}"))
+}
+
 impl Reader {
-    pub(super) fn new(file: Box<dyn Read + Send>, delimiter: u8) -> Result<Self, ExecError> {
-        let bytes = BufReader::with_capacity(1 << 16, file).bytes();
-        let mut reader = Reader { bytes, again: None, delimiter, line: 0, next_line: 1 };
-        // Skip the byte order mark of UTF-8.
-        if let Some(first) = reader.take()? {
-            if first == 0xEF {
-                let (second, third) = (reader.take()?, reader.take()?);
-                if (second, third) != (Some(0xBB), Some(0xBF)) {
-                    return Err(failed("the file begins with bytes that are no UTF-8 text".into()));
-                }
-            } else {
-                reader.again = Some(first);
-            }
+    pub(crate) fn new(mut file: Box<dyn Read + Send>, delimiter: u8) -> Result<Self, ExecError> {
+        let mut start = Vec::new();
+        (&mut file).take(BYTE_ORDER_MARK.len() as u64).read_to_end(&mut start).map_err(unreadable)?;
+        if start == BYTE_ORDER_MARK {
+            start.clear();
         }
-        Ok(reader)
+        let file: Box<dyn Read + Send> = Box::new(Cursor::new(start).chain(file));
+        let bytes = BufReader::with_capacity(1 << 16, file).bytes();
+        Ok(Reader { bytes, again: None, delimiter, line: 0, next_line: 1 })
     }
 
     fn take(&mut self) -> Result<Option<u8>, ExecError> {
         if let Some(byte) = self.again.take() {
             return Ok(Some(byte));
         }
-        let byte = self.bytes.next().transpose();
-        byte.map_err(|error| failed(format!("the file cannot be read: {error}")))
+        self.bytes.next().transpose().map_err(unreadable)
     }
 
     /// Returns the next record, or None at the end of the file. An empty field without quotes is None.
-    pub(super) fn record(&mut self) -> Result<Option<Vec<Option<String>>>, ExecError> {
+    pub(crate) fn record(&mut self) -> Result<Option<Vec<Option<String>>>, ExecError> {
         loop {
             self.line = self.next_line;
             let mut fields = Vec::new();
@@ -194,6 +193,7 @@ mod tests {
             ]
         );
         assert!(read("").is_empty());
+        assert_eq!(read("Ａ"), [(1, fields(&[Some("Ａ")]))], "its first byte is that of a byte order mark");
     }
 
     #[test]

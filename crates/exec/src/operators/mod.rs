@@ -20,7 +20,7 @@ mod bound;
 mod build;
 mod count_store;
 mod create;
-mod csv;
+pub(crate) mod csv;
 mod delete;
 mod described;
 mod expand;

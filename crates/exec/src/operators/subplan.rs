@@ -4,7 +4,7 @@ use samyama_graph::Value;
 
 use super::Source;
 use crate::ExecError;
-use crate::expression::{Context, RowSubplan, value_bytes};
+use crate::expression::{Context, RowSubplan, check_depth, value_bytes};
 use crate::plan::SubplanKind;
 
 /// The subplan of an expression. `slot` is the column that COLLECT returns.
@@ -27,6 +27,7 @@ impl RowSubplan for Subplan {
                 let (mut items, mut bytes) = (Vec::new(), 0);
                 while self.source.next(row, context)? {
                     context.step()?;
+                    check_depth(&row[slot])?;
                     bytes += value_bytes(&row[slot]);
                     context.memory.ensure(bytes)?;
                     items.push(row[slot].clone());

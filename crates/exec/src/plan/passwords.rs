@@ -109,6 +109,14 @@ impl Plan {
         for (index, hash) in hashes.iter().enumerate() {
             named.insert(password_parameter(index), Value::String(Arc::clone(hash)));
         }
+        // A password that the client has hashed is hidden in the text as well, so another node needs it from here.
+        if let Some(AccountCommand::DefineUser(user)) = self.account_command()
+            && let Some(hash) = user.password.as_ref().filter(|_| user.is_encrypted)
+            && let Some(hash @ Value::String(_)) = hash.given(parameters)
+            && !named.contains_key(&password_parameter(0))
+        {
+            named.insert(password_parameter(0), hash.clone());
+        }
         if let Some(current) = current {
             named.insert(CURRENT_PASSWORD.into(), Value::String(Arc::clone(current)));
         }

@@ -5,7 +5,7 @@
 //! The graph itself finds the nearest vectors.
 
 mod fulltext;
-mod query;
+pub(crate) mod query;
 mod vector;
 mod vector_options;
 

@@ -14,7 +14,7 @@ const DEPTH_MAX: usize = 32;
 const RANGE_FORM: &str = "a range is written [a TO b] or {a TO b}";
 
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Query {
+pub(crate) enum Query {
     /// A word or phrase, before the analyzer has processed it.
     Text {
         field: Option<String>,
@@ -43,17 +43,17 @@ pub(super) enum Query {
 
 /// Whether an entity should, must or must not match a clause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Occur {
+pub(crate) enum Occur {
     Should,
     Must,
     Not,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Clause {
-    pub(super) occur: Occur,
-    pub(super) query: Query,
-    pub(super) boost: f64,
+pub(crate) struct Clause {
+    pub(crate) occur: Occur,
+    pub(crate) query: Query,
+    pub(crate) boost: f64,
 }
 
 struct Parser<'a> {
@@ -61,7 +61,7 @@ struct Parser<'a> {
     depth: usize,
 }
 
-pub(super) fn parse(text: &str) -> Result<Query, ExecError> {
+pub(crate) fn parse(text: &str) -> Result<Query, ExecError> {
     let mut parser = Parser { rest: text.chars().peekable(), depth: 0 };
     let query = parser.clauses(None)?;
     match parser.rest.peek() {
@@ -128,7 +128,7 @@ impl Parser<'_> {
             if std::mem::take(&mut is_not) {
                 occur = Occur::Not;
             }
-            let query = self.primary(field)?;
+            let query = self.primary(field, true)?;
             let boost = self.boost()?;
             clauses.push(Clause { occur, query, boost });
         }
@@ -154,7 +154,8 @@ impl Parser<'_> {
         Some(found)
     }
 
-    fn primary(&mut self, field: Option<&str>) -> Result<Query, ExecError> {
+    /// Reads one clause. Only its first word may name a field, so that the depth of parentheses bounds the recursion.
+    fn primary(&mut self, field: Option<&str>, may_name_field: bool) -> Result<Query, ExecError> {
         self.blanks();
         match self.rest.peek() {
             Some('(') => {
@@ -168,7 +169,7 @@ impl Parser<'_> {
             Some('"') => self.phrase(field),
             Some('[' | '{') => self.range(field),
             Some('/') => Err(refused("regular expressions are not supported; use =~ in WHERE")),
-            _ => self.word(field),
+            _ => self.word(field, may_name_field),
         }
     }
 
@@ -228,7 +229,7 @@ impl Parser<'_> {
         Ok(Query::Text { field: field.map(str::to_owned), text })
     }
 
-    fn word(&mut self, field: Option<&str>) -> Result<Query, ExecError> {
+    fn word(&mut self, field: Option<&str>, may_name_field: bool) -> Result<Query, ExecError> {
         let (mut text, mut is_pattern) = (String::new(), false);
         while let Some(next) = self.rest.next_if(|c| !ends_word(*c)) {
             match next {
@@ -241,10 +242,15 @@ impl Parser<'_> {
             }
         }
         if self.rest.next_if_eq(&':').is_some() {
+            if !may_name_field {
+                return Err(refused(
+                    "a field is followed by a second `:`; write `\\:` to search for a colon",
+                ));
+            }
             if text == "*" && self.rest.next_if_eq(&'*').is_some() {
                 return Ok(Query::All);
             }
-            return self.primary(Some(&text));
+            return self.primary(Some(&text), false);
         }
         let field = field.map(str::to_owned);
         if text.is_empty() {
@@ -306,9 +312,20 @@ mod tests {
 
     #[test]
     fn what_is_not_read_is_refused() {
-        for text in
-            ["(a", "\"a", "[a TO b", "[a b c]", "[a TO ]", "{", "/a.*/", "a^", "t:", "a)", "\"a b\"~2"]
-        {
+        for text in [
+            "(a",
+            "\"a",
+            "[a TO b",
+            "[a b c]",
+            "[a TO ]",
+            "{",
+            "/a.*/",
+            "a^",
+            "t:",
+            "t:t:a",
+            "a)",
+            "\"a b\"~2",
+        ] {
             assert!(parse(text).is_err(), "{text} was read");
         }
     }

@@ -16,9 +16,9 @@ mod duration_text;
 mod format;
 mod parse;
 mod parts;
-mod pattern;
+pub(crate) mod pattern;
 mod truncate;
-mod zone;
+pub(crate) mod zone;
 
 use regex::Regex;
 use samyama_graph::{Duration, Value};

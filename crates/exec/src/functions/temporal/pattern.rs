@@ -9,6 +9,9 @@ use crate::ExecError;
 /// The pattern that applies if none is given.
 pub(super) const DEFAULT: &str = "yyyy-MM-dd HH:mm:ss";
 
+/// How often a letter may be repeated. No number has more digits, and Java has the same limit.
+const LETTERS_MAX: usize = 19;
+
 const MONTHS: [&str; 12] = [
     "January",
     "February",
@@ -55,6 +58,12 @@ fn pieces(pattern: &str) -> Result<Vec<Piece>, ExecError> {
             while characters.next_if_eq(&c).is_some() {
                 count += 1;
             }
+            if count > LETTERS_MAX {
+                let what = format!(
+                    "the pattern is not correct: `{c}` stands more than {LETTERS_MAX} times in a row"
+                );
+                return Err(invalid(what));
+            }
             pieces.push(Piece::Field(c, count));
         } else {
             pieces.push(Piece::Text(c.to_string()));
@@ -98,7 +107,7 @@ fn offset(letter: char, count: usize, seconds: i32) -> String {
 ///
 /// # Errors
 /// The pattern contains a letter without a meaning, or the instant is out of range.
-pub(super) fn format(ms: i64, pattern: &str, zone: &ZoneName) -> Result<String, ExecError> {
+pub(crate) fn format(ms: i64, pattern: &str, zone: &ZoneName) -> Result<String, ExecError> {
     let instant = ms.div_euclid(1_000);
     let seconds = offset_seconds(&at_instant(zone, instant)?);
     let local = instant.saturating_add(i64::from(seconds));
@@ -244,7 +253,7 @@ impl Read {
 ///
 /// # Errors
 /// The text does not match the pattern.
-pub(super) fn parse(text: &str, pattern: &str, zone: &ZoneName) -> Result<i64, ExecError> {
+pub(crate) fn parse(text: &str, pattern: &str, zone: &ZoneName) -> Result<i64, ExecError> {
     let wrong = || invalid(format!("Unparseable date: \"{text}\" does not fit `{pattern}`"));
     let civil = Civil { year: 1970, month: 1, day: 1 };
     let mut read = Read {

@@ -21,7 +21,7 @@ const OFFSET_SECONDS_MAX: i32 = 18 * 3600;
 /// A time zone as a user names it. The offset of a named zone is not known yet, because
 /// it depends on the instant.
 #[derive(Clone, Debug)]
-pub(super) enum ZoneName {
+pub(crate) enum ZoneName {
     Offset(i32),
     Named(Arc<str>),
 }
@@ -33,7 +33,7 @@ fn find(name: &str) -> Result<TimeZone, ExecError> {
 }
 
 /// Parses a time zone: `Z`, `+01`, `+0100`, `+01:00`, `+01:00:59` or `Europe/Stockholm`.
-pub(super) fn parse(text: &str) -> Result<ZoneName, ExecError> {
+pub(crate) fn parse(text: &str) -> Result<ZoneName, ExecError> {
     if text.eq_ignore_ascii_case("z") {
         return Ok(ZoneName::Offset(0));
     }

@@ -95,7 +95,8 @@ fn hash(command: &DefineUser, context: &Context<'_>) -> Result<Arc<str>, ExecErr
     let Some(password) = command.password.as_ref().filter(|_| command.is_encrypted) else {
         return from_session(&password_parameter(0), context);
     };
-    let hash = text(password, context)?;
+    // The session passes on only a string. For anything else, `text` says what is wrong.
+    let hash = from_session(&password_parameter(0), context).or_else(|_| text(password, context))?;
     if !hash.starts_with(HASH_PREFIX) || hash.split('$').count() != 6 || !hash.is_ascii() {
         let message = format!(
             "An encrypted password has the form {HASH_PREFIX}v=19$m=...,t=...,p=...$salt$hash. Passwords that Neo4j has encrypted \

@@ -1,0 +1,42 @@
+//! The parsers of this crate, for the fuzzer in `tools/fuzz`. Each function may refuse its input, but must neither
+//! panic nor use up its stack.
+
+use samyama_graph::Value;
+
+use crate::functions::temporal::{pattern, zone};
+use crate::functions::{json, temporal_of_text, to_text};
+use crate::operators::csv;
+
+pub fn search_text(text: &str) {
+    drop(crate::search::query::parse(text));
+}
+
+/// The first line is the pattern, and the rest is matched against it.
+pub fn regular_expression(text: &str) {
+    let (pattern, subject) = text.split_once('\n').unwrap_or((text, ""));
+    if let Ok(regex) = crate::expression::pattern::compile(pattern) {
+        regex.is_match(subject);
+    }
+}
+
+/// The lines are a pattern, a time zone and a text. The text is read by the pattern, and as each temporal type.
+pub fn date_pattern(text: &str) {
+    let mut lines = text.splitn(3, '\n');
+    let [format, zone_name, text] = std::array::from_fn(|_| lines.next().unwrap_or_default());
+    let zone = zone::parse(zone_name).unwrap_or(zone::ZoneName::Offset(0));
+    let instant_ms = pattern::parse(text, format, &zone).ok().or_else(|| text.parse().ok());
+    drop(pattern::format(instant_ms.unwrap_or(0), format, &zone));
+    for type_name in ["date", "localtime", "time", "localdatetime", "datetime", "duration"] {
+        drop(temporal_of_text(type_name, text, None).map(|value| to_text(&value)));
+    }
+}
+
+pub fn json(text: &str) {
+    drop(json::parse("fuzz", &Value::from(text), |_| true));
+}
+
+pub fn csv(bytes: &[u8]) {
+    if let Ok(mut reader) = csv::Reader::new(Box::new(std::io::Cursor::new(bytes.to_vec())), b',') {
+        while let Ok(Some(_)) = reader.record() {}
+    }
+}
