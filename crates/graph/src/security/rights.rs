@@ -117,7 +117,12 @@ fn is_about(privilege: &Privilege, requirement: &Requirement) -> bool {
     }
     let Some((segment, _)) = privilege.segment.split_once('(') else { return true };
     let is_kind = kind.is_none_or(|kind| kind == segment);
-    is_kind && inside(&privilege.segment, segment).is_some_and(|pattern| fits(pattern, name))
+    // Users whose names differ in case are different users, and only `*` alone stands for all of them.
+    let covers = |named: &str| match action {
+        "impersonate" => named == "*" || named == &**name,
+        _ => fits(named, name),
+    };
+    is_kind && inside(&privilege.segment, segment).is_some_and(covers)
 }
 
 /// Returns what stands between the parentheses of `kind(...)`. Returns None for another kind.

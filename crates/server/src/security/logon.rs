@@ -238,19 +238,18 @@ impl Security {
         password: &Arc<str>,
         client: Client,
     ) -> Result<Arc<str>, Failure> {
-        let is_remembered = |stored: &Arc<str>| self.passwords.is_remembered(password, stored);
-        if let Some(stored) = stored_hash(database, name).filter(is_remembered) {
-            return Ok(stored);
-        }
         let failures = self.attempts.of(name, client.address.map(|address| address.ip()));
         let mut failures = failures.lock().await;
-        // Another connection may have checked the same password while this one was waiting.
-        let mut stored = stored_hash(database, name);
-        if let Some(stored) = stored.clone().filter(is_remembered) {
-            return Ok(stored);
-        }
+        // The limit comes first. Otherwise a guesser could try any number of passwords against those that are
+        // remembered, and would know the right one by the only answer that is no refusal.
         if !failures.may_try(Instant::now()) {
             return Err(failures::too_many_attempts());
+        }
+        let mut stored = stored_hash(database, name);
+        // This leaves the count of failures as it is, so that a busy client does not give new attempts to a guesser
+        // who shares its address.
+        if let Some(stored) = stored.clone().filter(|stored| self.passwords.is_remembered(password, stored)) {
+            return Ok(stored);
         }
         let mut fits = self.passwords.fits(password, stored.as_ref()).await;
         if !fits && database.catch_up(NEWS_TIMEOUT).await {
