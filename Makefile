@@ -114,11 +114,17 @@ tck: build ## the openCypher TCK, embedded and over Bolt on three nodes: counts 
 metamorphic: build ## long: a million checks of the language, against relations and the reference interpreter; CHECKS, SECONDS, SEED, JOBS
 	@$(BIN)/python -m tests.language.metamorphic --checks $(CHECKS) --seed $(SEED) --jobs $(JOBS) --cluster $(if $(SECONDS),--seconds $(SECONDS))
 
+every-path: build ## long: feature pages and generated scripts give the same results embedded and along every path into a cluster; SEED, SAMPLE=paths for each script
+	@$(BIN)/python -m tests.cluster.equivalence --seed $(SEED) $(if $(SAMPLE),--sample $(SAMPLE))
+
 estimates: build ## where the planner misjudges numbers of rows by more than ten times: feature pages, an example set, random queries
 	@$(BIN)/python -m tests.language.estimates --seed $(SEED)
 
 fuzz: build ## long: an hour of texts for the Cypher front end; MINUTES, SEED
 	@$(BIN)/python -m tests.language.fuzz --minutes $(MINUTES) --seed $(SEED)
+
+fuzz-parsers: setup ## long: every Rust parser of foreign bytes under libFuzzer, on a small stack; MINUTES for each, ONLY='json csv' (needs a C++ compiler)
+	@$(BIN)/python tools/fuzz_parsers.py --minutes $(MINUTES) $(ONLY)
 
 against-neo4j: build ## long: every function and operator with values of all types, here and in a real Neo4j (needs mvn and a JDK); ONLY='abs*'
 	@$(BIN)/python -m tests.language.against_neo4j $(if $(ONLY),--only '$(ONLY)') $(if $(KEEP),--keep)

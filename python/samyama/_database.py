@@ -77,8 +77,8 @@ class Query:
         text: The query.
         metadata: Shown by SHOW TRANSACTIONS. Keys that begin with ``samyama.`` are instructions to
             the engine.
-        timeout: Seconds after which the engine ends the transaction. None means the limit
-            ``limits.query_timeout_ms``, 0 means no limit.
+        timeout: Seconds after which the engine ends the transaction. It cannot be longer than
+            ``limits.query_timeout_ms``, which also applies with None and 0.
     """
 
     def __init__(

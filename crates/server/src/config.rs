@@ -200,6 +200,7 @@ pub struct Limits {
     pub spill_bytes_max: u64,
     /// 0 means no timeout.
     pub query_timeout_ms: u64,
+    pub exclusive_write_timeout_ms: u64,
     pub transactions_max: usize,
     pub plan_cache_bytes_max: usize,
     pub uncommitted_bytes_max: usize,

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use samyama_exec::{
     Access, Batch, CancelFlag, ClockAndSeed, Counters, ErrorKind, ExecError, Execution, Limits, Parameters,
@@ -56,6 +56,8 @@ pub struct Statement {
     pub parameters: Parameters,
     pub memory_bytes_max: usize,
     pub deadline: Option<Instant>,
+    /// How long the statement may run on the lane after it has conflicted too often on the pool.
+    pub exclusive_timeout: Duration,
     pub cancel: CancelFlag,
     /// The time at which the transaction began. The statement's own time is taken at each run.
     pub transaction_ns: i128,
@@ -90,12 +92,12 @@ impl Statement {
     }
 
     fn limits(&self, run_on: RunOn) -> Limits {
-        let (budget, may_wait) = match run_on {
-            RunOn::SharedThreadUntil(budget) => (Some(budget), false),
-            RunOn::SharedThread => (None, false),
-            RunOn::Pool => (None, true),
+        let (deadline, budget, may_wait) = match run_on {
+            RunOn::SharedThreadUntil(budget) => (self.deadline, Some(budget), false),
+            RunOn::ExclusiveUntil(end) => (Some(self.deadline.map_or(end, |own| own.min(end))), None, false),
+            RunOn::Pool => (self.deadline, None, true),
         };
-        Limits { memory_bytes_max: self.memory_bytes_max, deadline: self.deadline, budget, may_wait }
+        Limits { memory_bytes_max: self.memory_bytes_max, deadline, budget, may_wait }
     }
 
     fn clock_and_seed(&self, host: &dyn Host) -> ClockAndSeed {
@@ -112,9 +114,9 @@ impl Statement {
 pub enum RunOn {
     /// On the lane or on a serving thread, until this moment: other work waits for the thread.
     SharedThreadUntil(Instant),
-    /// On the lane or on a serving thread, as long as it computes. It still must not wait for the network or
-    /// sleep.
-    SharedThread,
+    /// On the lane, while all other writes of the database wait. At this moment it fails with a timeout. It must
+    /// not wait for the network or sleep.
+    ExclusiveUntil(Instant),
     /// On a thread of the pool, where it may wait.
     Pool,
 }

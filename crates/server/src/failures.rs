@@ -252,7 +252,8 @@ pub fn of_refusal(refusal: &Refusal) -> Failure {
             "51N73",
             format!(
                 "{CLIENT_KEYS_MAX} idempotency keys (or {CLIENT_KEYS_BYTES_MAX} bytes of them) were used within the {} s for \
-                 which each is remembered at least. Nothing of this transaction was done.",
+                 which each is remembered at least. Nothing of this transaction was done. Run it again later, and return less \
+                 from writes that have a key.",
                 CLIENT_KEY_AGE_MS_MIN / 1_000
             ),
         ),

@@ -8,7 +8,7 @@ pub const LANE_BUDGET_MS: u64 = 5;
 
 /// A write with more rows than this in a parameter goes to the pool without a first attempt on the lane.
 pub const LANE_ROWS_MAX: usize = 4_000;
-/// After this many conflicts, a long statement runs on the lane to its end.
+/// After this many conflicts, a long statement runs on the lane, for at most `limits.exclusive_write_timeout_ms`.
 pub const POOL_CONFLICTS_MAX: u32 = 3;
 /// The largest number of entries that are proposed and not yet applied.
 pub const ENTRIES_IN_FLIGHT_MAX: usize = 32;
@@ -34,11 +34,11 @@ pub const TRANSACTION_BYTES_MAX: usize = 256 * 1024 * 1024;
 pub const ANSWERS_ROWS_BYTES_MAX: usize = 64 * 1024;
 /// The largest size of all answers that a transaction with a key keeps.
 pub const ANSWERS_BYTES_MAX: usize = 96 * 1024;
-/// The longest idempotency key. The log stores its length in one byte.
+/// The longest idempotency key. The log stores its length, together with that of its owner, in one byte.
 pub const CLIENT_KEY_BYTES_MAX: usize = 128;
-/// The largest number of idempotency keys that are kept.
+/// With this many idempotency keys the table is full. Old ones are dropped then, or new ones refused.
 pub const CLIENT_KEYS_MAX: usize = 262_144;
-/// The largest size of these keys with their answers.
+/// The table is also full when these keys have this size with their answers.
 pub const CLIENT_KEYS_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// An idempotency key is kept for at least this long, by the leaders' clocks. That is twice as long as
 /// drivers try again.

@@ -42,7 +42,7 @@ use crate::limits::{
 };
 use crate::listen;
 use crate::machine::Machine;
-use crate::memory::{MemoryKeeper, keep_measuring};
+use crate::memory::{MemoryKeeper, keep_counting, keep_measuring};
 use crate::planner::Planner;
 use crate::process::{HOME_DATABASE, Process};
 use crate::progress::Progress;
@@ -281,6 +281,8 @@ async fn serve(
     let relays = Relays::new(raft.clone(), connect_timeout);
     let guards = (Security::start(config, raft.clone())?, Arc::clone(&memory));
     let process = Process::new(config, progress, registry, planner, guards, raft, database);
+    let counted = Arc::clone(&process);
+    tokio::spawn(keep_counting(Arc::clone(&memory), move || counted.entity_count()));
     let backend = Arc::new(BoltBackend { process: Arc::clone(&process), relays });
     let statements = Arc::new(StatementMetrics::default());
     let slow_ms = config.log.slow_query_ms;

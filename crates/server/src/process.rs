@@ -75,6 +75,8 @@ pub struct Settings {
     pub read_timeout: Duration,
     /// The time limit of transactions whose client sets none. None if there is no limit.
     pub query_timeout: Option<Duration>,
+    /// How long a statement may keep the other writes of its database waiting.
+    pub exclusive_write_timeout: Duration,
     pub query_memory_bytes_max: usize,
     pub transactions_max: usize,
     /// The address at which clients reach this node.
@@ -123,6 +125,7 @@ impl Process {
                 level: config.reads.level,
                 read_timeout: Duration::from_millis(config.reads.timeout_ms),
                 query_timeout: (timeout_ms > 0).then(|| Duration::from_millis(timeout_ms)),
+                exclusive_write_timeout: Duration::from_millis(config.limits.exclusive_write_timeout_ms),
                 query_memory_bytes_max: config.limits.query_memory_bytes_max,
                 transactions_max: config.limits.transactions_max,
                 own_address: OwnAddress::new(config),
@@ -162,6 +165,12 @@ impl Process {
     /// Returns all open databases, by name.
     pub fn databases(&self) -> Vec<Arc<Database>> {
         self.databases.all()
+    }
+
+    /// Returns the number of nodes and relationships in all open databases.
+    pub fn entity_count(&self) -> u64 {
+        let views = self.databases().into_iter().map(|database| database.published());
+        views.map(|published| published.view.node_count() + published.view.relationship_count()).sum()
     }
 
     /// Resolves when a database is opened or closed after this call.

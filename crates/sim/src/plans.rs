@@ -84,6 +84,7 @@ pub fn keyed_statement(
         // flag instead.
         deadline: None,
         cancel: cancel.clone(),
+        exclusive_timeout: std::time::Duration::from_secs(3_600),
         transaction_ns: 0,
         services: Arc::new(NoProcedures),
         authority: Authority::default(),

@@ -98,10 +98,10 @@ def _properties(properties: dict[str, Any]) -> dict[str, Any]:
 def export_graph(session: Session, program: str) -> Iterator[Export]:
     """Export what ``session``, whose access mode must be READ, sees now.
 
-    The transaction has no time limit: the view that it holds needs more memory only as the graph
-    changes.
+    The transaction sets no time limit: the view that it holds needs more memory only as the graph
+    changes. The node's ``limits.query_timeout_ms`` applies to it as to any other.
 
     Raises: ValueError: the database is ``system``, or the user may not see all of it.
     """
-    with session.begin_transaction(timeout=0) as transaction:
+    with session.begin_transaction() as transaction:
         yield Export(transaction, program)

@@ -304,10 +304,17 @@ class Limits(_Section, frozen=True):
         int,
         Meta(
             ge=0,
-            description="How long a transaction may take that does not set its own limit; 0: as long as it wants. Each"
-            " transaction of CALL { } IN TRANSACTIONS has this time for itself.",
+            description="How long a transaction may take at most; a client can set a shorter limit, but no longer one."
+            " 0: no limit. Each transaction of CALL { } IN TRANSACTIONS has this time for itself.",
         ),
     ] = 0
+    exclusive_write_timeout_ms: Annotated[
+        Milliseconds,
+        Meta(
+            description="A long write that has conflicted with others three times runs while the other writes of its"
+            " database wait. It fails if it then takes longer than this."
+        ),
+    ] = 5_000
     transactions_max: Annotated[
         int, Meta(ge=1, description="Open explicit transactions on one node.")
     ] = 1_000

@@ -31,6 +31,7 @@ ANSWERS_BYTES_MAX = 96 * 1024
 #: What each key counts towards the limits, besides its text and answers.
 KEY_BYTES = 128
 CLIENT_KEYS_MAX, CLIENT_KEYS_BYTES_MAX = 262_144, 64 << 20
+CLIENT_KEY_AGE_MS_MIN = 60_000
 RELAY_KEYS_MAX, RELAY_KEYS_BYTES_MAX = 65_536, 16 << 20
 RELAYING_NODES_MAX = 256
 
@@ -140,6 +141,8 @@ class KeyTable:
         self._add_client(key, kept)
         while len(self.clients) > CLIENT_KEYS_MAX or self.client_bytes > CLIENT_KEYS_BYTES_MAX:
             oldest = next(iter(self.clients))
+            if kept.stamp_ms - self.clients[oldest].stamp_ms < CLIENT_KEY_AGE_MS_MIN:
+                break
             gone = self.clients.pop(oldest)
             self.client_bytes -= _client_bytes(oldest, gone)
 

@@ -109,6 +109,35 @@ def test_a_container_that_is_too_small_is_told_and_survived(group: MemoryGroup) 
         assert run(node, "MATCH (n) RETURN count(n)") == str(left)
 
 
+def test_deleting_every_second_node_makes_room() -> None:
+    grow = "UNWIND range($i, $i + 199) AS i CREATE (:Filler {i: i, text: $text + toString(i)})"
+    delete = "MATCH (n:Filler) WHERE n.i % 2 = 0 WITH n LIMIT 1000 DELETE n RETURN count(*)"
+    # A snapshot that is being written would keep what is deleted meanwhile.
+    settings = {
+        "limits": {"memory_bytes_max": 300 * MIB},
+        "raft": {"snapshot_log_bytes": 4_096 * MIB},
+        "storage": {"fsync": False},
+    }
+    with (
+        Cluster(1, settings=settings) as cluster,
+        BoltConnection(cluster.nodes[0].bolt, timeout_s=60) as connection,
+    ):
+        connection.run("CREATE INDEX FOR (n:Filler) ON n.i")
+        made = 0
+
+        def fill() -> int:
+            nonlocal made
+            while not (refused := failure_of(connection, grow, i=made, text="y" * 2_000)):
+                made += 200
+            assert refused.code == GRAPH_IS_FULL
+            return made
+
+        full = fill()
+        while connection.run(delete).value:
+            pass
+        wait_until("room for most of what was deleted", lambda: fill() >= 1.4 * full, 30)
+
+
 def first_word(node: Node) -> str:
     """Return what `/health/ready` says while the node reads its files."""
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import threading
 from pathlib import Path
 
@@ -14,6 +15,7 @@ from tests.markdown import Block
 
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt.connection import PULL, RUN
 
 pytestmark = pytest.mark.cluster
 
@@ -153,6 +155,40 @@ def test_a_write_fails_if_what_was_read_in_its_part_has_changed() -> None:
                 transaction.run(write, money=money - 10).consume()
             transaction.close()
             assert session.run(read).single(strict=True)[0] == 0  # type: ignore[arg-type]
+
+
+def test_writes_to_a_part_fail_cleanly_and_are_seen_by_later_reads() -> None:
+    with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt, timeout_s=30) as connection:
+        connection.run("CREATE DATABASE part WAIT")
+        connection.run("CREATE COMPOSITE DATABASE whole WAIT")
+        connection.run("CREATE ALIAS whole.p FOR DATABASE part")
+        count = "CALL { USE whole.p MATCH (n:P) RETURN count(n) AS c }"
+        create = "CALL { USE whole.p CREATE (:P) }"
+        assert connection.run(f"{create} {count} RETURN c", db="whole").value == 1
+        repeated = (
+            f"UNWIND [1, 2] AS i CALL () {{ UNWIND [0] AS x {count} {create} RETURN c }} RETURN c"
+        )
+        assert connection.run(repeated, db="whole").rows == [[1], [2]]
+
+        # A result that is still open can be read on after a write to its part.
+        connection.begin(db="whole")
+        rows: list[list[object]] = []
+        long_read = "USE whole.p UNWIND range(1, 50000) AS x RETURN x"
+        connection.send((RUN, long_read, {}, {}), (PULL, {"n": 1}))
+        qid = connection.summary()["qid"]
+        connection.summary(rows)
+        connection.run(create)
+        connection.send((PULL, {"n": -1, "qid": qid}))
+        connection.summary(rows)
+        connection.commit()
+        assert len(rows) == 50_000
+
+        # A failed write once kept a thread busy for ever, and there is at most one for each core.
+        for _ in range(1 + (os.cpu_count() or 1)):
+            with pytest.raises(BoltFailure, match="by zero"):
+                connection.run("USE whole.p UNWIND [0] AS x CREATE (:P {v: 1 / x})", db="whole")
+        assert connection.run(f"{count} RETURN c", db="whole").value == 4
+        assert cluster.nodes[0].stop() == 0
 
 
 def test_parts_on_different_nodes_are_asked_from_every_node() -> None:

@@ -70,12 +70,44 @@ def test_only_the_right_password_lets_a_client_in(node: Node) -> None:
     assert ask(node, WHO) == ["neo4j"]
     assert refusal(node, None) == "Unauthorized"
     assert refusal(node, ("nobody", PASSWORD)) == "Unauthorized"
-    for _ in range(3):
-        assert refusal(node, ("neo4j", "wrong")) == "Unauthorized"
-    assert refusal(node, ("neo4j", "wrong")) == "AuthenticationRateLimit"
-    assert ask(node, WHO) == ["neo4j"], "who knows the password is not kept out"
     events = [(event["event"], event["user"]) for event in audit(node)]
     assert {("logged_on", "neo4j"), ("logon_failed", "nobody")} <= set(events)
+
+
+def test_a_guesser_learns_nothing_during_the_pause_and_keeps_nobody_out(node: Node) -> None:
+    def guess(password: str) -> str:
+        auth = {"scheme": "basic", "principal": "neo4j", "credentials": password}
+        with pytest.raises(BoltFailure) as refused:
+            BoltConnection(node.bolt, auth=auth, source="127.0.0.2")
+        return refused.value.code.removeprefix(PREFIX)
+
+    assert ask(node, WHO) == ["neo4j"], "from now on the node remembers the right password"
+    assert [guess("wrong") for _ in range(3)] == ["Unauthorized"] * 3
+    assert guess(PASSWORD) == guess("wrong") == "AuthenticationRateLimit"
+    assert ask(node, WHO) == ["neo4j"], "the user at another address is not kept out"
+
+
+def test_impersonation_is_granted_for_exactly_the_named_user(node: Node) -> None:
+    for name in ("deputy", "ben", "Ben"):
+        ask(node, f"CREATE USER {name} SET PASSWORD 'one of three' CHANGE NOT REQUIRED")
+    ask(node, "CREATE ROLE acting")
+    ask(node, "GRANT IMPERSONATE (ben) ON DBMS TO acting")
+    ask(node, "GRANT ROLE acting TO deputy")
+    with driver(node, ("deputy", "one of three")) as own:
+        with own.session(impersonated_user="ben") as session:
+            assert session.run(WHO).value() == ["ben"]
+        with own.session(impersonated_user="Ben") as session, pytest.raises(Forbidden):
+            session.run(WHO).consume()
+
+
+def test_an_idempotency_key_belongs_to_its_user(node: Node) -> None:
+    ask(node, "CREATE USER kim SET PASSWORD 'has own keys' CHANGE NOT REQUIRED")
+    ask(node, "GRANT ROLE publisher TO kim")
+    order = neo4j.Query("CREATE (:Order)", metadata={"samyama.idempotency_key": "k" * 128})
+    for auth in (ADMIN, ("kim", "has own keys")) * 2:
+        with driver(node, auth) as own, own.session() as session:
+            session.run(order).consume()
+    assert ask(node, "MATCH (o:Order) RETURN count(o)") == [2]
 
 
 def test_a_new_user_changes_the_password_first(node: Node) -> None:

@@ -19,7 +19,7 @@ from tests.language.generators.graphs import GraphSpec
 from tests.language.generators.queries import Query
 
 import samyama
-from samyama.config.schema import Limits, Log, Settings
+from samyama.config.schema import Log, Settings
 from samyama.errors import SamyamaError
 
 __all__ = ["BrokenIsolation", "IsolationBench", "Race", "Skew", "StaleReadCase"]
@@ -95,14 +95,16 @@ class IsolationBench:
     counts: Counter[str] = field(default_factory=Counter)
 
     def __post_init__(self) -> None:
-        limits = Limits(query_timeout_ms=TIMEOUT_MS)
-        self.database = samyama.open(settings=Settings(limits=limits, log=Log(level="error")))
+        self.database = samyama.open(settings=Settings(log=Log(level="error")))
         for statement in self.schema:
             self._set_up(statement)
 
     def _set_up(self, statement: str) -> None:
         """Run a statement without the time limit, which is meant for random queries."""
-        self.database.execute(samyama.Query(statement, timeout=0)).consume()
+        self.database.execute(statement).consume()
+
+    def _transaction(self) -> samyama.Transaction:
+        return self.database.session().begin_transaction(timeout=TIMEOUT_MS / 1_000)
 
     def close(self) -> None:
         self.database.close()
@@ -146,7 +148,7 @@ class IsolationBench:
 
     def _begin(self, query: Query) -> _ReadingTransaction | None:
         """None: the read fails, or is too much."""
-        transaction = self.database.begin()
+        transaction = self._transaction()
         try:
             before = self._answer(transaction, query)
         except NoVerdict:
@@ -160,9 +162,9 @@ class IsolationBench:
         """What a constraint refuses has not been written: all answers are to be the same."""
         try:
             if len(writes) == 1:
-                self.database.execute(writes[0]).consume()
+                self.database.execute(_timed(writes[0])).consume()
                 return
-            with self.database.begin() as transaction:
+            with self._transaction() as transaction:
                 for statement in writes:
                     transaction.run(statement).consume()
         except SamyamaError as error:
@@ -209,7 +211,11 @@ class IsolationBench:
     def _answer(self, source: Any, query: Query) -> Answer:
         """An error has its code as its message."""
         try:
-            result = (source.run if hasattr(source, "run") else source.execute)(query.text)
+            result = (
+                source.run(query.text)
+                if hasattr(source, "run")
+                else source.execute(_timed(query.text))
+            )
             columns, rows = result.keys(), []
             for record in result:
                 rows.append(tuple(from_engine(value, _NUMBERS) for value in record))
@@ -286,7 +292,7 @@ class IsolationBench:
 
     def _run_in_turn(self, case: Race) -> list[int]:
         """The places of those that were committed. A step that has to wait does so in a thread of its own."""
-        lanes = [_Lane(self.database.begin(), list(writes)) for writes in case.writes]
+        lanes = [_Lane(self._transaction(), list(writes)) for writes in case.writes]
         while any(lane.goes_on for lane in lanes):
             for lane in lanes:
                 lane.step()
@@ -297,7 +303,7 @@ class IsolationBench:
         self.load(graph)
         try:
             for writes in all_writes:
-                with self.database.begin() as transaction:
+                with self._transaction() as transaction:
                     for statement in writes:
                         transaction.run(statement).consume()
         except SamyamaError:
@@ -355,3 +361,7 @@ def _differ(query: Query, one: Answer, other: Answer) -> bool:
 def _shown(answer: Answer) -> str:
     text = str(answer.error or sorted(answer.rows, key=repr))
     return text if len(text) < 400 else text[:400] + " ..."
+
+
+def _timed(text: str) -> samyama.Query:
+    return samyama.Query(text, timeout=TIMEOUT_MS / 1_000)

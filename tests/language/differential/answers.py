@@ -16,7 +16,7 @@ from tests.language.reference.errors import CypherFailure
 from tests.language.reference.interpreter import run
 
 import samyama
-from samyama.config.schema import Limits, Log, Settings
+from samyama.config.schema import Log, Settings
 from samyama.errors import SamyamaError
 
 __all__ = [
@@ -38,6 +38,7 @@ ROWS_MAX, TIMEOUT_MS = 1_000, 2_000
 #: Codes of a limit that was reached: no verdict.
 ENDED = (
     "Neo.ClientError.Transaction.TransactionTimedOut",
+    "Neo.ClientError.Transaction.TransactionTimedOutClientConfiguration",
     "Neo.ClientError.Transaction.LockClientStopped",
     "Neo.ClientError.General.TransactionOutOfMemoryError",
 )
@@ -139,12 +140,16 @@ def role_statements(name: str, privileges: Sequence[str]) -> list[str]:
     ]
 
 
+def timed(text: str) -> samyama.Query:
+    """Return a random query with its time limit."""
+    return samyama.Query(text, timeout=TIMEOUT_MS / 1_000)
+
+
 class Engine:
     """The engine in this process, one graph at a time."""
 
     def __init__(self) -> None:
-        limits = Limits(query_timeout_ms=TIMEOUT_MS)
-        self.database = samyama.open(settings=Settings(limits=limits, log=Log(level="error")))
+        self.database = samyama.open(settings=Settings(log=Log(level="error")))
         self.numbers: dict[str, dict[int, int]] = {"node": {}, "relationship": {}}
         #: Answers given, and those of them that had rows.
         self.answered = self.with_rows = 0
@@ -156,7 +161,7 @@ class Engine:
 
     def _set_up(self, statement: str) -> samyama.Result:
         """Run a statement without the time limit, which is meant for random queries."""
-        return self.database.execute(samyama.Query(statement, timeout=0))
+        return self.database.execute(statement)
 
     def load(self, spec: GraphSpec) -> None:
         self._set_up("MATCH (n) DETACH DELETE n").consume()
@@ -178,7 +183,7 @@ class Engine:
         """A query that only reads. ``user``: on whose behalf it runs; None: without restriction."""
         try:
             session = self.database.session(impersonated_user=user)
-            return self._answer(session.run(text, parameters))
+            return self._answer(session.run(timed(text), parameters))
         except SamyamaError as error:
             return _failed(error)
 
@@ -200,7 +205,7 @@ class Engine:
 
     def try_write(self, text: str, parameters: Mapping[str, Any] | None = None) -> Answer:
         """A query in a transaction that is rolled back once the graph was looked at."""
-        with self.database.begin() as transaction:
+        with self.database.session().begin_transaction(timeout=TIMEOUT_MS / 1_000) as transaction:
             try:
                 answer = self._answer(transaction.run(text, parameters))
                 answer.graph = self._form(transaction)
@@ -213,7 +218,7 @@ class Engine:
     def write(self, text: str, parameters: Mapping[str, Any] | None = None) -> Answer:
         """A query that commits. The graph has to be loaded again behind it."""
         try:
-            answer = self._answer(self.database.execute(text, parameters))
+            answer = self._answer(self.database.execute(timed(text), parameters))
         except SamyamaError as error:
             answer = _failed(error)
         answer.graph = self._form(self.database)

@@ -28,9 +28,13 @@
 //!
 //! **What is forgotten, and when.** Relay keys are numbers. With each key the relaying node says below which
 //! number all its keys are settled. Keys below that number are dropped, and a write that still arrives with
-//! one of them is refused, so a dropped key cannot take effect again. Idempotency keys are texts, and a
+//! one of them is refused, so a dropped key cannot take effect again. If the table has no room, it raises that number
+//! itself; a slow write that the lane has admitted before still takes effect. Idempotency keys are texts, and a
 //! forgotten text cannot be told from a new one. They are therefore kept for at least
-//! [`CLIENT_KEY_AGE_MS_MIN`], and if the table is full of younger ones, new ones are refused.
+//! [`CLIENT_KEY_AGE_MS_MIN`]: the table never drops a younger one, and while it is full of those, the lane refuses
+//! new ones. Writes that have only a relay key are never refused for that.
+//!
+//! An idempotency key belongs to its user ([`owned_key`]), so nobody can take or probe the key of another.
 //!
 //! [`CLIENT_KEY_AGE_MS_MIN`]: crate::limits::CLIENT_KEY_AGE_MS_MIN
 
@@ -91,6 +95,18 @@ impl RelayKey {
     }
 }
 
+/// The length of what [`owned_key`] puts before a key: 16 bytes in hexadecimal, and a colon.
+const OWNER_BYTES: usize = 33;
+
+/// Returns the text under which the log knows the idempotency key of a user. It has a hash in place of the user's
+/// name, because names have any length. Without authentication there is no user, and the text is the key.
+pub fn owned_key(user: Option<&str>, key: &Arc<str>) -> Arc<str> {
+    let Some(user) = user else { return Arc::clone(key) };
+    let hash = ring::digest::digest(&ring::digest::SHA256, user.as_bytes());
+    let owner = hash.as_ref().iter().take(16).fold(0_u128, |sum, byte| sum << 8 | u128::from(*byte));
+    format!("{owner:032x}:{key}").into()
+}
+
 /// The keys of a transaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Keys {
@@ -137,7 +153,7 @@ impl Keyed {
             }
         }
         if let Some(key) = client {
-            assert!(key.len() <= CLIENT_KEY_BYTES_MAX, "the session has checked its length");
+            assert!(key.len() <= OWNER_BYTES + CLIENT_KEY_BYTES_MAX, "the session has checked its length");
             out.put_u64(self.stamp_ms);
             put_client_key(key, out);
         }

@@ -123,8 +123,12 @@ impl KeyTable {
         }
         self.client_bytes += KEY_BYTES + key.len() + client.applied.answers.len();
         self.by_age.insert(client.applied.number, Arc::clone(&key));
+        let now_ms = client.stamp_ms;
         self.clients.insert(key, client);
+        // The lane cannot know the size of an answer before the statement has run, and admits several at a time. So
+        // the table may go somewhat beyond its limits, but it never drops a key early.
         while (self.clients.len() > CLIENT_KEYS_MAX || self.client_bytes > CLIENT_KEYS_BYTES_MAX)
+            && !self.is_oldest_young(now_ms)
             && let Some((number, oldest)) = self.by_age.get_min().cloned()
         {
             self.by_age.remove(&number);
@@ -156,15 +160,16 @@ impl KeyTable {
         self.clients.get(key).map(|client| &client.applied)
     }
 
-    /// Returns true if one more idempotency key would push out one that is younger than
-    /// `CLIENT_KEY_AGE_MS_MIN`. `more` other keys with `more_bytes` of answers are counted as well: they are
-    /// on the lane's head and not in the table yet.
+    /// Returns true if the table has reached a limit and may not drop its oldest idempotency key yet. `more` other
+    /// keys with `more_bytes` of answers are counted as well: they are on the lane's head and not in the table yet.
     pub fn is_full(&self, more: usize, more_bytes: usize, now_ms: u64) -> bool {
-        let count = self.clients.len() + more + 1;
+        let count = self.clients.len() + more;
         let bytes = self.client_bytes + more_bytes + more * KEY_BYTES;
-        if count <= CLIENT_KEYS_MAX && bytes <= CLIENT_KEYS_BYTES_MAX {
-            return false;
-        }
+        (count >= CLIENT_KEYS_MAX || bytes >= CLIENT_KEYS_BYTES_MAX) && self.is_oldest_young(now_ms)
+    }
+
+    /// Returns true if the oldest idempotency key is younger than `CLIENT_KEY_AGE_MS_MIN`.
+    fn is_oldest_young(&self, now_ms: u64) -> bool {
         let oldest = self.by_age.get_min().and_then(|(_, key)| self.clients.get(key));
         oldest.is_some_and(|client| now_ms.saturating_sub(client.stamp_ms) < CLIENT_KEY_AGE_MS_MIN)
     }
@@ -338,11 +343,26 @@ mod tests {
         assert!(table.is_full(0, 0, 1_000 + CLIENT_KEY_AGE_MS_MIN - 1), "the oldest is too young to go");
         assert!(!table.is_full(0, 0, 1_000 + CLIENT_KEY_AGE_MS_MIN));
         let next = CLIENT_KEYS_MAX as u64 + 1;
-        table.note(keyed(None, Some("new"), 2_000), next, next);
+        table.note(keyed(None, Some("new"), 1_000 + CLIENT_KEY_AGE_MS_MIN), next, next);
         assert_eq!(table.counts(), (0, CLIENT_KEYS_MAX));
         assert!(
             table.client("k1").is_none() && table.client("k2").is_some() && table.client("new").is_some()
         );
+    }
+
+    #[test]
+    fn keys_with_large_answers_are_kept_as_long_and_fill_the_table() {
+        let large = |key: u64, stamp_ms| Keyed {
+            answers: vec![0; 60_000].into(),
+            ..keyed(None, Some(&key.to_string()), stamp_ms)
+        };
+        let mut table = KeyTable::default();
+        for number in 0..1_200 {
+            table.note(large(number, 1_000), number, number);
+        }
+        assert!(table.client("0").is_some() && table.is_full(0, 0, 11_000));
+        table.note(large(1_200, 1_000 + CLIENT_KEY_AGE_MS_MIN), 1_200, 1_200);
+        assert!(table.client("0").is_none() && table.client_bytes <= CLIENT_KEYS_BYTES_MAX);
     }
 
     #[test]

@@ -5,9 +5,9 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use samyama_exec::ExecError;
+use samyama_exec::{ErrorKind, ExecError};
 use samyama_graph::{Draft, Effect, Value};
 
 use super::head::Head;
@@ -221,6 +221,7 @@ impl Core {
                 if let Some(holder) = open.claims.met_by(None, &ran.effects, None, open.head.draft()) {
                     open.head.rollback(mark);
                     self.blocker = Some(holder);
+                    open.keys.note_running(&statement);
                     open.claims.park(holder, None, job);
                     return false;
                 }
@@ -233,6 +234,7 @@ impl Core {
                     open.head.rollback(mark);
                 }
                 if engine::is_budget_spent(&failed.error) {
+                    open.keys.note_running(&statement);
                     let transaction = self.new_transaction(None);
                     self.move_to_pool(job, statement, transaction, todo);
                 } else {
@@ -316,8 +318,8 @@ impl Core {
     }
 }
 
-/// Runs a statement on this thread. With `long` it has no time limit, and the other tasks of this thread are
-/// moved away first.
+/// Runs a statement on this thread. With `long` it has its `exclusive_timeout` instead of the lane's budget, and
+/// the other tasks of this thread are moved away first.
 pub(super) fn run_here(
     host: &dyn Host,
     statement: &Statement,
@@ -330,12 +332,30 @@ pub(super) fn run_here(
         }
         return engine::run_write(host, statement, draft, RunOn::SharedThreadUntil(host.budget()));
     }
+    // The executor compares this with the real clock, whatever the host is.
+    let end = Instant::now() + statement.exclusive_timeout;
+    let is_limit = statement.deadline.is_none_or(|own| end < own);
     let mut ran = None;
-    host.in_place(&mut || ran = Some(engine::run_write(host, statement, draft, RunOn::SharedThread)));
+    host.in_place(&mut || ran = Some(engine::run_write(host, statement, draft, RunOn::ExclusiveUntil(end))));
     match ran {
+        Some(Err(failed)) if is_limit && failed.error.kind == ErrorKind::TimedOut => {
+            Err(Failed { error: kept_others_waiting(statement.exclusive_timeout), ..failed })
+        }
         Some(ran) => ran,
         None => panic!("a host did not run what it was given"),
     }
+}
+
+/// Returns the error of a statement that has used up its `exclusive_timeout`. Drivers do not retry it, because the
+/// next attempt would most likely keep all writes waiting again.
+fn kept_others_waiting(timeout: Duration) -> ExecError {
+    let message = format!(
+        "Other transactions changed what the statement had read {POOL_CONFLICTS_MAX} times. Then it ran while all other writes \
+         waited, and did not end within limits.exclusive_write_timeout_ms ({}). Nothing of it was done. Split it with CALL {{ }} IN \
+         TRANSACTIONS, run it when fewer others write, or raise that limit.",
+        timeout.as_millis()
+    );
+    ExecError { kind: ErrorKind::Query, message, ..ExecError::timed_out() }
 }
 
 /// Returns whether a parameter is a list of more rows than a statement can write within the lane's budget.

@@ -4,9 +4,10 @@
 //! is new.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use super::job::Refusal;
+use crate::engine::Statement;
 use crate::host::Host;
 use crate::keys::{AppliedTransaction, Keys, RelayId, RelayStanding};
 use crate::shared::Shared;
@@ -18,6 +19,10 @@ pub struct KeysOnHead {
     /// The idempotency keys, each with the size of its answers in bytes.
     clients: BTreeMap<Arc<str>, usize>,
     client_bytes: usize,
+    /// The relay keys of statements that were admitted and have not ended yet. No transaction has taken any of them:
+    /// each was new when it came here, and `add` removes it. That stays known if the table loses track of the key,
+    /// because many later writes of the same node have passed the statement.
+    running: BTreeMap<RelayId, Weak<Statement>>,
 }
 
 /// What is known of the keys of a job.
@@ -49,8 +54,10 @@ impl KeysOnHead {
         }
         match keys.relay.as_ref().map(|key| table.relay(key)) {
             Some(RelayStanding::Applied(applied)) => return Standing::Applied(applied),
-            Some(RelayStanding::Stale) => return Standing::Refused(Refusal::KeyStale),
-            Some(RelayStanding::New) | None => {}
+            Some(RelayStanding::Stale) if !keys.relay.is_some_and(|key| self.is_running(&key.id())) => {
+                return Standing::Refused(Refusal::KeyStale);
+            }
+            Some(RelayStanding::New | RelayStanding::Stale) | None => {}
         }
         if keys.client.is_some()
             && table.is_full(self.clients.len(), self.client_bytes, now_ms(&**shared.host()))
@@ -60,10 +67,24 @@ impl KeysOnHead {
         Standing::New
     }
 
+    /// Notes that a statement whose keys are new at this moment will take effect only later, because it moves to the
+    /// pool or waits for a claim.
+    pub fn note_running(&mut self, statement: &Arc<Statement>) {
+        if let Some(key) = statement.keys.relay {
+            self.running.retain(|_, statement| statement.strong_count() > 0);
+            self.running.insert(key.id(), Arc::downgrade(statement));
+        }
+    }
+
+    fn is_running(&self, id: &RelayId) -> bool {
+        self.running.get(id).is_some_and(|statement| statement.strong_count() > 0)
+    }
+
     /// Adds the keys of a transaction that was put on the head.
     pub fn add(&mut self, keys: &Keys, answer_bytes: usize) {
         if let Some(key) = &keys.relay {
             self.relays.insert(key.id());
+            self.running.remove(&key.id());
         }
         if let Some(key) = &keys.client {
             self.clients.insert(Arc::clone(key), answer_bytes);

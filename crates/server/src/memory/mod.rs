@@ -24,6 +24,12 @@ use machine::Meter;
 const SHARE_PERCENT: u64 = 80;
 /// The graph may grow while at most this share of the limit is used, in per cent.
 const GROWTH_PERCENT: u64 = 90;
+/// While deleted nodes and relationships are not replaced yet, the graph may grow up to this share. What they have
+/// freed lies between other data, so the system does not get it back and the measurement does not fall. But the
+/// allocator uses it for new data, which then do not raise the measurement either.
+const REFILL_PERCENT: u64 = 96;
+/// Deletions are only followed while more than this share is used. Below it, the graph may grow anyway.
+const DELETIONS_PERCENT: u64 = 70;
 /// A statement that has added less than this to the graph relies on the last measurement.
 const GROWTH_UNMEASURED_BYTES: usize = 1 << 20;
 const MEASURE_EVERY: Duration = Duration::from_millis(100);
@@ -78,6 +84,10 @@ pub struct MemoryKeeper {
     figures: Mutex<Figures>,
     /// Whether the graph may not grow, by the last measurement.
     is_tight: AtomicBool,
+    /// The largest number of nodes and relationships since `DELETIONS_PERCENT` was reached.
+    entities_peak: AtomicU64,
+    /// Whether there are fewer now.
+    may_refill: AtomicBool,
     /// The number of statements that wait for memory.
     waiting: AtomicUsize,
     refused: AtomicU64,
@@ -108,6 +118,8 @@ impl MemoryKeeper {
             meter: Meter::new(),
             figures: Mutex::default(),
             is_tight: AtomicBool::new(false),
+            entities_peak: AtomicU64::new(0),
+            may_refill: AtomicBool::new(false),
             waiting: AtomicUsize::new(0),
             refused: AtomicU64::new(0),
             growth_refused: AtomicU64::new(0),
@@ -120,9 +132,26 @@ impl MemoryKeeper {
     fn measured<T>(&self, look: impl FnOnce(&mut Figures) -> T) -> T {
         let mut figures = self.figures.lock();
         figures.measure(self.meter.bytes());
-        let is_tight = figures.used() > self.bytes_max / 100 * GROWTH_PERCENT;
+        let is_tight = figures.used() > self.growth_bytes_max();
         self.is_tight.store(is_tight, Ordering::Relaxed);
         look(&mut figures)
+    }
+
+    /// Returns how much may be used for the graph to be allowed to grow.
+    fn growth_bytes_max(&self) -> u64 {
+        let percent = if self.may_refill.load(Ordering::Relaxed) { REFILL_PERCENT } else { GROWTH_PERCENT };
+        self.bytes_max / 100 * percent
+    }
+
+    /// Notes how many nodes and relationships all databases have. `count` is only called if memory is short.
+    fn note_entities(&self, count: impl FnOnce() -> u64) {
+        if self.figures.lock().rest <= self.bytes_max / 100 * DELETIONS_PERCENT {
+            self.entities_peak.store(0, Ordering::Relaxed);
+            return self.may_refill.store(false, Ordering::Relaxed);
+        }
+        let count = count();
+        let peak = self.entities_peak.fetch_max(count, Ordering::Relaxed);
+        self.may_refill.store(count < peak, Ordering::Relaxed);
     }
 
     /// Takes `bytes` until they are given back. Returns false, and takes nothing, if they are not left.
@@ -172,6 +201,14 @@ pub async fn keep_measuring(keeper: Weak<MemoryKeeper>) {
     }
 }
 
+/// Follows the number of nodes and relationships that `count` returns, until the node stops.
+pub async fn keep_counting(keeper: Arc<MemoryKeeper>, count: impl Fn() -> u64) {
+    loop {
+        keeper.note_entities(&count);
+        tokio::time::sleep(MEASURE_EVERY).await;
+    }
+}
+
 /// Makes the allocator return freed memory to the system. It does so when a thread ends; an idle process
 /// would keep the memory for ever. The keeper cannot tell whether there is any: a start, a bulk write and a
 /// delete all free memory that nobody has taken from it.
@@ -194,9 +231,8 @@ impl SharedMemory for MemoryKeeper {
             return true;
         }
         // What the statement has added is in use already. As much again is needed to write it to the log.
-        let may_grow = self.measured(|figures| {
-            figures.used().saturating_add(bytes as u64) <= self.bytes_max / 100 * GROWTH_PERCENT
-        });
+        let may_grow =
+            self.measured(|figures| figures.used().saturating_add(bytes as u64) <= self.growth_bytes_max());
         self.growth_refused.fetch_add(u64::from(!may_grow), Ordering::Relaxed);
         may_grow
     }

@@ -148,6 +148,7 @@ async fn create(process: &Process, prepared: &Prepared) {
         memory_bytes_max: process.settings.query_memory_bytes_max,
         deadline: None,
         cancel: CancelFlag::default(),
+        exclusive_timeout: std::time::Duration::from_secs(60),
         transaction_ns: now_ns(),
         services: Arc::clone(&database.services),
         authority: Authority::default(),

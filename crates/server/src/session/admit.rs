@@ -1,11 +1,13 @@
-//! Decides whether a statement may run.
+//! Leads from a request to a statement that may run.
 //!
-//! Only this module can make an [`Admitted`] statement, and nothing else can be run, relayed or handed to the
-//! lane. So whatever has to hold for every statement is checked here and nowhere else.
+//! Only [`BoltSession::admit`] can make an [`Admitted`] statement, and nothing else can be run, relayed or handed
+//! to the lane. So every decision about a statement is made there and nowhere else: its database, its plan, and
+//! whether its user may run it. The function changes nothing in the session. A caller that must not wait polls it
+//! once and drops it (`ahead.rs`), so a fast path can skip waiting, but never a decision.
 
 use std::sync::Arc;
 
-use samyama_bolt::Failure;
+use samyama_bolt::{Failure, TransactionOptions};
 use samyama_exec::plan::{CURRENT_PASSWORD, Operator};
 use samyama_exec::{Parameters, Plan, PlanKind, PlanMode};
 use samyama_graph::Map;
@@ -13,6 +15,8 @@ use samyama_graph::Map;
 use super::BoltSession;
 use super::options::Terms;
 use crate::failures;
+use crate::keys::owned_key;
+use crate::limits::QUERY_BYTES_MAX;
 use crate::plan_cache::Prepared;
 use crate::process::Process;
 use crate::security::{Authority, Clearance, Identity, Place};
@@ -29,6 +33,22 @@ pub struct Admitted {
     pub authority: Authority,
     /// Prevents other modules from constructing this type.
     _private: (),
+}
+
+/// How an admitted statement is executed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Execution {
+    /// Only its plan is shown.
+    Explain,
+    OnComposite,
+    /// `CALL { } IN TRANSACTIONS`.
+    InBatches,
+    Read,
+    /// It changes nodes and relationships.
+    Write,
+    /// It changes something on which the admission of later statements depends: indexes, constraints, users,
+    /// privileges or databases.
+    Command,
 }
 
 /// Returns what a session may do under these terms.
@@ -65,29 +85,49 @@ impl BoltSession {
         Ok(authority)
     }
 
-    /// Admits a statement that passes [`check`].
+    /// Admits the statement of a RUN. `options` are those of an auto-commit statement, and None inside a
+    /// transaction.
+    ///
+    /// Returns the statement, and the options of its transaction with the name of the database that was chosen.
+    /// Inside a transaction these are None, unless this is the first statement and it names another database.
     pub(super) async fn admit(
         &self,
-        prepared: Arc<Prepared>,
-        (query, parameters): (Arc<str>, Arc<Map>),
-        terms: Arc<Terms>,
-    ) -> Result<Admitted, Failure> {
-        let checked = self.authorize(|| check(&prepared, &parameters, &terms, &self.identity, &self.process));
+        query: &Arc<str>,
+        parameters: &Arc<Map>,
+        options: Option<&TransactionOptions>,
+    ) -> Result<(Admitted, Option<TransactionOptions>), Failure> {
+        if query.len() > QUERY_BYTES_MAX {
+            let what = format!("The query has {} bytes; {QUERY_BYTES_MAX} are allowed.", query.len());
+            return Err(failures::invalid(what));
+        }
+        let (mut terms, mut options) = match (&self.open, options) {
+            (Some(open), _) => (Arc::clone(&open.terms), None),
+            (None, Some(options)) => {
+                self.check_in()?;
+                let (terms, options) = self.terms(options.clone()).await?;
+                (terms, Some(options))
+            }
+            (None, None) => return Err(failures::invalid("There is no open transaction.")),
+        };
+        if self.has_to_log_on(&terms) {
+            return Err(failures::not_logged_on());
+        }
+        let mut prepared = self.prepare(&terms.database, query, parameters).await?;
+        if let Some(name) = self.named_database(&prepared, &terms) {
+            let (moved, with_name) = Box::pin(self.terms_in(name, &terms, options)).await?;
+            (terms, options) = (moved, Some(with_name));
+            prepared = Box::pin(self.prepare(&terms.database, query, parameters)).await?;
+        }
+        self.check_graphs(&prepared, &terms)?;
+        let checked = self.authorize(|| check(&prepared, parameters, &terms, &self.identity, &self.process));
         let authority = checked.await?;
-        Ok(Admitted { prepared, query, parameters, terms, authority, _private: () })
+        let (query, parameters) = (Arc::clone(query), Arc::clone(parameters));
+        let mut admitted = Admitted { prepared, query, parameters, terms, authority, _private: () };
+        if changes_accounts(&admitted.prepared.plan) {
+            admitted = self.interrupt.guard(Box::pin(self.hash_passwords(admitted))).await??;
+        }
+        Ok((admitted, options))
     }
-}
-
-/// Does the same as [`BoltSession::admit`], but never waits. Returns None if the statement is refused.
-pub fn admit_now(
-    prepared: Arc<Prepared>,
-    (query, parameters): (Arc<str>, Arc<Map>),
-    terms: Arc<Terms>,
-    identity: &Identity,
-    process: &Process,
-) -> Option<Admitted> {
-    let authority = check(&prepared, &parameters, &terms, identity, process).ok()?;
-    Some(Admitted { prepared, query, parameters, terms, authority, _private: () })
 }
 
 /// Checks that a statement has all its parameters, and that its transaction and its user may run it.
@@ -143,6 +183,24 @@ fn changes_own_password(prepared: &Prepared, parameters: &Arc<Map>) -> bool {
 }
 
 impl Admitted {
+    pub(super) fn execution(&self) -> Execution {
+        let plan = &self.prepared.plan;
+        match plan.kind() {
+            _ if plan.mode() == PlanMode::Explain => Execution::Explain,
+            _ if self.terms.database.is_composite() && !changes_accounts(plan) => Execution::OnComposite,
+            _ if plan.batched().is_some() => Execution::InBatches,
+            PlanKind::Read => Execution::Read,
+            PlanKind::Write | PlanKind::ReadWrite => Execution::Write,
+            PlanKind::Schema => Execution::Command,
+        }
+    }
+
+    /// Returns the idempotency key as the log knows it, which is together with its user.
+    pub(super) fn owned_key(&self) -> Option<Arc<str>> {
+        let key = self.terms.client_key.as_ref()?;
+        Some(owned_key(self.authority.user.as_deref(), key))
+    }
+
     /// Returns the same statement with another text and other parameters, which contain no passwords.
     pub(super) fn without_passwords(self, query: Option<String>, parameters: Parameters) -> Self {
         Self {

@@ -13,16 +13,15 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use samyama_bolt::{Announced, Failure};
-use samyama_exec::{PlanKind, PlanMode};
+use futures_util::FutureExt;
+use samyama_bolt::{Announced, Failure, TransactionOptions};
 use samyama_graph::Map;
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
-use super::admit::{Admitted, admit_now};
-use super::databases::SessionDatabase;
+use super::BoltSession;
+use super::admit::{Admitted, Execution};
 use super::statement::Pending;
-use super::{BoltSession, options};
 use crate::clock::now_ns;
 use crate::lane::{Refusal, Reply};
 
@@ -38,6 +37,8 @@ pub(super) struct Ahead {
 /// A statement that was handed to the lane before its RUN.
 pub(super) struct Submitted {
     pub admitted: Admitted,
+    /// See [`Pending::options`].
+    pub options: Option<TransactionOptions>,
     pub reply: oneshot::Receiver<Reply>,
 }
 
@@ -84,24 +85,24 @@ impl BoltSession {
         // If this is another attempt, writes behind it were in the lane before. After an unknown outcome some of
         // them may be committed, so only the lane's word on each of them allows to hand them in again.
         if self.ahead.submitted.iter_mut().all(|submitted| is_refused_as_behind(&mut submitted.reply)) {
-            followers.extend(self.ahead.submitted.drain(..).map(|refused| refused.admitted));
+            followers.extend(self.ahead.submitted.drain(..).map(|one| (one.admitted, one.options)));
         }
         // No statement may overtake those that still wait for their turn with a reply of the lane.
         while self.ahead.submitted.is_empty()
             && let Some(next) = self.ahead.announced.front()
-            && let Some(admitted) = self.foresee(next, database)
+            && let Some(admitted) = self.admit_behind(&pending.admitted, next)
         {
             self.ahead.announced.pop_front();
             followers.push(admitted);
         }
         let (cancel, now) = (self.new_cancel_flag(), now_ns());
         let first = self.statement_with(pending, cancel.clone(), now);
-        let behind = followers.iter().map(|admitted| self.statement_of(admitted, cancel.clone(), now));
+        let behind = followers.iter().map(|(admitted, _)| self.statement_of(admitted, cancel.clone(), now));
         let statements = std::iter::once(first).chain(behind).map(Arc::new).collect();
         let mut replies = database.lane.run_in_order(statements);
         let own = replies.pop_front();
-        for (admitted, reply) in followers.into_iter().zip(replies) {
-            self.ahead.submitted.push_back(Submitted { admitted, reply });
+        for ((admitted, options), reply) in followers.into_iter().zip(replies) {
+            self.ahead.submitted.push_back(Submitted { admitted, options, reply });
         }
         match own {
             Some(own) => own.await.unwrap_or(Reply::Refused(Refusal::Unknown)),
@@ -109,27 +110,21 @@ impl BoltSession {
         }
     }
 
-    /// Returns a statement that can go to the lane of `database` before its turn: an auto-commit write to
-    /// that database whose plan is at hand. Any other statement waits for its turn, and the client is told
-    /// then what is wrong with it.
-    fn foresee(&self, next: &Announced, database: &SessionDatabase) -> Option<Admitted> {
-        if self.identity.has_expired() {
+    /// Admits a statement before its turn, if it can go to the lane together with `first`: both are writes to the
+    /// same database, and its admission has to wait for nothing. Any other statement is admitted when it is its
+    /// turn, and the client is told then what is wrong with it.
+    fn admit_behind(
+        &self,
+        first: &Admitted,
+        next: &Announced,
+    ) -> Option<(Admitted, Option<TransactionOptions>)> {
+        if first.execution() != Execution::Write {
             return None;
         }
-        let terms = Arc::new(options::check(&next.options, &self.databases, &self.process.settings).ok()?);
-        if !terms.database.is(database) {
-            return None;
-        }
-        let published = database.published();
-        let prepared = database.plans.remembered(&next.query, &next.parameters, &published.view)?;
-        let plan = &prepared.plan;
-        let is_write =
-            matches!(plan.kind(), PlanKind::Write | PlanKind::ReadWrite) && plan.mode() == PlanMode::Run;
-        if !is_write || plan.batched().is_some() {
-            return None;
-        }
-        let text = (Arc::clone(&next.query), Arc::clone(&next.parameters));
-        admit_now(prepared, text, terms, &self.identity, &self.process)
+        let admitting = self.admit(&next.query, &next.parameters, Some(&next.options));
+        admitting.now_or_never()?.ok().filter(|(admitted, _)| {
+            admitted.execution() == Execution::Write && admitted.terms.database.is(&first.terms.database)
+        })
     }
 }
 

@@ -97,7 +97,8 @@ impl BoltSession {
             leader: published.leader,
             cancel: CancelFlag::default(),
         };
-        // The first part has no deadline, because it runs until the last batch is made.
+        // The first part has no deadline, because it runs until the last batch is made. Instead, each wait for
+        // its next rows has the time of one transaction.
         let outer = self.part(pending, Arc::clone(&batched.outer), None, &done.cancel);
         let outer = Statement { deadline: None, ..outer };
         let opening =
@@ -106,7 +107,8 @@ impl BoltSession {
             self.interrupt.guard(opening).await?.map_err(|error| of_execution(&error, timeout))?;
         let (mut waiting, mut is_broken, mut is_over) = (BatchRows::new(), false, false);
         while !is_over {
-            match self.interrupt.guard(outer.next()).await?.map_err(|error| of_execution(&error, timeout))? {
+            let next = super::until(from_now(pending.admitted.terms.timeout), outer.next());
+            match self.interrupt.guard(next).await?.map_err(|error| of_execution(&error, timeout))? {
                 Next::Rows(batch, _room) => waiting.extend(batch.to_rows()),
                 Next::End(_) => is_over = true,
             }
@@ -317,4 +319,9 @@ pub(super) fn add(sum: &mut Counters, more: &Counters) {
     sum.properties_set += more.properties_set;
     sum.labels_added += more.labels_added;
     sum.labels_removed += more.labels_removed;
+    sum.indexes_added += more.indexes_added;
+    sum.indexes_removed += more.indexes_removed;
+    sum.constraints_added += more.constraints_added;
+    sum.constraints_removed += more.constraints_removed;
+    sum.system_updates += more.system_updates;
 }

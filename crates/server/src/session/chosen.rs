@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 use samyama_bolt::{Failure, TransactionOptions};
 use samyama_exec::Parameters;
 use samyama_exec::plan::UsedGraph;
-use samyama_graph::Map;
 
 use super::admit::{Admitted, changes_accounts};
 use super::options::{self, Terms};
@@ -22,9 +21,6 @@ use crate::principal::Principal;
 
 /// How often a session looks whether the members of a new database are known.
 const MEMBERS_LOOK: Duration = Duration::from_millis(5);
-
-/// A statement that belongs to another database than it seemed: its plan there, its terms and its options.
-type Moved = (Arc<Prepared>, Arc<Terms>, Option<TransactionOptions>);
 
 impl BoltSession {
     /// Checks the options of a transaction and finds its database. Returns the options with the name of that
@@ -124,36 +120,22 @@ impl BoltSession {
         (!is_this).then(|| Arc::clone(name))
     }
 
-    /// Prepares a statement for another database.
-    pub(super) async fn move_to(
-        &mut self,
+    /// Returns the terms and the options of a transaction for another database than that of `terms`. `options` are
+    /// those of an auto-commit statement, and None inside a transaction.
+    pub(super) async fn terms_in(
+        &self,
         name: Arc<str>,
         terms: &Terms,
         options: Option<TransactionOptions>,
-        query: &Arc<str>,
-        parameters: &Arc<Map>,
-    ) -> Result<Moved, Failure> {
-        let database = Some(Arc::clone(&name));
-        let (terms, options) = match (options, &self.open) {
-            (Some(options), None) => {
-                let (terms, options) = self.terms(TransactionOptions { database, ..options }).await?;
-                (terms, Some(options))
-            }
+    ) -> Result<(Arc<Terms>, TransactionOptions), Failure> {
+        let options = match (options, &self.open) {
+            (Some(options), _) => options,
             // The first statement of a transaction decides for which database it is.
-            (_, Some(open)) if open.is_untouched() && self.results.len() == 0 => {
-                let (deadline, options) = (terms.deadline, open.options.clone());
-                let (terms, options) = self.terms(TransactionOptions { database, ..options }).await?;
-                let terms = Arc::new(Terms { deadline, ..(*terms).clone() });
-                let mode = self.mode_of(&terms, &options);
-                if let Some(open) = &mut self.open {
-                    (open.terms, open.options, open.mode) = (Arc::clone(&terms), options, mode);
-                }
-                (terms, None)
-            }
+            (None, Some(open)) if open.is_untouched() && self.results.len() == 0 => open.options.clone(),
             _ => return Err(failures::another_database(&terms.database.name, &name)),
         };
-        let prepared = self.prepare(&terms.database, query, parameters).await?;
-        Ok((prepared, terms, options))
+        let (moved, options) = self.terms(TransactionOptions { database: Some(name), ..options }).await?;
+        Ok((Arc::new(Terms { deadline: terms.deadline, ..(*moved).clone() }), options))
     }
 
     /// Checks that a statement names no other graph, unless its database is a composite one.

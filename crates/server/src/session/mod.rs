@@ -6,9 +6,10 @@
 //!
 //! 1. `backend.rs` makes a [`BoltSession`] for each connection. `contained.rs` wraps it, so that a panic ends
 //!    the statement and not the connection.
-//! 2. RUN checks the options of the transaction (`options.rs`) and finds its database (`databases.rs`, `chosen.rs`). Then
-//!    it gets the plan from the plan cache, which calls Python if it has none, and checks whether the client
-//!    may run it (`admit.rs`). Passwords are replaced by their hashes (`passwords.rs`). The result is a *pending* statement (`statement.rs`). Nothing has run yet.
+//! 2. RUN admits the statement, in one function (`admit.rs`). That checks the options of the transaction
+//!    (`options.rs`) and finds its database (`databases.rs`, `chosen.rs`). Then it gets the plan from the plan
+//!    cache, which calls Python if it has none, and checks whether the client may run it. Passwords are replaced
+//!    by their hashes (`passwords.rs`). The result is a *pending* statement (`statement.rs`). Nothing has run yet.
 //! 3. The first PULL or DISCARD starts the statement:
 //!    - An auto-commit read gets a view that is fresh enough, and runs on it (`read.rs`).
 //!    - An auto-commit write goes to the lane if this node leads, and is relayed to the leader if not
@@ -77,11 +78,11 @@ use samyama_bolt::{
     Announced, Auth, CommitReply, ConnectionInfo, Dialect, Failure, PullReply, Records, RouteRequest,
     RoutingTable, RunReply, Session, TransactionOptions, Version,
 };
-use samyama_exec::{ExecError, PlanKind, PlanMode};
+use samyama_exec::{ExecError, PlanKind};
 use samyama_graph::{Map, Value};
 
-use self::admit::{Admitted, changes_accounts, clearance};
-use self::ahead::Ahead;
+use self::admit::{Admitted, Execution, changes_accounts, clearance};
+use self::ahead::{Ahead, Submitted};
 use self::databases::{Databases, SessionDatabase};
 use self::result::Rows;
 use self::results::Results;
@@ -92,7 +93,7 @@ use crate::bookmark::write_bookmark;
 use crate::failures::{self, failure, of_compilation, of_execution};
 use crate::forward::Relays;
 use crate::interrupt::Interrupt;
-use crate::limits::{QUERY_BYTES_MAX, RESULTS_OPEN_MAX};
+use crate::limits::RESULTS_OPEN_MAX;
 use crate::plan_cache::Prepared;
 use crate::principal::Principal;
 use crate::process::Process;
@@ -157,8 +158,13 @@ impl Session for BoltSession {
             return Err(failures::invalid("A transaction is open already on this connection."));
         }
         self.check_in()?;
-        let (terms, options) = self.terms(options).await?;
-        self.log_on_late(&terms).await?;
+        let mut checked = self.terms(options.clone()).await?;
+        if self.has_to_log_on(&checked.0) {
+            self.log_on_late().await?;
+            // The user may have another home database.
+            checked = Box::pin(self.terms(options)).await?;
+        }
+        let (terms, options) = checked;
         if !self.identity.is_relayed() {
             self.authorize(|| clearance(&self.process, &self.identity, &terms)).await?;
         }
@@ -190,12 +196,6 @@ impl Session for BoltSession {
     ) -> Result<RunReply, Failure> {
         let started = Instant::now();
         self.check_open()?;
-        if query.len() > QUERY_BYTES_MAX {
-            return Err(failures::invalid(format!(
-                "The query has {} bytes; {QUERY_BYTES_MAX} are allowed.",
-                query.len()
-            )));
-        }
         if self.results.len() >= RESULTS_OPEN_MAX {
             return Err(failures::invalid(format!(
                 "{RESULTS_OPEN_MAX} results are open in this transaction; read or discard some."
@@ -204,39 +204,28 @@ impl Session for BoltSession {
         // Statements take effect in the order of their RUNs. So the earlier ones that were not pulled yet
         // start now.
         self.start_pending().await?;
-        let submitted = self.ahead.take(&query, &parameters);
-        if let Some(submitted) = submitted {
-            let pending = Pending::new(submitted.admitted, options, started);
-            return Ok(self.open_result(Pending { submitted: Some(submitted.reply), ..pending }));
+        if let Some(Submitted { admitted, options, reply }) = self.ahead.take(&query, &parameters) {
+            let pending = Pending::new(admitted, options, started);
+            return Ok(self.open_result(Pending { submitted: Some(reply), ..pending }));
         }
-        if self.open.is_none() {
-            self.check_in()?;
-        }
-        let (terms, options) = match (&self.open, options) {
-            (Some(open), options) => (Arc::clone(&open.terms), options),
-            (None, Some(options)) => {
-                let (terms, options) = self.terms(options).await?;
-                (terms, Some(options))
-            }
-            (None, None) => return Err(failures::invalid("There is no open transaction.")),
-        };
-        self.log_on_late(&terms).await?;
-        let prepared = self.prepare(&terms.database, &query, &parameters).await?;
-        let (prepared, terms, options) = match self.named_database(&prepared, &terms) {
-            None => (prepared, terms, options),
-            Some(name) => {
-                let moving = Box::pin(self.move_to(name, &terms, options, &query, &parameters));
-                moving.await?
+        let (admitted, mut options) = loop {
+            match self.admit(&query, &parameters, options.as_ref()).await {
+                Ok(admitted) => break admitted,
+                Err(failure) if failure.code == failures::UNAUTHORIZED && self.unchecked.is_some() => {
+                    self.log_on_late().await?;
+                    if self.unchecked.is_some() {
+                        return Err(failure);
+                    }
+                }
+                Err(failure) => {
+                    self.note_refusal(&failure);
+                    return Err(failure);
+                }
             }
         };
-        self.check_graphs(&prepared, &terms)?;
-        let admitted = self.admit(prepared, (query, parameters), terms).await;
-        let admitted = admitted.inspect_err(|failure| self.note_refusal(failure))?;
-        let admitted = if changes_accounts(&admitted.prepared.plan) {
-            self.interrupt.guard(Box::pin(self.hash_passwords(admitted))).await??
-        } else {
-            admitted
-        };
+        if let Some(options) = options.take_if(|_| self.open.is_some()) {
+            self.move_transaction(&admitted.terms, options);
+        }
         Ok(self.open_result(Pending::new(admitted, options, started)))
     }
 
@@ -267,13 +256,10 @@ impl Session for BoltSession {
         self.ahead.announce(ahead);
     }
 
-    /// Returns false if the next statement is a read, because only a write goes to the lane together with the
+    /// Returns false if the next statement is no write, because only a write goes to the lane together with the
     /// statements behind it.
     fn looks_ahead(&self) -> bool {
-        match self.results.get(&(self.next_qid - 1)) {
-            Some(ResultState::Pending(pending)) => pending.admitted.prepared.plan.kind() != PlanKind::Read,
-            _ => true,
-        }
+        self.admitted().is_none_or(|admitted| admitted.execution() == Execution::Write)
     }
 
     async fn commit(&mut self, relay: Value) -> Result<CommitReply, Failure> {
@@ -330,15 +316,26 @@ impl BoltSession {
         self.identity.replace(logged_on);
     }
 
-    /// Logs on a client whose password was not checked, if authentication has been switched on since.
-    async fn log_on_late(&mut self, terms: &Terms) -> Result<(), Failure> {
-        let Some(auth) = &self.unchecked else { return Ok(()) };
-        match clearance(&self.process, &self.identity, terms) {
-            Err(failure) if failure.code == failures::UNAUTHORIZED => {
-                let auth = auth.clone();
-                Box::pin(self.authenticate(auth)).await
-            }
-            _ => Ok(()),
+    /// Returns whether the client's password was not checked, and authentication has been switched on since.
+    fn has_to_log_on(&self, terms: &Terms) -> bool {
+        let is_unauthorized = |failure: Failure| failure.code == failures::UNAUTHORIZED;
+        self.unchecked.is_some()
+            && clearance(&self.process, &self.identity, terms).is_err_and(is_unauthorized)
+    }
+
+    /// Logs on with what the client has sent while authentication was off.
+    async fn log_on_late(&mut self) -> Result<(), Failure> {
+        match self.unchecked.clone() {
+            Some(auth) => Box::pin(self.authenticate(auth)).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Makes the open transaction, in which nothing has run yet, one of another database.
+    fn move_transaction(&mut self, terms: &Arc<Terms>, options: TransactionOptions) {
+        let mode = self.mode_of(terms, &options);
+        if let Some(open) = &mut self.open {
+            (open.terms, open.options, open.mode) = (Arc::clone(terms), options, mode);
         }
     }
 
@@ -526,31 +523,28 @@ impl BoltSession {
         let changes_accounts = changes_accounts(&pending.admitted.prepared.plan);
         let administration = changes_accounts.then(|| pending.admitted.clone());
         let awaited = if changes_accounts { self.awaited_database(&pending.admitted)? } else { None };
-        let state = if pending.admitted.prepared.plan.mode() == PlanMode::Explain {
-            let database = &pending.admitted.terms.database;
-            let published = database.published();
-            let rows = Rows::buffered(Vec::new(), published.view.clone(), Arc::clone(&database.uuid));
-            ResultState::Running(pending.running(rows, published.basis()))
-        } else if pending.admitted.terms.database.is_composite() && !changes_accounts {
-            let started = Box::pin(self.start_on_composite(pending)).await;
-            if started.is_err() {
+        let state = match pending.admitted.execution() {
+            Execution::Explain => {
+                let database = &pending.admitted.terms.database;
+                let published = database.published();
+                let rows = Rows::buffered(Vec::new(), published.view.clone(), Arc::clone(&database.uuid));
+                ResultState::Running(pending.running(rows, published.basis()))
+            }
+            Execution::OnComposite => {
                 // After a failure the transaction is dropped, with all its parts.
-                self.open = None;
+                Box::pin(self.start_on_composite(pending)).await.inspect_err(|_| self.open = None)?
             }
-            started?
-        } else if pending.admitted.prepared.plan.batched().is_some() {
-            if self.open.is_some() {
-                return Err(batches::not_in_transaction());
+            Execution::InBatches if self.open.is_some() => return Err(batches::not_in_transaction()),
+            Execution::InBatches => {
+                let interrupt = Arc::clone(&self.interrupt);
+                interrupt.guard(Box::pin(self.write_in_batches(*pending))).await??
             }
-            let interrupt = Arc::clone(&self.interrupt);
-            interrupt.guard(Box::pin(self.write_in_batches(*pending))).await??
-        } else if self.open.is_some() {
-            Box::pin(self.start_in_transaction(pending)).await?
-        } else if pending.admitted.prepared.plan.kind() == PlanKind::Read {
-            ResultState::Running(self.read(pending).await?)
-        } else {
-            let interrupt = Arc::clone(&self.interrupt);
-            interrupt.guard(Box::pin(self.write(*pending))).await??
+            _ if self.open.is_some() => Box::pin(self.start_in_transaction(pending)).await?,
+            Execution::Read => ResultState::Running(self.read(pending).await?),
+            Execution::Write | Execution::Command => {
+                let interrupt = Arc::clone(&self.interrupt);
+                interrupt.guard(Box::pin(self.write(*pending))).await??
+            }
         };
         // A relayed statement has not run yet. The member that runs it waits.
         if let Some((name, limit)) = awaited.filter(|_| !matches!(state, ResultState::Relayed(_))) {
@@ -594,8 +588,8 @@ fn check_member(process: &Process) -> Result<(), Failure> {
     process.no_member().map_or(Ok(()), |why| Err(failures::no_member(&why)))
 }
 
-/// Waits for rows to be sent, but only until `deadline`. So the time limit also holds while the client does
-/// not read.
+/// Waits for rows to be made or sent, but only until `deadline`. So the time limit also holds while the client
+/// does not read.
 async fn until<T>(
     deadline: Option<Instant>,
     emitting: impl Future<Output = Result<T, ExecError>>,

@@ -89,11 +89,10 @@ pub fn check(
 ) -> Result<Terms, Failure> {
     let database = databases.find(options.database.as_deref())?;
     let level = read_level(&options.metadata, settings.level)?;
-    let timeout = match options.timeout_ms {
-        Some(0) => None,
-        Some(ms) => Some(Duration::from_millis(ms)),
-        None => settings.query_timeout,
-    };
+    // The operator's limit is a ceiling. A client can only lower it, and 0 means that the client sets none.
+    let of_client = options.timeout_ms.filter(|ms| *ms > 0).map(Duration::from_millis);
+    let of_client = of_client.filter(|own| settings.query_timeout.is_none_or(|ceiling| *own <= ceiling));
+    let timeout = of_client.or(settings.query_timeout);
     let client_key = client_key(options.metadata.get(IDEMPOTENCY_KEY))?;
     if client_key.is_some() && database.is_composite() {
         return Err(invalid(format!(
@@ -107,7 +106,7 @@ pub fn check(
         read_only: options.read_only,
         timeout,
         deadline: from_now(timeout),
-        client_timeout: options.timeout_ms.is_some(),
+        client_timeout: of_client.is_some(),
         system: options.database.as_deref().is_some_and(is_system),
         unnamed: options.database.is_none(),
         severity: options.notifications_minimum_severity.clone(),

@@ -208,7 +208,7 @@ impl BoltSession {
         transaction_ns: i128,
     ) -> Statement {
         let Admitted { prepared, parameters, terms, authority, .. } = admitted;
-        let client = terms.client_key.clone();
+        let client = admitted.owned_key();
         let digest = if client.is_some() { digest(admitted) } else { 0 };
         Statement {
             takes_key: client.is_some() || terms.relay.is_some_and(|note| note.is_again),
@@ -218,6 +218,7 @@ impl BoltSession {
             parameters: Parameters { named: Arc::clone(parameters), literals: prepared.literals.to_vec() },
             memory_bytes_max: self.process.settings.query_memory_bytes_max,
             deadline: terms.deadline,
+            exclusive_timeout: self.process.settings.exclusive_write_timeout,
             cancel,
             transaction_ns,
             services: Arc::clone(&terms.database.services),

@@ -33,11 +33,19 @@ def writes(context: Context, part: ast.SingleQuery) -> bool:
 
 
 def plan_on_graph(
-    context: Context, source: p.Operator, names: Names, part: ast.SingleQuery, *, top: bool
+    context: Context,
+    source: p.Operator,
+    names: Names,
+    part: ast.SingleQuery,
+    *,
+    top: bool,
+    may_ask_early: bool = False,
 ) -> tuple[p.Operator, list[Column]]:
     """Plans a query behind USE, which runs once for each row of ``source``. Returns the operator and the columns.
 
-    ``top`` means that the query is the whole statement, or a part of its UNION.
+    ``top`` means that the query is the whole statement, or a part of its UNION. ``may_ask_early`` means that
+    no write of the statement can come before it. Only then may one answer, for which it asks before ``source``
+    runs, serve all rows.
     """
     assert part.use is not None, "the caller has looked"
     graph = part.use.argument or ast.Literal(part.use.start, part.use.end, part.use.name)
@@ -60,7 +68,8 @@ def plan_on_graph(
         slots=[slot for _, slot, _ in columns],
         writes=is_write,
         # One input row needs no answer that can be used again.
-        once=not isinstance(source, p.Argument)
+        once=may_ask_early
+        and not isinstance(source, p.Argument)
         and bool(columns)
         and not is_write
         and _is_same_for_all_rows(part),

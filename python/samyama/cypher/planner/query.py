@@ -39,6 +39,8 @@ class Part:
     def __init__(self, context: Context, source: p.Operator, names: Names, *, top: bool) -> None:
         self.context, self.source, self.names = context, source, names
         self.columns: list[Column] = []
+        #: This is the whole statement or a part of its UNION, and no subquery.
+        self.top = top
         #: There is at most one row here, so no Eager is needed.
         self.single = top
         #: The estimated number of rows so far, for each run of this query.
@@ -191,7 +193,16 @@ class Part:
         is_write = writes(self.context, part)
         if is_write and self.reads:
             self._eager()
-        self.source, columns = plan_on_graph(self.context, self.source, self.names, part, top=False)
+        # A subquery runs again for each outer row, so a write anywhere in the statement may come before it.
+        may_follow_write = self.context.writes if self.top else self.context.statement_writes
+        self.source, columns = plan_on_graph(
+            self.context,
+            self.source,
+            self.names,
+            part,
+            top=False,
+            may_ask_early=not may_follow_write,
+        )
         self.names = self.names | {name: slot for name, slot, _ in columns}
         self.single, self.reads = False, True
         self.unread_writes = is_write
@@ -228,6 +239,8 @@ def plan_inner(context: Context, query: ast.Query, names: Names) -> tuple[p.Oper
 
 def plan_query(context: Context, query: ast.Query) -> tuple[p.Operator, list[Column]]:
     """Plans a query that is the whole statement."""
+    if context.catalog.composite:
+        context.statement_writes = any(writes(context, part) for part in query.parts)
     return _union(context, query, {}, top=True)
 
 

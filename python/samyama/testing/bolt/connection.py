@@ -90,6 +90,7 @@ class BoltConnection:
         version: The only version that is offered to the server.
         log_on: False connects the socket and does nothing else.
         auth: What LOGON sends, such as ``{"scheme": "basic", "principal": .., "credentials": ..}``.
+        source: The IP address of this machine from which to connect. Empty: the system chooses.
 
     Raises:
         ConnectionLost: no server answers, or it does not support the version.
@@ -109,6 +110,7 @@ class BoltConnection:
         version: tuple[int, int] = (5, 8),
         log_on: bool = True,
         auth: Mapping[str, str] | None = None,
+        source: str = "",
     ) -> None:
         host, _, port = address.rpartition(":")
         self.address = address
@@ -116,7 +118,9 @@ class BoltConnection:
         #: their outcome is unknown.
         self._unanswered = 0
         try:
-            self._socket = socket.create_connection((host, int(port)), timeout_s)
+            self._socket = socket.create_connection(
+                (host, int(port)), timeout_s, (source, 0) if source else None
+            )
         except OSError as error:
             raise ConnectionLost(f"{address}: {error}", asked=False) from None
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

@@ -313,6 +313,7 @@ fn plain_statement(script: Script) -> Statement {
         memory_bytes_max: usize::MAX,
         deadline: None,
         cancel: CancelFlag::default(),
+        exclusive_timeout: Duration::from_secs(60),
         transaction_ns: 0,
         services: Arc::new(NoProcedures),
         authority: crate::security::Authority::default(),

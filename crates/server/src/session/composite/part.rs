@@ -35,7 +35,6 @@ pub(super) struct Asked {
 }
 
 /// What was read in a part, so that it can be read again.
-#[derive(Clone)]
 struct Told {
     text: Arc<str>,
     parameters: Arc<Map>,
@@ -43,14 +42,16 @@ struct Told {
     is_over: bool,
 }
 
-/// The statements that have read a part. A transaction that writes to the part later reads all of this again.
-#[derive(Clone, Default)]
-pub(super) struct Transcript(Vec<Told>);
-
 enum Command {
-    Run { number: u64, asked: Asked, answer: Answer },
+    Run {
+        number: u64,
+        asked: Asked,
+        answer: Answer,
+    },
     Pull(u64),
     Abandon(u64),
+    /// Sends all rows that the open results still have, and then what was read.
+    Finish(oneshot::Sender<Vec<Told>>),
     Commit(oneshot::Sender<Result<Arc<str>, Failure>>),
 }
 
@@ -68,8 +69,10 @@ struct Piece {
 pub(super) struct Part {
     commands: mpsc::UnboundedSender<Command>,
     interrupt: Arc<dyn Fn() + Send + Sync>,
-    transcript: Arc<Mutex<Transcript>>,
+    /// The number of statements so far.
     next: u64,
+    /// The size of their texts and parameters.
+    asked_bytes: usize,
 }
 
 impl Drop for Part {
@@ -80,16 +83,16 @@ impl Drop for Part {
 }
 
 impl Part {
-    /// Opens a transaction. First reads again what `earlier` has read, and fails if the answers are others now.
+    /// Opens a transaction. `earlier` is one that has only read the same graph. The new one first reads the
+    /// same again, and fails if the answers are others now.
     pub fn open(
         process: &Arc<Process>,
         place: Place,
         options: TransactionOptions,
-        earlier: Transcript,
+        earlier: Option<Part>,
         counters: Arc<Mutex<Counters>>,
     ) -> Self {
         let (commands, received) = mpsc::unbounded_channel();
-        let transcript = Arc::new(Mutex::new(Transcript::default()));
         let interrupt = match &place {
             Place::Here(session) => Some(session.interrupter()),
             Place::There(_) => None,
@@ -98,14 +101,14 @@ impl Part {
             process: Arc::clone(process),
             place,
             open: BTreeMap::new(),
-            transcript: Arc::clone(&transcript),
+            transcript: Vec::new(),
             counters,
             failure: None,
         };
         let task = Handle::current().spawn(server.serve(options, earlier, received));
         // The connection to another member is closed with the task.
         let interrupt = interrupt.unwrap_or_else(|| Arc::new(move || task.abort()));
-        Self { commands, interrupt, transcript, next: 0 }
+        Self { commands, interrupt, next: 0, asked_bytes: 0 }
     }
 
     /// Sends a statement, and does not wait for its rows.
@@ -113,15 +116,27 @@ impl Part {
         let (answer, pieces) = mpsc::unbounded_channel();
         let number = self.next;
         self.next += 1;
+        if !asked.writes {
+            let parameters = asked.parameters.iter().map(|(_, value)| value_bytes(value));
+            self.asked_bytes += asked.text.len() + parameters.sum::<usize>();
+        }
         // If the task is gone, the rows say so.
         drop(self.commands.send(Command::Run { number, asked, answer }));
         let (commands, runtime) = (self.commands.clone(), Handle::current());
         Box::new(PartRows { number, commands, pieces, runtime, is_over: false })
     }
 
-    /// Returns what was read so far.
-    pub fn transcript(&self) -> Transcript {
-        self.transcript.lock().clone()
+    /// Returns whether it has read too much to read it all again.
+    pub fn has_read_too_much(&self) -> bool {
+        self.next > TRANSCRIPT_STATEMENTS_MAX as u64 || self.asked_bytes > TRANSCRIPT_BYTES_MAX
+    }
+
+    /// Ends a transaction that has only read, and returns what it has read. Results that are still open get all
+    /// their rows first, so that they can be read on.
+    async fn finish(self) -> Result<Vec<Told>, Failure> {
+        let (reply, finished) = oneshot::channel();
+        drop(self.commands.send(Command::Finish(reply)));
+        finished.await.map_err(|_| failures::terminated())
     }
 
     /// Commits. Returns the bookmark.
@@ -237,7 +252,8 @@ struct PartServer {
     process: Arc<Process>,
     place: Place,
     open: BTreeMap<u64, OpenResult>,
-    transcript: Arc<Mutex<Transcript>>,
+    /// The statements that have read. A transaction that writes to the part later reads all of this again.
+    transcript: Vec<Told>,
     /// What all statements of the transaction have changed.
     counters: Arc<Mutex<Counters>>,
     /// Why the transaction cannot go on.
@@ -248,7 +264,7 @@ impl PartServer {
     async fn serve(
         mut self,
         options: TransactionOptions,
-        earlier: Transcript,
+        earlier: Option<Part>,
         mut commands: mpsc::UnboundedReceiver<Command>,
     ) {
         self.failure = self.begin(options, earlier).await.err();
@@ -260,6 +276,12 @@ impl PartServer {
                     if let Some(open) = self.open.remove(&number) {
                         self.place.abandon(open.result);
                     }
+                }
+                Command::Finish(reply) => {
+                    while let Some(&number) = self.open.keys().next() {
+                        self.pull(number).await;
+                    }
+                    drop(reply.send(std::mem::take(&mut self.transcript)));
                 }
                 Command::Commit(reply) => {
                     let committed = match self.failure.take() {
@@ -274,9 +296,13 @@ impl PartServer {
         self.place.end().await;
     }
 
-    async fn begin(&mut self, options: TransactionOptions, earlier: Transcript) -> Result<(), Failure> {
+    async fn begin(&mut self, options: TransactionOptions, earlier: Option<Part>) -> Result<(), Failure> {
+        let transcript = match earlier {
+            Some(earlier) => earlier.finish().await?,
+            None => Vec::new(),
+        };
         self.place.begin(options, &mut Received::new(Seen::default())).await?;
-        for told in earlier.0 {
+        for told in transcript {
             let result = self.place.run(told.text, told.parameters).await?;
             let mut received = Received::new(Seen::default());
             let most = (!told.is_over).then_some(told.seen.count);
@@ -301,9 +327,8 @@ impl PartServer {
             Ok(result) => {
                 let seen = Seen::default();
                 let told = (!writes).then(|| {
-                    let mut transcript = self.transcript.lock();
-                    transcript.0.push(Told { text, parameters, seen, is_over: false });
-                    transcript.0.len() - 1
+                    self.transcript.push(Told { text, parameters, seen, is_over: false });
+                    self.transcript.len() - 1
                 });
                 self.open.insert(number, OpenResult { result, answer, writes, told, seen });
                 self.pull(number).await;
@@ -311,7 +336,8 @@ impl PartServer {
         }
     }
 
-    /// Sends the next rows of a result. A statement that writes runs to its end, whoever reads its rows.
+    /// Sends the next rows of a result. A statement that writes runs to its end or to its failure, whoever
+    /// reads its rows.
     async fn pull(&mut self, number: u64) {
         let Some(mut open) = self.open.remove(&number) else { return };
         loop {
@@ -320,11 +346,17 @@ impl PartServer {
             open.seen = received.seen;
             let is_over = matches!(reply, Ok(PullReply::Done(_)));
             if let Some(told) = open.told {
-                let told = &mut self.transcript.lock().0[told];
+                let told = &mut self.transcript[told];
                 (told.seen, told.is_over) = (open.seen, is_over);
             }
-            let sent = open.answer.send(self.piece(reply, received));
-            if is_over || sent.is_err() && !open.writes {
+            let piece = self.piece(reply, received);
+            let has_failed = piece.is_err();
+            if open.writes {
+                // Nothing may be committed after a write has failed, even if nobody has looked at its result.
+                self.failure = piece.as_ref().err().cloned();
+            }
+            let sent = open.answer.send(piece);
+            if is_over || has_failed || sent.is_err() && !open.writes {
                 return;
             }
             if !open.writes {
@@ -352,16 +384,5 @@ impl PartServer {
             failures::of_execution(&ExecError::shared_memory_used(bytes_max), false)
         })?;
         Ok(Piece { rows: received.rows, has_more, _unsent: unsent })
-    }
-}
-
-impl Transcript {
-    /// Returns whether there is too much to read again.
-    pub fn is_too_long(&self) -> bool {
-        let bytes = |told: &Told| {
-            told.text.len() + told.parameters.iter().map(|(_, value)| value_bytes(value)).sum::<usize>()
-        };
-        self.0.len() > TRANSCRIPT_STATEMENTS_MAX
-            || self.0.iter().map(bytes).sum::<usize>() > TRANSCRIPT_BYTES_MAX
     }
 }

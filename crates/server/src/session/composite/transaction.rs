@@ -15,7 +15,7 @@ use samyama_exec::{Counters, ExecError, GraphQuery, GraphRows, ServerRows, Serve
 use samyama_graph::Value;
 
 use super::graphs;
-use super::part::{Asked, Part, Transcript};
+use super::part::{Asked, Part};
 use super::place::{Place, Remote};
 use crate::databases::Named;
 use crate::forward::Relays;
@@ -81,7 +81,7 @@ impl CompositeTransaction {
         std::mem::take(&mut *self.counters.lock())
     }
 
-    fn open(&self, database: &Arc<str>, read_only: bool, earlier: Transcript) -> Part {
+    fn open(&self, database: &Arc<str>, read_only: bool, earlier: Option<Part>) -> Part {
         let Client { process, relays, info, logged_on } = &self.client;
         let (process, relays, info) = (Arc::clone(process), Arc::clone(relays), Arc::clone(info));
         let place = match process.database(database) {
@@ -99,7 +99,7 @@ impl CompositeTransaction {
         let options = TransactionOptions {
             database: Some(Arc::clone(database)),
             read_only,
-            // 0 means that there is no limit.
+            // 0 means that this sets no limit.
             timeout_ms: Some(self.deadline.map_or(0, |deadline| left(deadline).max(1))),
             ..self.options.clone()
         };
@@ -118,11 +118,11 @@ impl CompositeTransaction {
             _ => {}
         }
         if !query.writes {
-            let open = || self.open(&graph.database, true, Transcript::default());
+            let open = || self.open(&graph.database, true, None);
             return Ok(reading.entry(Arc::clone(&graph.database)).or_insert_with(open).ask(asked));
         }
-        let earlier = reading.remove(&graph.database).map(|part| part.transcript()).unwrap_or_default();
-        if earlier.is_too_long() {
+        let earlier = reading.remove(&graph.database);
+        if earlier.as_ref().is_some_and(Part::has_read_too_much) {
             return Err(ExecError::too_much_read(&graph.name));
         }
         let mut part = self.open(&graph.database, false, earlier);

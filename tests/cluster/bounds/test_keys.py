@@ -1,0 +1,71 @@
+"""Idempotency keys take a bounded amount of memory, and are kept as long as promised nevertheless."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from tests.cluster.steady import STEADY
+
+from samyama.testing import Cluster
+from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt.connection import PULL, RUN
+
+pytestmark = pytest.mark.cluster
+
+#: Its answer takes 60 kB, so that about 1,100 of them fill the table.
+ORDER = "CREATE (:Order {id: $id}) RETURN left(reduce(s = 'x', i IN range(1, 16) | s + s), 60000)"
+KEPT_S = 60
+
+
+def order(connection: BoltConnection, id: int) -> BoltFailure | None:
+    try:
+        connection.run(ORDER, {"id": id}, tx_metadata={"samyama.idempotency_key": f"order {id}"})
+    except BoltFailure as failure:
+        return failure
+    return None
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    with Cluster(3, settings={**STEADY, "storage": {"fsync": False}}) as cluster:
+        yield cluster
+
+
+def test_new_keys_are_refused_before_a_young_one_is_forgotten(cluster: Cluster) -> None:
+    with (
+        BoltConnection(cluster.leader().bolt, timeout_s=60) as connection,
+        BoltConnection(cluster.followers()[0].bolt, timeout_s=60) as follower,
+    ):
+        began = time.monotonic()
+        refusals = [failure for id in range(1_200) if (failure := order(connection, id))]
+        repeated = order(follower, 0)
+        if time.monotonic() - began >= KEPT_S:
+            pytest.skip("this machine cannot fill the table in the time for which keys are kept")
+        assert repeated is None
+        assert connection.run("MATCH (o:Order {id: 0}) RETURN count(o)").value == 1
+        assert {failure.code for failure in refusals} == {
+            "Neo.TransientError.Request.NoThreadsAvailable"
+        }
+        assert "idempotency keys" in refusals[0].message
+        follower.run(ORDER, {"id": -1})
+        orders = connection.run("MATCH (o:Order) RETURN count(o)").value
+        assert orders == 1_200 - len(refusals) + 1, "a forwarded write without a key goes on"
+
+
+def test_a_slow_forwarded_write_survives_the_many_that_pass_it(cluster: Cluster) -> None:
+    """About 280 of these answers fill the table of the follower's keys."""
+    address = cluster.followers()[0].bolt
+    with (
+        BoltConnection(address, timeout_s=60) as slow,
+        BoltConnection(address, timeout_s=60) as quick,
+    ):
+        slow.send((RUN, "CALL apoc.util.sleep(2500) CREATE (:Slow)", {}, {}), (PULL, {"n": -1}))
+        with ThreadPoolExecutor(1) as threads:
+            answered = threads.submit(lambda: [slow.summary(), slow.summary([])])
+            while not answered.done():
+                quick.run(ORDER.replace(":Order", ":Quick"), {"id": 0})
+            answered.result()
+        assert quick.run("MATCH (n:Slow) RETURN count(n)").value == 1

@@ -1,0 +1,147 @@
+"""The paths by which a client can get a statement to a database, and how a script is sent along each."""
+
+from __future__ import annotations
+
+import itertools
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any
+
+from tests.cluster.equivalence.outcomes import Outcome, failed, from_bolt, succeeded
+from tests.cluster.equivalence.scripts import Statement
+
+from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt.connection import PULL, RUN
+
+__all__ = ["PATHS", "SET_UP", "SUBJECT", "TEAR_DOWN", "AccessPath", "send"]
+
+#: The database that the scripts are meant for.
+SUBJECT = "subject"
+SET_UP = [
+    f"CREATE DATABASE {SUBJECT} WAIT",
+    f"CREATE ALIAS nickname FOR DATABASE {SUBJECT}",
+    "CREATE COMPOSITE DATABASE whole IF NOT EXISTS WAIT",
+    f"CREATE ALIAS whole.part FOR DATABASE {SUBJECT}",
+    f"CREATE USER resident IF NOT EXISTS SET PASSWORD 'not a secret' CHANGE NOT REQUIRED SET HOME DATABASE {SUBJECT}",
+    "GRANT ROLE admin TO resident",
+]
+TEAR_DOWN = [
+    "DROP ALIAS nickname FOR DATABASE",
+    "DROP ALIAS whole.part FOR DATABASE",
+    f"DROP DATABASE {SUBJECT} WAIT",
+    "MATCH (n) DETACH DELETE n",
+]
+
+#: The ways to name the database: the options of the transaction, and what stands before the statement.
+_ADDRESSES: dict[str, tuple[dict[str, str], str]] = {
+    "name": ({"db": SUBJECT}, ""),
+    "alias": ({"db": "nickname"}, ""),
+    "home": ({"imp_user": "resident"}, ""),
+    "use": ({"db": "neo4j"}, f"USE {SUBJECT} "),
+    "composite": ({"db": "whole"}, "USE whole.part "),
+}
+_DELIVERIES = ["auto-commit", "pipelined", "transaction"]
+_NODES = ["leader", "default-leader", "follower"]
+
+#: One USE at the beginning does not cover these statements, or cannot stand there.
+_WITHOUT_USE = re.compile(r"^(EXPLAIN|PROFILE|CYPHER)\b|\b(UNION|NEXT|USE)\b", re.IGNORECASE)
+#: Composite databases refuse these statements, as their page says.
+_NOT_ON_COMPOSITES = re.compile(
+    r"^(SHOW|TERMINATE)\b|^(CREATE|DROP)( \w+)? (INDEX|CONSTRAINT)\b", re.IGNORECASE
+)
+_BATCHES = re.compile(r"\bIN (\d+ )?(CONCURRENT )?TRANSACTIONS\b|apoc\.periodic", re.IGNORECASE)
+
+
+@dataclass(frozen=True)
+class AccessPath:
+    """One way to get statements to the database.
+
+    Attributes:
+        address: How the database is named: by its name, by an alias, as the user's home database, with USE, or as
+            the part of a composite database.
+        delivery: One auto-commit statement after the other, all in one write, or each in an explicit transaction.
+        node: To which node the client connects: the leader of the database, the leader of the default database,
+            or a follower of both.
+    """
+
+    address: str
+    delivery: str
+    node: str
+
+    def __str__(self) -> str:
+        return f"{self.address}/{self.delivery}/{self.node}"
+
+    def request(self, statement: Statement) -> tuple[str, dict[str, str]]:
+        """Return the text and the options. A statement that this path cannot carry names its database plainly."""
+        if not statement.is_for_subject:
+            return statement.text, {"db": "neo4j"}
+        options, use = _ADDRESSES[self.address]
+        text = statement.whole()
+        is_refused = self.address == "composite" and (
+            _NOT_ON_COMPOSITES.search(text) or _BATCHES.search(text)
+        )
+        if is_refused or (use and _WITHOUT_USE.search(text)):
+            options, use = _ADDRESSES["name"]
+        return (statement.whole(use) if self.address == "composite" else use + text), options
+
+
+PATHS = [AccessPath(*each) for each in itertools.product(_ADDRESSES, _DELIVERIES, _NODES)]
+
+_Request = tuple[str, dict[str, Any], dict[str, str]]
+
+
+def send(
+    connection: BoltConnection, path: AccessPath, statements: list[Statement]
+) -> Iterator[Outcome]:
+    """Send statements along a path, and yield the outcome of each.
+
+    Raises: ConnectionLost: the node has ended, or does not answer.
+    """
+    requests: list[_Request] = []
+    for statement in statements:
+        text, options = path.request(statement)
+        values = {
+            name: connection.run(f"RETURN {expression}").value
+            for name, expression in statement.parameters.items()
+        }
+        requests.append((text, values, options))
+    if path.delivery == "pipelined":
+        yield from _pipelined(connection, requests)
+        return
+    for text, values, options in requests:
+        try:
+            if path.delivery == "transaction" and not _BATCHES.search(text):
+                connection.begin(**options)
+                reply = connection.run(text, values)
+                connection.commit()
+            else:
+                reply = connection.run(text, values, **options)
+        except BoltFailure as failure:
+            yield failed(failure.code, failure.message)
+        else:
+            yield succeeded(reply.fields, from_bolt(reply.rows), reply.summary.get("stats", {}))
+
+
+def _pipelined(connection: BoltConnection, requests: list[_Request]) -> Iterator[Outcome]:
+    """Send all requests in one write. The node ignores those behind a failure, so they are sent again."""
+    # A node treats a statement differently if its plan is cached. RUN without PULL compiles, and runs nothing.
+    for request in requests:
+        connection.send((RUN, *request))
+        with suppress(BoltFailure):
+            connection.summary()
+            connection.reset()
+    done = 0
+    while done < len(requests):
+        rest = requests[done:]
+        connection.send(*(m for request in rest for m in [(RUN, *request), (PULL, {"n": -1})]))
+        try:
+            for _ in rest:
+                done += 1
+                rows: list[list[Any]] = []
+                fields = connection.summary()["fields"]
+                counters = connection.summary(rows).get("stats", {})
+                yield succeeded(fields, from_bolt(rows), counters)
+        except BoltFailure as failure:
+            yield failed(failure.code, failure.message)

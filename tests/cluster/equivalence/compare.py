@@ -1,0 +1,166 @@
+"""Runs a script in the embedded database and along paths into a cluster, and reports where they differ."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import ExitStack
+from dataclasses import dataclass, replace
+
+from tests.cluster.equivalence.access import SET_UP, SUBJECT, TEAR_DOWN, AccessPath, send
+from tests.cluster.equivalence.outcomes import Outcome, failed, from_bolt, succeeded
+from tests.cluster.equivalence.scripts import Script, Statement
+from tests.cluster.steady import STEADY
+from tests.language.features.scripts import SETTINGS
+
+import samyama
+from samyama.errors import SamyamaError
+from samyama.testing import Cluster, Node, wait_until
+from samyama.testing.bolt import BoltConnection, ConnectionLost
+
+__all__ = ["Comparison", "Difference"]
+
+_CLUSTER_SETTINGS = {
+    **STEADY,
+    "load": {"csv_directory": SETTINGS.load.csv_directory},
+    "procedures": {"file": SETTINGS.procedures.file},
+    "security": {"authentication": "off"},
+}
+
+#: The rows of these statements describe the server, the connection or the user, which differ between paths.
+_ABOUT_THE_SERVER = re.compile(
+    r"\bSHOW (\w+ )?(DATABASES?|TRANSACTIONS?|SERVERS?|SETTINGS?)\b|\bSHOW CURRENT USER\b|\bdbms\.",
+    re.IGNORECASE,
+)
+
+_DATABASES = """
+SHOW DATABASES YIELD name, type, requestedStatus
+WHERE type = 'standard' AND requestedStatus = 'online' RETURN DISTINCT name
+"""
+_CONTENT = [
+    "MATCH (n) RETURN n",
+    "MATCH (a)-[r]->(b) RETURN a, r, b",
+    "SHOW INDEXES YIELD name, type, labelsOrTypes, properties",
+    "SHOW CONSTRAINTS YIELD name, type, labelsOrTypes, properties",
+]
+
+#: Runs a text in a database, and returns the rows.
+_Ask = Callable[[str, str], list[list[object]]]
+
+
+@dataclass(frozen=True)
+class Difference:
+    script: str
+    path: AccessPath
+    #: The statement, or the part of the content, that differs.
+    subject: str
+    embedded: object
+    found: object
+
+    def __str__(self) -> str:
+        return (
+            f"{self.script} by {self.path}:\n  {self.subject}\n"
+            f"  embedded: {str(self.embedded)[:600]}\n  found:    {str(self.found)[:600]}"
+        )
+
+
+def _content(ask: _Ask) -> dict[str, tuple[str, ...]]:
+    """Return everything in all databases."""
+    return {
+        f"the content of {name}: {query}": succeeded([], ask(query, str(name)), {}).rows
+        for (name,) in ask(_DATABASES, "system")
+        for query in _CONTENT
+    }
+
+
+def _embedded(script: Script) -> tuple[list[Outcome], dict[str, tuple[str, ...]]]:
+    with samyama.open(settings=SETTINGS) as db:
+
+        def ask(text: str, database: str) -> list[list[object]]:
+            with db.session(database=database) as session:
+                return [list(row) for row in session.run(text)]
+
+        def run(statement: Statement) -> Outcome:
+            values = {
+                k: ask(f"RETURN {text}", "neo4j")[0][0] for k, text in statement.parameters.items()
+            }
+            with db.session(database=SUBJECT if statement.is_for_subject else "neo4j") as session:
+                try:
+                    result = session.run(statement.whole(), values)
+                    rows = [list(row) for row in result]
+                    return succeeded(result.keys(), rows, dict(result.consume().counters.items()))
+                except SamyamaError as error:
+                    return failed(error.code, error.message)
+
+        for text in SET_UP:
+            ask(text, "neo4j")
+        return [run(statement) for statement in script.statements], _content(ask)
+
+
+class Comparison(ExitStack):
+    """Keeps a cluster of three nodes for as long as the scripts leave it in a known state.
+
+    Args:
+        timeout_s: A node that is silent for this long counts as a difference.
+    """
+
+    def __init__(self, timeout_s: float = 60.0) -> None:
+        super().__init__()
+        self._timeout_s = timeout_s
+        self._cluster: Cluster | None = None
+
+    def differences(self, script: Script, paths: Iterable[AccessPath]) -> Iterator[Difference]:
+        """Run the script along each path, and yield the first difference of each."""
+        outcomes, content = _embedded(script)
+        for path in paths:
+            if self._cluster is None:
+                self._cluster = self.enter_context(Cluster(3, settings=_CLUSTER_SETTINGS))
+            found = self._first_difference(self._cluster, script, path, outcomes, content)
+            if found or script.administers:
+                self.close()
+                self._cluster = None
+            if found:
+                yield Difference(script.name, path, *found)
+
+    def _first_difference(
+        self,
+        cluster: Cluster,
+        script: Script,
+        path: AccessPath,
+        outcomes: list[Outcome],
+        content: dict[str, tuple[str, ...]],
+    ) -> tuple[str, object, object] | None:
+        with BoltConnection(cluster.leader(60).bolt, timeout_s=60) as admin:
+            for text in SET_UP:
+                admin.run(text)
+            # Every node has to know the user's home database.
+            cluster.wait_equal()
+            with BoltConnection(_node(cluster, path).bolt, timeout_s=self._timeout_s) as connection:
+                answers = send(connection, path, script.statements)
+                for statement, expected in zip(script.statements, outcomes, strict=True):
+                    text = path.request(statement)[0]
+                    try:
+                        found = next(answers)
+                    except ConnectionLost as lost:
+                        return text, expected, lost
+                    if _ABOUT_THE_SERVER.search(text):
+                        found = replace(found, rows=expected.rows)
+                    if found != expected:
+                        return text, expected, found
+                stored = _content(lambda text, name: from_bolt(connection.run(text, db=name).rows))
+            for key in sorted(content.keys() | stored.keys()):
+                if content.get(key) != stored.get(key):
+                    return key, content.get(key), stored.get(key)
+            cluster.wait_equal()
+            if not script.administers:
+                for text in TEAR_DOWN:
+                    admin.run(text)
+        return ("panics", [], cluster.panics()) if cluster.panics() else None
+
+
+def _node(cluster: Cluster, path: AccessPath) -> Node:
+    leader = cluster.node(
+        wait_until("a leader", lambda: cluster.database_leaders().get(SUBJECT), 60)
+    )
+    leaders = {"leader": leader, "default-leader": cluster.leader(60)}
+    return leaders.get(path.node) or next(n for n in cluster if n not in leaders.values())

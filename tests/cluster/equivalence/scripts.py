@@ -1,0 +1,118 @@
+"""The scripts that are sent along every path: the feature pages, and generated ones."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, field
+
+from tests import markdown
+from tests.language.features import scripts as features
+from tests.language.generators.choices import Choices, Seeded
+from tests.language.generators.graphs import generate_graph
+from tests.language.generators.queries import generate_query
+from tests.language.generators.writes import generate_write
+
+__all__ = ["Script", "Statement", "feature_scripts", "generated_script"]
+
+_ADMINISTRATION = re.compile(
+    r"^(GRANT|DENY|REVOKE|(CREATE|ALTER|DROP)( OR REPLACE)? (USER|ROLE|ALIAS|COMPOSITE|DATABASE))\b"
+)
+
+
+@dataclass(frozen=True)
+class Statement:
+    """One statement of a script.
+
+    Attributes:
+        text: The statement. If there are ``subqueries``, it is what follows them.
+        parameters: Cypher expressions by name.
+        subqueries: The bodies of leading ``CALL (*) { }`` clauses. A composite database sends each to its part.
+        is_for_subject: False if it goes to the default database, which the script otherwise leaves alone.
+    """
+
+    text: str
+    parameters: dict[str, str] = field(default_factory=dict)
+    subqueries: tuple[str, ...] = ()
+    is_for_subject: bool = True
+
+    def whole(self, use: str = "") -> str:
+        """Return the text to send, with ``use`` before each part that works on the graph."""
+        if not self.subqueries:
+            return use + self.text
+        return "".join(f"CALL (*) {{ {use}{body} }}\n" for body in self.subqueries) + self.text
+
+
+@dataclass(frozen=True)
+class Script:
+    name: str
+    statements: list[Statement]
+
+    @property
+    def administers(self) -> bool:
+        """Whether it changes users or databases, so that it needs a cluster of its own."""
+        return any(_ADMINISTRATION.match(statement.text) for statement in self.statements)
+
+
+def feature_scripts() -> list[Script]:
+    found = []
+    for page in features.load_all():
+        statements = []
+        for block in markdown.blocks(page.path, "cypher"):
+            texts, parameters = features.parameters_of(block)
+            statements += [Statement(text, parameters) for text in markdown.statements(texts)]
+        # Whether a number of primaries is possible depends on the size of the cluster.
+        statements = [one for one in statements if "TOPOLOGY" not in one.text]
+        found.append(_with_other_writes(page.path.stem, statements, Choices(Seeded(0))))
+    return found
+
+
+def generated_script(seed: int, length: int = 30) -> Script:
+    """Return a random graph and ``length`` random reads and writes, some of which fail."""
+    choices = Choices(Seeded(seed))
+    statements = [Statement(generate_graph(choices).create())]
+    for _ in range(length):
+        make = choices.weighted((4, _write), (2, _read), (1, _failing_write), (3, _subqueries))
+        statements.append(make(choices))
+    return _with_other_writes(f"seed-{seed}", statements, choices)
+
+
+def _with_other_writes(name: str, statements: list[Statement], choices: Choices) -> Script:
+    """Put writes to another database between the statements, so that one connection alternates between two."""
+    mixed = []
+    for at, statement in enumerate(statements):
+        if choices.chance(40):
+            mixed.append(Statement("CREATE (:Other {at: $at})", {"at": str(at)}, (), False))
+        mixed.append(statement)
+    return Script(name, mixed)
+
+
+def _read(choices: Choices) -> Statement:
+    return Statement(generate_query(choices, risky=True).text)
+
+
+def _write(choices: Choices) -> Statement:
+    return Statement(generate_write(choices).text)
+
+
+def _failing_write(choices: Choices) -> Statement:
+    """Return a write that fails after it has changed something, in its first row or in a later one."""
+    last = choices.one([0, 2, 1_500])
+    return Statement(f"UNWIND range({last}, 0, -1) AS x CREATE (:Failed {{v: 1 / x}}) RETURN x")
+
+
+def _subqueries(choices: Choices) -> Statement:
+    """Return a statement whose subqueries read and write the same nodes. Each has to see what those before it did."""
+    bodies = []
+    for at in range(choices.between(2, 4)):
+        reads = [
+            f"MATCH (n:Counted) RETURN count(n) AS c{at}",
+            f"UNWIND [1, 2] AS i OPTIONAL MATCH (n:Counted) RETURN i + count(n) AS c{at}",
+        ]
+        writes = [
+            "CREATE (:Counted {v: 0})",
+            f"CREATE (n:Counted {{v: 0}}) RETURN n.v AS c{at}",
+            "MATCH (n:Counted) SET n.v = n.v + 1",
+        ]
+        bodies.append(choices.one(choices.one([reads, writes])))
+    columns = [f"c{at}" for at, body in enumerate(bodies) if "RETURN" in body]
+    return Statement("RETURN " + ", ".join(["1 AS one", *columns]), subqueries=tuple(bodies))

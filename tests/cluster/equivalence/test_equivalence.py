@@ -1,0 +1,40 @@
+"""A slice of `make every-path`: each way to name a database, to send statements and to choose a node occurs in it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+from tests.cluster.equivalence.access import AccessPath
+from tests.cluster.equivalence.compare import Comparison
+from tests.cluster.equivalence.scripts import feature_scripts, generated_script
+
+pytestmark = pytest.mark.cluster
+
+SCRIPTS = {script.name: script for script in [generated_script(1), *feature_scripts()]}
+SLICE = {
+    "seed-1": [
+        "use/pipelined/default-leader",
+        "home/pipelined/default-leader",
+        "composite/auto-commit/follower",
+        "composite/transaction/leader",
+    ],
+    "call_in_transactions": ["alias/auto-commit/follower"],
+    "constraints": ["name/transaction/follower"],
+    "fulltext": ["alias/pipelined/follower"],
+    "vector": ["name/auto-commit/follower"],
+    "schema_procedures": ["use/transaction/follower"],
+}
+
+
+@pytest.fixture(scope="module")
+def comparison() -> Iterator[Comparison]:
+    with Comparison() as comparison:
+        yield comparison
+
+
+@pytest.mark.parametrize("name", SLICE)
+def test_a_script_gives_the_same_as_embedded(comparison: Comparison, name: str) -> None:
+    paths = [AccessPath(*path.split("/")) for path in SLICE[name]]
+    differences = list(comparison.differences(SCRIPTS[name], paths))
+    assert not differences, "\n".join(map(str, differences))
