@@ -2,7 +2,7 @@
 #     kubectl create namespace samyama
 #     kubectl apply --namespace samyama --filename deploy/kubernetes.yaml
 # Made by tools/render_chart.py from the chart in deploy/helm/samyama, with its default values.
-# Checksum of the chart: acb121cd595217d16e175e8049cfef87f85ae6dbecd1d15929beccf0b0e05981
+# Checksum of the chart: 7277a78342cd184a7b04e808705e16ae74ea326becb6efebeb9b9974de6b34db
 ---
 # Source: samyama/templates/protection.yaml
 apiVersion: networking.k8s.io/v1
@@ -274,8 +274,8 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # The node hands leadership over and lets open transactions end before it stops.
-      terminationGracePeriodSeconds: 60
+      # The pod first waits until it can be stopped. Then the node hands leadership over and lets open transactions end.
+      terminationGracePeriodSeconds: 180
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -316,6 +316,18 @@ spec:
             - {name: bolt, containerPort: 7687}
             - {name: peer, containerPort: 7688}
             - {name: http, containerPort: 7474}
+          # Kubernetes stops the pod when this ends, whatever its answer is.
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - sh
+                  - -c
+                  - >-
+                    SAMYAMA_USER='neo4j'
+                    SAMYAMA_PASSWORD="$(cat /etc/samyama/secret/password)"
+                    samyama cluster can-stop --allow-downtime --wait 120
+                    $POD_NAME.samyama-nodes.samyama.svc.cluster.local:7474
           # Reading a large log takes long. Until it is read, only this probe counts: for up to an hour.
           startupProbe:
             httpGet: {path: /health/live, port: http, scheme: HTTP}

@@ -182,6 +182,15 @@ groups:
           summary: "The disk of {{ $labels.instance }} is full: it takes no writes."
           description: "There is no room for the next piece of the log. Reads are served; what was acknowledged is safe. A leader hands over to a node that has room."
           runbook: "docs/operations/alerts/log_full.md"
+      - alert: SamyamaCopyQuarantined
+        expr: "samyama_database_is_quarantined == 1"
+        for: "5s"
+        labels:
+          severity: critical
+        annotations:
+          summary: "A copy of a database on {{ $labels.instance }} is quarantined."
+          description: "Its graph differs from that of a majority, or its files cannot be read. The node does not serve this database and keeps its files. Its other databases go on. Without the label `database`, the copy is that of `neo4j`."
+          runbook: "docs/operations/alerts/copy_quarantined.md"
       - alert: SamyamaCertificateExpires
         expr: "samyama_certificate_expires_seconds < 2592000"
         for: "60s"

@@ -267,7 +267,7 @@ ERROR_CODES = (
     ErrorCode(
         "TransientError.Database.DatabaseUnavailable",
         "08N09",
-        "The database is being opened on this node, or only other nodes keep it. Nothing was done.",
+        "The database is stopped, is being opened on this node, or its copy here is quarantined. Nothing was done.",
         "Drivers try again. Connect with `neo4j://`, which finds the nodes that keep the database.",
     ),
     ErrorCode(
@@ -324,6 +324,12 @@ ERROR_CODES = (
         "25N11",
         "Something that the transaction has read was changed by another, or leadership moved while it was open. Nothing was done.",
         "Drivers run it again.",
+    ),
+    ErrorCode(
+        "DatabaseError.Database.UnableToStartDatabase",
+        "08N09",
+        "A command with `WAIT` has taken effect, but its database has no leader or is not yet on the nodes that should have it.",
+        "Do not repeat the command. `samyama cluster status` says what is missing.",
     ),
     ErrorCode(
         "DatabaseError.General.UnknownError",

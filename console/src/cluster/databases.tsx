@@ -20,7 +20,7 @@ export function Databases({ view }: { view: ClusterView }) {
     const writer = copies.find((row) => row.writer);
     return {
       name,
-      status: copies[0]?.currentStatus ?? "",
+      status: [...new Set(copies.map((row) => row.currentStatus))].join(", "),
       leader: writer?.serverID ?? undefined,
       election: writer && leaders.get(name),
     };

@@ -21,7 +21,12 @@ const ELECTIONS_WARNING = 3;
 const HOUR_MS = 3_600_000;
 
 export function examine({ members, databases }: ClusterView, now: number): Finding[] {
-  const findings = [...examineMajority(members), ...examineDatabases(databases), ...members.flatMap(examineMember)];
+  const findings = [
+    ...examineMajority(members),
+    ...examineDatabases(databases),
+    ...examineCopies(databases),
+    ...members.flatMap(examineMember),
+  ];
   const changes = electionsOf(members).filter(
     ({ at, leader, reason }) =>
       leader !== undefined && now - at < HOUR_MS && reason !== "first election" && reason !== "handed over",
@@ -83,6 +88,21 @@ function examineDatabases(databases: DatabaseOnNode[]): Finding[] {
         "An election takes less than a second. If this stays, a majority of the nodes cannot reach each other: look at the network.",
     },
   ];
+}
+
+function examineCopies(databases: DatabaseOnNode[]): Finding[] {
+  const having = (status: string) => databases.filter((row) => row.type === "standard" && row.currentStatus === status);
+  const quarantined = having("quarantined").map((row): Finding => ({
+    level: "bad",
+    what: `The copy of ${row.name} on node ${row.serverID} is quarantined, because ${row.statusMessage}.`,
+    remedy: "Its files are kept. How to get a new copy: docs/operations/databases.md.",
+  }));
+  const starting = having("starting").map((row): Finding => ({
+    level: "warning",
+    what: `Node ${row.serverID} does not serve ${row.name} yet: ${row.statusMessage}.`,
+    remedy: "It goes on by itself. Do not stop another node meanwhile: `samyama cluster can-stop` tells when you may.",
+  }));
+  return [...quarantined, ...starting.slice(0, 3)];
 }
 
 function examineMember(member: Member): Finding[] {

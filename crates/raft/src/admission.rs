@@ -13,7 +13,8 @@
 //! than all known members is heard, if its log goes further than the log here. The log of a node that was never
 //! added does not. A node that is the only voter knows all members, because nobody is added without it.
 //!
-//! A node that waits to be added knows no members. It accepts entries and snapshots, but it does not vote.
+//! A node that waits to be added knows no members. It accepts entries and snapshots, but it does not vote. The same
+//! holds for a replica that replaces a deleted one, until it has caught up ([`crate::replicas::tombstone`]).
 
 use openraft::async_runtime::WatchReceiver;
 
@@ -33,9 +34,9 @@ impl<T: Runtime> Inner<T> {
     pub(crate) fn admit(&self, from: MemberId, request: Request) -> Result<Request, String> {
         let sender = match self.roster.sender(from) {
             // This node is one of the first members and has not written its first entry yet.
-            Sender::Unknown if self.roster.identity().founder && self.config.members.contains_key(&from) => {
-                Sender::Member
-            }
+            Sender::Unknown if self.founders.contains_key(&from) => Sender::Member,
+            // The memberships in the log are older than the removal of this node's last replica, so they prove nothing.
+            _ if self.is_behind_tombstone() => Sender::Unknown,
             sender => sender,
         };
         check_sender(from, sender, &request, || self.log.ends().1)?;
@@ -59,6 +60,8 @@ fn check_sender(
     let is_allowed = match (sender, request) {
         // A leader sends this before it adds a node.
         (_, Request::Room) | (Sender::Member, _) => true,
+        // A node that was removed asks this before it deletes its replica.
+        (_, Request::Members { .. }) => true,
         (Sender::Unknown | Sender::Later, Request::Append { .. } | Request::SnapshotChunk(_)) => true,
         (Sender::Later, Request::Vote { last: other, .. } | Request::PreVote { last: other, .. }) => {
             *other > last()
@@ -92,8 +95,9 @@ fn check_vote(from: MemberId, request: &Request, term: impl Fn() -> Term) -> Res
         | Request::Room
         | Request::Moved { .. }
         | Request::Beat { .. }
-        | Request::Led
-        | Request::Lateness
+        | Request::Report
+        | Request::Members { .. }
+        | Request::Fingerprint { .. }
         | Request::Silence { .. } => {
             return Ok(());
         }

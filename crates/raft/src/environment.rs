@@ -13,14 +13,18 @@ use crate::identity::{Identity, KnownPeers};
 use crate::idle::Beats;
 use crate::lease::PromiseRecord;
 use crate::limits::SNAPSHOT_CHUNK_BYTES;
-use crate::log::{LogOptions, NodeLog, RaftLogBackend, Recovered, open_segments};
+use crate::log::{LogId, LogOptions, NodeLog, RaftLogBackend, Recovered, open_segments};
 use crate::network::Transport;
+use crate::replicas::Founders;
+use crate::replicas::records::RecordFile;
+use crate::replicas::reports::Reporter;
 use crate::roster::Roster;
 use crate::runtime::Runtime;
 use crate::starting::StartProgress;
 use crate::{LogStore, NodeConfig};
 
 /// The log, the disk, the identity and the transport of one member.
+#[derive(Clone)]
 pub struct MemberEnvironment {
     /// The log that all groups of the node share.
     pub(crate) log: NodeLog,
@@ -34,6 +38,13 @@ pub struct MemberEnvironment {
     pub(crate) promises: Arc<PromiseRecord>,
     /// Notes how far the member has come with its start.
     pub(crate) starting: Arc<StartProgress>,
+    /// The durable state of the node's replicas.
+    pub(crate) records: RecordFile,
+    pub(crate) reporter: Reporter,
+    /// The first members of the group, if they are others than those in the configuration.
+    pub(crate) founders: Option<Founders>,
+    /// The entry by which this node's last replica of the group was removed, if it had one.
+    pub(crate) removed_by: Option<LogId>,
 }
 
 impl MemberEnvironment {
@@ -52,6 +63,10 @@ impl MemberEnvironment {
             beats: Arc::default(),
             promises: Arc::default(),
             starting: Arc::default(),
+            records: RecordFile::in_memory(),
+            reporter: Arc::default(),
+            founders: None,
+            removed_by: None,
         }
     }
 
@@ -69,9 +84,14 @@ impl MemberEnvironment {
         let identity = Identity::load_or_create(&disks, config, incarnation)?;
         let met = KnownPeers::load(Some(Arc::clone(&disks.root)))?;
         let roster = Arc::new(Roster::new(identity, Arc::new(met)));
+        let records = RecordFile::load(&disks)?;
         let log = open_log::<T>(&disks, &roster, config)?;
         let promises = Arc::new(PromiseRecord::load(disks.root)?);
-        Ok(MemberEnvironment { promises, ..Self::new(log, Some(disks.snapshots), roster, transport) })
+        Ok(MemberEnvironment {
+            promises,
+            records,
+            ..Self::new(log, Some(disks.snapshots), roster, transport)
+        })
     }
 
     /// Creates the environment of another group on the same node. `is_founder` tells whether this node is one of its
@@ -84,7 +104,6 @@ impl MemberEnvironment {
             beats: Arc::clone(&self.beats),
             promises: Arc::clone(&self.promises),
             snapshot_chunk_bytes: self.snapshot_chunk_bytes,
-            starting: Arc::clone(&self.starting),
             ..Self::new(self.log.clone(), snapshots, roster, transport)
         }
     }

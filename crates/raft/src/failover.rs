@@ -77,6 +77,9 @@ impl<T: Runtime> Inner<T> {
     /// Stands for election as if the leader had handed leadership to this node. Nothing happens if this node has
     /// accepted another vote since `flushed`.
     pub(crate) async fn take_over(&self, flushed: FlushPoint<Cfg<T>>, reason: Reason) {
+        if self.is_behind_tombstone() {
+            return;
+        }
         self.wake();
         self.watched.elections.stand(reason);
         let request = TransferLeaderRequest::new(flushed.vote, self.id, flushed.last_log_id);

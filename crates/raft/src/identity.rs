@@ -76,7 +76,7 @@ impl Identity {
     ) -> io::Result<Identity> {
         let disk = &*disks.root;
         let names = disk.list()?;
-        let has_log = disks.log.list()?.iter().any(|name| name.ends_with(".wal") || name == ROCKSDB_FILE);
+        let has_log = has_log(disks)?;
         let has_snapshot = disks.snapshots.list()?.iter().any(|name| name.starts_with("snap-"));
         // Peers are met and snapshots are written only when there is a log.
         let had_log = has_snapshot || names.iter().any(|name| name == "PEERS");
@@ -182,6 +182,11 @@ impl Identity {
     pub(crate) fn cluster_text(&self) -> String {
         Uuid::from_bytes(self.cluster).to_string()
     }
+}
+
+/// Returns whether the node has a log of either kind.
+pub(crate) fn has_log(disks: &Disks) -> io::Result<bool> {
+    Ok(disks.log.list()?.iter().any(|name| name.ends_with(".wal") || name == ROCKSDB_FILE))
 }
 
 /// Parses the text of a cluster's id.

@@ -23,9 +23,12 @@ use crate::elections::Elections;
 use crate::idle::{Beats, Idle};
 use crate::journey::Journeys;
 use crate::lease::Leases;
-use crate::log::Log;
+use crate::log::{Log, LogId};
+use crate::machine::Fingerprints;
 use crate::messages::{Answer, Request};
 use crate::network::{CallFuture, Channel, GroupRequest, Transport};
+use crate::replicas::Founders;
+use crate::replicas::reports::Reporter;
 use crate::roster::Roster;
 use crate::runtime::Runtime;
 use crate::{Fatal, GroupId, Leadership, LogIndex, MemberId, NodeConfig, ReadError, watch};
@@ -50,6 +53,12 @@ pub(crate) struct Inner<T: Runtime> {
     pub(crate) log: Log,
     pub(crate) config: NodeConfig,
     pub(crate) roster: Arc<Roster>,
+    /// The first members of the group, if this node may write its first entry. Otherwise none.
+    pub(crate) founders: Founders,
+    /// See [`Inner::is_behind_tombstone`].
+    pub(crate) removed_by: Option<LogId>,
+    pub(crate) fingerprints: Option<Fingerprints>,
+    pub(crate) reporter: Reporter,
     pub(crate) watched: Watched,
     pub(crate) server: Arc<Server<T>>,
     pub(crate) journeys: Arc<Journeys>,
@@ -68,6 +77,11 @@ impl<T: Runtime> Inner<T> {
     /// Returns the size of the newest snapshot's file, or 0 if there is none.
     pub(crate) fn snapshot_bytes(&self) -> u64 {
         self.server.snapshots.as_ref().map_or(0, SnapshotStore::newest_bytes)
+    }
+
+    /// Returns the fingerprint of the state after an entry, if the state machine still knows it.
+    pub(crate) fn fingerprint_at(&self, index: LogIndex) -> Option<u128> {
+        self.fingerprints.as_ref()?(index)
     }
 
     /// Sends a request to the member of this group on another node.

@@ -12,10 +12,10 @@
 //! - [`network`]: requests and answers between nodes, behind a trait; frames over TCP in production.
 //! - `consensus`: openraft on top of these three.
 //! - [`Member`]: the handle of one member of a Raft group.
-//! - [`RaftProcess`]: what all groups of a node share: the data directory and the sockets. It opens the
-//!   members.
+//! - [`replicas`]: opens, moves and deletes the members of all groups but the first.
+//! - [`RaftProcess`]: what all groups of a node share: the data directory and the sockets.
 //!
-//! Everything up to [`Member`] is generic over the [`Runtime`]. A simulation can therefore run it in virtual
+//! Everything up to [`replicas`] is generic over the [`Runtime`]. A simulation can therefore run it in virtual
 //! time, on disks and a network of its own (a [`MemberEnvironment`]).
 
 mod admission;
@@ -50,6 +50,7 @@ pub mod polling;
 mod process;
 mod public;
 mod repeated;
+pub mod replicas;
 mod roster;
 mod runtime;
 mod secrets;
@@ -68,10 +69,10 @@ pub use groups::Groups;
 pub use histogram::{BOUNDS_US, Histogram};
 pub use identity::parse_cluster_id;
 pub use journey::Journey;
-pub use machine::{Applied, CommittedEntry, SnapshotSource, StagedState, StateMachine};
+pub use machine::{Applied, CommittedEntry, Fingerprints, SnapshotSource, StagedState, StateMachine};
 pub use member::Member;
 pub use moving::move_log;
-pub use process::{Founders, RaftProcess};
+pub use process::RaftProcess;
 pub use public::{
     ClusterId, Fatal, GroupId, Leadership, LogIndex, LogStore, MemberId, MemberStatus, NodeAddress,
     NodeConfig, ProposeError, RaftStatus, ReadError, Role, Standing, StreamHandler, Term,

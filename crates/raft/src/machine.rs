@@ -37,6 +37,9 @@ pub trait SnapshotSource: Send + Sync {
     fn write(&self, out: &mut dyn io::Write) -> io::Result<()>;
 }
 
+/// Returns the fingerprint of the state after one of the newest entries, or None if it is not known. Any thread may call it.
+pub type Fingerprints = Box<dyn Fn(LogIndex) -> Option<u128> + Send + Sync>;
+
 /// The replicated state machine. It must be deterministic: the same entries give the same state on every
 /// node. One task makes all calls, in log order.
 pub trait StateMachine: Send + 'static {
@@ -53,6 +56,11 @@ pub trait StateMachine: Send + 'static {
     /// Returns whether the machine was created with a state that is not empty, and that a new group begins with.
     fn is_seeded(&self) -> bool {
         false
+    }
+
+    /// Returns the function with which the members of a group compare their states. None if they are not compared.
+    fn fingerprints(&self) -> Option<Fingerprints> {
+        None
     }
 
     /// Returns the current state for a snapshot. It must only clone handles, because it runs on the apply

@@ -26,6 +26,7 @@ use openraft::error::{ClientWriteError, InitializeError, RaftError};
 use openraft::impls::ProgressResponder;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
+use tracing::Instrument;
 
 use crate::change::{Change, ChangeError};
 use crate::consensus::apply::Machine;
@@ -78,6 +79,21 @@ impl<T: Runtime> Member<T> {
         environment: MemberEnvironment,
     ) -> io::Result<Self> {
         let log = environment.log.group(group)?;
+        let opened = Self::open_on(log.clone(), config, group, machine, environment).await;
+        if opened.is_err() {
+            // The group can then be opened again, or deleted.
+            close_log::<T>(&log).await;
+        }
+        opened
+    }
+
+    async fn open_on(
+        log: Log,
+        config: NodeConfig,
+        group: GroupId,
+        machine: Box<dyn StateMachine>,
+        environment: MemberEnvironment,
+    ) -> io::Result<Self> {
         let cluster = environment.roster.identity().cluster;
         let snapshots = match environment.snapshots {
             Some(disk) => Some(SnapshotStore::open(disk, cluster)?),
@@ -86,7 +102,14 @@ impl<T: Runtime> Member<T> {
         let starting = Arc::clone(&environment.starting);
         starting.begin(StartStep::ReadsSnapshot, snapshots.as_ref().map_or(0, SnapshotStore::newest_bytes));
         let machine = first_state::<T>(machine, snapshots.as_ref(), &log, &config, group).await?;
-        let settings = crate::consensus::config::build(&config, group).map_err(io::Error::other)?;
+        let mut settings = crate::consensus::config::build(&config, group).map_err(io::Error::other)?;
+        // The watcher allows elections when the log has passed the tombstone.
+        settings.enable_elect = environment.removed_by.is_none();
+        let founders = match environment.roster.identity().founder {
+            true => environment.founders.unwrap_or_else(|| config.members.clone()),
+            false => BTreeMap::new(),
+        };
+        let fingerprints = machine.fingerprints();
         let watched = Watched::default();
         let decode = machine.decode_snapshot();
         let journeys = Arc::new(Journeys::new(T::now));
@@ -150,6 +173,10 @@ impl<T: Runtime> Member<T> {
             log,
             config,
             roster: environment.roster,
+            founders,
+            removed_by: environment.removed_by,
+            fingerprints,
+            reporter: environment.reporter,
             watched,
             journeys,
             transport: environment.transport,
@@ -177,7 +204,7 @@ impl<T: Runtime> Member<T> {
 
     /// Starts a task that `shutdown` aborts.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        let (task, handle) = abortable(task);
+        let (task, handle) = abortable(task.in_current_span());
         self.inner.tasks.lock().push(handle);
         // The task is detached. It ends by itself or is aborted through `handle`.
         drop(T::Rt::spawn(async move {
@@ -195,19 +222,18 @@ impl<T: Runtime> Member<T> {
         let inner = &self.inner;
         let (purged, last) = inner.log.ends();
         if purged.is_none() && last.is_none() {
-            if !inner.roster.identity().founder {
+            if inner.founders.is_empty() {
                 let cluster = inner.roster.identity().cluster_text();
                 tracing::info!("node {} waits to be added to cluster {cluster}", inner.id);
                 return Ok(());
             }
             let record = |address: &NodeAddress| MemberRecord { address: address.clone(), incarnation: 0 };
-            let first: BTreeMap<_, _> =
-                inner.config.members.iter().map(|(id, at)| (*id, record(at))).collect();
+            let first: BTreeMap<_, _> = inner.founders.iter().map(|(id, at)| (*id, record(at))).collect();
             match inner.raft.initialize(first).await {
                 Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {}
                 Err(error) => return Err(io::Error::other(error.to_string())),
             }
-        } else if self.is_sole_voter() {
+        } else if self.is_sole_voter() && !inner.is_behind_tombstone() {
             // The only voter needs no other node, so it stands for election at once.
             inner.raft.trigger().elect(false).await.map_err(io::Error::other)?;
         }
@@ -243,9 +269,19 @@ impl<T: Runtime> Member<T> {
                             let (now, patience) = (T::now(), inner.patience_with_leader());
                             inner.beats.hear(from, version, led, now, patience)
                         }
-                        Ok(Request::Lateness) => Answer::Lateness { mean_us: inner.beats.lateness.mean_us() },
                         Ok(Request::Silence { leader }) => inner.tell_silence(leader),
-                        Ok(Request::Led) => Answer::Led { groups: inner.beats.led_groups() },
+                        Ok(Request::Report) => match inner.reporter.get().and_then(|report| report()) {
+                            Some(report) => Answer::Report(report),
+                            None => Answer::Refused("this node is starting".into()),
+                        },
+                        Ok(Request::Members { leave }) => {
+                            let confirmed = inner.confirm_members(leave.then_some(from)).await;
+                            confirmed.map_or_else(Answer::Refused, Answer::Members)
+                        }
+                        Ok(Request::Fingerprint { index }) => match inner.fingerprint_at(index) {
+                            Some(fingerprint) => Answer::Fingerprint(fingerprint),
+                            None => Answer::Refused(format!("the fingerprint at {index} is not known here")),
+                        },
                         Ok(request) => match inner.wake_for(from, &request) {
                             Ok(()) => {
                                 if matches!(request, Request::Transfer { .. }) {
@@ -448,9 +484,16 @@ impl<T: Runtime> Member<T> {
             task.abort();
         }
         self.inner.server.snapshots.iter().for_each(SnapshotStore::close);
-        // If it takes longer, the group cannot be opened again in this process.
-        drop(T::Rt::timeout(LOG_CLOSE_PATIENCE, self.inner.log.close()).await);
+        // A handle may outlive the member, and must not claim that it has every write.
+        self.inner.watched.decides_alone.store(false, Ordering::Release);
+        close_log::<T>(&self.inner.log).await;
     }
+}
+
+/// Closes the log of a group. If the disk takes too long, that goes on in the background, and until then the group cannot be
+/// opened again.
+async fn close_log<T: Runtime>(log: &Log) {
+    drop(T::Rt::timeout(LOG_CLOSE_PATIENCE, T::Rt::spawn(log.close())).await);
 }
 
 fn propose_error<T: Runtime>(error: &ClientWriteError<Cfg<T>>) -> ProposeError {

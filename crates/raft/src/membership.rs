@@ -30,7 +30,7 @@ use crate::change::{Asked, Change, ChangeError};
 use crate::consensus::types::{Cfg, MemberRecord};
 use crate::inner::{Inner, Metrics, metrics};
 use crate::limits::{IDLE_LOOK_EVERY, PROMOTION_LAG_ENTRIES_MAX};
-use crate::messages::Request;
+use crate::messages::{Answer, Request};
 use crate::network::{CallError, Channel};
 use crate::runtime::Runtime;
 use crate::{MemberId, NodeAddress};
@@ -177,16 +177,20 @@ async fn check_majority<T: Runtime>(inner: &Arc<Inner<T>>, voters: &BTreeSet<Mem
     ))
 }
 
-/// Sends a request to find out whether the node answers.
+/// Sends a request to find out whether the node's replica of this group answers.
 async fn ask<T: Runtime>(inner: &Arc<Inner<T>>, id: MemberId) -> Result<(), CallError> {
     let call = || inner.call(id, Channel::Read, &Request::Room, PROBE_TIMEOUT);
-    match call().await {
+    let answer = match call().await {
         // The connection may still be one to the peer's previous process. The second request uses a new
         // connection.
         Err(CallError::Broken(_)) => call().await,
         answer => answer,
+    };
+    match Answer::decode(answer?) {
+        // The node runs, but its replica of this group does not.
+        Ok(Answer::Refused(why)) => Err(CallError::Broken(why)),
+        _ => Ok(()),
     }
-    .map(drop)
 }
 
 fn names<'a>(ids: impl IntoIterator<Item = &'a MemberId>) -> String {

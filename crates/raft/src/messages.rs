@@ -8,6 +8,8 @@ use bytes::Bytes;
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
 
 use crate::log::{EntryKind, LogEntry, LogId, Vote};
+use crate::replicas::NodeReport;
+use crate::replicas::tombstone::ConfirmedMembers;
 use crate::{GroupId, LogIndex, MemberId, NodeAddress, Term};
 
 /// One piece of a snapshot.
@@ -32,29 +34,17 @@ pub struct LedGroup {
     pub last: LogIndex,
 }
 
-/// The members of a group, as its leader knows them.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct GroupMembers {
-    pub group: GroupId,
-    /// Each with whether it votes.
-    pub members: Vec<(MemberId, bool)>,
+/// Writes the members of a group, each with whether it votes.
+pub(crate) fn put_members(members: &[(MemberId, bool)], out: &mut Vec<u8>) {
+    out.put_u32(members.len() as u32);
+    for (id, votes) in members {
+        out.put_u64(*id);
+        out.put_u8(u8::from(*votes));
+    }
 }
 
-impl GroupMembers {
-    fn put(&self, out: &mut Vec<u8>) {
-        out.put_u32(self.group.0);
-        out.put_u32(self.members.len() as u32);
-        for (id, votes) in &self.members {
-            out.put_u64(*id);
-            out.put_u8(u8::from(*votes));
-        }
-    }
-
-    fn take(input: &mut &[u8]) -> Result<GroupMembers, FormatError> {
-        let group = GroupId(input.take_u32()?);
-        let members = (0..input.take_count32(9)?).map(|_| Ok((input.take_u64()?, input.take_u8()? != 0)));
-        Ok(GroupMembers { group, members: members.collect::<Result<_, FormatError>>()? })
-    }
+pub(crate) fn take_members(input: &mut &[u8]) -> Result<Vec<(MemberId, bool)>, FormatError> {
+    (0..input.take_count32(9)?).map(|_| Ok((input.take_u64()?, input.take_u8()? != 0))).collect()
 }
 
 /// A request to another node.
@@ -103,10 +93,16 @@ pub enum Request {
         version: u64,
         led: Option<Vec<LedGroup>>,
     },
-    /// Asks which groups besides the first one a node leads, and who their members are.
-    Led,
-    /// Asks how slow a node is: how much later than planned its timers fire.
-    Lateness,
+    /// Asks a node about its replicas of all groups.
+    Report,
+    /// Asks the leader to confirm the members of the group. With `leave`, it removes the sender first.
+    Members {
+        leave: bool,
+    },
+    /// Asks for the fingerprint of the state after an entry.
+    Fingerprint {
+        index: LogIndex,
+    },
     /// A follower that wants to stand for election asks whether the leader is silent towards this voter too.
     Silence {
         leader: MemberId,
@@ -159,12 +155,9 @@ pub enum Answer {
         version: u64,
         busy: Vec<GroupId>,
     },
-    Led {
-        groups: Vec<GroupMembers>,
-    },
-    Lateness {
-        mean_us: u32,
-    },
+    Report(NodeReport),
+    Members(ConfirmedMembers),
+    Fingerprint(u128),
     /// Whether the leader has been silent for the shortest election timeout, and the last entry in the voter's log.
     Silence {
         is_silent: bool,
@@ -222,8 +215,15 @@ impl Request {
                 out.put_u8(8);
                 [&address.peer, &address.bolt, &address.http].into_iter().for_each(|at| out.put_text32(at));
             }
-            Request::Led => out.put_u8(10),
-            Request::Lateness => out.put_u8(11),
+            Request::Report => out.put_u8(13),
+            Request::Members { leave } => {
+                out.put_u8(14);
+                out.put_u8(u8::from(*leave));
+            }
+            Request::Fingerprint { index } => {
+                out.put_u8(15);
+                out.put_u64(*index);
+            }
             Request::Silence { leader } => {
                 out.put_u8(12);
                 out.put_u64(*leader);
@@ -305,9 +305,10 @@ impl Request {
                 let led = count.map(|count| (0..count).map(|_| take_led_group(input)).collect());
                 Request::Beat { version, led: led.transpose()? }
             }
-            10 => Request::Led,
-            11 => Request::Lateness,
             12 => Request::Silence { leader: input.take_u64()? },
+            13 => Request::Report,
+            14 => Request::Members { leave: input.take_u8()? != 0 },
+            15 => Request::Fingerprint { index: input.take_u64()? },
             kind => return malformed(format!("a request of the unknown kind {kind}")),
         })
     }
@@ -380,19 +381,23 @@ impl Answer {
                 out.put_u32(busy.len() as u32);
                 busy.iter().for_each(|group| out.put_u32(group.0));
             }
-            Answer::Lateness { mean_us } => {
-                out.put_u8(16);
-                out.put_u32(*mean_us);
-            }
             Answer::Silence { is_silent, last } => {
                 out.put_u8(17);
                 out.put_u8(u8::from(*is_silent));
                 LogId::put_optional(last.as_ref(), &mut out);
             }
-            Answer::Led { groups } => {
-                out.put_u8(15);
-                out.put_u32(groups.len() as u32);
-                groups.iter().for_each(|group| group.put(&mut out));
+            Answer::Report(report) => {
+                out.put_u8(18);
+                report.put(&mut out);
+            }
+            Answer::Members(ConfirmedMembers { committed, members }) => {
+                out.put_u8(19);
+                committed.put(&mut out);
+                put_members(members, &mut out);
+            }
+            Answer::Fingerprint(fingerprint) => {
+                out.put_u8(20);
+                out.put_slice(&fingerprint.to_le_bytes());
             }
         }
         out.into()
@@ -435,12 +440,13 @@ impl Answer {
                 let busy = (0..input.take_count32(4)?).map(|_| input.take_u32().map(GroupId));
                 Answer::Beat { version, busy: busy.collect::<Result<_, _>>()? }
             }
-            15 => {
-                let groups = (0..input.take_count32(8)?).map(|_| GroupMembers::take(input));
-                Answer::Led { groups: groups.collect::<Result<_, _>>()? }
-            }
-            16 => Answer::Lateness { mean_us: input.take_u32()? },
             17 => Answer::Silence { is_silent: input.take_u8()? != 0, last: LogId::take_optional(input)? },
+            18 => Answer::Report(NodeReport::take(input)?),
+            19 => Answer::Members(ConfirmedMembers {
+                committed: LogId::take(input)?,
+                members: take_members(input)?,
+            }),
+            20 => Answer::Fingerprint(u128::from_le_bytes(input.take_array()?)),
             kind => return malformed(format!("an answer of the unknown kind {kind}")),
         })
     }

@@ -1,13 +1,12 @@
 //! What all Raft groups of a node share: the data directory with its lock, the identity of the node, the
 //! connections to other nodes, and the listener.
 //!
-//! The process opens the groups. Each of them is a [`Member`] with its own leader and state machine, and its own
-//! part of the log. The first group must be opened first, because its log tells which nodes may connect. Until
-//! then the process accepts no connections.
+//! Each group is a [`Member`] with its own leader and state machine, and its own part of the log. The first group
+//! is opened first, because its log tells which nodes may connect. Until then the process accepts no connections.
+//! [`Replicas`] opens the others.
 //!
 //! A node that is alone and was told of no others does not listen at all ([`is_told_of_others`]).
 
-use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -29,26 +28,23 @@ use crate::failover::is_gone;
 use crate::groups::Groups;
 use crate::histogram::{BOUNDS_US, Histogram};
 use crate::identity::{DirectoryLock, Identity, KnownPeers};
-use crate::idle::Beats;
 use crate::lease::PromiseRecord;
 use crate::limits::LOG_CLOSE_PATIENCE;
 use crate::log::NodeLog;
 use crate::member::Member;
-use crate::messages::{Answer, GroupMembers, Request};
 use crate::network::hello::{Credentials, PeerVersions};
 use crate::network::listen::{Lost, Reception, listen};
 use crate::network::tcp::TcpTransport;
-use crate::network::{Channel, GroupRequest, PeerStream, Transport};
+use crate::network::{PeerStream, Transport};
+use crate::replicas::records::RecordFile;
+use crate::replicas::{GroupDisks, ReplicaHost, Replicas};
 use crate::roster::Roster;
 use crate::runtime::Tokio;
 use crate::secrets::Secrets;
 use crate::starting::{StartProgress, StartStep};
-use crate::{GroupId, MemberId, NodeAddress, NodeConfig, Standing, StateMachine, StreamHandler};
+use crate::{GroupId, MemberId, NodeConfig, Standing, StateMachine, StreamHandler};
 
 type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
-
-/// The first members of a group, with their addresses. All of them must be given the same ones.
-pub type Founders = BTreeMap<MemberId, NodeAddress>;
 
 /// A handle of the process. It is cheap to clone.
 #[derive(Clone)]
@@ -57,7 +53,18 @@ pub struct RaftProcess {
 }
 
 /// This node's members of the open groups.
-type Members = BTreeMap<GroupId, Member<Tokio>>;
+#[derive(Default)]
+struct Members {
+    first: Option<(Member<Tokio>, MemberEnvironment)>,
+    others: Option<Replicas<Tokio>>,
+}
+
+impl Members {
+    fn all(&self) -> Vec<Member<Tokio>> {
+        let first = self.first.iter().map(|(member, _)| member.clone());
+        first.chain(self.others.iter().flat_map(Replicas::members)).collect()
+    }
+}
 
 /// What all handles of a process share.
 struct Inner {
@@ -72,8 +79,8 @@ struct Inner {
     members: Arc<Mutex<Members>>,
     /// Routes the requests of peers to the members.
     groups: Groups,
-    beats: Arc<Beats>,
     promises: Arc<PromiseRecord>,
+    records: RecordFile,
     /// Receives the byte streams that other nodes open.
     streams: Arc<dyn StreamHandler>,
     /// The socket for peers, until the first group is open. Peers that connect before then have to wait.
@@ -90,16 +97,24 @@ struct Inner {
     runtime: Handle,
 }
 
-/// Returns the directory with the snapshots of a group. Those of the first group are where they were before
-/// there were other groups.
-fn snapshots_of(group: GroupId, data: &Path) -> PathBuf {
-    let own = if group == GroupId::FIRST { data.to_owned() } else { directory_of(group, data) };
-    own.join("snapshots")
-}
+/// The directory `groups`, which has a directory for each group but the first.
+struct GroupDirectories(PathBuf);
 
-/// Returns the directory of another group than the first.
-fn directory_of(group: GroupId, data: &Path) -> PathBuf {
-    data.join("groups").join(group.to_string())
+impl GroupDisks for GroupDirectories {
+    fn open(&self, group: GroupId) -> io::Result<Arc<dyn Disk>> {
+        let own = self.0.join(group.to_string());
+        // Opening a directory makes its name durable in its parent.
+        open_disk(&self.0)?;
+        open_disk(&own)?;
+        Ok(Arc::new(open_disk(&own.join("snapshots"))?))
+    }
+
+    fn remove(&self, group: GroupId) -> io::Result<()> {
+        match std::fs::remove_dir_all(self.0.join(group.to_string())) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed.and_then(|()| open_disk(&self.0)?.sync_directory()),
+        }
+    }
 }
 
 /// Opens the directories of the process and of the first group, and creates them if they do not exist. Returns
@@ -107,14 +122,10 @@ fn directory_of(group: GroupId, data: &Path) -> PathBuf {
 fn open_disks(config: &NodeConfig, meters: &Meters) -> io::Result<Option<Disks>> {
     let Some(data) = &config.directory else { return Ok(None) };
     let log: Arc<dyn Disk> = Arc::new(MeasuredDisk::new(open_disk(&data.join("log"))?, meters.clone()));
-    let snapshots = open_snapshots(GroupId::FIRST, data, meters)?;
-    Ok(Some(Disks { root: Arc::new(open_disk(data)?), log, snapshots }))
-}
-
-fn open_snapshots(group: GroupId, data: &Path, meters: &Meters) -> io::Result<Arc<dyn Disk>> {
     // The histogram is about the log alone, so the syncs of snapshots go to one that nobody reads.
     let meters = Meters { starting: Arc::clone(&meters.starting), ..Meters::default() };
-    Ok(Arc::new(MeasuredDisk::new(open_disk(&snapshots_of(group, data))?, meters)))
+    let snapshots = Arc::new(MeasuredDisk::new(open_disk(&data.join("snapshots"))?, meters));
+    Ok(Some(Disks { root: Arc::new(open_disk(data)?), log, snapshots }))
 }
 
 /// Returns the size of all files of a directory.
@@ -164,6 +175,7 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
         Some(disks) => Arc::new(PromiseRecord::load(Arc::clone(&disks.root))?),
         None => Arc::default(),
     };
+    let records = disks.as_ref().map_or_else(|| Ok(RecordFile::in_memory()), RecordFile::load)?;
     let secrets = Arc::new(Secrets::load(&config)?);
     let listener = if is_told_of_others(&config, &identity) { Some(bind(&config).await?) } else { None };
     let roster = Arc::new(Roster::new(identity, met));
@@ -182,8 +194,8 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
         transport,
         members: Arc::default(),
         groups: Groups::default(),
-        beats: Arc::default(),
         promises,
+        records,
         streams,
         listener: Mutex::new(listener),
         tasks: Mutex::new(vec![reading]),
@@ -212,71 +224,24 @@ impl Inner {
         Ok(log.insert(opened).clone())
     }
 
-    async fn open_group(
-        &self,
-        group: GroupId,
-        founders: Option<Founders>,
-        machine: Box<dyn StateMachine>,
-    ) -> io::Result<Member<Tokio>> {
-        if self.members.lock().contains_key(&group) {
-            return Err(io::Error::other(format!("Raft group {group} is open already")));
-        }
-        let mut config = self.config.clone();
-        let is_founder = founders
-            .as_ref()
-            .map_or(self.roster.identity().founder, |founders| founders.contains_key(&config.node_id));
-        if let Some(founders) = founders {
-            // A node that is no founder waits to be added, and knows only itself.
-            let own = config.members.get(&config.node_id).cloned().unwrap_or_default();
-            config.joins = config.joins.filter(|_| !is_founder);
-            config.members = if is_founder { founders } else { [(config.node_id, own)].into() };
-        }
-        let roster = match group {
-            GroupId::FIRST => Arc::clone(&self.roster),
-            _ => Arc::new(self.roster.of_group(is_founder)),
-        };
-        let snapshots = match (&self.disks, &self.config.directory) {
-            (Some(disks), _) if group == GroupId::FIRST => Some(Arc::clone(&disks.snapshots)),
-            (Some(_), Some(data)) => Some(open_snapshots(group, data, &self.meters)?),
-            _ => None,
-        };
+    async fn open_first_group(&self, machine: Box<dyn StateMachine>) -> io::Result<Member<Tokio>> {
+        let snapshots = self.disks.as_ref().map(|disks| Arc::clone(&disks.snapshots));
         let snapshot_bytes = snapshots.as_ref().map_or(Ok(0), |disk| newest_snapshot_bytes(&**disk))?;
         self.meters.starting.expect_snapshot(snapshot_bytes);
         let transport = Arc::clone(&self.transport) as Arc<dyn Transport>;
-        let mut environment = MemberEnvironment::new(self.open_log()?, snapshots, roster, transport);
+        let mut environment =
+            MemberEnvironment::new(self.open_log()?, snapshots, Arc::clone(&self.roster), transport);
         environment.starting = Arc::clone(&self.meters.starting);
-        environment.beats = Arc::clone(&self.beats);
         environment.promises = Arc::clone(&self.promises);
-        let member = Member::<Tokio>::open(config, group, machine, environment).await?;
-        self.members.lock().insert(group, member.clone());
+        environment.records = self.records.clone();
+        let member =
+            Member::<Tokio>::open(self.config.clone(), GroupId::FIRST, machine, environment.clone()).await?;
+        self.members.lock().first = Some((member.clone(), environment));
         self.groups.add(&member);
         member.form_cluster().await?;
         // The members are known now, which tells who may connect.
-        if group == GroupId::FIRST {
-            self.accept().await?;
-        }
+        self.accept().await?;
         Ok(member)
-    }
-
-    /// Stops this node's member of a group. It can be opened again.
-    async fn close_group(&self, group: GroupId) {
-        self.groups.remove(group);
-        let member = self.members.lock().remove(&group);
-        if let Some(member) = member {
-            member.shutdown().await;
-        }
-    }
-
-    /// Deletes what this node has of a group, for ever.
-    async fn delete_group(&self, group: GroupId) -> io::Result<()> {
-        self.close_group(group).await;
-        self.open_log()?.forget(group)?.await;
-        self.transport.keep(group, &BTreeMap::new());
-        let Some(data) = &self.config.directory else { return Ok(()) };
-        match std::fs::remove_dir_all(directory_of(group, data)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            _ => Ok(()),
-        }
     }
 
     /// Begins to accept connections, if this node is told of others, by its log too.
@@ -303,8 +268,8 @@ impl Inner {
     fn lost(&self) -> Lost {
         let (members, transport) = (Arc::clone(&self.members), Arc::clone(&self.transport));
         Arc::new(move |peer| {
-            let follows = |member: &&Member<Tokio>| member.leader_now() == Some(peer);
-            let followers: Vec<_> = members.lock().values().filter(follows).cloned().collect();
+            let mut followers = members.lock().all();
+            followers.retain(|member| member.leader_now() == Some(peer));
             if followers.is_empty() {
                 return;
             }
@@ -319,8 +284,10 @@ impl Inner {
 
     async fn shutdown(&self) {
         self.tasks.lock().drain(..).for_each(|task| task.abort());
-        let members: Vec<_> = self.members.lock().values().cloned().collect();
-        join_all(members.iter().map(Member::shutdown)).await;
+        let Members { first, others } = std::mem::take(&mut *self.members.lock());
+        // The first group's member ends the tasks that would open further replicas.
+        join_all(first.iter().map(|(member, _)| member.shutdown())).await;
+        join_all(others.iter().map(Replicas::shutdown)).await;
         let log = self.log.lock().clone();
         if let Some(log) = log {
             // The writer may still have commit marks to write. If the directory were unlocked before, they could
@@ -345,51 +312,27 @@ impl RaftProcess {
         Box::pin(start(config, streams))
     }
 
-    /// Opens a group, then joins or forms it. The tasks of the group run on the runtime on which the process was
-    /// started. `founders` are the first members of the group; None stands for those in the configuration. A
-    /// node that is no founder waits until it is added to the group.
+    /// Opens the first group, then joins or forms it. The tasks of the group run on the runtime on which the process was
+    /// started. A node that is no founder waits until it is added.
     ///
     /// # Errors
     /// When the log or the newest snapshot is damaged, or the group is open already.
-    pub fn open_group(
-        &self,
-        group: GroupId,
-        founders: Option<Founders>,
-        machine: Box<dyn StateMachine>,
-    ) -> Boxed<io::Result<Member<Tokio>>> {
+    pub fn open_first_group(&self, machine: Box<dyn StateMachine>) -> Boxed<io::Result<Member<Tokio>>> {
         let inner = Arc::clone(&self.inner);
-        self.on_runtime(async move { inner.open_group(group, founders, machine).await })
-    }
-
-    /// Stops this node's member of a group. It can be opened again later.
-    pub fn close_group(&self, group: GroupId) -> Boxed<io::Result<()>> {
-        let inner = Arc::clone(&self.inner);
-        self.on_runtime(async move {
-            inner.close_group(group).await;
-            Ok(())
-        })
-    }
-
-    /// Deletes what this node has of a group. The group must not be opened again.
-    ///
-    /// # Errors
-    /// When its files cannot be removed.
-    pub fn delete_group(&self, group: GroupId) -> Boxed<io::Result<()>> {
-        let inner = Arc::clone(&self.inner);
-        self.on_runtime(async move { inner.delete_group(group).await })
-    }
-
-    /// Returns the groups of which this node has a log, whether they are open or not.
-    pub fn known_groups(&self) -> Vec<GroupId> {
-        self.inner.log.lock().as_ref().map_or_else(Vec::new, NodeLog::groups)
-    }
-
-    fn on_runtime<R: Send + 'static>(
-        &self,
-        work: impl Future<Output = io::Result<R>> + Send + 'static,
-    ) -> Boxed<io::Result<R>> {
-        let task = self.inner.runtime.spawn(work);
+        let task = self.inner.runtime.spawn(async move { inner.open_first_group(machine).await });
         Box::pin(async move { task.await.unwrap_or_else(|error| Err(io::Error::other(error))) })
+    }
+
+    /// Begins to keep the replicas of the other groups for `host`. Returns None if the first group is not open, or nothing
+    /// is kept on disk.
+    pub fn keep_replicas(&self, host: Arc<dyn ReplicaHost<Tokio>>) -> Option<Replicas<Tokio>> {
+        let inner = &self.inner;
+        let disks = Arc::new(GroupDirectories(inner.config.directory.as_ref()?.join("groups")));
+        let (first, environment) = inner.members.lock().first.clone()?;
+        let _runtime = inner.runtime.enter();
+        let replicas = Replicas::start(first, environment, inner.groups.clone(), disks, host);
+        inner.members.lock().others = Some(replicas.clone());
+        Some(replicas)
     }
 
     /// Returns whether this node belongs to its cluster.
@@ -400,40 +343,6 @@ impl RaftProcess {
     /// Returns whether this node listens for others.
     pub fn is_listening(&self) -> bool {
         self.inner.transport.can_be_called()
-    }
-
-    /// Returns which groups besides the first one a node leads, and who their members are. Returns None if the node
-    /// does not answer.
-    pub fn led_groups(
-        &self,
-        node: MemberId,
-        timeout: Duration,
-    ) -> impl Future<Output = Option<Vec<GroupMembers>>> + Send + 'static + use<> {
-        let request = GroupRequest { group: GroupId::FIRST, bytes: Request::Led.encode() };
-        let inner = Arc::clone(&self.inner);
-        async move {
-            if node == inner.config.node_id {
-                return Some(inner.beats.led_groups());
-            }
-            match inner.transport.call(node, Channel::Read, request, timeout).await.map(Answer::decode) {
-                Ok(Ok(Answer::Led { groups })) => Some(groups),
-                _ => None,
-            }
-        }
-    }
-
-    /// Returns how much later than planned the timers of a node have fired in the last seconds, on average. Returns
-    /// None if the node does not answer.
-    pub async fn lateness(&self, node: MemberId, timeout: Duration) -> Option<Duration> {
-        let inner = &self.inner;
-        if node == inner.config.node_id {
-            return Some(Duration::from_micros(inner.beats.lateness.mean_us().into()));
-        }
-        let request = GroupRequest { group: GroupId::FIRST, bytes: Request::Lateness.encode() };
-        match inner.transport.call(node, Channel::Read, request, timeout).await.map(Answer::decode) {
-            Ok(Ok(Answer::Lateness { mean_us })) => Some(Duration::from_micros(mean_us.into())),
-            _ => None,
-        }
     }
 
     /// Returns the lowest version of the peer protocol among this node and the members that were connected to it
@@ -453,7 +362,7 @@ impl RaftProcess {
         self.inner.meters.recent_syncs.counts()
     }
 
-    /// Returns how far the group that was opened last has come with its start.
+    /// Returns how far the first group has come with its start.
     pub fn start_progress(&self) -> &Arc<StartProgress> {
         &self.inner.meters.starting
     }

@@ -18,7 +18,7 @@
 //!
 //! Each group has a roster, because each has its own members. The connections to peers ask the roster of the
 //! first group, whose members are the members of the cluster. A member can leave another group and come back to
-//! it under its id, because it keeps its vote and its disk meanwhile.
+//! it under its id, because it keeps its replica or a tombstone meanwhile ([`crate::replicas`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -156,6 +156,11 @@ impl Roster {
     /// Returns whether a membership that this node knows contains the node.
     pub(crate) fn is_member(&self, id: MemberId) -> bool {
         self.state.lock().is_member(id)
+    }
+
+    /// Returns whether the last committed membership that was applied here contains this node.
+    pub(crate) fn is_committed_member(&self) -> bool {
+        self.state.lock().members.contains(&self.me.node)
     }
 
     /// Returns what the log says about a node that sends a request.

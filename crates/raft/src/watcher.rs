@@ -113,7 +113,10 @@ fn publish<T: Runtime>(inner: &Inner<T>, current: &Metrics<T>) -> Option<MemberI
         }
     });
     let opened = *inner.watched.lane_ready.borrow();
-    inner.watched.decides_alone.store(is_sole_voter && opened.is_some(), Ordering::Release);
+    inner.watched.decides_alone.store(
+        is_sole_voter && opened.is_some() && !inner.watched.is_stopping.load(Ordering::Acquire),
+        Ordering::Release,
+    );
     if let Some((leadership, applied)) = opened {
         let members = &current.membership_config;
         let id = members.log_id().as_ref().map(log_id::<T>);
@@ -194,6 +197,8 @@ struct Memory {
     membership: Option<LogId>,
     /// Whether this node is known to be removed, so that its elections were switched off.
     is_removed: bool,
+    /// Whether the log has passed the tombstone of an earlier replica, so that elections were switched on.
+    has_passed_tombstone: bool,
     /// For each follower: an index that it has to reach, and when that was the last one of the log.
     targets: BTreeMap<MemberId, (LogIndex, Instant)>,
     news: News,
@@ -213,6 +218,7 @@ impl Default for Memory {
             asked_for_room_at: None,
             membership: None,
             is_removed: false,
+            has_passed_tombstone: false,
             targets: BTreeMap::new(),
             news: News::default(),
             quiet: Quiet::default(),
@@ -230,6 +236,10 @@ impl Memory {
             self.membership = of;
             inner.transport.keep(inner.group, &addresses_of(current));
             self.news.tell_members(current);
+        }
+        if inner.removed_by.is_some() && !self.has_passed_tombstone && !inner.is_behind_tombstone() {
+            self.has_passed_tombstone = true;
+            inner.raft.runtime_config().elect(true);
         }
         if !self.is_removed && matches!(inner.roster.standing(), Standing::Removed(_)) {
             self.is_removed = true;

@@ -47,8 +47,6 @@ pub struct Database {
     /// The last read point, and when it was asked for.
     last_point: Mutex<Option<(LogIndex, Instant)>>,
     is_read_only: AtomicBool,
-    /// Whether this node is changing the members of the database.
-    is_changing: AtomicBool,
     /// How long a read waits for a read point.
     read_timeout: Duration,
 }
@@ -84,7 +82,6 @@ impl Database {
             relay_keys: KeyRing::new(config.node.id, Arc::clone(&shared)),
             last_point: Mutex::default(),
             is_read_only: AtomicBool::new(false),
-            is_changing: AtomicBool::new(false),
             gate: ReadGate::start(Arc::clone(shared.host()), read_index(raft.clone())),
             read_timeout: Duration::from_millis(config.reads.timeout_ms),
             raft,
@@ -175,17 +172,6 @@ impl Database {
 
     pub fn set_read_only(&self, is_read_only: bool) {
         self.is_read_only.store(is_read_only, Ordering::Relaxed);
-    }
-
-    pub fn is_changing(&self) -> bool {
-        self.is_changing.load(Ordering::Relaxed)
-    }
-
-    /// Waits for a change of the members of this database.
-    pub async fn change(&self, change: impl Future<Output = ()>) {
-        self.is_changing.store(true, Ordering::Relaxed);
-        change.await;
-        self.is_changing.store(false, Ordering::Relaxed);
     }
 
     pub fn published(&self) -> Arc<Published> {

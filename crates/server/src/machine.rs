@@ -18,7 +18,9 @@ use std::sync::Arc;
 
 use samyama_graph::{Draft, View};
 use samyama_raft::panics::{self, PanicId};
-use samyama_raft::{Applied, CommittedEntry, Fatal, LogIndex, SnapshotSource, StagedState, StateMachine};
+use samyama_raft::{
+    Applied, CommittedEntry, Fatal, Fingerprints, LogIndex, SnapshotSource, StagedState, StateMachine,
+};
 
 use crate::entry::{BodyReader, Entry, EntryError, EntryHeader, Piece, checksum_of};
 use crate::keys::Keyed;
@@ -354,6 +356,11 @@ impl StateMachine for Machine {
 
     fn keep_state(&self) -> Option<Box<dyn Send>> {
         Some(Box::new(self.state.view.clone()))
+    }
+
+    fn fingerprints(&self) -> Option<Fingerprints> {
+        let shared = Arc::clone(&self.shared);
+        Some(Box::new(move |index| shared.fingerprint_at(index)))
     }
 
     fn is_seeded(&self) -> bool {

@@ -30,7 +30,7 @@ use tracing_subscriber::prelude::*;
 use crate::config::Config;
 use crate::consensus::{Alone, Consensus, random_uuid};
 use crate::database::Database;
-use crate::databases::{Keeper, Parts, seeds};
+use crate::databases::{Host, Parts, follow_list, seeds};
 use crate::encryption::Encryption;
 use crate::files;
 use crate::forward::Relays;
@@ -202,18 +202,19 @@ impl Node {
         tokio::time::sleep(DRAIN_LOOK).await;
         // Together, because there may be hundreds.
         let databases = self.process.databases();
-        join_all(databases.iter().map(|database| hand_over(&database.raft))).await;
+        join_all(databases.iter().map(|database| hand_over(database))).await;
     }
 }
 
 /// Hands the leadership of a database to another member, if this node leads and there is one.
-async fn hand_over(raft: &Consensus) {
+async fn hand_over(database: &Database) {
+    let (raft, database) = (&database.raft, &*database.name);
     let status = raft.status();
     let leads = status.leader == Some(status.id);
     if leads && status.members.iter().filter(|member| member.voter).count() > 1 {
         match raft.transfer_leadership(None, TRANSFER_TIMEOUT).await {
-            Ok(node) => tracing::info!(node, "leadership handed over"),
-            Err(error) => tracing::warn!(%error, "leadership could not be handed over"),
+            Ok(node) => tracing::info!(database, node, "leadership handed over"),
+            Err(error) => tracing::warn!(database, %error, "leadership could not be handed over"),
         }
     }
 }
@@ -272,7 +273,6 @@ async fn serve(
         sources: Arc::new(Sources::new(&config.load).map_err(io::Error::other)?),
         memory: Arc::clone(&memory),
         spill: crate::spill::Space::new(config),
-        raft: raft.clone(),
     };
     let uuid = consensus.status().cluster_id.into();
     let database = parts.database((HOME_DATABASE, GroupId::FIRST, uuid), consensus, shared);
@@ -283,6 +283,7 @@ async fn serve(
     let process = Process::new(config, progress, registry, planner, guards, raft, database);
     let counted = Arc::clone(&process);
     tokio::spawn(keep_counting(Arc::clone(&memory), move || counted.entity_count()));
+    process.keep_replicas(Arc::new(Host::new(&process, parts.clone())));
     let backend = Arc::new(BoltBackend { process: Arc::clone(&process), relays });
     let statements = Arc::new(StatementMetrics::default());
     let slow_ms = config.log.slow_query_ms;
@@ -315,7 +316,7 @@ async fn serve(
         tokio::spawn(ensure_first_user(Arc::clone(&process), file));
     }
     tokio::spawn(end_with(Arc::clone(process.home()), Arc::clone(&process)));
-    tokio::spawn(Keeper::new(Arc::clone(&process), parts).run());
+    tokio::spawn(follow_list(Arc::clone(&process), parts));
     Ok((process, backend, address))
 }
 
@@ -326,7 +327,7 @@ pub(crate) async fn end_with(database: Arc<Database>, process: Arc<Process>) {
         // The node or the database was told to stop, so this is no failure.
         return;
     }
-    tracing::error!(%why, "the node has failed and must be stopped");
+    tracing::error!(database = %database.name, %why, "the node has failed and must be stopped");
     process.progress.end(Err(why));
 }
 
@@ -404,7 +405,7 @@ fn begin_to_open(
                 Ok(process) => process,
                 Err(error) => return drop(process_sender.send(Err(error))),
             };
-            let opening = process.open_group(GroupId::FIRST, None, Box::new(machine));
+            let opening = process.open_first_group(Box::new(machine));
             drop(process_sender.send(Ok(process)));
             let opened = opening.await;
             let has_failed = opened.is_err();

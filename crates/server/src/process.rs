@@ -1,21 +1,21 @@
 //! What all databases of one node share: its settings, its sessions, its threads and its limits.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use parking_lot::Mutex;
-use samyama_raft::{BOUNDS_US, GroupId, Histogram, MemberId, RaftProcess, Standing};
+use samyama_graph::DatabaseRecord;
+use samyama_raft::replicas::{ReplicaHost, Replicas, Reports};
+use samyama_raft::{BOUNDS_US, GroupId, Histogram, MemberId, RaftProcess, RaftStatus, Standing, Tokio};
 use tokio::sync::Semaphore;
 use tokio::sync::futures::Notified;
 
 use crate::config::{Config, ReadLevel};
 use crate::database::Database;
 use crate::databases::seeds::Seeds;
-use crate::databases::{Named, OpenDatabases};
+use crate::databases::{Named, OpenDatabases, placement};
 use crate::limits::{COMPOSITES_MAX, POOL_THREADS_MAX, STREAMS_WAITING_MAX};
 use crate::listen::ConnectionMetrics;
 use crate::memory::MemoryKeeper;
@@ -60,6 +60,8 @@ pub struct Process {
     stopping: AtomicBool,
     /// The logs of the databases, and the connections to other members. None if nothing is kept on disk.
     raft: Option<RaftProcess>,
+    /// The replicas of all databases but the home database. None if nothing is kept on disk.
+    replicas: OnceLock<Replicas<Tokio>>,
     databases: OpenDatabases,
     /// The procedures that are defined on this node, in the encoding of the front end.
     procedures: Mutex<Arc<[u8]>>,
@@ -86,28 +88,6 @@ pub struct Settings {
 }
 
 impl Process {
-    /// Asks the nodes which databases they lead. Returns for each Raft group its members, each with whether it votes.
-    pub async fn led_databases(
-        &self,
-        nodes: impl Iterator<Item = MemberId>,
-        timeout: Duration,
-    ) -> BTreeMap<GroupId, Vec<(MemberId, bool)>> {
-        let Some(raft) = &self.raft else { return BTreeMap::new() };
-        let answers = join_all(nodes.map(|node| raft.led_groups(node, timeout))).await;
-        answers.into_iter().flatten().flatten().map(|led| (led.group, led.members)).collect()
-    }
-
-    /// Asks the nodes how slow they are: see [`RaftProcess::lateness`]. Nodes that do not answer are left out.
-    pub async fn lateness(
-        &self,
-        nodes: impl Iterator<Item = MemberId>,
-        timeout: Duration,
-    ) -> BTreeMap<MemberId, Duration> {
-        let Some(raft) = &self.raft else { return BTreeMap::new() };
-        let asked = nodes.map(|node| async move { Some((node, raft.lateness(node, timeout).await?)) });
-        join_all(asked).await.into_iter().flatten().collect()
-    }
-
     pub fn new(
         config: &Config,
         progress: Arc<Progress>,
@@ -146,6 +126,7 @@ impl Process {
             transactions_open: AtomicUsize::new(0),
             stopping: AtomicBool::new(false),
             raft,
+            replicas: OnceLock::new(),
             databases: OpenDatabases::new(home),
             procedures: Mutex::new(config.defined.as_slice().into()),
         })
@@ -159,7 +140,34 @@ impl Process {
 
     /// Returns what a name stands for, in upper or lower case.
     pub fn database(&self, name: &str) -> Named {
-        self.databases.find(name, self.settings.node)
+        self.databases.find(name, self.replicas())
+    }
+
+    /// Begins to open, move and delete the replicas of this node.
+    pub fn keep_replicas(&self, host: Arc<dyn ReplicaHost<Tokio>>) {
+        if let Some(replicas) = self.raft.as_ref().and_then(|raft| raft.keep_replicas(host)) {
+            self.replicas.get_or_init(|| replicas);
+        }
+    }
+
+    /// Returns None if nothing is kept on disk.
+    pub fn replicas(&self) -> Option<&Replicas<Tokio>> {
+        self.replicas.get()
+    }
+
+    /// Returns what the nodes have last reported about their replicas.
+    pub fn reports(&self) -> Arc<Reports> {
+        self.replicas().map(Replicas::reports).unwrap_or_default()
+    }
+
+    /// Returns why this node's copy of a database must not be used, if it is quarantined.
+    pub fn quarantined(&self, group: GroupId) -> Option<Arc<str>> {
+        self.replicas()?.quarantined(group)
+    }
+
+    /// Returns the members and the leader of a database that this node does not serve.
+    pub fn located(&self, record: &DatabaseRecord) -> RaftStatus {
+        placement::located(record, &self.home().raft.status(), &self.reports())
     }
 
     /// Returns all open databases, by name.
@@ -186,12 +194,12 @@ impl Process {
     }
 
     /// Returns whether a database is open and is not about to be closed.
-    pub fn is_open(&self, database: &Arc<Database>) -> bool {
-        self.databases().iter().any(|open| Arc::ptr_eq(open, database))
+    pub fn is_open(&self, database: &Database) -> bool {
+        self.databases().iter().any(|open| std::ptr::eq(&**open, database))
     }
 
     /// Removes a database that is about to be closed.
-    pub fn remove(&self, database: &Database) {
+    pub fn remove(&self, database: &Arc<Database>) {
         self.databases.remove(database);
     }
 

@@ -25,6 +25,8 @@ pub struct Published {
     pub index: LogIndex,
     /// The leader of the last applied entry.
     pub leader: Option<Leadership>,
+    /// Whether the database was closed. The view is then empty, and nothing may be read from it.
+    pub is_closed: bool,
 }
 
 /// The log index and the leader of the view on which a result rests.
@@ -166,7 +168,12 @@ impl Shared {
     pub fn on(host: Arc<dyn Host>) -> Arc<Self> {
         Arc::new(Self {
             host,
-            published: ArcSwap::from_pointee(Published { view: View::default(), index: 0, leader: None }),
+            published: ArcSwap::from_pointee(Published {
+                view: View::default(),
+                index: 0,
+                leader: None,
+                is_closed: false,
+            }),
             outcomes: Mutex::default(),
             keys: Mutex::default(),
             prepared: Mutex::default(),
@@ -200,7 +207,12 @@ impl Shared {
         *self.outcomes.lock() = outcomes.clone();
         crate::vector_builds::follow(&view);
         let databases = view.databases().fingerprint();
-        self.published.store(Arc::new(Published { view, index, leader: outcomes.last_leader }));
+        self.published.store(Arc::new(Published {
+            view,
+            index,
+            leader: outcomes.last_leader,
+            is_closed: false,
+        }));
         self.changed.send_replace(index);
         self.databases.send_if_modified(|before| std::mem::replace(before, databases) != databases);
     }
@@ -215,11 +227,12 @@ impl Shared {
         self.databases.subscribe()
     }
 
-    /// Drops the graph of a database that is closed.
-    pub fn release(&self) {
+    /// Drops the graph of a database that is closed. Idle sessions may keep the database for long, and must not keep its
+    /// graph in memory.
+    pub fn close(&self) {
         let (index, leader) = self.with_published(|published| (published.index, published.leader));
         self.clear_prepared();
-        self.published.store(Arc::new(Published { view: View::default(), index, leader }));
+        self.published.store(Arc::new(Published { view: View::default(), index, leader, is_closed: true }));
     }
 
     /// Waits until a view of at least `index` is published. Returns false if that does not happen within
@@ -263,6 +276,12 @@ impl Shared {
     /// the nodes can be compared while writes go on.
     pub fn fingerprints(&self) -> Vec<(LogIndex, u128)> {
         self.fingerprints.lock().iter().copied().collect()
+    }
+
+    /// Returns the fingerprint after an entry, if it is one of the newest.
+    pub fn fingerprint_at(&self, index: LogIndex) -> Option<u128> {
+        let kept = self.fingerprints.lock();
+        kept.binary_search_by_key(&index, |(index, _)| *index).ok().map(|at| kept[at].1)
     }
 
     /// Returns what this node knows of a relay key. `New` only says that no transaction with the key has been

@@ -3,7 +3,7 @@
 //! state is a chain of checksums, which must be the same on all nodes and in all their lives.
 
 use std::collections::BTreeMap;
-use std::io::{self, Read, Write};
+use std::io::{self, Read};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,6 +17,8 @@ use samyama_raft::{
 };
 
 use crate::life::Life;
+use crate::moves::checksum::{Saved, decode};
+use crate::moves::host::folder;
 use crate::runtime::{Simulated, sleep};
 
 const PROPOSAL_PATIENCE: Duration = Duration::from_secs(2);
@@ -43,7 +45,7 @@ pub async fn open(
     further: u32,
 ) -> io::Result<Vec<Member<Simulated>>> {
     let of_group = |id| {
-        let snapshots = life.drive.folder(format!("snapshots-{id}").leak(), Some(life));
+        let snapshots = folder(&life.drive, GroupId(id), Some(life));
         (GroupId(id), first.of_group(Some(snapshots), true))
     };
     let others: Vec<_> = (FURTHER_FROM..FURTHER_FROM + further).map(of_group).collect();
@@ -53,20 +55,6 @@ pub async fn open(
         members.push(Member::open(config.clone(), group, Box::new(chain), environment).await?);
     }
     Ok(members)
-}
-
-struct Link(u32);
-
-impl SnapshotSource for Link {
-    fn write(&self, out: &mut dyn Write) -> io::Result<()> {
-        out.write_all(&self.0.to_le_bytes())
-    }
-}
-
-fn decode(input: &mut dyn Read) -> io::Result<StagedState> {
-    let mut bytes = [0; 4];
-    input.read_exact(&mut bytes)?;
-    Ok(Box::new(u32::from_le_bytes(bytes)))
 }
 
 impl StateMachine for Chain {
@@ -84,7 +72,7 @@ impl StateMachine for Chain {
     }
 
     fn snapshot_source(&self) -> Box<dyn SnapshotSource> {
-        Box::new(Link(self.last))
+        Box::new(Saved(self.last))
     }
 
     fn decode_snapshot(&self) -> fn(&mut dyn Read) -> io::Result<StagedState> {

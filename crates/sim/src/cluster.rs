@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,9 +11,10 @@ use openraft_rt::AsyncRuntime;
 use openraft_rt_sim::SimRuntime;
 use parking_lot::Mutex;
 use samyama_raft::log::{LogOptions, NodeLog};
+use samyama_raft::replicas::Replicas;
 use samyama_raft::{
-    Applied, Disks, GroupId, Groups, Leadership, LogIndex, Member, MemberEnvironment, MemberId, NodeAddress,
-    NodeConfig, ProposeError,
+    Applied, ClusterId, Disks, GroupId, Groups, Leadership, LogIndex, Member, MemberEnvironment, MemberId,
+    NodeAddress, NodeConfig, ProposeError, parse_cluster_id,
 };
 use samyama_server::parts::{self, Boxed, KeyRing, LaneHandle, Machine, ReadGate, ReadyReceiver, Shared};
 use tokio::sync::oneshot;
@@ -23,6 +24,7 @@ use crate::disk::Drive;
 use crate::host::SimHost;
 use crate::life::Life;
 use crate::machine::Observed;
+use crate::moves::{self, Moves};
 use crate::network::{Network, Wire};
 use crate::oracle::{DurableLog, Event, Oracle};
 use crate::runtime::{Simulated, sleep};
@@ -36,6 +38,9 @@ pub struct Running {
     pub member: Member<Simulated>,
     /// The members of the other groups, if the checked database does not belong to the first one.
     pub background: Vec<Member<Simulated>>,
+    /// The replicas of the databases that move, and their host. None in other runs.
+    pub replicas: Option<Replicas<Simulated>>,
+    pub host: Option<Arc<moves::host::Host>>,
     pub shared: Arc<Shared>,
     pub lane: LaneHandle,
     pub gate: Arc<ReadGate>,
@@ -64,6 +69,8 @@ struct SimNode {
     running: Option<Running>,
     /// How the last life has ended. The disk is changed accordingly before the next one.
     end: End,
+    /// Whether the node was removed from the cluster, and is never started again.
+    is_retired: bool,
 }
 
 /// All nodes of a run, with what they share.
@@ -72,7 +79,10 @@ pub struct Cluster {
     pub setup: Setup,
     pub network: Arc<Network>,
     pub oracle: Arc<Oracle>,
+    pub moves: Arc<Moves>,
     links: Links,
+    /// The id of the cluster, which spare nodes need. It is known when a first member has started.
+    id: OnceLock<ClusterId>,
     nodes: Mutex<BTreeMap<MemberId, SimNode>>,
     addresses: BTreeMap<MemberId, NodeAddress>,
 }
@@ -101,10 +111,11 @@ impl Cluster {
         let addresses = (1..=setup.nodes).map(|id| (id, address(id))).collect();
         let node = |id: MemberId| {
             let drive = Drive::new(id, Arc::clone(&world), setup.disk_latency, setup.lie(), setup.name_order);
-            (id, SimNode { drive, lives: 0, life: None, running: None, end: End::Killed })
+            (id, SimNode { drive, lives: 0, life: None, running: None, end: End::Killed, is_retired: false })
         };
         let nodes = Mutex::new((1..=setup.nodes).map(node).collect());
-        Arc::new(Cluster { world, setup, network, oracle, links: Links::default(), nodes, addresses })
+        let (moves, links, id) = Default::default();
+        Arc::new(Cluster { world, setup, network, oracle, moves, links, id, nodes, addresses })
     }
 
     pub fn ids(&self) -> Vec<MemberId> {
@@ -115,12 +126,22 @@ impl Cluster {
         self.addresses.len() / 2 + 1
     }
 
+    pub fn address(&self, id: MemberId) -> Option<NodeAddress> {
+        self.addresses.get(&id).cloned()
+    }
+
+    fn is_spare(&self, id: MemberId) -> bool {
+        id > self.setup.nodes - self.setup.spares
+    }
+
     fn config(&self, id: MemberId) -> NodeConfig {
+        let mut members = self.addresses.clone();
+        members.retain(|other, _| if self.is_spare(id) { *other == id } else { !self.is_spare(*other) });
         NodeConfig {
             node_id: id,
             listen: String::new(),
-            members: self.addresses.clone(),
-            joins: None,
+            members,
+            joins: self.id.get().copied().filter(|_| self.is_spare(id)),
             dial: BTreeMap::new(),
             secret_file: None,
             unproven_peers_allowed: false,
@@ -175,7 +196,8 @@ impl Cluster {
         let life = {
             let mut nodes = self.nodes.lock();
             let Some(node) = nodes.get_mut(&id) else { return };
-            if node.life.as_ref().is_some_and(|life| !life.is_over()) {
+            let may_start = !node.is_retired && (self.id.get().is_some() || !self.is_spare(id));
+            if !may_start || node.life.as_ref().is_some_and(|life| !life.is_over()) {
                 return;
             }
             node.running = None;
@@ -233,7 +255,10 @@ impl Cluster {
         };
         background.iter().for_each(|other| groups.add(other));
         let member =
-            Member::<Simulated>::open(config, self.setup.group, Box::new(observed), environment).await?;
+            Member::<Simulated>::open(config, self.setup.group, Box::new(observed), environment.clone())
+                .await?;
+        let cluster_id = parse_cluster_id(&member.status().cluster_id).map_err(io::Error::other)?;
+        self.id.get_or_init(|| cluster_id);
         self.oracle.see(&Event::Began { node: id, log: member.log() });
         groups.add(&member);
         self.network.enter(life, groups.answerer());
@@ -242,6 +267,10 @@ impl Cluster {
             life.adopt(Box::pin(write_on(other.clone(), Arc::clone(life))));
         }
         member.form_cluster().await?;
+        let replica_host = self.setup.has_moves.then(|| moves::host::Host::start(life, &self.moves, &member));
+        let replicas = replica_host.as_ref().map(|host| {
+            Replicas::start(member.clone(), environment, groups, Arc::clone(host) as _, Arc::clone(host) as _)
+        });
         let log = Arc::new(SimLog {
             world: Arc::clone(&self.world),
             member: member.clone(),
@@ -250,7 +279,17 @@ impl Cluster {
         let lane = LaneHandle::start(log, Arc::clone(&shared), self.setup.bounds);
         let gate = Arc::new(ReadGate::start(host, self.read_index(&member, &shared)));
         let ring = KeyRing::new(id, Arc::clone(&shared));
-        let running = Running { life: Arc::clone(life), member, background, shared, lane, gate, ring };
+        let running = Running {
+            life: Arc::clone(life),
+            member,
+            background,
+            replicas,
+            host: replica_host,
+            shared,
+            lane,
+            gate,
+            ring,
+        };
         self.world.note(|| format!("node {id}: up"));
         if let Some(node) = self.nodes.lock().get_mut(&id) {
             node.running = Some(running.clone());
@@ -279,16 +318,7 @@ impl Cluster {
         let members = [&running.member].into_iter().chain(&running.background);
         let fatal = select_all(members.map(Member::fatal).map(Box::pin));
         drop(running);
-        let why = fatal.await.0;
-        self.world.note(|| format!("node {}: stops: {why}", life.node));
-        if life.is_leaving() {
-            return life.doom();
-        }
-        self.world.count("stops by a fatal error");
-        if !life.drive.has_failed() {
-            self.world.find(format!("node {} stopped and nothing was wrong with its disk: {why}", life.node));
-        }
-        life.doom();
+        life.fail(&fatal.await.0);
     }
 
     /// Notes that a node has not started. This is a finding, unless its disk has failed.
@@ -320,6 +350,21 @@ impl Cluster {
             self.world.note(|| format!("node {id}: {end:?}"));
             life.end();
         }
+    }
+
+    /// Switches a node off for ever.
+    pub fn retire(&self, id: MemberId) {
+        self.crash(id, End::Killed);
+        self.nodes.lock().entry(id).and_modify(|node| node.is_retired = true);
+    }
+
+    /// Returns the groups from 1 to `last` of which the disk of a node durably holds entries, a vote or a snapshot.
+    pub fn groups_on_disk(&self, id: MemberId, last: u32) -> io::Result<Vec<GroupId>> {
+        let drive = self.drive(id).ok_or(io::ErrorKind::NotFound)?.durable_copy();
+        let in_log = recover(&disks(&drive, None), &self.config(id))?.groups();
+        let has_files =
+            |group| moves::host::folder(&drive, group, None).list().is_ok_and(|names| !names.is_empty());
+        Ok((1..=last).map(GroupId).filter(|group| in_log.contains(group) || has_files(*group)).collect())
     }
 
     /// Ends the life of a node inside the nth call of its disk from now.
@@ -445,17 +490,21 @@ fn disks(drive: &Arc<Drive>, life: Option<&Arc<Life>>) -> Disks {
     }
 }
 
+/// Reads a log with the real recovery code.
+fn recover(disks: &Disks, config: &NodeConfig) -> io::Result<NodeLog> {
+    let owner = MemberEnvironment::owner_on(disks, config)?;
+    let options =
+        LogOptions { segment_bytes: config.segment_bytes, sync: true, memory_bytes_max: usize::MAX };
+    let opened = NodeLog::open(Arc::clone(&disks.log), owner, options);
+    Ok(opened.map_err(|error| io::Error::other(error.to_string()))?.0)
+}
+
 fn durable_log(drive: &Arc<Drive>, config: &NodeConfig, group: GroupId) -> io::Result<DurableLog> {
     let disks = disks(drive, None);
     if disks.root.list()?.is_empty() {
         return Ok(DurableLog::default());
     }
-    let owner = MemberEnvironment::owner_on(&disks, config)?;
-    let options =
-        LogOptions { segment_bytes: config.segment_bytes, sync: true, memory_bytes_max: usize::MAX };
-    let (node, _, _) = NodeLog::open(Arc::clone(&disks.log), owner, options)
-        .map_err(|error| io::Error::other(error.to_string()))?;
-    let log = node.group(group)?;
+    let log = recover(&disks, config)?.group(group)?;
     let snapshots = match group {
         GroupId::FIRST => disks.snapshots.list()?,
         _ => drive.folder(OTHER_SNAPSHOTS, None).list()?,

@@ -4,9 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use openraft_rt::AsyncRuntime;
 use openraft_rt_sim::SimRuntime;
 use samyama_raft::MemberId;
+use samyama_raft::replicas::Replicas;
 
 use crate::cluster::{Cluster, End, Running, leadership_of};
 use crate::disk::Call;
@@ -273,7 +275,11 @@ fn give_up(cluster: &Arc<Cluster>) {
     let others = others(&cluster.ids(), leader);
     cut(cluster, pairs(&[leader], &others));
     for other in others {
-        aside(cluster, other, move |running| async move { running.member.peer_is_gone(leader).await });
+        aside(cluster, other, move |running| async move {
+            let mut members = running.replicas.iter().flat_map(Replicas::members).collect::<Vec<_>>();
+            members.push(running.member);
+            join_all(members.iter().map(|member| member.peer_is_gone(leader))).await;
+        });
     }
 }
 
@@ -287,6 +293,9 @@ async fn stop(cluster: &Arc<Cluster>, victim: MemberId) {
         running.member.shutdown().await;
         for other in &running.background {
             other.shutdown().await;
+        }
+        if let Some(replicas) = &running.replicas {
+            replicas.shutdown().await;
         }
     };
     let visit = cluster.visit(victim, 0.0, leaving);

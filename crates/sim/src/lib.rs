@@ -22,6 +22,8 @@
 //! 6. At the end everything is repaired. [`history`] compares the content of the graph with what the clients
 //!    were told, and uses [`linearizability`] for some of it. [`report`] sums up what has happened.
 //!
+//! Every third seed tells another story: databases and nodes come, move and go while things break ([`moves`]).
+//!
 //! # Why it is divided like this
 //!
 //! - All random numbers, the trace and the findings go through one [`world`]. So a run depends on its seed
@@ -34,7 +36,7 @@
 //! # What it does not do
 //!
 //! It contains no sessions and no Bolt, no TCP connections and no greeting between nodes, and no threads that race
-//! inside one node. Tests with real processes cover those. Members change only in `tests/groups.rs`.
+//! inside one node. Tests with real processes cover those.
 
 pub mod background;
 pub mod clients;
@@ -47,6 +49,7 @@ pub mod invariants;
 pub mod life;
 pub mod linearizability;
 pub mod machine;
+pub mod moves;
 pub mod network;
 pub mod oracle;
 pub mod panics;

@@ -18,7 +18,7 @@ use futures_util::FutureExt;
 use openraft_rt::AsyncRuntime;
 use openraft_rt_sim::{SimJoinError, SimRuntime};
 use parking_lot::Mutex;
-use samyama_raft::MemberId;
+use samyama_raft::{Fatal, MemberId};
 
 use crate::disk::Drive;
 use crate::panics;
@@ -121,6 +121,20 @@ impl Life {
     /// Lets the node crash in the middle of the task that runs now.
     pub fn doom(&self) {
         self.is_doomed.store(true, Ordering::Relaxed);
+    }
+
+    /// Ends the life after a fatal error, as the process of a server would end. That is a finding, unless the node was told to
+    /// stop or its disk has failed.
+    pub fn fail(&self, why: &Fatal) {
+        self.world.note(|| format!("node {}: stops: {why}", self.node));
+        if !self.is_leaving() {
+            self.world.count("stops by a fatal error");
+            if !self.drive.has_failed() {
+                self.world
+                    .find(format!("node {} stopped and nothing was wrong with its disk: {why}", self.node));
+            }
+        }
+        self.doom();
     }
 
     /// Notes that the node was told to stop.

@@ -20,12 +20,12 @@ use crate::clients::{ACCOUNTS, BALANCE, Workload};
 use crate::cluster::{Cluster, until};
 use crate::faults::break_things;
 use crate::history::History;
-use crate::panics;
 use crate::plans::Plans;
 use crate::report::Report;
 use crate::runtime::sleep;
 use crate::setup::{Defect, Setup};
 use crate::world::World;
+use crate::{moves, panics};
 
 /// The longest time that repaired nodes may take for each step.
 ///
@@ -47,8 +47,15 @@ pub struct Options {
     pub is_traced: bool,
 }
 
-/// Runs a seed, which also decides the setup.
+/// Runs a seed, which also decides the setup. In every third seed, databases move.
 pub fn run_seed(seed: u64, options: Options) -> Report {
+    if seed.is_multiple_of(3) && options.defect.is_none() {
+        return run_story(seed, options.is_traced, |world| {
+            let setup = Setup::draw_moves(&world);
+            world.note(|| format!("{setup:?}"));
+            moves::storm(world, setup)
+        });
+    }
     run_story(seed, options.is_traced, |world| {
         let setup = Setup::draw(&world, options.defect);
         world.note(|| format!("{setup:?}"));
@@ -195,7 +202,7 @@ async fn heal_all(cluster: &Arc<Cluster>, workload: &Arc<Workload>) -> bool {
 }
 
 /// Repairs the disks of these nodes and the links between them, and starts them if necessary.
-async fn revive(cluster: &Arc<Cluster>, ids: &[MemberId]) {
+pub(crate) async fn revive(cluster: &Arc<Cluster>, ids: &[MemberId]) {
     cluster.network.settle(ids, &cluster.ids());
     for id in ids {
         if let Some(drive) = cluster.drive(*id) {

@@ -43,6 +43,10 @@ pub enum Defect {
 #[derive(Clone, Debug)]
 pub struct Setup {
     pub nodes: u64,
+    /// How many of these nodes, the last ones, are no members at first and wait to be added.
+    pub spares: u64,
+    /// Whether the nodes keep replicas of databases that move ([`crate::moves`]).
+    pub has_moves: bool,
     /// The Raft group of the database that is checked. If it is not the first one, each node has two groups.
     pub group: GroupId,
     /// The number of groups besides these two ([`crate::background`]).
@@ -112,6 +116,8 @@ impl Setup {
         };
         Setup {
             nodes,
+            spares: 0,
+            has_moves: false,
             group: GroupId(world.between(0, 1) as u32 * 5),
             further_groups: 0,
             has_pauses: world.chance(0.5),
@@ -150,10 +156,19 @@ impl Setup {
         }
     }
 
+    /// Draws the setup of a run in which databases move.
+    pub fn draw_moves(world: &World) -> Setup {
+        let drawn = std::iter::repeat_with(|| Setup::draw(world, None)).find(|setup| setup.nodes > 1);
+        let (drawn, spares) = (drawn.unwrap_or_else(|| Setup::plain(3)), world.between(0, 2));
+        Setup { nodes: drawn.nodes + spares, spares, has_moves: true, group: GroupId::FIRST, ..drawn }
+    }
+
     /// Returns a setup without random choices and without faults, for schedules that are written by hand.
     pub fn plain(nodes: u64) -> Setup {
         Setup {
             nodes,
+            spares: 0,
+            has_moves: false,
             group: GroupId::FIRST,
             further_groups: 0,
             has_pauses: false,

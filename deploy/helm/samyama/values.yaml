@@ -43,6 +43,13 @@ tlsClients: required
 # with the key ca.crt, as cert-manager writes it. To switch it on in a running cluster, set it to optional first.
 tlsPeers: "off"
 
+# Before a pod stops, it waits until every database would keep its majority without it (`samyama cluster can-stop`).
+canStop:
+  waitSeconds: 120
+  # A user with the privilege SHOW SERVERS, and the key of `secret` that has this user's present password.
+  user: neo4j
+  passwordKey: password
+
 storage:
   # Room for the log, two snapshots, and what the graph will grow to.
   size: 20Gi

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, TypeVar
 
 import click
@@ -13,16 +13,16 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from samyama.cli import creation
+from samyama.cli import copies, creation
 from samyama.cli import members as members_commands
 from samyama.cli.addresses import HTTP_DEFAULT, HTTP_VARIABLE, ca_option
 from samyama.cli.credentials import credentials_options
 from samyama.cluster.client import (
-    DatabaseStatus,
     NodeUnreachable,
     Refused,
     transfer_leadership,
 )
+from samyama.cluster.databases import HOME, by_database
 from samyama.cluster.diagnosis import Finding, diagnose, is_well, summary_of
 from samyama.cluster.survey import NodeAnswer, Survey, take_survey
 from samyama.cluster.verification import Verdict, verify
@@ -59,7 +59,7 @@ def command() -> None:
 @_addresses
 @_json_flag
 def status(addresses: tuple[str, ...], as_json: bool) -> None:
-    """Show the status of every member, and what is wrong.
+    """Show the status of every member and every database, and what is wrong.
 
     Exit code 0: the cluster is healthy. 1: it is not. 3: no node answers.
 
@@ -154,9 +154,9 @@ def transfer_leader(target: str | None, addresses: tuple[str, ...], as_json: boo
 @command.command()
 @_addresses
 @click.option("--timeout", "timeout_s", default=60.0, show_default=True, help="Seconds.")
-@click.option("--leader", "leader_only", is_flag=True, help="Wait for somebody to lead, no more.")
+@click.option("--leader", "leader_only", is_flag=True, help="Wait for a leader of each, no more.")
 def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> None:
-    """Wait until there is a leader and every member answers and has caught up.
+    """Wait until every member answers, and every running database has a leader and all its copies.
 
     Exit code 0: all of this is reached. 1: it is not reached in time; what is wrong is printed.
 
@@ -167,7 +167,8 @@ def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> Non
     while True:
         survey = take_survey(addresses or (HTTP_DEFAULT,))
         findings = diagnose(survey)
-        if survey.leader is not None and (leader_only or is_well(findings)):
+        are_led = all(one.is_stopped or one.leader is not None for one in by_database(survey))
+        if survey.leader is not None and (are_led if leader_only else is_well(findings)):
             click.echo(f"node {survey.leader.id} leads in term {survey.leader.term}")
             return
         if time.monotonic() > deadline:
@@ -185,32 +186,39 @@ def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> Non
 @click.option("--timeout", "timeout_s", default=10.0, show_default=True, help="Seconds.")
 @_json_flag
 def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) -> None:
-    """Compare the graphs of all nodes at one log index, while writes go on.
+    """Compare all copies of every database at one log index, while writes go on.
 
-    Exit code 0: all members answered and have the same graph. 1: a member did not answer, or graphs
-    differ. 3: no node answers.
+    A stopped database cannot be compared, and is named. Exit code 0: all copies of all running
+    databases are equal. 1: a copy did not answer or is quarantined, or graphs differ. 3: no node
+    answers.
 
     \b
     Example: samyama cluster verify 10.0.0.1:7474
     """
-    survey = _survey(addresses)
-    newest = survey.newest
-    assert newest is not None, "somebody answered"
-    asked = sorted({answer.http for answer in survey.answers})
-    verdict = verify(asked, timeout_s)
-    missing = {m.id for m in newest.members} - set(verdict.fingerprints)
-    is_equal = verdict.equal and not missing
+    survey, deadline = _survey(addresses), time.monotonic() + timeout_s
+    https = {answer.id: answer.http for answer in survey.answers}
+    databases = by_database(survey)
+    results: dict[str, dict[str, Any]] = {}
+    for database in databases:
+        prefix = f"{database.name}: " if len(databases) > 1 else ""
+        if database.is_stopped:
+            results[database.name] = {"equal": not database.quarantined, "stopped": True}
+            lines = ["not compared, because it is stopped"]
+        else:
+            nodes = {member.id for member in database.members} - database.quarantined.keys()
+            asked = sorted(https[node] for node in nodes & https.keys())
+            verdict = verify(asked, deadline - time.monotonic(), database.name)
+            missing = sorted(nodes - verdict.fingerprints.keys())
+            is_equal = verdict.equal and not missing and not database.quarantined
+            results[database.name] = {"equal": is_equal, **msgspec.to_builtins(verdict)}
+            lines = list(_describe_verdict(verdict, missing))
+        results[database.name]["quarantined"] = database.quarantined
+        lines += [f"QUARANTINED on node {id}: {why}" for id, why in database.quarantined.items()]
+        for line in [] if as_json else lines:
+            click.echo(prefix + line)
+    is_equal = all(result["equal"] for result in results.values())
     if as_json:
-        _print_json(
-            {
-                "equal": is_equal,
-                "index": verdict.index,
-                "fingerprints": {str(id): f for id, f in verdict.fingerprints.items()},
-                "silent": verdict.silent,
-            }
-        )
-    else:
-        _print_verdict(verdict, sorted(missing))
+        _print_json({**results[HOME], "equal": is_equal, "databases": results})
     sys.exit(Exit.DONE if is_equal else Exit.NO)
 
 
@@ -218,6 +226,8 @@ for _each in (
     members_commands.add,
     members_commands.remove,
     members_commands.replace,
+    copies.can_stop,
+    copies.rebuild,
     creation.create,
     creation.renew,
 ):
@@ -296,22 +306,20 @@ def _print_status(console: Console, survey: Survey) -> None:
 
 def _print_databases(console: Console, survey: Survey) -> None:
     """Show who leads which database, and where its copies are. ``neo4j`` is in the table above."""
-    copies: dict[str, list[tuple[int, DatabaseStatus]]] = {}
-    for status in survey.statuses:
-        for database in status.databases:
-            copies.setdefault(database.name, []).append((status.id, database))
-    if not copies:
+    databases = by_database(survey)[1:]
+    if not databases:
         return
     columns = ["database", "leader", "on", "applied", "nodes", "relationships"]
     table = _table(columns, right=set(columns[3:]))
-    for name, all_ in sorted(copies.items()):
+    for database in databases:
+        leader = "nobody" if database.leader is None else f"node {database.leader}"
         newest = max(
-            (database for _, database in all_), key=lambda one: (one.term, one.applied_index)
+            database.copies.values(), key=lambda c: (c.term, c.applied_index), default=None
         )
-        leader = "nobody" if newest.leader is None else f"node {newest.leader}"
-        numbers = (newest.applied_index, newest.nodes, newest.relationships)
-        on = ", ".join(str(id) for id, _ in sorted(all_, key=lambda copy: copy[0]))
-        table.add_row(name, leader, on, *(f"{number:,}" for number in numbers))
+        numbers = (newest.applied_index, newest.nodes, newest.relationships) if newest else ()
+        on = ", ".join(map(str, sorted(database.copies)))
+        state = "stopped" if database.is_stopped else leader
+        table.add_row(database.name, state, on, *(f"{number:,}" for number in numbers))
     console.print()
     console.print(table)
 
@@ -343,13 +351,13 @@ def _print_findings(console: Console, findings: Sequence[Finding]) -> None:
         console.print(Text(f"  {finding.advice}"))
 
 
-def _print_verdict(verdict: Verdict, missing: Sequence[int]) -> None:
+def _describe_verdict(verdict: Verdict, missing: Sequence[int]) -> Iterator[str]:
     for address, why in verdict.silent.items():
-        click.echo(f"no answer from {address}: {why}")
+        yield f"no answer from {address}: {why}"
     if missing and not verdict.silent:
-        click.echo(f"not compared: node {', '.join(map(str, missing))}")
+        yield f"not compared: node {', '.join(map(str, missing))}"
     if verdict.index is None:
-        click.echo("no entry that all nodes remember was found in time: one of them is far behind")
+        yield "no entry that all nodes remember was found in time: one of them is far behind"
         return
     groups: dict[str, list[int]] = {}
     for id, fingerprint in sorted(verdict.fingerprints.items()):
@@ -359,9 +367,9 @@ def _print_verdict(verdict: Verdict, missing: Sequence[int]) -> None:
         nodes = "node" if len(ids) == 1 else "nodes"
         same = "has this graph" if len(ids) == 1 else "have the same graph"
         names = ", ".join(map(str, ids))
-        click.echo(f"{nodes} {names} {same} at log index {verdict.index}: {fingerprint}")
+        yield f"{nodes} {names} {same} at log index {verdict.index}: {fingerprint}"
         return
-    click.echo(f"DIFFERENT graphs at log index {verdict.index}:")
+    yield f"DIFFERENT graphs at log index {verdict.index}:"
     for fingerprint, ids in groups.items():
-        click.echo(f"  {fingerprint}  node {', '.join(map(str, ids))}")
-    click.echo("keep the data directories of all nodes, and report it")
+        yield f"  {fingerprint}  node {', '.join(map(str, ids))}"
+    yield "keep the data directories of all nodes, and report it"

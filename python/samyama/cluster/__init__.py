@@ -7,6 +7,7 @@ other:
   for a transfer of leadership or a change of members.
 - ``survey`` asks all members at the same time. It starts from any address, because members name
   each other.
+- ``databases`` sorts a survey by database, and decides whether a node can be stopped.
 - ``diagnosis`` turns a survey into findings: what is wrong, and what to do about it.
 - ``verification`` compares the graphs of all nodes at one log index.
 - ``change`` adds, removes and replaces members, in steps that can be repeated safely.
@@ -20,6 +21,7 @@ This package does not run queries, does not take part in Raft, and does not star
 from samyama.cluster.client import (
     DatabaseStatus,
     Follower,
+    ListedDatabase,
     NodeStatus,
     NodeUnreachable,
     fetch_status,
@@ -29,6 +31,7 @@ from samyama.cluster.client import (
 __all__ = [
     "DatabaseStatus",
     "Follower",
+    "ListedDatabase",
     "NodeStatus",
     "NodeUnreachable",
     "fetch_status",

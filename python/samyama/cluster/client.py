@@ -9,6 +9,7 @@ from __future__ import annotations
 import base64
 import http.client
 from collections.abc import Iterable
+from urllib.parse import quote
 
 import msgspec
 
@@ -19,6 +20,7 @@ __all__ = [
     "DatabaseStatus",
     "Fingerprints",
     "Follower",
+    "ListedDatabase",
     "NodeStatus",
     "NodeUnreachable",
     "NotNow",
@@ -26,6 +28,7 @@ __all__ = [
     "fetch_fingerprints",
     "fetch_status",
     "fetch_text",
+    "rebuild_copy",
     "send_seed",
     "take_step",
     "transfer_leadership",
@@ -78,10 +81,33 @@ class DatabaseStatus(msgspec.Struct, frozen=True, kw_only=True):
     term: int
     leader: int | None
     last_log_index: int
+    committed_index: int = 0
+    #: Milliseconds since a majority last acknowledged the leader; None if the node does not lead.
+    quorum_acked_ms_ago: int | None = None
+    members: list[Follower] = []
+    #: The change of members that is going on, if any.
+    change: str | None = None
     applied_index: int
     nodes: int
     relationships: int
     fingerprint: str
+
+
+class ListedDatabase(msgspec.Struct, frozen=True, kw_only=True):
+    """A database of the cluster as one node knows it: where it should be, and what that node has of it."""
+
+    name: str
+    group: int
+    is_stopped: bool
+    #: The nodes that should vote, and those that should have a copy without a vote.
+    primaries: list[int]
+    secondaries: list[int]
+    #: ``starting``, ``online``, ``stopped`` or ``quarantined``; None if the node has no copy.
+    state: str | None
+    #: Why the copy is quarantined.
+    quarantined: str | None = None
+    #: Whether the copy is open and has not received anything yet.
+    is_empty: bool = False
 
 
 class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
@@ -109,10 +135,14 @@ class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
     shortage: str | None = None
     #: Why the node has failed and must be stopped.
     fatal: str | None = None
+    #: Why the node's copy of ``neo4j`` is quarantined.
+    quarantined: str | None = None
     draining: bool = False
     members: list[Follower] = []
-    #: The databases besides ``neo4j`` that are open on the node. All other fields are about ``neo4j``.
+    #: The databases besides ``neo4j`` that the node serves. The fields above are about ``neo4j``.
     databases: list[DatabaseStatus] = []
+    #: All databases of the cluster besides ``neo4j`` and composite ones, also those that the node does not have.
+    listed: list[ListedDatabase] = []
     #: ``member``, ``waiting`` (to be added) or ``removed``.
     standing: str = "member"
     #: The addresses at which the node is reached as a member.
@@ -124,6 +154,12 @@ class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
     #: The change of members that is going on, if any.
     change: str | None = None
     version: str = ""
+
+    @property
+    def home(self) -> DatabaseStatus:
+        """The node's copy of ``neo4j``, in the form that the other databases have."""
+        shared = set(DatabaseStatus.__struct_fields__) & set(self.__struct_fields__)
+        return DatabaseStatus(name="neo4j", group=0, **{key: getattr(self, key) for key in shared})
 
     @property
     def own_member(self) -> Follower | None:
@@ -228,12 +264,16 @@ def fetch_status(address: str, timeout_s: float = 2.0) -> NodeStatus:
         ) from None
 
 
-def fetch_fingerprints(address: str, timeout_s: float = 2.0) -> Fingerprints:
-    """Return the graph's fingerprints after the newest entries.
+def fetch_fingerprints(
+    address: str, database: str = "neo4j", timeout_s: float = 2.0
+) -> Fingerprints:
+    """Return the fingerprints of a database's graph after the newest entries.
 
-    Raises: NodeUnreachable: no answer, or an answer that is not a Samyama node's.
+    Raises: NodeUnreachable: no answer, or the node does not serve the database.
     """
-    code, body = _fetch_page(address, "/fingerprints", timeout_s)
+    code, body = _fetch_page(address, f"/fingerprints?database={database}", timeout_s)
+    if code == 404:
+        raise NodeUnreachable(f"{address}: {body.strip()}")
     try:
         return msgspec.json.decode(body, type=Fingerprints)
     except msgspec.DecodeError as error:
@@ -271,7 +311,18 @@ def take_step(address: str, step: str, body: dict[str, object], timeout_s: float
             repeated.
     """
     path = f"/members/{step}"
-    code, text = _request("POST", address, path, timeout_s, msgspec.json.encode(body))
+    _check_done(address, *_request("POST", address, path, timeout_s, msgspec.json.encode(body)))
+
+
+def rebuild_copy(address: str, database: str, timeout_s: float = 30.0) -> None:
+    """Ask a node to give up its quarantined copy of a database. It then gets a new one in the background.
+
+    Raises: Refused: it has no such copy. NodeUnreachable: the node does not answer.
+    """
+    _check_done(address, *_request("POST", address, f"/rebuild/{quote(database)}", timeout_s))
+
+
+def _check_done(address: str, code: int, text: str) -> None:
     if code == 200:
         return
     try:

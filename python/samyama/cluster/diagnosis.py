@@ -9,14 +9,10 @@ from typing import Literal
 import msgspec
 
 from samyama.cluster.client import Follower, NodeStatus
+from samyama.cluster.databases import HOME, SILENCE_MS_MAX, DatabaseSurvey, by_database, is_lagging
 from samyama.cluster.survey import Survey
 
 __all__ = ["Finding", "diagnose"]
-
-#: A follower that lags more than this is reported.
-LAG_ENTRIES_MAX = 1_000
-LAG_MS_MAX = 5_000
-QUORUM_SILENCE_MS_MAX = 1_000
 
 
 class Finding(msgspec.Struct, frozen=True, kw_only=True):
@@ -41,7 +37,7 @@ def diagnose(survey: Survey) -> list[Finding]:
         *_failures(survey),
         *_standings(survey),
         *_lags(survey),
-        *_graphs(survey),
+        *_databases(survey),
         *_versions(survey),
     ]
     order = ("critical", "warning", "note")
@@ -135,7 +131,7 @@ def _leadership(survey: Survey) -> Iterator[Finding]:
                 advice=f"check the network between the peer ports of {status.id} and {leader.id}",
             )
     silence_ms = leader.quorum_acked_ms_ago
-    if len(voters) > 1 and silence_ms is not None and silence_ms > QUORUM_SILENCE_MS_MAX:
+    if len(voters) > 1 and silence_ms is not None and silence_ms > SILENCE_MS_MAX:
         yield Finding(
             severity="critical",
             text=f"no majority has acknowledged leader {leader.id} for {silence_ms} ms: nothing is written",
@@ -201,7 +197,7 @@ def _lags(survey: Survey) -> Iterator[Finding]:
     answering = {status.id for status in survey.statuses}
     for member in leader.members:
         entries, ms = member.lag_entries or 0, member.lag_ms or 0
-        if member.id not in answering or (entries <= LAG_ENTRIES_MAX and ms <= LAG_MS_MAX):
+        if member.id not in answering or not is_lagging(member):
             continue
         yield Finding(
             severity="warning",
@@ -210,22 +206,94 @@ def _lags(survey: Survey) -> Iterator[Finding]:
         )
 
 
-def _graphs(survey: Survey) -> Iterator[Finding]:
-    at: dict[int, set[str]] = {}
-    for status in survey.statuses:
-        if status.fingerprint:
-            at.setdefault(status.applied_index, set()).add(status.fingerprint)
+def _databases(survey: Survey) -> Iterator[Finding]:
+    answering = {status.id for status in survey.statuses}
+    for database in by_database(survey):
+        yield from _contents(database)
+        # The leader and the members of the first database are those of the cluster, which are judged above.
+        if database.name != HOME and not database.is_stopped:
+            yield from _database_leadership(database, answering)
+            yield from _copies(database, answering)
+
+
+def _contents(database: DatabaseSurvey) -> Iterator[Finding]:
+    name = database.name
+    for node, why in database.quarantined.items():
+        way_out = f"rebuild {name} {node}" if name != HOME else f"replace {node} NEW"
+        yield Finding(
+            severity="critical",
+            text=f"the copy of {name} on node {node} is quarantined, because {why}",
+            advice=f"its files are kept: copy them, and report it; then `samyama cluster {way_out}`",
+        )
+    at: dict[int, dict[int, str]] = {}
+    for node, copy in database.copies.items():
+        if copy.fingerprint:
+            at.setdefault(copy.applied_index, {})[node] = copy.fingerprint
     for index, fingerprints in at.items():
-        if len(fingerprints) > 1:
-            different = ", ".join(
-                str(status.id) for status in survey.statuses if status.applied_index == index
-            )
+        if len(set(fingerprints.values())) > 1:
             yield Finding(
                 severity="critical",
-                text=f"nodes {different} have different graphs at log index {index}",
+                text=f"nodes {', '.join(map(str, fingerprints))} have different graphs of {name} at log index {index}",
                 advice="this must not happen: keep their data directories, and report it;"
                 " `samyama cluster verify` tells which differ",
             )
+
+
+def _database_leadership(database: DatabaseSurvey, answering: set[int]) -> Iterator[Finding]:
+    name, leader, voters = database.name, database.leader, database.voters
+    serving = [node for node in voters if node in database.copies]
+    leading = database.copies[leader] if leader is not None else None
+    if leading is None or (len(voters) > 1 and (leading.quorum_acked_ms_ago or 0) > SILENCE_MS_MAX):
+        down = [str(node) for node in voters if node not in answering]
+        yield Finding(
+            severity="critical",
+            text=f"database {name} has no leader with a majority: nothing is written to it;"
+            f" {len(serving)} of its {len(voters)} primaries serve it",
+            advice=f"start node {' and '.join(down)} again"
+            if down
+            else "an election is over within a second, and a large database takes a while to open; if this stays,"
+            " see the logs of its nodes",
+        )
+        return
+    for node, copy in database.copies.items():
+        if node != leader and copy.role == "leader":
+            yield Finding(
+                severity="critical" if copy.term >= leading.term else "warning",
+                text=f"database {name} has two leaders: node {node} in term {copy.term}, and node {leader}",
+                advice=f"node {node} is cut off from the others and acknowledges nothing: check its peer network",
+            )
+
+
+def _copies(database: DatabaseSurvey, answering: set[int]) -> Iterator[Finding]:
+    name, leader = database.name, database.leader
+    if leader is None:
+        return
+    members = {member.id: member for member in database.members}
+    wanted = [*database.primaries, *database.secondaries]
+    for node in sorted((members.keys() | wanted) & answering - database.quarantined.keys()):
+        copy, member = database.copies.get(node), members.get(node)
+        if copy is None or member is None:
+            what = "does not serve it yet"
+        elif copy.leader != leader and copy.role != "leader":
+            what = f"does not follow its leader, node {leader}"
+        elif is_lagging(member):
+            what = f"is {member.lag_entries or 0} entries and {(member.lag_ms or 0) / 1000:.1f} s behind"
+        else:
+            continue
+        yield Finding(
+            severity="warning",
+            text=f"database {name}: node {node} {what}",
+            advice="it catches up by itself; if this stays, see its log, and check its peer network",
+        )
+    if database.is_moving:
+        have, want = (
+            ", ".join(map(str, sorted(ids))) for ids in (database.voters, database.primaries)
+        )
+        yield Finding(
+            severity="warning",
+            text=f"database {name} is being moved: its primaries are {have}, and should be {want}",
+            advice="it goes on by itself while all these nodes run",
+        )
 
 
 def _versions(survey: Survey) -> Iterator[Finding]:

@@ -54,15 +54,15 @@ def compare(nodes: Sequence[Fingerprints]) -> tuple[int, dict[int, str]] | None:
     return index, {id: table[index] for id, table in tables.items()}
 
 
-def verify(addresses: Sequence[str], timeout_s: float = 10.0) -> Verdict:
-    """Ask all these nodes until their graphs can be compared, or the time is up."""
+def verify(addresses: Sequence[str], timeout_s: float = 10.0, database: str = "neo4j") -> Verdict:
+    """Ask all these nodes until their graphs of a database can be compared, or the time is up."""
     deadline = time.monotonic() + timeout_s
     while True:
         answers: list[Fingerprints] = []
         silent: dict[str, str] = {}
         for address in addresses:
             try:
-                answers.append(fetch_fingerprints(address))
+                answers.append(fetch_fingerprints(address, database))
             except NodeUnreachable as error:
                 silent[address] = str(error)
         found = compare(answers)

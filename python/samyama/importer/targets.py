@@ -118,8 +118,7 @@ class NewDatabase:
         deadline = time.monotonic() + self._timeout_s
         while True:
             copies = {address: self._copy(address) for address in self._members}
-            first = copies[self._receiver]
-            if first is not None and first.fingerprint != fingerprint and first.last_log_index == 0:
+            if copies[self._receiver] is None and self._has_lost_seed():
                 raise Unfinished(
                     f"{self._receiver} has lost the graph before it was on disk; its log may say why."
                     f" Run DROP DATABASE `{self._name}`, and import again"
@@ -138,6 +137,12 @@ class NewDatabase:
             if time.monotonic() > deadline:
                 raise TimeoutError(f"still waiting for {', '.join(missing)}")
             time.sleep(LOOK_EVERY_S)
+
+    def _has_lost_seed(self) -> bool:
+        with suppress(NodeUnreachable):
+            listed = fetch_status(self._receiver).listed
+            return any(one.name == self._name and one.is_empty for one in listed)
+        return False
 
     def _copy(self, address: str) -> DatabaseStatus | None:
         with suppress(NodeUnreachable):

@@ -10,7 +10,7 @@ from pathlib import Path
 from samyama.inspect.damage import Damage
 from samyama.inspect.entry import read_proposal
 from samyama.inspect.graph import Graph, Inconsistent
-from samyama.inspect.identity import Identity, read_identity, read_peers
+from samyama.inspect.identity import Identity, read_identity, read_peers, read_replicas
 from samyama.inspect.keys import KeyTable
 from samyama.inspect.log import Log, read_log
 from samyama.inspect.parts import Collector, Standing
@@ -113,6 +113,7 @@ def verify(directory: Path, progress: Progress | None = None) -> Verdict:
     try:
         verdict.identity = read_identity(verdict.directory)
         verdict.peers = read_peers(verdict.directory)
+        read_replicas(verdict.directory)
     except (Damage, FileNotFoundError) as problem:
         verdict.damages.append(_as_damage(problem, verdict.directory / "IDENTITY"))
     _verify_log(verdict, progress)

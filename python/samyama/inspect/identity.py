@@ -1,4 +1,4 @@
-"""Reads the files ``IDENTITY`` and ``PEERS``, which ``docs/format/identity.md`` describes."""
+"""Reads the files ``IDENTITY``, ``PEERS`` and ``REPLICAS``, which ``docs/format/identity.md`` describes."""
 
 from __future__ import annotations
 
@@ -10,9 +10,11 @@ from samyama.inspect.checksum import crc32c
 from samyama.inspect.cursor import Cursor
 from samyama.inspect.damage import Damage
 
-__all__ = ["Identity", "read_identity", "read_peers"]
+__all__ = ["Identity", "read_identity", "read_peers", "read_replicas"]
 
 IDENTITY_BYTES = 47
+_TOMBSTONE_BYTES = 40
+_PHASES = ("founder", "member", "removed", "quarantined")
 
 
 class Identity(msgspec.Struct, frozen=True):
@@ -71,3 +73,26 @@ def read_peers(directory: Path) -> dict[int, int]:
     if cursor.left % 16:
         raise cursor.damage("its pairs are not whole")
     return {cursor.u64(): cursor.u64() for _ in range(cursor.left // 16)}
+
+
+def read_replicas(directory: Path) -> dict[int, str]:
+    """Return the phase of the node's replica of each group: founder, member, removed or quarantined. Raises: Damage."""
+    file = directory / "REPLICAS"
+    if not file.exists():
+        return {}
+    cursor = _checked(file, b"SAMYREPL")
+    version = int.from_bytes(cursor.take(2), "little")
+    if version != 1:
+        raise Damage(file, 8, f"format version {version}; this program reads 1")
+    cursor.u32()
+    phases = {}
+    while cursor.left:
+        group, phase = cursor.u32(), cursor.u8()
+        if phase >= len(_PHASES):
+            raise cursor.damage(f"a replica is in the unknown phase {phase}")
+        phases[group] = _PHASES[phase]
+        if phases[group] == "quarantined":
+            cursor.take(cursor.u32())
+        if cursor.u8():
+            cursor.take(_TOMBSTONE_BYTES)
+    return phases

@@ -326,6 +326,20 @@ ALERTS = (
         ("Free space or enlarge the volume. The node goes on by itself; no restart is needed.",),
     ),
     Alert(
+        "SamyamaCopyQuarantined",
+        "critical",
+        5,
+        "samyama_database_is_quarantined == 1",
+        "A copy of a database on {{ $labels.instance }} is quarantined.",
+        "Its graph differs from that of a majority, or its files cannot be read. The node does not serve this database and"
+        " keeps its files. Its other databases go on. Without the label `database`, the copy is that of `neo4j`.",
+        ("`samyama cluster status` names the database and the reason.", _LOG),
+        (
+            "Copy the node's data directory, and report it: graphs must never differ.",
+            "`samyama cluster rebuild DATABASE NODE` gets a new copy ([quarantine](../databases.md#a-quarantined-copy)).",
+        ),
+    ),
+    Alert(
         "SamyamaCertificateExpires",
         "warning",
         60,

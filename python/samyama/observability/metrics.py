@@ -63,6 +63,12 @@ METRICS = (
         "0 or 1",
         "1 while a database that is not used costs no heartbeats.",
     ),
+    _gauge(
+        "Consensus",
+        "database_is_quarantined",
+        "0 or 1",
+        "1 while this node's copy of a database differs or is damaged, and is not served.",
+    ),
     _gauge("Consensus", "raft_last_log_index", "log index", "Last index in the log."),
     _gauge("Consensus", "raft_flushed_index", "log index", "Last index that is on this disk."),
     _gauge("Consensus", "raft_committed_index", "log index", "Last index known to be committed."),

@@ -110,8 +110,9 @@ def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
         patch.setattr("samyama.importer.targets.send_seed", send_and_restart)
         with pytest.raises(Unfinished, match="has lost the graph"):
             target.fill(seed, print)
-    copies = [one for node in three for one in node.status().databases if one.name == "lost"]
-    assert {(copy.role, copy.term) for copy in copies} == {("learner", 0)}
+    listed = [one for node in three for one in node.status().listed if one.name == "lost"]
+    assert {one.state for one in listed} <= {"starting", None}
+    assert all(one.name != "lost" for node in three for one in node.status().databases)
     ask(three.followers()[0], "system", "DROP DATABASE lost WAIT")
     target.fill(seed, print)
     assert ask(three.node(3), "lost", "MATCH (n:N) RETURN sum(n.n)") == [[3]]

@@ -256,6 +256,10 @@ CASES = [
         False,
         series("samyama_certificate_expires_seconds", always(2e7)),
     ),
+    AlertCase("SamyamaCopyQuarantined", True, series("samyama_database_is_quarantined", always(1))),
+    AlertCase(
+        "SamyamaCopyQuarantined", False, series("samyama_database_is_quarantined", always(0))
+    ),
     AlertCase("SamyamaLogFull", True, series("samyama_log_has_room", always(0))),
     AlertCase("SamyamaLogFull", False, series("samyama_log_has_room", always(1))),
     AlertCase("SamyamaDiskFillsUp", True, disk(free=lambda at: 40e9 - 4e6 * at)),

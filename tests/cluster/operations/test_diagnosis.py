@@ -122,7 +122,7 @@ def test_different_graphs_at_one_index_come_first() -> None:
         node(1), node(2, fingerprint="g"), node(3, applied_index=9, fingerprint="h", version="2")
     )
     assert said(found) == [
-        "critical: nodes 1, 2 have different graphs at log index 10",
+        "critical: nodes 1, 2 have different graphs of neo4j at log index 10",
         "note: the nodes run different versions: 1 on 2, 2 on 1",
     ]
     assert not is_well(diagnose(found))

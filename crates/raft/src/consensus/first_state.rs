@@ -29,6 +29,14 @@ pub(crate) async fn first_state<T: Runtime>(
 ) -> io::Result<Box<dyn StateMachine>> {
     let Some(store) = store.cloned() else { return Ok(machine) };
     let newest = store.newest()?;
+    let covered = newest.as_ref().and_then(|(_, head)| head.last).map(|id| id.index);
+    if let Some(purged) =
+        log.ends().0.filter(|purged| group != GroupId::FIRST && covered < Some(purged.index))
+    {
+        let why =
+            format!("its log begins after entry {}, and no snapshot has the entries before", purged.index);
+        return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+    }
     if machine.is_seeded() {
         if newest.is_some() || log.ends() != (None, None) {
             return Err(io::Error::other("a seed cannot replace a database that has begun"));

@@ -62,22 +62,29 @@ pub(crate) struct Peer<T> {
 /// The answer to entries may take this many heartbeat intervals.
 const APPEND_HEARTBEATS: u32 = 4;
 
+impl<T: Runtime> Network<T> {
+    fn peer(&self, to: MemberId, record: &MemberRecord, channel: Channel) -> Peer<T> {
+        // All groups share the connections, and the first group has the present addresses of all nodes.
+        if self.group == GroupId::FIRST {
+            self.transport.meet(to, &record.address);
+        }
+        Peer { network: self.clone(), to, channel }
+    }
+}
+
 impl<T: Runtime> RaftNetworkFactory<Cfg<T>> for Network<T> {
     type Network = Peer<T>;
 
     async fn new_client(&mut self, to: MemberId, peer: &MemberRecord) -> Peer<T> {
-        self.transport.meet(to, &peer.address);
-        Peer { network: self.clone(), to, channel: Channel::Append }
+        self.peer(to, peer, Channel::Append)
     }
 
     async fn new_heartbeat_client(&mut self, to: MemberId, peer: &MemberRecord) -> Peer<T> {
-        self.transport.meet(to, &peer.address);
-        Peer { network: self.clone(), to, channel: Channel::Heartbeat }
+        self.peer(to, peer, Channel::Heartbeat)
     }
 
     async fn new_snapshot_client(&mut self, to: MemberId, peer: &MemberRecord) -> Peer<T> {
-        self.transport.meet(to, &peer.address);
-        Peer { network: self.clone(), to, channel: Channel::Snapshot }
+        self.peer(to, peer, Channel::Snapshot)
     }
 }
 

@@ -111,9 +111,11 @@ impl<T: Runtime> Server<T> {
             // `Member::answerer` has handled it, because only the task for membership changes may do this.
             Request::Moved { .. } => Err("an address is not recorded here".into()),
             // `Member::answerer` has handled these, because they need what the node knows for all its groups.
-            Request::Beat { .. } | Request::Led | Request::Lateness | Request::Silence { .. } => {
-                Err("only one group is asked here".into())
-            }
+            Request::Beat { .. }
+            | Request::Report
+            | Request::Silence { .. }
+            | Request::Members { .. }
+            | Request::Fingerprint { .. } => Err("only one group is asked here".into()),
             Request::ReadIndex => {
                 let linearizer = self
                     .raft

@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 use super::IdleMember;
 use crate::inner::Inner;
 use crate::lateness::Lateness;
-use crate::messages::{Answer, GroupMembers, LedGroup, Request};
+use crate::messages::{Answer, LedGroup, Request};
 use crate::network::Channel;
 use crate::runtime::Runtime;
 use crate::silence::Silence;
@@ -104,16 +104,6 @@ impl Beats {
     /// Returns the members of all groups on this node.
     pub(crate) fn members(&self) -> Vec<Arc<dyn IdleMember>> {
         self.state.lock().members.values().filter_map(Weak::upgrade).collect()
-    }
-
-    /// Returns the groups besides the first one that this node leads.
-    pub(crate) fn led_groups(&self) -> Vec<GroupMembers> {
-        let members = self.state.lock().members.clone();
-        let others = members.into_iter().filter(|(group, _)| *group != GroupId::FIRST);
-        let led = |(group, member): (GroupId, Weak<dyn IdleMember>)| {
-            Some(GroupMembers { group, members: member.upgrade()?.led_members()? })
-        };
-        others.filter_map(led).collect()
     }
 
     /// Forgets the member of a group. Its followers are told that this node no longer leads it.

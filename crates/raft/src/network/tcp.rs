@@ -231,7 +231,10 @@ impl Transport for TcpTransport {
 
     fn keep(&self, group: GroupId, members: &BTreeMap<MemberId, NodeAddress>) {
         for (id, address) in members {
-            self.meet(*id, address);
+            // The log of another group may have older addresses, for example because its database was stopped.
+            if group == GroupId::FIRST || !self.peers.lock().contains_key(id) {
+                self.meet(*id, address);
+            }
         }
         let mut all = self.members.lock();
         all.insert(group, members.keys().copied().collect());

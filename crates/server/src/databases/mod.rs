@@ -1,32 +1,38 @@
 //! The databases of this node. The list of the cluster's databases is in the log of the home database, and every
-//! node follows it: [`keeper`] opens, closes and deletes databases, and [`members`] keeps each of them on the
-//! members where it belongs, and lets the right one lead.
+//! node follows it. [`samyama_raft::replicas`] opens, moves and deletes the replicas, and [`host`] lets clients use them.
+//! [`keeper`] opens the databases that have no log.
 
+mod host;
 mod keeper;
-mod members;
+pub mod placement;
 pub mod seeds;
 pub mod shown;
+pub mod waiting;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use samyama_graph::DatabaseRecord;
+use samyama_graph::{DatabaseRecord, Placement};
+use samyama_raft::replicas::{ReplicaState, Replicas};
+use samyama_raft::{GroupId, Tokio};
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 
 use crate::database::Database;
 
-pub use self::keeper::{Keeper, Parts};
-pub use self::members::expected;
+pub use self::host::Host;
+pub use self::keeper::{Parts, follow_list};
 
 /// The database that a name stands for.
 pub enum Named {
     Open(Arc<Database>),
     /// The database is in the list, and this node has not opened it yet.
-    Opening,
-    /// Other members keep the database. [`expected`] tells which.
+    Opening(Arc<DatabaseRecord>),
+    /// Other members keep the database. [`placement::located`] tells which.
     Elsewhere(Arc<DatabaseRecord>),
+    /// The copy on this node must not be used, for this reason.
+    Quarantined(Arc<DatabaseRecord>, Arc<str>),
     Stopped,
     Missing,
 }
@@ -63,7 +69,7 @@ impl OpenDatabases {
     }
 
     /// Returns the database that a name or alias stands for, in upper or lower case.
-    pub fn find(&self, name: &str, node: u64) -> Named {
+    pub fn find(&self, name: &str, replicas: Option<&Replicas<Tokio>>) -> Named {
         if name.eq_ignore_ascii_case(&self.home.name) || is_system(name) {
             return Named::Open(Arc::clone(&self.home));
         }
@@ -78,11 +84,22 @@ impl OpenDatabases {
             match self.open.load().get(name) {
                 _ if record.is_stopped => Named::Stopped,
                 Some(database) if database.is(record) => Named::Open(Arc::clone(database)),
-                _ if record.is_composite => Named::Opening,
-                _ if keeper::belongs_here(record, &self.home, node) => Named::Opening,
-                _ => Named::Elsewhere(Arc::clone(record)),
+                _ if record.is_composite => Named::Opening(Arc::clone(record)),
+                _ => self.not_served(record, replicas.and_then(|all| all.state(GroupId(record.group)))),
             }
         })
+    }
+
+    fn not_served(&self, record: &Arc<DatabaseRecord>, state: Option<ReplicaState>) -> Named {
+        let cluster = self.home.raft.status();
+        let Placement { primaries, secondaries } = placement::wanted(record, &cluster);
+        match state {
+            Some(ReplicaState::Quarantined(why)) => Named::Quarantined(Arc::clone(record), why),
+            _ if primaries.contains(&cluster.id) || secondaries.contains(&cluster.id) => {
+                Named::Opening(Arc::clone(record))
+            }
+            _ => Named::Elsewhere(Arc::clone(record)),
+        }
     }
 
     /// Resolves when a database is opened or closed after this call.
@@ -90,12 +107,19 @@ impl OpenDatabases {
         self.changed.notified()
     }
 
+    /// Adds a database, unless it was replaced under its name in the meantime.
     pub fn add(&self, database: &Arc<Database>) {
-        self.update(|open| drop(open.insert(Arc::clone(&database.name), Arc::clone(database))));
+        self.update(|open| {
+            let published = self.home.published();
+            if published.view.databases().get(&database.name).is_some_and(|record| database.is(record)) {
+                open.insert(Arc::clone(&database.name), Arc::clone(database));
+            }
+        });
     }
 
-    pub fn remove(&self, database: &Database) {
-        self.update(|open| drop(open.remove(&database.name)));
+    /// Removes a database, and not a later one with its name.
+    pub fn remove(&self, database: &Arc<Database>) {
+        self.update(|open| open.retain(|_, other| !Arc::ptr_eq(other, database)));
     }
 
     fn update(&self, change: impl Fn(&mut BTreeMap<Arc<str>, Arc<Database>>)) {

@@ -41,6 +41,10 @@ impl Seeds {
         id
     }
 
+    pub fn contains(&self, id: &str) -> bool {
+        self.0.lock().contains_key(id)
+    }
+
     pub fn take(&self, id: &str) -> Option<View> {
         self.0.lock().remove(id)
     }

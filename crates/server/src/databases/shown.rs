@@ -4,10 +4,11 @@
 use std::sync::Arc;
 
 use samyama_graph::{DatabaseRecord, Value};
+use samyama_raft::replicas::{ReplicaState, Reports};
 use samyama_raft::{GroupId, MemberStatus, RaftStatus};
+use tokio::task::block_in_place;
 
-use super::members::expected;
-use super::{Named, SYSTEM};
+use super::{Named, SYSTEM, placement};
 use crate::database::Database;
 use crate::procedures::Row;
 use crate::process::Process;
@@ -41,48 +42,80 @@ fn copies(status: RaftStatus) -> Vec<Copy> {
     status.members.into_iter().map(copy).collect()
 }
 
-/// Returns a row for each database that the user may use, on each of its members. Everybody may see `system`.
+/// Returns what the nodes say about their replicas now, or None if there are no replicas.
+fn fresh_reports(process: &Process) -> Option<Arc<Reports>> {
+    let asking = process.replicas()?.ask_for_reports();
+    // A procedure cannot wait as a task. Its thread hands its other tasks over while it waits, for a second at most.
+    let runtime = tokio::runtime::Handle::try_current().ok();
+    Some(runtime.map_or_else(|| process.reports(), |runtime| block_in_place(|| runtime.block_on(asking))))
+}
+
+/// Returns the status of the copy on one node, and a message that explains it.
+fn status_of(reports: &Reports, node: u64, group: GroupId, is_stopped: bool) -> (&'static str, Arc<str>) {
+    let (status, message) = match reports.state(node, group) {
+        None if !reports.0.contains_key(&node) => ("unknown", "the node does not answer"),
+        Some(ReplicaState::Quarantined(why)) => return ("quarantined", Arc::clone(why)),
+        Some(ReplicaState::Online | ReplicaState::Starting) if is_stopped => ("stopping", ""),
+        _ if is_stopped => ("offline", ""),
+        Some(ReplicaState::Online) if reports.leader(group).is_none() => {
+            ("online", "the database has no leader")
+        }
+        Some(ReplicaState::Online) => ("online", ""),
+        Some(ReplicaState::Starting | ReplicaState::Stopped) => {
+            ("starting", "the node is opening or receiving it")
+        }
+        None => ("starting", "the node has no copy yet"),
+    };
+    (status, message.into())
+}
+
+/// Returns a row for each database that the user may use, on each of its members. Everybody may see
+/// `system`.
 pub fn databases(process: &Process, asker: &Asker) -> Vec<Row> {
     let home = process.home();
     let view = home.published().view.clone();
-    let list = view.databases();
+    let (list, cluster, reports) = (view.databases(), home.raft.status(), fresh_reports(process));
     let mut rows = Vec::new();
+    let mut show = |shown: Shown<'_>, uuid: &Arc<str>, group: GroupId, copies: Vec<Copy>| {
+        let is_stopped = shown.record.is_some_and(|record| record.is_stopped);
+        let in_memory = || (if is_stopped { "offline" } else { "online" }, "".into());
+        if copies.is_empty() {
+            rows.push(shown.row(uuid, None, in_memory()));
+        }
+        for copy in &copies {
+            let status = reports.as_ref().map(|reports| status_of(reports, copy.server, group, is_stopped));
+            rows.push(shown.row(uuid, Some(copy), status.unwrap_or_else(in_memory)));
+        }
+    };
     for (name, kind) in [(&*home.name, "standard"), (SYSTEM, "system")] {
         if kind == "standard" && !asker.may_access(&home.name, &view, &home.name) {
             continue;
         }
         let aliases = list.aliases().filter(|(_, target)| ***target == *name).map(|(alias, _)| alias);
-        let shown =
-            Shown { name, kind, status: "online", message: "", record: None, aliases: names(aliases) };
-        rows.extend(copies(home.raft.status()).iter().map(|copy| shown.row(&home.uuid, Some(copy))));
+        let shown = Shown { name, kind, record: None, aliases: names(aliases) };
+        show(shown, &home.uuid, GroupId::FIRST, copies(cluster.clone()));
     }
     for (name, record) in list.iter().filter(|(name, _)| asker.may_access(&home.name, &view, name)) {
         let inside = format!("{name}.");
         let aliases = list.aliases().filter(|(_, target)| *target == name).map(|(alias, _)| alias);
         let constituents = list.aliases().map(|(alias, _)| alias).filter(|alias| alias.starts_with(&inside));
-        let named = process.database(name);
-        let (status, message) = match &named {
-            Named::Open(_) | Named::Elsewhere(_) => ("online", ""),
-            Named::Stopped => ("offline", ""),
-            Named::Opening | Named::Missing => ("starting", "this node is opening it"),
-        };
         let shown = Shown {
             name,
             kind: if record.is_composite { "composite" } else { "standard" },
-            status,
-            message,
             record: Some(record),
             aliases: if record.is_composite { names(constituents) } else { names(aliases) },
         };
-        let copies = match &named {
+        let located =
+            || placement::located(record, &cluster, reports.as_deref().unwrap_or(&Reports::default()));
+        let copies = match process.database(name) {
             _ if record.is_composite => Vec::new(),
-            Named::Open(database) => copies(database.raft.status()),
-            _ => copies(expected(record, &home.raft.status())),
+            // Only the leader knows how far the others lag behind.
+            Named::Open(database) if database.raft.leader_now() == Some(cluster.id) => {
+                copies(database.raft.status())
+            }
+            _ => copies(located()),
         };
-        if copies.is_empty() {
-            rows.push(shown.row(&record.uuid, None));
-        }
-        rows.extend(copies.iter().map(|copy| shown.row(&record.uuid, Some(copy))));
+        show(shown, &record.uuid, GroupId(record.group), copies);
     }
     rows
 }
@@ -95,15 +128,13 @@ fn names<'a>(names: impl Iterator<Item = &'a Arc<str>>) -> Value {
 struct Shown<'a> {
     name: &'a str,
     kind: &'static str,
-    status: &'static str,
-    message: &'static str,
     record: Option<&'a DatabaseRecord>,
     /// The aliases for the database, or those in a composite database.
     aliases: Value,
 }
 
 impl Shown<'_> {
-    fn row(&self, uuid: &Arc<str>, copy: Option<&Copy>) -> Row {
+    fn row(&self, uuid: &Arc<str>, copy: Option<&Copy>, (status, message): (&str, Arc<str>)) -> Row {
         let record = self.record;
         let is = |flag: fn(&DatabaseRecord) -> bool| record.is_some_and(flag);
         let topology = record.and_then(|record| record.topology);
@@ -118,8 +149,8 @@ impl Shown<'_> {
             ("role", role.map_or(Value::Null, text)),
             ("writer", copy.is_some_and(|copy| copy.is_writer).into()),
             ("requestedStatus", text(if is(|record| record.is_stopped) { "offline" } else { "online" })),
-            ("currentStatus", text(self.status)),
-            ("statusMessage", text(self.message)),
+            ("currentStatus", text(status)),
+            ("statusMessage", Value::String(message)),
             ("databaseId", Value::String(Arc::clone(uuid))),
             ("primaries", count(topology.map(|topology| u64::from(topology.primaries)))),
             ("secondaries", count(topology.map(|topology| u64::from(topology.secondaries)))),

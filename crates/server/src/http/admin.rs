@@ -1,5 +1,6 @@
 //! What operators may do over HTTP: `POST /leadership/transfer` and `POST /leadership/transfer/ID`, and
-//! `POST /members/add`, `/members/promote` and `/members/remove` (`members.rs`), and `POST /seed` (`seed.rs`).
+//! `POST /members/add`, `/members/promote` and `/members/remove` (`members.rs`), `POST /seed` (`seed.rs`),
+//! and `POST /rebuild/DATABASE`.
 //!
 //! `access.rs` has checked who asks. In addition, a request needs the header `X-Samyama-Request`. A page of another
 //! origin may only send that header if the node allows it when the browser asks, and the node never does.
@@ -8,7 +9,7 @@ use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::{Request, Response, StatusCode};
-use samyama_raft::{ReadError, failpoints};
+use samyama_raft::{GroupId, ReadError, failpoints};
 use serde_json::json;
 
 use super::{Pages, json, members, refused, seed, text};
@@ -16,6 +17,7 @@ use crate::limits::TRANSFER_TIMEOUT;
 
 /// The header that says that the request was made on purpose.
 const PURPOSE: &str = "x-samyama-request";
+const REBUILD: &str = "/rebuild/";
 const TRANSFER: &str = "/leadership/transfer";
 /// This path is served only in a process that was started with failpoints (`samyama_raft::failpoints`).
 const FAILPOINTS: &str = "/failpoints/";
@@ -32,6 +34,9 @@ pub async fn answer(pages: &Pages, request: Request<Incoming>) -> Response<Full<
         let step = step.to_owned();
         return members::answer(pages, &step, request.into_body()).await;
     }
+    if let Some(name) = request.uri().path().strip_prefix(REBUILD) {
+        return rebuild(pages, name);
+    }
     if let Some(name) = request.uri().path().strip_prefix(FAILPOINTS)
         && failpoints::arm(name)
     {
@@ -46,10 +51,27 @@ pub async fn answer(pages: &Pages, request: Request<Incoming>) -> Response<Full<
         None => text(
             StatusCode::NOT_FOUND,
             format!(
-                "POST is answered at /seed, {TRANSFER}, {TRANSFER}/ID and {}add, promote, remove only\n",
+                "POST is answered at /seed, {REBUILD}DATABASE, {TRANSFER}, {TRANSFER}/ID and {}add, promote, remove only\n",
                 members::PATH
             ),
         ),
+    }
+}
+
+/// Gives up this node's quarantined copy of a database. The node then gets a new one, in the background.
+fn rebuild(pages: &Pages, name: &str) -> Response<Full<Bytes>> {
+    let home = pages.process.home();
+    let listed = home.published().view.databases().get(name).filter(|record| !record.is_composite).cloned();
+    let group = match listed {
+        _ if name == &*home.name => GroupId::FIRST,
+        Some(record) if !record.is_stopped => GroupId(record.group),
+        Some(_) => return refused(StatusCode::BAD_REQUEST, "it is stopped: START DATABASE first", None),
+        None => return refused(StatusCode::BAD_REQUEST, "there is no such database", None),
+    };
+    match pages.process.replicas().map(|replicas| replicas.rebuild(group)) {
+        Some(Ok(())) => json(json!({ "done": true }).to_string()),
+        Some(Err(error)) => refused(StatusCode::BAD_REQUEST, &error.to_string(), None),
+        None => refused(StatusCode::BAD_REQUEST, "this node keeps nothing on disk", None),
     }
 }
 

@@ -11,19 +11,16 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::{Response, StatusCode};
-use samyama_raft::{Change, ChangeError, GroupId, NodeAddress};
+use samyama_raft::{Change, ChangeError, NodeAddress};
 use serde::Deserialize;
 use serde_json::json;
 
 use super::{Pages, json, refused, text};
-use crate::process::Process;
 
 pub const PATH: &str = "/members/";
 /// A longer body is certainly not one of these requests.
 const BODY_BYTES_MAX: usize = 16 << 10;
 const BODY_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a node may take to say which databases it leads.
-const DATABASES_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -72,7 +69,11 @@ pub async fn answer(pages: &Pages, step: &str, body: Incoming) -> Response<Full<
         }
     };
     let raft = &pages.process.home().raft;
-    let error = match take(pages, change).await {
+    let taking = match pages.process.replicas() {
+        Some(replicas) => replicas.change_cluster(change),
+        None => raft.change_members(change),
+    };
+    let error = match taking.await {
         Ok(()) => return json(json!({ "done": true }).to_string()),
         Err(error) => error,
     };
@@ -92,56 +93,6 @@ pub async fn answer(pages: &Pages, step: &str, body: Incoming) -> Response<Full<
         }
         ChangeError::Unknown(_) => refused(StatusCode::GATEWAY_TIMEOUT, &why, None),
     }
-}
-
-/// Takes a step. A node that leaves gives its databases to others first, because they may have no majority without it.
-async fn take(pages: &Pages, change: Change) -> Result<(), ChangeError> {
-    let (process, home) = (&pages.process, pages.process.home());
-    let leaving = match &change {
-        Change::Remove { id } => Some(*id),
-        Change::Promote { instead_of, .. } => *instead_of,
-        _ => None,
-    };
-    let has_others = home.published().view.databases().iter().any(|(_, record)| !record.is_composite);
-    let Some(leaving) = leaving.filter(|_| has_others) else { return home.raft.change_members(change).await };
-    if let Change::Promote { id, .. } = change {
-        home.raft.change_members(Change::Promote { id, instead_of: None }).await?;
-        if !home.raft.status().members.iter().any(|member| member.id == leaving) {
-            return Ok(());
-        }
-    }
-    // Databases have their voters among those of the cluster, so they leave this node from now on.
-    home.raft.change_members(Change::Demote { id: leaving }).await?;
-    check_databases(process, leaving).await?;
-    home.raft.change_members(Change::Remove { id: leaving }).await
-}
-
-/// Checks that every database has left a node, so that the node may go.
-async fn check_databases(process: &Process, leaving: u64) -> Result<(), ChangeError> {
-    let (view, status) = (process.home().published().view.clone(), process.home().raft.status());
-    let nodes = status.members.iter().map(|member| member.id);
-    let led = process.led_databases(nodes, DATABASES_TIMEOUT).await;
-    let mut staying = Vec::new();
-    for (name, record) in view.databases().iter().filter(|(_, record)| !record.is_composite) {
-        if record.is_stopped {
-            return Err(ChangeError::Refused(format!(
-                "the database {name} is stopped, and only a running one can leave a node: START DATABASE {name} first, or \
-                 drop it"
-            )));
-        }
-        let members = led.get(&GroupId(record.group));
-        if members.is_none_or(|members| members.contains(&(leaving, true))) {
-            staying.push(&**name);
-        }
-    }
-    if staying.is_empty() {
-        return Ok(());
-    }
-    Err(ChangeError::NotNow(format!(
-        "these databases have not left node {leaving} yet: {}. Keep it running until this is done. A database that only a \
-         lost node had can be dropped",
-        staying.join(", ")
-    )))
 }
 
 fn read(step: &str, body: &[u8]) -> Option<Result<Change, String>> {

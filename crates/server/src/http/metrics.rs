@@ -148,6 +148,7 @@ pub fn page(pages: &Pages) -> String {
     });
     let mut page = Page { text: String::with_capacity(8 * 1024), databases: databases.collect() };
     raft(&mut page, pages);
+    quarantine(&mut page, pages);
     lane(&mut page);
     graph_and_queries(&mut page, pages);
     clients(&mut page, pages);
@@ -229,6 +230,25 @@ fn raft(page: &mut Page<'_>, pages: &Pages) {
     page.each_gauge("log_has_room", "0 while the disk is full and writes are refused.", |of| {
         u64::from(of.status.shortage.is_none())
     });
+}
+
+/// Writes a value for every database of the list, because a quarantined one is not open and has no other metrics.
+fn quarantine(page: &mut Page<'_>, pages: &Pages) {
+    let (process, name) = (&pages.process, "database_is_quarantined");
+    page.family(
+        name,
+        "gauge",
+        "1 while this node's copy of a database differs or is damaged, and is not served.",
+    );
+    let value = |group| u64::from(process.quarantined(group).is_some());
+    page.plain(name, Some(value(GroupId::FIRST)));
+    let published = process.home().published();
+    let listed = published.view.databases().iter().filter(|(_, record)| !record.is_composite);
+    page.labelled(
+        name,
+        "database",
+        listed.map(|(name, record)| (name.to_string(), value(GroupId(record.group)))),
+    );
 }
 
 /// Returns a value for each follower of which the leader knows one.

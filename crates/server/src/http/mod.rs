@@ -196,15 +196,23 @@ async fn answer(pages: &Pages, request: &Request<Incoming>) -> Response<Full<Byt
     if request.method() != Method::GET && request.method() != Method::HEAD {
         return text(StatusCode::METHOD_NOT_ALLOWED, "GET, HEAD and POST are answered here\n".into());
     }
+    // The names of databases have no characters that a URL would have to escape.
+    let database = request
+        .uri()
+        .query()
+        .and_then(|query| query.split('&').find_map(|one| one.strip_prefix("database=")));
     match request.uri().path() {
         "/metrics" => metrics_text(metrics::page(pages)),
         "/health/live" => text(StatusCode::OK, "live\n".into()),
-        "/health/ready" => match status::not_ready(pages).await {
+        "/health/ready" => match status::not_ready(pages, database).await {
             None => text(StatusCode::OK, "ready\n".into()),
             Some(why) => text(StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {why}\n")),
         },
         "/status" => json(status::page(pages)),
-        "/fingerprints" => json(status::fingerprints(pages)),
+        "/fingerprints" => match status::fingerprints(pages, database) {
+            Some(page) => json(page),
+            None => text(StatusCode::NOT_FOUND, "this node does not serve that database\n".into()),
+        },
         path if path.starts_with("/log/") => match status::journey(pages, &path["/log/".len()..]) {
             Some(page) => json(page),
             None => text(

@@ -2,13 +2,18 @@
 
 use std::sync::Arc;
 
-use samyama_raft::{GroupId, RaftStatus, Standing};
+use futures_util::future::join_all;
+use samyama_graph::DatabaseRecord;
+use samyama_raft::replicas::ReplicaState;
+use samyama_raft::{GroupId, MemberStatus, RaftStatus, Standing};
 use serde_json::{Value, json};
 
 use super::Pages;
 use crate::consensus::role_name;
 use crate::database::Database;
+use crate::databases::{Named, placement};
 use crate::limits::READY_TIMEOUT;
+use crate::process::Process;
 
 /// Returns what the node says about itself, as one JSON object. `python/samyama/cluster/client.py` reads it.
 pub fn page(pages: &Pages) -> String {
@@ -16,24 +21,6 @@ pub fn page(pages: &Pages) -> String {
     let status = database.raft.status();
     let published = database.published();
     let view = &published.view;
-    let members: Vec<Value> = status
-        .members
-        .iter()
-        .map(|member| {
-            json!({
-                "id": member.id,
-                "bolt": member.address.bolt,
-                "peer": member.address.peer,
-                "http": member.address.http,
-                "voter": member.voter,
-                "matched": member.matched,
-                "lag_entries": member.lag_entries,
-                "lag_ms": member.lag_ms,
-                "answered_ms_ago": member.answered_ms_ago,
-                "snapshot_bytes": member.snapshot_bytes,
-            })
-        })
-        .collect();
     let page = json!({
         "id": status.id,
         "cluster_id": status.cluster_id,
@@ -54,10 +41,12 @@ pub fn page(pages: &Pages) -> String {
         "quorum_acked_ms_ago": status.quorum_acked_ms_ago,
         // Why this node accepts no writes at present. It still serves reads.
         "shortage": status.shortage,
-        "fatal": progress.failure().map(|why| why.to_string()).or(status.fatal),
+        "fatal": progress.failure().map(|why| why.to_string()).or_else(|| status.fatal.clone()),
         "draining": progress.is_draining(),
-        "members": members,
+        "quarantined": pages.process.quarantined(GroupId::FIRST).as_deref(),
+        "members": members(&status),
         "databases": databases(pages),
+        "listed": listed(pages, &status),
         "standing": standing_name(&status.standing),
         "bolt": status.address.bolt,
         "peer": status.address.peer,
@@ -69,7 +58,51 @@ pub fn page(pages: &Pages) -> String {
     page.to_string()
 }
 
-/// Describes the databases besides the home database that are open on this node.
+fn members(status: &RaftStatus) -> Vec<Value> {
+    let describe = |member: &MemberStatus| {
+        json!({
+            "id": member.id,
+            "bolt": member.address.bolt,
+            "peer": member.address.peer,
+            "http": member.address.http,
+            "voter": member.voter,
+            "matched": member.matched,
+            "lag_entries": member.lag_entries,
+            "lag_ms": member.lag_ms,
+            "answered_ms_ago": member.answered_ms_ago,
+            "snapshot_bytes": member.snapshot_bytes,
+        })
+    };
+    status.members.iter().map(describe).collect()
+}
+
+/// Describes every database of the list that has a log: where it should be, and what this node has of it.
+fn listed(pages: &Pages, cluster: &RaftStatus) -> Vec<Value> {
+    let Some(replicas) = pages.process.replicas() else { return Vec::new() };
+    let (published, open) = (pages.process.home().published(), replicas.members());
+    let describe = |(name, record): (&Arc<str>, &Arc<DatabaseRecord>)| {
+        let (group, wanted) = (GroupId(record.group), placement::wanted(record, cluster));
+        let state = replicas.state(group).map(|state| match state {
+            ReplicaState::Starting => "starting",
+            ReplicaState::Online => "online",
+            ReplicaState::Stopped => "stopped",
+            ReplicaState::Quarantined(_) => "quarantined",
+        });
+        json!({
+            "name": &**name,
+            "group": group.0,
+            "is_stopped": record.is_stopped,
+            "primaries": wanted.primaries,
+            "secondaries": wanted.secondaries,
+            "state": state,
+            "quarantined": replicas.quarantined(group).as_deref(),
+            "is_empty": open.iter().any(|member| member.group() == group && member.log().ends().1.is_none()),
+        })
+    };
+    published.view.databases().iter().filter(|(_, record)| !record.is_composite).map(describe).collect()
+}
+
+/// Describes the databases besides the home database that this node serves.
 fn databases(pages: &Pages) -> Vec<Value> {
     let others = pages
         .process
@@ -85,6 +118,10 @@ fn databases(pages: &Pages) -> Vec<Value> {
             "term": status.term,
             "leader": status.leader,
             "last_log_index": status.last_log_index,
+            "committed_index": status.committed_index,
+            "quorum_acked_ms_ago": status.quorum_acked_ms_ago,
+            "members": members(&status),
+            "change": status.change,
             "applied_index": published.index,
             "nodes": published.view.node_count(),
             "relationships": published.view.relationship_count(),
@@ -94,17 +131,14 @@ fn databases(pages: &Pages) -> Vec<Value> {
     others.map(describe).collect()
 }
 
-/// Returns the page `/fingerprints`: the graph's fingerprint after each of the newest entries, oldest first.
-pub fn fingerprints(pages: &Pages) -> String {
-    let entries: Vec<Value> = pages
-        .process
-        .home()
-        .shared
-        .fingerprints()
-        .into_iter()
-        .map(|(index, fingerprint)| json!([index, format!("{fingerprint:032x}")]))
-        .collect();
-    json!({ "id": pages.process.settings.node, "entries": entries }).to_string()
+/// Returns the page `/fingerprints`: the fingerprint of a database's graph after each of the newest entries, oldest first.
+/// Returns None if this node does not serve the database.
+pub fn fingerprints(pages: &Pages, name: Option<&str>) -> Option<String> {
+    let process = &pages.process;
+    let Named::Open(database) = process.database(name.unwrap_or(&process.home().name)) else { return None };
+    let entry = |(index, fingerprint): (u64, u128)| json!([index, format!("{fingerprint:032x}")]);
+    let entries: Vec<Value> = database.shared.fingerprints().into_iter().map(entry).collect();
+    Some(json!({ "id": process.settings.node, "entries": entries }).to_string())
 }
 
 /// Returns the page `/log/INDEX`: when the entry was flushed, replicated, committed and applied, in
@@ -132,34 +166,60 @@ fn standing_name(standing: &Standing) -> &'static str {
     }
 }
 
-/// Returns why the node should not get any clients, or None if it is ready.
-pub async fn not_ready(pages: &Pages) -> Option<String> {
-    let (database, progress) = (pages.process.home(), &pages.process.progress);
-    let status = database.raft.status();
+/// Returns why the node should not get any clients, or None if it is ready. That is judged by every running database that
+/// the node has or should have, or by the one that is named.
+pub async fn not_ready(pages: &Pages, only: Option<&str>) -> Option<String> {
+    let (process, progress) = (&pages.process, &pages.process.progress);
     let failure = progress.failure().map(|why| format!("the node has failed: {why}"));
-    let reason = failure
-        .or_else(|| pages.process.no_member())
-        .or_else(|| reason(&status, progress.is_draining(), database.published().index));
-    if reason.is_some() {
-        return reason;
+    let stopping = || progress.is_draining().then(|| "the node is stopping".to_owned());
+    if let Some(reason) = failure.or_else(|| process.no_member()).or_else(stopping) {
+        return Some(reason);
     }
-    // A node that is cut off from the others may still believe that it knows the leader, or that it leads.
-    let reading = database.read_point_within(READY_TIMEOUT).await;
-    reading.err().map(|error| format!("linearizable reads are not possible: {error}"))
+    if let Some(name) = only {
+        return match process.database(name) {
+            Named::Missing => Some("there is no such database".into()),
+            Named::Stopped => Some("the database is stopped".into()),
+            Named::Elsewhere(_) => Some("other nodes keep the database".into()),
+            named => unusable(process, named).await,
+        };
+    }
+    // After this, the list of databases is up to date.
+    if let Some(reason) = unusable(process, Named::Open(Arc::clone(process.home()))).await {
+        return Some(reason);
+    }
+    let published = process.home().published();
+    let judge = async |name: &Arc<str>| {
+        Some(format!("database {name}: {}", unusable(process, process.database(name)).await?))
+    };
+    let reasons = join_all(published.view.databases().iter().map(|(name, _)| judge(name))).await;
+    let mut reasons = reasons.into_iter().flatten();
+    let (first, others) = (reasons.next()?, reasons.count());
+    Some(if others == 0 { first } else { format!("{first}; and {others} more") })
 }
 
-fn reason(status: &RaftStatus, draining: bool, applied: u64) -> Option<String> {
+/// Returns why this node cannot answer linearizable reads of a database that it has or should have.
+async fn unusable(process: &Process, named: Named) -> Option<String> {
+    let quarantined = |why| format!("the copy here is quarantined, because {why}");
+    let database = match named {
+        Named::Open(database) => database,
+        Named::Opening(_) => return Some("this node is opening or receiving it".into()),
+        Named::Quarantined(_, why) => return Some(quarantined(why)),
+        Named::Elsewhere(_) | Named::Stopped | Named::Missing => return None,
+    };
+    let (status, applied) = (database.raft.status(), database.published().index);
+    if let Some(why) = process.quarantined(database.group) {
+        return Some(quarantined(why));
+    }
     if let Some(fatal) = &status.fatal {
         return Some(format!("the node has failed: {fatal}"));
-    }
-    if draining {
-        return Some("the node is stopping".into());
     }
     if status.leader.is_none() {
         return Some("no leader is known".into());
     }
-    if applied < status.committed_index {
+    if applied < status.committed_index && database.group == GroupId::FIRST {
         return Some(format!("log index {applied} of {} is applied", status.committed_index));
     }
-    None
+    // A node that is cut off from the others may still believe that it knows the leader, or that it leads.
+    let reading = database.read_point_within(READY_TIMEOUT).await;
+    reading.err().map(|error| format!("linearizable reads are not possible: {error}"))
 }

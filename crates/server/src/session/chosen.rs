@@ -9,12 +9,13 @@ use std::time::{Duration, Instant};
 use samyama_bolt::{Failure, TransactionOptions};
 use samyama_exec::Parameters;
 use samyama_exec::plan::UsedGraph;
+use samyama_raft::GroupId;
 
 use super::admit::{Admitted, changes_accounts};
 use super::options::{self, Terms};
+use super::routing::served_elsewhere;
 use super::{BoltSession, databases};
-use crate::consensus::Consensus;
-use crate::databases::Named;
+use crate::databases::{Named, waiting};
 use crate::failures::{self, of_execution};
 use crate::plan_cache::Prepared;
 use crate::principal::Principal;
@@ -75,17 +76,22 @@ impl BoltSession {
             let asking = Box::pin(self.process.home().read_point_within(timeout));
             drop(self.interrupt.guard(asking).await?);
         }
-        let is_done = || !matches!(self.process.database(name), Named::Opening);
+        let is_done = || !matches!(self.process.database(name), Named::Opening(_));
         self.interrupt.guard(Box::pin(self.wait_until(timeout, is_done))).await?;
         databases::find(&self.process, Some(name)).map(drop)
     }
 
     /// Waits until this node knows the members of a database. It may have been created a moment ago.
     pub(super) async fn wait_for_members(&self, name: Option<&str>) -> Result<(), Failure> {
-        if name.is_some_and(|name| matches!(self.process.database(name), Named::Elsewhere(_))) {
+        let is_home = name.is_none_or(|name| name.eq_ignore_ascii_case(&self.process.home().name));
+        let is_elsewhere = || served_elsewhere(&self.process, name).is_some();
+        if is_elsewhere() || is_home && self.process.quarantined(GroupId::FIRST).is_some() {
             return Ok(());
         }
-        self.wait_for_database(name).await?;
+        match self.wait_for_database(name).await {
+            Err(_) if is_elsewhere() => return Ok(()),
+            waited => waited?,
+        }
         let database = databases::find(&self.process, name)?;
         let deadline = Instant::now() + self.process.settings.read_timeout;
         while database.raft.status().members.is_empty() && Instant::now() < deadline {
@@ -164,25 +170,21 @@ impl BoltSession {
         Ok(awaited.map(|(name, seconds)| (name, Duration::from_secs(seconds))))
     }
 
-    /// Waits until this node has done what the list of databases says, and the database has a leader.
+    /// Waits until the cluster has done what the list of databases says.
+    ///
+    /// # Errors
+    /// When a running database has no leader, or is not where it should be, after `limit`.
     pub(super) async fn wait_for_change(&self, name: &str, limit: Duration) -> Result<(), Failure> {
-        let deadline = Instant::now() + limit;
-        // The statement may have run on another member. This node follows a moment later.
-        drop(self.interrupt.guard(Box::pin(self.process.home().read_point_within(limit))).await?);
-        let is_open = |name: &str| self.process.databases().iter().any(|open| *open.name == *name);
-        let is_done = || match self.process.database(name) {
-            Named::Opening => false,
-            // What is only in memory stays open while it is stopped.
-            Named::Stopped if matches!(self.process.home().raft, Consensus::Alone(_)) => true,
-            Named::Stopped | Named::Missing => !is_open(name),
-            _ => true,
+        // The command is committed, so no failure of the wait may be one that drivers answer by running it again.
+        let waited = self.interrupt.guard(Box::pin(waiting::until_done(&self.process, name, limit))).await;
+        let Err(missing) = waited.unwrap_or_else(|_| Err("the wait was interrupted".into())) else {
+            return Ok(());
         };
-        self.interrupt.guard(Box::pin(self.wait_until(limit, is_done))).await?;
-        if let Named::Open(database) = self.process.database(name) {
-            let left = deadline.saturating_duration_since(Instant::now());
-            drop(self.interrupt.guard(Box::pin(database.read_point_within(left))).await?);
-        }
-        Ok(())
+        let message = format!(
+            "The command has taken effect, but the database `{name}` is not ready: {missing}. The cluster goes on with it; \
+             `samyama cluster status` shows how far it has come."
+        );
+        Err(failures::failure("Neo.DatabaseError.Database.UnableToStartDatabase", "08N09", message))
     }
 }
 

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use samyama_bolt::Failure;
 use samyama_exec::ServerServices;
+use samyama_raft::GroupId;
 
 use crate::database::Database;
-use crate::databases::Named;
+use crate::databases::{Named, is_system};
 use crate::failures::{self, failure};
 use crate::procedures::SessionProcedures;
 use crate::process::Process;
@@ -19,10 +20,13 @@ use crate::registry::OwnTransaction;
 /// # Errors
 /// There is no such database, or it cannot be used on this node at present.
 pub fn find(process: &Process, name: Option<&str>) -> Result<Arc<Database>, Failure> {
-    let Some(name) = name else { return Ok(Arc::clone(process.home())) };
+    let Some(name) = name else { return usable(process, Arc::clone(process.home())) };
     match process.database(name) {
-        Named::Open(database) => Ok(database),
-        Named::Opening => {
+        // Operators need `system` most when something is wrong.
+        Named::Open(database) if is_system(name) => Ok(database),
+        Named::Open(database) => usable(process, database),
+        Named::Quarantined(_, why) => Err(quarantined(name, &why)),
+        Named::Opening(_) => {
             let message =
                 format!("The database `{name}` is not open on this node yet. Try again in a moment.");
             Err(failure(failures::DATABASE_UNAVAILABLE, "08N09", message))
@@ -44,6 +48,29 @@ pub fn find(process: &Process, name: Option<&str>) -> Result<Arc<Database>, Fail
             Err(failure(failures::DATABASE_NOT_FOUND, "22N51", message))
         }
     }
+}
+
+/// Refuses the home database if its copy here is quarantined. Unlike the others, it stays open then.
+fn usable(process: &Process, database: Arc<Database>) -> Result<Arc<Database>, Failure> {
+    match (database.group == GroupId::FIRST).then(|| process.quarantined(GroupId::FIRST)).flatten() {
+        Some(why) => Err(quarantined(&database.name, &why)),
+        None => Ok(database),
+    }
+}
+
+fn quarantined(name: &str, why: &str) -> Failure {
+    let message =
+        format!("This node's copy of the database `{name}` is quarantined, because {why}. Use another node.");
+    failure(failures::DATABASE_UNAVAILABLE, "08N09", message)
+}
+
+/// Returns the failure for a transaction whose database was stopped, dropped or moved after it began.
+pub fn closed(name: &str) -> Failure {
+    failure(
+        failures::DATABASE_UNAVAILABLE,
+        "08N09",
+        format!("The database `{name}` was closed on this node."),
+    )
 }
 
 /// A database as one session uses it.

@@ -267,7 +267,7 @@ impl Session for BoltSession {
         self.check_open()?;
         self.start_pending().await?;
         self.results.clear();
-        let Some(open) = self.open.take() else {
+        let Some(mut open) = self.open.take() else {
             return Err(failures::invalid("There is no open transaction."));
         };
         if let Mode::Composite(transaction) = &open.mode {
@@ -277,10 +277,16 @@ impl Session for BoltSession {
             return Ok(CommitReply { bookmark: bookmark?.unwrap_or_else(none) });
         }
         let database = Arc::clone(&open.terms.database);
+        // If another member has relayed the transaction, that member waits.
+        let awaited = if note.is_none() { std::mem::take(&mut open.awaited) } else { Vec::new() };
         let index = Box::pin(self.commit_open(open, note)).await;
         self.written_at = Instant::now();
         self.presence.end(true);
-        Ok(CommitReply { bookmark: write_bookmark(&database.mark, index?).into() })
+        let bookmark = write_bookmark(&database.mark, index?).into();
+        for (name, limit) in awaited {
+            Box::pin(self.wait_for_change(&name, limit)).await?;
+        }
+        Ok(CommitReply { bookmark })
     }
 
     async fn rollback(&mut self) -> Result<(), Failure> {
@@ -522,7 +528,8 @@ impl BoltSession {
         let Some(ResultState::Pending(pending)) = self.results.remove(&qid) else { return Ok(()) };
         let changes_accounts = changes_accounts(&pending.admitted.prepared.plan);
         let administration = changes_accounts.then(|| pending.admitted.clone());
-        let awaited = if changes_accounts { self.awaited_database(&pending.admitted)? } else { None };
+        let is_run = changes_accounts && !matches!(pending.admitted.execution(), Execution::Explain);
+        let awaited = if is_run { self.awaited_database(&pending.admitted)? } else { None };
         let state = match pending.admitted.execution() {
             Execution::Explain => {
                 let database = &pending.admitted.terms.database;
@@ -546,9 +553,14 @@ impl BoltSession {
                 interrupt.guard(Box::pin(self.write(*pending))).await??
             }
         };
-        // A relayed statement has not run yet. The member that runs it waits.
-        if let Some((name, limit)) = awaited.filter(|_| !matches!(state, ResultState::Relayed(_))) {
-            Box::pin(self.wait_for_change(&name, limit)).await?;
+        match (awaited, &mut self.open) {
+            // The cluster learns of the command when it is committed.
+            (Some(awaited), Some(open)) => open.awaited.push(awaited),
+            // A relayed statement has not run yet. The member that runs it waits.
+            (Some((name, limit)), None) if !matches!(state, ResultState::Relayed(_)) => {
+                Box::pin(self.wait_for_change(&name, limit)).await?;
+            }
+            _ => {}
         }
         // If another member has run it, that member writes it down.
         if let Some(admitted) = administration

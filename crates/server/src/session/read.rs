@@ -9,6 +9,7 @@ use samyama_exec::ExecError;
 
 use super::BoltSession;
 use super::admit::Admitted;
+use super::databases::closed;
 use super::options::Terms;
 use super::result::{self, Rows};
 use super::statement::{Pending, Running};
@@ -34,7 +35,9 @@ impl BoltSession {
             Some(known) => known,
             None => {
                 let asking = Box::pin(database.read_point());
-                let point = self.interrupt.guard(asking).await?.map_err(|error| of_read(&error))?;
+                let point = self.interrupt.guard(asking).await?.map_err(|error| {
+                    if self.process.is_open(database) { of_read(&error) } else { closed(&database.name) }
+                })?;
                 // The point is as old as the question.
                 let age = (terms.level == ReadLevel::Bounded).then_some(Duration::ZERO);
                 (point.max(terms.bookmark), age)
@@ -43,11 +46,11 @@ impl BoltSession {
         let with_basis = |published: Arc<Published>| {
             let staleness = age.map(|age| age + begun.elapsed());
             let basis = Basis { staleness, is_confirmed, ..published.basis() };
-            (published, basis)
+            if published.is_closed { Err(closed(&database.name)) } else { Ok((published, basis)) }
         };
         let published = database.published();
         if published.index >= asked {
-            return Ok(with_basis(published));
+            return with_basis(published);
         }
         if !self.interrupt.guard(Box::pin(database.wait_for_bookmark(asked, timeout))).await? {
             return Err(failure(
@@ -56,7 +59,7 @@ impl BoltSession {
                 format!("This node has not applied log index {asked} within {timeout:?}."),
             ));
         }
-        Ok(with_basis(database.published()))
+        with_basis(database.published())
     }
 
     /// Runs an auto-commit read. If the published view is fresh enough, it runs at once on this thread. If it
@@ -122,7 +125,7 @@ impl BoltSession {
         let database = &admitted.terms.database;
         let (asked, staleness) = admitted.terms.known_point(since)?;
         database.shared.with_published(|published| {
-            if published.index < asked {
+            if published.index < asked || published.is_closed {
                 return None;
             }
             if statement.authority.user.is_some() {

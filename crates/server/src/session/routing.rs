@@ -4,12 +4,13 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use samyama_bolt::{Failure, RoutingTable};
-use samyama_graph::{Map, Value};
+use samyama_graph::{DatabaseRecord, Map, Value};
+use samyama_raft::replicas::ReplicaState;
 use samyama_raft::{GroupId, MemberStatus, RaftStatus};
 
 use super::databases::find;
 use crate::config::Config;
-use crate::databases::{Named, expected};
+use crate::databases::Named;
 use crate::limits::ROUTING_TTL_SECONDS;
 use crate::process::Process;
 
@@ -53,11 +54,13 @@ impl OwnAddress {
 /// `docs/decisions/0508-every-voter-takes-writes.md` says why writes do not go to the leader alone.
 pub fn table(process: &Process, context: &Map, name: Option<&str>) -> Result<RoutingTable, Failure> {
     let cluster = process.home().raft.status();
-    let (own_name, group, status) = match name.map(|name| (name, process.database(name))) {
-        Some((name, Named::Elsewhere(record))) => {
-            (Arc::from(name), GroupId(record.group), expected(&record, &cluster))
+    let reports = process.reports();
+    let (own_name, group, mut status) = match name.zip(served_elsewhere(process, name)) {
+        Some((name, record)) => (Arc::from(name), GroupId(record.group), process.located(&record)),
+        None if name.is_none_or(|name| name.eq_ignore_ascii_case(&process.home().name)) => {
+            (Arc::clone(&process.home().name), GroupId::FIRST, cluster.clone())
         }
-        _ => {
+        None => {
             let database = find(process, name)?;
             let status = if database.is_composite() {
                 keepers_of_all(process, &database.name, &cluster)
@@ -67,6 +70,13 @@ pub fn table(process: &Process, context: &Map, name: Option<&str>) -> Result<Rou
             (Arc::clone(&database.name), database.group, status)
         }
     };
+    let is_usable = |member: &MemberStatus| {
+        !matches!(reports.state(member.id, group), Some(ReplicaState::Quarantined(_)))
+    };
+    // If no copy can be used, the client should hear why from one of them.
+    if status.members.iter().any(is_usable) {
+        status.members.retain(is_usable);
+    }
     let client = client_address(context);
     let mut members = reachable(process, &status, client);
     let addresses =
@@ -90,16 +100,25 @@ pub fn table(process: &Process, context: &Map, name: Option<&str>) -> Result<Rou
     })
 }
 
+/// Returns the record of a running database whose clients have to be sent to other nodes.
+pub(super) fn served_elsewhere(process: &Process, name: Option<&str>) -> Option<Arc<DatabaseRecord>> {
+    match process.database(name?) {
+        Named::Elsewhere(record) | Named::Quarantined(record, _) => Some(record),
+        // A new copy of a large database takes minutes.
+        Named::Opening(record) => process.reports().leader(GroupId(record.group)).is_some().then_some(record),
+        Named::Open(_) | Named::Stopped | Named::Missing => None,
+    }
+}
+
 /// Returns the members that keep every graph of a composite database. Returns all members if none does.
 fn keepers_of_all(process: &Process, composite: &str, cluster: &RaftStatus) -> RaftStatus {
     let view = process.home().published().view.clone();
     let list = view.databases();
     let inside = format!("{composite}.");
     let graphs = list.aliases().filter(|(alias, _)| alias.starts_with(&inside));
-    let records: Vec<_> = graphs.filter_map(|(_, target)| list.get(target)).collect();
+    let places: Vec<_> = graphs.filter_map(|(_, target)| Some(process.located(list.get(target)?))).collect();
     let keeps_all = |member: &MemberStatus| {
-        let keeps = |record| expected(record, cluster).members.iter().any(|one| one.id == member.id);
-        records.iter().all(|record| keeps(record))
+        places.iter().all(|place| place.members.iter().any(|one| one.id == member.id))
     };
     let members: Vec<_> = cluster.members.iter().filter(|member| keeps_all(member)).cloned().collect();
     if members.is_empty() { cluster.clone() } else { RaftStatus { members, ..cluster.clone() } }

@@ -1,7 +1,7 @@
 //! Runs explicit transactions for a session.
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use samyama_bolt::{Failure, TransactionOptions};
 use samyama_raft::{LogIndex, MemberId};
@@ -32,6 +32,8 @@ pub struct Open {
     /// The time of BEGIN, in nanoseconds since the epoch.
     pub began_ns: i128,
     pub mode: Mode,
+    /// The databases for which statements have said WAIT, each with its time limit.
+    pub awaited: Vec<(Arc<str>, Duration)>,
     _admission: Admission,
 }
 
@@ -61,7 +63,7 @@ pub enum Writing {
 
 impl Open {
     pub fn new(terms: Arc<Terms>, options: TransactionOptions, mode: Mode, admission: Admission) -> Self {
-        Self { terms, options, began_ns: now_ns(), mode, _admission: admission }
+        Self { terms, options, began_ns: now_ns(), mode, awaited: Vec::new(), _admission: admission }
     }
 
     /// Returns whether nothing has run yet.

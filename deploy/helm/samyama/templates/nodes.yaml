@@ -26,8 +26,8 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # The node hands leadership over and lets open transactions end before it stops.
-      terminationGracePeriodSeconds: 60
+      # The pod first waits until it can be stopped. Then the node hands leadership over and lets open transactions end.
+      terminationGracePeriodSeconds: {{ add 60 (int .Values.canStop.waitSeconds) }}
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -86,6 +86,21 @@ spec:
             - {name: bolt, containerPort: 7687}
             - {name: peer, containerPort: 7688}
             - {name: http, containerPort: 7474}
+          # Kubernetes stops the pod when this ends, whatever its answer is.
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - sh
+                  - -c
+                  - >-
+                    SAMYAMA_USER={{ .Values.canStop.user | squote }}
+                    SAMYAMA_PASSWORD="$(cat /etc/samyama/secret/{{ .Values.canStop.passwordKey }})"
+                    samyama cluster can-stop --allow-downtime --wait {{ int .Values.canStop.waitSeconds }}
+                    {{- if .Values.tlsSecret }}
+                    $(test -f /etc/samyama/tls/ca.crt && echo --ca /etc/samyama/tls/ca.crt)
+                    {{- end }}
+                    {{ if .Values.tlsSecret }}https://{{ end }}$POD_NAME.{{ include "samyama.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:7474
           # Reading a large log takes long. Until it is read, only this probe counts: for up to an hour.
           startupProbe:
             httpGet: {path: /health/live, port: http, scheme: {{ $scheme }}}

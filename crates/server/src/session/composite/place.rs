@@ -7,7 +7,6 @@ use samyama_bolt::{ConnectionInfo, Failure, PullReply, Records, Session, Transac
 use samyama_graph::{DatabaseRecord, Map, Value};
 use samyama_raft::{MemberId, watch};
 
-use crate::databases::expected;
 use crate::failures::{self, NOT_A_LEADER};
 use crate::forward::{Relay, RelayError, Relays, Seen};
 use crate::principal::Principal;
@@ -101,7 +100,7 @@ impl Remote {
         options: &TransactionOptions,
         records: &mut R,
     ) -> Result<(), Failure> {
-        let status = expected(&self.record, &self.process.home().raft.status());
+        let status = self.process.located(&self.record);
         let mut members: Vec<_> = status.members.iter().map(|member| member.id).collect();
         members.sort_by_key(|id| Some(*id) != status.leader);
         let mut failure = failures::no_leader();

@@ -85,7 +85,7 @@ impl CompositeTransaction {
         let Client { process, relays, info, logged_on } = &self.client;
         let (process, relays, info) = (Arc::clone(process), Arc::clone(relays), Arc::clone(info));
         let place = match process.database(database) {
-            Named::Elsewhere(record) => {
+            Named::Elsewhere(record) | Named::Quarantined(record, _) => {
                 let principal = logged_on.principal.clone();
                 Place::There(Box::new(Remote { process, relays, info, principal, record, open: None }))
             }

@@ -1,0 +1,112 @@
+//! The task that compares the fingerprints of this node's replicas with those of the other members, all the time.
+//!
+//! A replica is quarantined if a majority of the voters agrees on another fingerprint at the same log index. Without such a
+//! majority nobody can tell which replica is right, and `samyama cluster status` reports the difference.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use openraft::AsyncRuntime;
+
+use super::{ANSWER_TIMEOUT, IDLE_INTERVAL, Node, ReplicaState};
+use crate::inner::metrics;
+use crate::member::Member;
+use crate::messages::{Answer, Request};
+use crate::network::Channel;
+use crate::runtime::Runtime;
+use crate::{GroupId, LogIndex};
+
+/// The other members get this long to apply the entry at which they are compared.
+const APPLY_DELAY: Duration = Duration::from_millis(100);
+
+enum Comparison {
+    /// All other voters have this node's fingerprint, or there are none.
+    Equal,
+    /// A majority of the voters has this other one.
+    Outvoted(u128),
+    Undecided,
+}
+
+pub(super) async fn run<T: Runtime>(node: Arc<Node<T>>) {
+    // The index up to which each open replica is known to be equal. An idle group therefore causes no requests.
+    let mut equal_at: BTreeMap<GroupId, LogIndex> = BTreeMap::new();
+    loop {
+        T::Rt::sleep(IDLE_INTERVAL).await;
+        let mut members = node.members();
+        members.push(node.first.clone());
+        members.retain(|member| node.state(member.group()) == Some(ReplicaState::Online));
+        equal_at.retain(|group, _| members.iter().any(|member| member.group() == *group));
+        let sample = |member: Member<T>| {
+            let index = *member.inner.watched.applied.borrow();
+            let own = member
+                .inner
+                .fingerprint_at(index)
+                .filter(|_| equal_at.get(&member.group()) != Some(&index))?;
+            Some(async move { (compare(&member, index, own).await, member.group(), index, own) })
+        };
+        let samples: Vec<_> = members.into_iter().filter_map(sample).collect();
+        for (comparison, group, index, own) in join_all(samples).await {
+            match comparison {
+                Comparison::Equal => drop(equal_at.insert(group, index)),
+                Comparison::Outvoted(other) => node.quarantine(
+                    group,
+                    format!(
+                        "its graph differs at log index {index}: the fingerprint is {own:032x} here, and {other:032x} on a \
+                         majority"
+                    ),
+                ),
+                Comparison::Undecided => {}
+            }
+        }
+        node.step_down_if_different().await;
+    }
+}
+
+async fn compare<T: Runtime>(member: &Member<T>, index: LogIndex, own: u128) -> Comparison {
+    let inner = &member.inner;
+    let voters: Vec<_> = metrics(inner).membership_config.voter_ids().collect();
+    let others: Vec<_> = voters.iter().copied().filter(|voter| *voter != inner.id).collect();
+    if others.is_empty() {
+        return Comparison::Equal;
+    }
+    T::Rt::sleep(APPLY_DELAY).await;
+    let ask = |voter: &_| inner.call(*voter, Channel::Read, &Request::Fingerprint { index }, ANSWER_TIMEOUT);
+    let mut counts: BTreeMap<u128, usize> = BTreeMap::new();
+    for answer in join_all(others.iter().map(ask)).await {
+        if let Ok(Ok(Answer::Fingerprint(fingerprint))) = answer.map(Answer::decode) {
+            *counts.entry(fingerprint).or_default() += 1;
+        }
+    }
+    let is_outvoted = |(other, count): &(&u128, &usize)| **other != own && **count > voters.len() / 2;
+    let is_confirmed = counts.get(&own).is_some_and(|count| *count == others.len());
+    match counts.iter().find(is_outvoted) {
+        Some((other, _)) => Comparison::Outvoted(*other),
+        None if is_confirmed => Comparison::Equal,
+        None => Comparison::Undecided,
+    }
+}
+
+impl<T: Runtime> Node<T> {
+    fn quarantine(&self, group: GroupId, why: String) {
+        let name = self.wanted().groups.get(&group).map(|one| Arc::clone(&one.name));
+        tracing::error!(database = name.as_deref(), %group, "this copy is quarantined, because {why}");
+        if group == GroupId::FIRST {
+            // The member has to stay open, because the other groups need its list of databases and of nodes.
+            self.first.inner.raft.runtime_config().elect(false);
+            self.first_differs.get_or_init(|| why.into());
+        } else {
+            self.requests.lock().quarantine.insert(group, why);
+            self.requested.send_replace(());
+        }
+    }
+
+    /// Keeps a replica of the first group that differs from leading, because the leader computes the writes of all.
+    async fn step_down_if_different(&self) {
+        if self.first_differs.get().is_some() && self.first.leader_now() == Some(self.id()) {
+            // If this fails, the next round tries again.
+            drop(self.first.transfer_leadership(None, ANSWER_TIMEOUT).await);
+        }
+    }
+}

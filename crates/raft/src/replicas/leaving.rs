@@ -1,0 +1,78 @@
+//! Lets a node leave the cluster. It gives its replicas to others first, because their groups may have no majority without
+//! it.
+
+use futures_util::future::{BoxFuture, join_all};
+
+use super::{Node, Replicas, Wanted};
+use crate::MemberId;
+use crate::change::{Change, ChangeError};
+use crate::runtime::Runtime;
+
+impl<T: Runtime> Replicas<T> {
+    /// Carries out one step of a change of the cluster's members, on the leader of the first group. A step that removes a node
+    /// fails with [`ChangeError::NotNow`] until no group counts on that node's vote, and has to be repeated.
+    pub fn change_cluster(&self, change: Change) -> BoxFuture<'static, Result<(), ChangeError>> {
+        let replicas = self.clone();
+        Box::pin(async move { replicas.0.change_cluster(change).await })
+    }
+}
+
+impl<T: Runtime> Node<T> {
+    async fn change_cluster(&self, change: Change) -> Result<(), ChangeError> {
+        let first = &self.first;
+        let leaving = match &change {
+            Change::Remove { id } => Some(*id),
+            Change::Promote { instead_of, .. } => *instead_of,
+            _ => None,
+        };
+        let wanted = self.wanted();
+        let leads = first.leader_now() == Some(self.id());
+        let Some(leaving) = leaving.filter(|_| leads && !wanted.groups.is_empty()) else {
+            return first.change_members(change).await;
+        };
+        check_running(&wanted)?;
+        if let Change::Promote { id, .. } = change {
+            if id == leaving {
+                return first.change_members(change).await;
+            }
+            first.change_members(Change::Promote { id, instead_of: None }).await?;
+            if !first.status().members.iter().any(|member| member.id == leaving) {
+                return Ok(());
+            }
+        }
+        // Groups have their voters among those of the cluster, so they leave this node from now on.
+        first.change_members(Change::Demote { id: leaving }).await?;
+        self.check_left(leaving).await?;
+        first.change_members(Change::Remove { id: leaving }).await
+    }
+
+    /// Checks that the leader of every group confirms that a node has no vote there.
+    async fn check_left(&self, leaving: MemberId) -> Result<(), ChangeError> {
+        let not_now = || ChangeError::NotNow("no majority answers this leader".into());
+        let wanted = self.wanted_now().await.ok_or_else(not_now)?;
+        check_running(&wanted)?;
+        let answers = join_all(wanted.groups.keys().map(|group| self.confirmed_members(*group, false))).await;
+        let staying = wanted.groups.values().zip(answers).filter_map(|(one, confirmed)| {
+            confirmed
+                .is_none_or(|confirmed| confirmed.members.contains(&(leaving, true)))
+                .then_some(&*one.name)
+        });
+        let staying: Vec<&str> = staying.collect();
+        if staying.is_empty() {
+            return Ok(());
+        }
+        Err(ChangeError::NotNow(format!(
+            "these databases have not left node {leaving} yet: {}. Keep it running until this is done. A database that only a \
+             lost node had can be dropped",
+            staying.join(", ")
+        )))
+    }
+}
+
+fn check_running(wanted: &Wanted) -> Result<(), ChangeError> {
+    let Some(stopped) = wanted.groups.values().find(|one| one.is_stopped) else { return Ok(()) };
+    let name = &stopped.name;
+    Err(ChangeError::Refused(format!(
+        "the database {name} is stopped, and only a running one can leave a node: START DATABASE {name} first, or drop it"
+    )))
+}

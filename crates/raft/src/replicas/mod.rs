@@ -1,0 +1,287 @@
+//! The life cycle of this node's replicas of all Raft groups but the first (decision 0370).
+//!
+//! The list of databases only says where replicas *should* be ([`Wanted`]). What a node *has* is on its disk, and changes only
+//! like this, whatever the list says and in whatever order:
+//!
+//! ```text
+//! absent --a new group names this node as a founder--> founder --its first entry is durable--> member
+//! absent or tombstone --wanted here--> member, empty, until the group's leader adds it as a learner
+//! member --the group's leader confirms that this node is no member--> tombstone, files deleted
+//! member --its fingerprint differs from a majority's--> quarantined, files kept
+//! any --the database is dropped--> absent, files deleted
+//! ```
+//!
+//! - [`records`]: the file with the state of each replica.
+//! - [`tombstone`]: what a deleted replica leaves behind, and how the leader confirms a removal.
+//! - [`reconcile`]: the task that opens, closes and deletes replicas. It is the only owner of that file.
+//! - [`rebalance`]: the task with which leaders move their groups to the wanted nodes.
+//! - [`reports`]: what each node tells the others about its replicas.
+//! - [`compare`]: the task that compares fingerprints with other members.
+//! - [`leaving`]: how a node leaves the cluster without taking a group's majority with it.
+//!
+//! All of this is generic over the runtime, so the simulation runs it.
+
+mod compare;
+mod leaving;
+mod rebalance;
+mod reconcile;
+pub(crate) mod records;
+pub(crate) mod reports;
+pub(crate) mod tombstone;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use openraft::AsyncRuntime;
+use parking_lot::Mutex;
+
+use crate::disk::Disk;
+use crate::environment::MemberEnvironment;
+use crate::groups::Groups;
+use crate::limits::LOG_CLOSE_PATIENCE;
+use crate::member::Member;
+use crate::runtime::{Runtime, offloaded};
+use crate::{GroupId, MemberId, NodeAddress, RaftStatus, StateMachine, watch};
+
+pub use self::reports::{NodeReport, ReplicaReport, ReplicaState, Reports};
+
+/// The pause between two rounds of each task while nothing changes.
+const IDLE_INTERVAL: Duration = Duration::from_secs(1);
+/// The pause between two rounds while a replica moves.
+const BUSY_INTERVAL: Duration = Duration::from_millis(50);
+/// How long another node may take to answer one of these tasks.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The first members of a group, with their addresses. All of them must be given the same ones.
+pub type Founders = BTreeMap<MemberId, NodeAddress>;
+
+/// The list of databases, as far as this node has applied it.
+#[derive(Clone, Debug, Default)]
+pub struct Wanted {
+    pub groups: BTreeMap<GroupId, WantedGroup>,
+    /// The highest group that was ever listed. A group up to this one that is not in `groups` was dropped.
+    pub last_group: u32,
+}
+
+/// One database of that list.
+#[derive(Clone, Debug, Default)]
+pub struct WantedGroup {
+    pub name: Arc<str>,
+    /// They never change. There are none if the group begins with a seed.
+    pub founders: Founders,
+    /// Whether this node has the seed, which makes it the only founder.
+    pub has_seed: bool,
+    pub is_stopped: bool,
+    /// The nodes that should vote. The first one should lead.
+    pub primaries: Vec<MemberId>,
+    /// The nodes that should have a replica without a vote.
+    pub secondaries: Vec<MemberId>,
+}
+
+impl WantedGroup {
+    /// Returns whether a node should have a replica.
+    pub fn includes(&self, node: MemberId) -> bool {
+        self.primaries.contains(&node) || self.secondaries.contains(&node)
+    }
+}
+
+/// What runs on top of the replicas: the server, or a simulation. No function may block.
+pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
+    /// Returns the list of databases. `cluster` is the status of the first group, whose members are those of the cluster.
+    fn wanted(&self, cluster: &RaftStatus) -> Wanted;
+
+    /// Returns a channel that changes with the list.
+    fn changes(&self) -> watch::Receiver<u128>;
+
+    /// Creates the state machine of a replica that is about to be opened. It is empty, or has the group's seed.
+    fn create(&self, group: GroupId) -> Box<dyn StateMachine>;
+
+    /// Lets clients use an open replica, because it has become a member of its group.
+    fn serve(&self, group: GroupId, member: Member<T>);
+
+    /// Takes a replica away from clients, because it is about to be closed.
+    fn withdraw(&self, group: GroupId);
+
+    /// Frees what [`ReplicaHost::create`] has made. The replica is closed, or could not be opened.
+    fn free(&self, group: GroupId);
+}
+
+/// Makes and removes the directory with the snapshots of each group. Both functions may block.
+pub trait GroupDisks: Send + Sync + 'static {
+    /// Opens the directory of a group. If it is new, its name is durable when this returns.
+    fn open(&self, group: GroupId) -> io::Result<Arc<dyn Disk>>;
+
+    /// Removes the directory of a group durably, if there is one.
+    fn remove(&self, group: GroupId) -> io::Result<()>;
+}
+
+/// A handle of the replicas of one node. It is cheap to clone.
+pub struct Replicas<T: Runtime>(Arc<Node<T>>);
+
+impl<T: Runtime> Clone for Replicas<T> {
+    fn clone(&self) -> Self {
+        Replicas(Arc::clone(&self.0))
+    }
+}
+
+/// What the tasks share.
+struct Node<T: Runtime> {
+    /// This node's member of the first group.
+    first: Member<T>,
+    environment: MemberEnvironment,
+    /// Routes the requests of peers to the open replicas.
+    router: Groups,
+    disks: Arc<dyn GroupDisks>,
+    host: Arc<dyn ReplicaHost<T>>,
+    /// The members of the open replicas. Only the reconciler changes this.
+    open: Mutex<BTreeMap<GroupId, Member<T>>>,
+    /// The state of each replica that this node has. Only the reconciler changes this.
+    states: Mutex<BTreeMap<GroupId, ReplicaState>>,
+    /// What other tasks want the reconciler to do.
+    requests: Mutex<Requests>,
+    /// Changes when there is a new request.
+    requested: watch::Sender<()>,
+    /// The newest answers of the nodes about their replicas.
+    reports: Mutex<Arc<Reports>>,
+    /// Why this node's replica of the first group must not be used, if it differs from the others.
+    first_differs: OnceLock<Arc<str>>,
+    /// Held while a thread writes the records or deletes files, so that a stop can wait for it.
+    disk_work: Arc<tokio::sync::Mutex<()>>,
+    is_stopping: AtomicBool,
+}
+
+#[derive(Default)]
+struct Requests {
+    /// Replicas that differ from the others, each with the explanation.
+    quarantine: BTreeMap<GroupId, String>,
+    /// Quarantined replicas that the operator gives up.
+    rebuild: BTreeSet<GroupId>,
+}
+
+impl<T: Runtime> Replicas<T> {
+    /// Starts the tasks that keep the replicas, on the current runtime. `first` must be open on `environment`, and `router`
+    /// must answer the requests of peers.
+    pub fn start(
+        first: Member<T>,
+        environment: MemberEnvironment,
+        router: Groups,
+        disks: Arc<dyn GroupDisks>,
+        host: Arc<dyn ReplicaHost<T>>,
+    ) -> Self {
+        let node = Arc::new(Node {
+            first,
+            environment,
+            router,
+            disks,
+            host,
+            open: Mutex::default(),
+            states: Mutex::default(),
+            requests: Mutex::default(),
+            requested: watch::Sender::new(()),
+            reports: Mutex::default(),
+            first_differs: OnceLock::new(),
+            disk_work: Arc::default(),
+            is_stopping: AtomicBool::new(false),
+        });
+        let weak = Arc::downgrade(&node);
+        node.environment.reporter.get_or_init(|| Box::new(move || Some(weak.upgrade()?.own_report())));
+        node.first.spawn(reconcile::run(Arc::clone(&node)));
+        node.first.spawn(rebalance::run(Arc::clone(&node)));
+        node.first.spawn(compare::run(Arc::clone(&node)));
+        Replicas(node)
+    }
+
+    /// Returns this node's members of the open groups, without the first group.
+    pub fn members(&self) -> Vec<Member<T>> {
+        self.0.members()
+    }
+
+    /// Returns the state of this node's replica of a group, or None if it has none.
+    pub fn state(&self, group: GroupId) -> Option<ReplicaState> {
+        self.0.state(group)
+    }
+
+    /// Returns why this node's replica of a group must not be used, if it is quarantined. For the first group this takes no
+    /// lock, so every statement can ask.
+    pub fn quarantined(&self, group: GroupId) -> Option<Arc<str>> {
+        match self.state(group)? {
+            ReplicaState::Quarantined(why) => Some(why),
+            _ => None,
+        }
+    }
+
+    /// Returns what the nodes have last reported. That is about a second old.
+    pub fn reports(&self) -> Arc<Reports> {
+        Arc::clone(&self.0.reports.lock())
+    }
+
+    /// Gives up a quarantined replica. It leaves its group, and is deleted once the group's leader has confirmed that. If it
+    /// is wanted here, it then comes back as an empty learner.
+    ///
+    /// # Errors
+    /// When this node has no quarantined replica of the group.
+    pub fn rebuild(&self, group: GroupId) -> io::Result<()> {
+        if group == GroupId::FIRST {
+            return Err(io::Error::other(
+                "this database has the users and the members: replace the node, with `samyama cluster replace`",
+            ));
+        }
+        if self.quarantined(group).is_none() {
+            return Err(io::Error::other("this node has no quarantined copy of it"));
+        }
+        self.0.requests.lock().rebuild.insert(group);
+        self.0.requested.send_replace(());
+        Ok(())
+    }
+
+    /// Stops the members of all groups but the first, and opens no more. The tasks end with the first group's member.
+    pub async fn shutdown(&self) {
+        self.0.is_stopping.store(true, Ordering::Release);
+        join_all(self.members().iter().map(Member::shutdown)).await;
+        drop(T::Rt::timeout(LOG_CLOSE_PATIENCE, Arc::clone(&self.0.disk_work).lock_owned()).await);
+    }
+}
+
+impl<T: Runtime> Node<T> {
+    fn id(&self) -> MemberId {
+        self.first.inner.id
+    }
+
+    fn members(&self) -> Vec<Member<T>> {
+        self.open.lock().values().cloned().collect()
+    }
+
+    fn state(&self, group: GroupId) -> Option<ReplicaState> {
+        if group != GroupId::FIRST {
+            return self.states.lock().get(&group).cloned();
+        }
+        Some(self.first_differs.get().cloned().map_or(ReplicaState::Online, ReplicaState::Quarantined))
+    }
+
+    /// Runs work on the data directory on another thread, unless the node stops.
+    async fn on_disk<R: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> io::Result<R> + Send + 'static,
+    ) -> io::Result<R> {
+        let guard = Arc::clone(&self.disk_work).lock_owned().await;
+        if self.is_stopping.load(Ordering::Acquire) {
+            return Err(io::Error::other("the node is stopping"));
+        }
+        offloaded::<T, _>(move || (work(), guard).0).await?
+    }
+
+    fn wanted(&self) -> Wanted {
+        self.host.wanted(&self.first.status())
+    }
+
+    /// Returns the list with every change that was acknowledged before this call, or None if the first group has no leader.
+    /// A node that is cut off, or has just started, must not move replicas to where they were wanted long ago.
+    async fn wanted_now(&self) -> Option<Wanted> {
+        self.first.read_index(ANSWER_TIMEOUT).await.ok()?;
+        Some(self.wanted())
+    }
+}

@@ -1,0 +1,383 @@
+//! The task that opens, closes and deletes the replicas of a node.
+//!
+//! A replica that the disk holds is opened whenever its database runs, wherever the list wants it. The list only decides
+//! which nodes offer an empty replica to the leader, and which ones ask whether they are still needed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use openraft::AsyncRuntime;
+use tokio::sync::oneshot;
+use tracing::Instrument;
+
+use super::records::{Phase, Record, Records};
+use super::tombstone::Tombstone;
+use super::{BUSY_INTERVAL, IDLE_INTERVAL, Node, ReplicaState, Wanted, WantedGroup};
+use crate::log::{FlushCallback, Vote};
+use crate::member::Member;
+use crate::runtime::Runtime;
+use crate::{GroupId, Leadership};
+
+/// A replica that could not be opened is tried again after a pause that doubles up to this one.
+const RETRY_INTERVAL_MAX: Duration = Duration::from_secs(300);
+/// For this long after a replica was opened, the task looks often whether its leader has added it.
+const JOINS_SOON: Duration = Duration::from_secs(10);
+
+struct Reconciler<T: Runtime> {
+    node: Arc<Node<T>>,
+    /// What the file contains.
+    records: Records,
+    open: BTreeMap<GroupId, Open<T>>,
+    failures: BTreeMap<GroupId, Failure>,
+    /// The removed replicas of which no file is left.
+    erased: BTreeSet<GroupId>,
+}
+
+struct Open<T: Runtime> {
+    member: Member<T>,
+    since: Instant,
+    /// Whether clients may use it.
+    is_served: bool,
+}
+
+/// Why a replica could not be opened, and when that is tried again.
+struct Failure {
+    why: Arc<str>,
+    pause: Duration,
+    retry_at: Instant,
+}
+
+pub(super) async fn run<T: Runtime>(node: Arc<Node<T>>) {
+    let (mut changes, mut requests) = (node.host.changes(), node.requested.subscribe());
+    let records = node.environment.records.at_start.clone();
+    let (open, failures, erased) = Default::default();
+    let mut reconciler = Reconciler { node, records, open, failures, erased };
+    while !reconciler.node.is_stopping.load(Ordering::Acquire) {
+        changes.mark_seen();
+        requests.mark_seen();
+        reconciler.round().await;
+        let joins_soon = |open: &Open<T>| !open.is_served && T::now() - open.since < JOINS_SOON;
+        let pause = if reconciler.open.values().any(joins_soon) { BUSY_INTERVAL } else { IDLE_INTERVAL };
+        tokio::select! {
+            biased;
+            Ok(()) = changes.changed() => {}
+            Ok(()) = requests.changed() => {}
+            () = T::Rt::sleep(pause) => {}
+        }
+    }
+}
+
+/// Returns the span that names the database in every line of the log. The tasks of a member inherit it.
+fn span(wanted: &WantedGroup) -> tracing::Span {
+    tracing::error_span!("replica", database = %wanted.name)
+}
+
+impl<T: Runtime> Reconciler<T> {
+    /// Does what is due. A step that fails is repeated in the next round, and does not hold up other groups.
+    async fn round(&mut self) {
+        let wanted = self.node.wanted();
+        for group in self.dropped(&wanted) {
+            match self.drop_group(group).await {
+                Ok(()) => tracing::info!(%group, "the data of a dropped database are deleted"),
+                Err(error) => tracing::warn!(%group, "a dropped database is not deleted yet: {error}"),
+            }
+        }
+        if let Err(error) = self.record_new_groups(&wanted).await {
+            tracing::warn!("new databases are not opened yet: {error}");
+        }
+        for (group, one) in &wanted.groups {
+            if let Err(error) = self.open_or_close(*group, one).instrument(span(one)).await {
+                tracing::warn!(database = %one.name, "the state of this copy is not recorded yet: {error}");
+            }
+            self.publish(*group, one);
+        }
+        self.offer_empty_replicas(&wanted).await;
+        self.delete_removed(&wanted).await;
+    }
+
+    fn phase(&self, group: GroupId) -> Option<&Phase> {
+        self.records.groups.get(&group).map(|record| &record.phase)
+    }
+
+    fn tombstone(&self, group: GroupId) -> Option<Tombstone> {
+        self.records.groups.get(&group)?.tombstone
+    }
+
+    /// Changes the records, durably or not at all.
+    async fn record(&mut self, change: impl FnOnce(&mut Records)) -> io::Result<()> {
+        let mut records = self.records.clone();
+        change(&mut records);
+        if records != self.records {
+            let file = self.node.environment.records.clone();
+            self.records = self.node.on_disk(move || file.write(&records).map(|()| records)).await?;
+        }
+        Ok(())
+    }
+
+    async fn enter(&mut self, group: GroupId, phase: Phase) -> io::Result<()> {
+        self.record(|records| records.groups.entry(group).or_default().phase = phase).await
+    }
+
+    /// Records of which new groups this node is a founder, and which founders have begun their log.
+    async fn record_new_groups(&mut self, wanted: &Wanted) -> io::Result<()> {
+        let (node, in_log) = (self.node.id(), self.node.environment.log.groups());
+        let has_begun = |(_, open): &(&GroupId, &Open<T>)| open.member.log().status().flushed_index > 0;
+        let begun: Vec<GroupId> = self.open.iter().filter(has_begun).map(|(group, _)| *group).collect();
+        self.record(|records| {
+            // A directory that is older than the file may have had any of the listed groups.
+            let decided = records.last_group.unwrap_or(wanted.last_group);
+            records.last_group = Some(decided.max(wanted.last_group));
+            for (group, one) in &wanted.groups {
+                let is_founder = group.0 > decided && (one.has_seed || one.founders.contains_key(&node));
+                if is_founder || in_log.binary_search(group).is_ok() {
+                    let phase = if is_founder { Phase::Founder } else { Phase::Member };
+                    records.groups.entry(*group).or_insert(Record { phase, tombstone: None });
+                }
+            }
+            for (group, record) in &mut records.groups {
+                if record.phase == Phase::Founder && begun.binary_search(group).is_ok() {
+                    record.phase = Phase::Member;
+                }
+            }
+        })
+        .await
+    }
+
+    /// Opens the replica that this node has of a running database, and closes it otherwise.
+    async fn open_or_close(&mut self, group: GroupId, wanted: &WantedGroup) -> io::Result<()> {
+        let differs = self.node.requests.lock().quarantine.get(&group).cloned();
+        if let Some(why) = differs {
+            self.close(group).await;
+            self.enter(group, Phase::Quarantined(why)).await?;
+            self.node.requests.lock().quarantine.remove(&group);
+        }
+        match self.phase(group) {
+            Some(Phase::Founder | Phase::Member) if wanted.is_stopped => {
+                self.failures.remove(&group);
+                self.close(group).await;
+            }
+            Some(Phase::Founder | Phase::Member) => self.open_unless_waiting(group, wanted).await,
+            Some(Phase::Removed) => self.erase(group).await?,
+            Some(Phase::Quarantined(_)) | None => {}
+        }
+        Ok(())
+    }
+
+    async fn open_unless_waiting(&mut self, group: GroupId, wanted: &WantedGroup) {
+        let failure = self.failures.get(&group);
+        let is_waiting = failure.is_some_and(|failure| failure.retry_at > T::now());
+        let pause = failure.map_or(IDLE_INTERVAL, |failure| RETRY_INTERVAL_MAX.min(2 * failure.pause));
+        let why = match self.open.get(&group) {
+            // The host ends the node if a member fails that it serves.
+            Some(open) if open.is_served => return,
+            Some(open) => open.member.inner.watched.fatal.borrow().as_ref().map(ToString::to_string),
+            None if is_waiting => return,
+            None => {
+                self.publish(group, wanted);
+                self.open(group, wanted).await.err().map(|error| error.to_string())
+            }
+        };
+        let Some(why) = why.map(|why| format!("it cannot be opened: {why}")) else {
+            return drop(self.failures.remove(&group));
+        };
+        self.close(group).await;
+        self.node.host.free(group);
+        tracing::error!("this copy is quarantined, because {why}");
+        self.failures.insert(group, Failure { why: why.into(), pause, retry_at: T::now() + pause });
+    }
+
+    async fn open(&mut self, group: GroupId, wanted: &WantedGroup) -> io::Result<()> {
+        let node = Arc::clone(&self.node);
+        let disks = Arc::clone(&node.disks);
+        let snapshots = self.node.on_disk(move || disks.open(group)).await?;
+        let machine = node.host.create(group);
+        let mut config = node.first.inner.config.clone();
+        let is_listed = wanted.founders.contains_key(&config.node_id);
+        let is_founder = self.phase(group) == Some(&Phase::Founder) && (is_listed || machine.is_seeded());
+        // `members` also has this node's present address, which may differ from the one among the founders.
+        let own = config.members.remove_entry(&config.node_id);
+        config.members = own.into_iter().collect();
+        config.joins = None;
+        let mut environment = node.environment.of_group(Some(snapshots), is_founder);
+        environment.founders = (is_founder && is_listed).then(|| wanted.founders.clone());
+        environment.removed_by = self.tombstone(group).map(|tombstone| tombstone.removed_by);
+        let member = Member::open(config, group, machine, environment).await?;
+        node.open.lock().insert(group, member.clone());
+        node.router.add(&member);
+        self.open.insert(group, Open { member: member.clone(), since: T::now(), is_served: false });
+        member.form_cluster().await
+    }
+
+    async fn close(&mut self, group: GroupId) {
+        let Some(Open { member, .. }) = self.open.remove(&group) else { return };
+        self.node.host.withdraw(group);
+        self.node.router.remove(group);
+        self.node.open.lock().remove(&group);
+        member.shutdown().await;
+        self.node.host.free(group);
+        tracing::info!("the database is closed");
+    }
+
+    /// Lets clients use a replica that has become a member, and tells the other tasks about its state.
+    fn publish(&mut self, group: GroupId, wanted: &WantedGroup) {
+        let removed_at = self.tombstone(group).map_or(0, |tombstone| tombstone.removed_by.index);
+        if let Some(open) = self.open.get_mut(&group).filter(|open| !open.is_served) {
+            let inner = &open.member.inner;
+            let is_added =
+                inner.roster.is_committed_member() && *inner.watched.applied.borrow() >= removed_at;
+            if is_added || inner.roster.identity().founder {
+                open.is_served = true;
+                self.node.host.serve(group, open.member.clone());
+                tracing::info!(database = %wanted.name, "the database is open");
+            }
+        }
+        let state = match (self.phase(group), self.failures.get(&group)) {
+            (None | Some(Phase::Removed), _) => None,
+            (Some(Phase::Quarantined(why)), _) => Some(ReplicaState::Quarantined(why.as_str().into())),
+            (_, Some(failure)) => Some(ReplicaState::Quarantined(Arc::clone(&failure.why))),
+            _ if self.open.get(&group).is_some_and(|open| open.is_served) => Some(ReplicaState::Online),
+            _ if wanted.is_stopped => Some(ReplicaState::Stopped),
+            _ => Some(ReplicaState::Starting),
+        };
+        let mut states = self.node.states.lock();
+        match state {
+            Some(state) => drop(states.insert(group, state)),
+            None => drop(states.remove(&group)),
+        }
+    }
+
+    /// Opens an empty replica of each group that should have one here. The group's leader adds it.
+    async fn offer_empty_replicas(&mut self, wanted: &Wanted) {
+        if !wanted.groups.iter().any(|(group, one)| self.is_missing(*group, one)) {
+            return;
+        }
+        let Some(wanted) = self.node.wanted_now().await else { return };
+        for (group, one) in &wanted.groups {
+            if !self.is_missing(*group, one) {
+                continue;
+            }
+            match self.begin_empty(*group).await {
+                Ok(()) => self.open_unless_waiting(*group, one).instrument(span(one)).await,
+                Err(error) => tracing::warn!(database = %one.name, "no copy is made here yet: {error}"),
+            }
+            self.publish(*group, one);
+        }
+    }
+
+    fn is_missing(&self, group: GroupId, wanted: &WantedGroup) -> bool {
+        let is_decided = self.records.last_group.is_some_and(|last| group.0 <= last);
+        let is_absent = matches!(self.phase(group), None | Some(Phase::Removed));
+        is_decided && is_absent && !wanted.is_stopped && wanted.includes(self.node.id())
+    }
+
+    async fn begin_empty(&mut self, group: GroupId) -> io::Result<()> {
+        if let Some(tombstone) = self.tombstone(group) {
+            self.erase(group).await?;
+            self.erased.remove(&group);
+            // The log is written in order. So when this vote is durable, the old entries are gone for good.
+            self.save_vote(group, tombstone.vote).await?;
+        }
+        self.enter(group, Phase::Member).await
+    }
+
+    async fn save_vote(&self, group: GroupId, leader: Leadership) -> io::Result<()> {
+        let log = self.node.environment.log.group(group)?;
+        let (sender, saved) = oneshot::channel();
+        let callback = FlushCallback::new(move |outcome| drop(sender.send(outcome)));
+        let handed = log.save_vote(Vote { leader, committed: false }, callback);
+        log.close().await;
+        handed?;
+        saved.await.map_err(io::Error::other)?.map_err(io::Error::other)
+    }
+
+    /// Deletes the replicas that are not wanted here, or that the operator has given up, if their groups do not need them.
+    async fn delete_removed(&mut self, wanted: &Wanted) {
+        let node = Arc::clone(&self.node);
+        let is_quarantined =
+            |group: &GroupId| matches!(node.state(*group), Some(ReplicaState::Quarantined(_)));
+        node.requests.lock().rebuild.retain(is_quarantined);
+        let given_up = node.requests.lock().rebuild.clone();
+        let may_go = |(group, one): &(&GroupId, &WantedGroup)| {
+            given_up.contains(group) || self.open.contains_key(group) && !one.includes(node.id())
+        };
+        let candidates: Vec<_> = wanted.groups.iter().filter(may_go).collect();
+        let asked =
+            candidates.iter().map(|(group, _)| node.confirmed_members(**group, given_up.contains(group)));
+        let answers = join_all(asked).await;
+        for ((group, one), answer) in candidates.into_iter().zip(answers) {
+            if answer.is_none_or(|members| members.contains(node.id())) {
+                continue;
+            }
+            if let Err(error) = self.delete(*group).instrument(span(one)).await {
+                tracing::warn!(database = %one.name, "the copy here is not deleted yet: {error}");
+            }
+            self.publish(*group, one);
+        }
+    }
+
+    /// Deletes a replica by the rules in [`super::tombstone`]. If it stays, the next round opens it again.
+    async fn delete(&mut self, group: GroupId) -> io::Result<()> {
+        // The leader may have added the replica again since its last answer. Only an answer after the close counts.
+        self.close(group).await;
+        let confirmed = self.node.confirmed_members(group, false).await;
+        let Some(confirmed) = confirmed.filter(|members| !members.contains(self.node.id())) else {
+            return Ok(());
+        };
+        let log = self.node.environment.log.group(group)?;
+        let own_vote = log.vote();
+        log.close().await;
+        let removed_by = confirmed.committed;
+        let vote = own_vote.map_or(removed_by.leader, |own| own.leader.max(removed_by.leader));
+        let record = Record { phase: Phase::Removed, tombstone: Some(Tombstone { vote, removed_by }) };
+        self.record(|records| drop(records.groups.insert(group, record))).await?;
+        self.failures.remove(&group);
+        self.node.requests.lock().quarantine.remove(&group);
+        self.erase(group).await?;
+        tracing::info!("the copy here is deleted: the group has removed this node");
+        Ok(())
+    }
+
+    /// Deletes the log and the snapshots of a replica that is closed.
+    async fn erase(&mut self, group: GroupId) -> io::Result<()> {
+        if self.erased.contains(&group) {
+            return Ok(());
+        }
+        let (environment, disks) = (&self.node.environment, Arc::clone(&self.node.disks));
+        // The snapshots go first, because the log may need their space to write that it has forgotten the group.
+        self.node.on_disk(move || disks.remove(group)).await?;
+        environment.log.forget(group)?.await;
+        environment.transport.keep(group, &BTreeMap::new());
+        self.erased.insert(group);
+        Ok(())
+    }
+
+    /// Returns the dropped groups of which this node has anything. A group after the last one of the list is not dropped: the
+    /// list here is behind, for example after a restart.
+    fn dropped(&self, wanted: &Wanted) -> BTreeSet<GroupId> {
+        let known = self.records.groups.keys().copied().chain(self.node.environment.log.groups());
+        known
+            .filter(|group| (1..=wanted.last_group).contains(&group.0) && !wanted.groups.contains_key(group))
+            .collect()
+    }
+
+    async fn drop_group(&mut self, group: GroupId) -> io::Result<()> {
+        self.close(group).await;
+        self.failures.remove(&group);
+        self.node.states.lock().remove(&group);
+        self.node.requests.lock().quarantine.remove(&group);
+        // After a restart the list may name the group again for a moment, and the record keeps a half-deleted replica closed.
+        // A full disk has no room for the record, and dropping a database is how it gets room.
+        let may_found = self.phase(group) == Some(&Phase::Founder);
+        match self.enter(group, Phase::Removed).await {
+            Err(error) if may_found || error.kind() != io::ErrorKind::StorageFull => return Err(error),
+            _ => self.erase(group).await?,
+        }
+        self.record(|records| drop(records.groups.remove(&group))).await?;
+        self.erased.remove(&group);
+        Ok(())
+    }
+}

@@ -1,0 +1,132 @@
+//! What makes it safe to delete a replica, and to have an empty one under the same node id later.
+//!
+//! Raft assumes that a node never forgets a vote or an entry that it has acknowledged. Nodes that missed the removal of a
+//! replica still count it as a voter, and so does the new replica itself while it replays old memberships. Three rules protect
+//! the group from both:
+//!
+//! 1. A replica is deleted only if the leader confirms its removal *after* the replica has stopped answering. So no leader
+//!    counts on anything that the old replica has acknowledged.
+//! 2. The next replica begins with the old one's vote, or the confirming leader's if that is later. So it accepts no deposed
+//!    leader, and gives no vote twice.
+//! 3. The next replica takes no part in elections until its log contains the removal. From then on it has everything that was
+//!    committed with the help of the old one.
+
+use std::sync::Arc;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use openraft::{ReadPolicy, ServerState};
+use samyama_bytes::FormatError;
+
+use super::{ANSWER_TIMEOUT, Node};
+use crate::change::Change;
+use crate::consensus::convert::{log_id, vote};
+use crate::inner::Inner;
+use crate::log::LogId;
+use crate::messages::{Answer, Request};
+use crate::network::{Channel, GroupRequest};
+use crate::runtime::Runtime;
+use crate::{GroupId, Leadership, MemberId};
+
+/// What a deleted replica leaves behind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Tombstone {
+    /// The next replica accepts no earlier leader or candidate.
+    pub(super) vote: Leadership,
+    /// A committed entry at or after the one that removed the replica.
+    pub(super) removed_by: LogId,
+}
+
+impl Tombstone {
+    pub(super) fn put(&self, out: &mut Vec<u8>) {
+        self.vote.put(out);
+        self.removed_by.put(out);
+    }
+
+    pub(super) fn take(input: &mut &[u8]) -> Result<Self, FormatError> {
+        Ok(Tombstone { vote: Leadership::take(input)?, removed_by: LogId::take(input)? })
+    }
+}
+
+/// The members of a group as its leader has confirmed them with a majority. No change of them was under way.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ConfirmedMembers {
+    /// The last committed entry, which is one of that leader's own.
+    pub committed: LogId,
+    /// Each with whether it votes.
+    pub members: Vec<(MemberId, bool)>,
+}
+
+impl ConfirmedMembers {
+    pub(super) fn contains(&self, node: MemberId) -> bool {
+        self.members.iter().any(|(member, _)| *member == node)
+    }
+}
+
+impl<T: Runtime> Inner<T> {
+    /// Returns whether this member replaces a deleted replica, and its log does not contain that replica's removal yet.
+    pub(crate) fn is_behind_tombstone(&self) -> bool {
+        self.removed_by.is_some_and(|removed_by| self.log.ends().1 < Some(removed_by))
+    }
+
+    /// Answers [`Request::Members`]. `leaving` is a member that wants to be removed first.
+    ///
+    /// # Errors
+    /// When this node does not lead, or the members are being changed.
+    pub(crate) async fn confirm_members(
+        &self,
+        leaving: Option<MemberId>,
+    ) -> Result<ConfirmedMembers, String> {
+        if *self.watched.leader.borrow() != Some(self.id) {
+            return Err("this node does not lead".into());
+        }
+        if let Some(id) = leaving.filter(|id| self.roster.is_member(*id)) {
+            self.change_members(Change::Remove { id }).await.map_err(|error| error.to_string())?;
+        }
+        let confirmed = self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await;
+        // A step that has not reached the log yet may rest on an older list of databases.
+        let is_changing = self.watched.change.lock().is_some();
+        let read_index = confirmed.map_err(|error| error.to_string())?.read_log_id().index();
+        let members = self.raft.with_raft_state(move |state| {
+            let committed = log_id::<T>(state.local_committed()?);
+            let newest = state.membership_state.effective();
+            let is_settled = !is_changing
+                && state.server_state == ServerState::Leader
+                && committed.leader == vote::<T>(state.vote_ref()).leader
+                && committed.index >= read_index
+                && newest.log_id().as_ref().is_some_and(|id| id.index() <= committed.index)
+                && newest.membership().get_joint_config().len() == 1;
+            let voters: Vec<_> = newest.voter_ids().collect();
+            let members = newest.membership().nodes().map(|(id, _)| (*id, voters.contains(id))).collect();
+            is_settled.then_some(ConfirmedMembers { committed, members })
+        });
+        members
+            .await
+            .map_err(|error| error.to_string())?
+            .ok_or_else(|| "the members are being changed".into())
+    }
+}
+
+impl<T: Runtime> Node<T> {
+    /// Asks the leader of a group for its members. All nodes are asked, because a replica that was removed hears of no later
+    /// leader. With `leave`, the leader removes this node first. Returns None if no leader confirms anything.
+    pub(super) async fn confirmed_members(&self, group: GroupId, leave: bool) -> Option<ConfirmedMembers> {
+        let own = self.open.lock().get(&group).map(|member| Arc::clone(&member.inner));
+        if let Some(own) = own.filter(|own| *own.watched.leader.borrow() == Some(own.id)) {
+            let confirmed =
+                <T::Rt as openraft::AsyncRuntime>::timeout(ANSWER_TIMEOUT, own.confirm_members(None));
+            return confirmed.await.ok()?.ok();
+        }
+        let request = GroupRequest { group, bytes: Request::Members { leave }.encode() };
+        let ask =
+            |node| self.environment.transport.call(node, Channel::Read, request.clone(), ANSWER_TIMEOUT);
+        let mut answers: FuturesUnordered<_> =
+            self.environment.roster.others().into_iter().map(ask).collect();
+        while let Some(answer) = answers.next().await {
+            if let Ok(Ok(Answer::Members(confirmed))) = answer.map(Answer::decode) {
+                return Some(confirmed);
+            }
+        }
+        None
+    }
+}

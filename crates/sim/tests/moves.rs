@@ -1,0 +1,105 @@
+//! Stories about the life cycle of replicas, written by hand. Every third seed of `make sim` draws one.
+#![allow(clippy::unwrap_used)]
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use samyama_raft::replicas::ReplicaState;
+use samyama_raft::{GroupId, MemberId};
+use samyama_sim::cluster::{Cluster, End, until};
+use samyama_sim::moves::{begin, conclude, operator, served, settles, write};
+use samyama_sim::run::run_story;
+use samyama_sim::runtime::sleep;
+use samyama_sim::setup::Setup;
+
+const GROUP: GroupId = GroupId(1);
+const TIMEOUT: Duration = Duration::from_secs(20);
+
+fn tell<F: Future<Output = ()> + Send + 'static>(nodes: u64, story: fn(Arc<Cluster>) -> F) {
+    for seed in 1..=3 {
+        let report = run_story(seed, false, move |world| async move {
+            let cluster = begin(&world, Setup { has_moves: true, ..Setup::plain(nodes) }).await.unwrap();
+            story(Arc::clone(&cluster)).await;
+            conclude(&cluster).await;
+        });
+        assert!(report.findings.is_empty(), "seed {seed}: {:#?}", report.findings);
+    }
+}
+
+/// Asks for these primaries.
+async fn place(cluster: &Cluster, primaries: &[MemberId]) {
+    operator::change(cluster, |list| {
+        let database = list.databases.get_mut(&GROUP).unwrap();
+        (database.preferred, database.primaries, database.secondaries) =
+            (primaries.to_vec(), primaries.len(), 0);
+    })
+    .await;
+}
+
+fn state(cluster: &Cluster, node: MemberId) -> Option<ReplicaState> {
+    cluster.running(node)?.replicas?.state(GROUP)
+}
+
+#[test]
+fn a_database_visits_every_node_and_comes_back_to_its_founders() {
+    tell(3, |cluster| async move {
+        for primaries in [&[1][..], &[2], &[3], &[1, 2, 3], &[2], &[1]] {
+            place(&cluster, primaries).await;
+            settles(&cluster).await;
+        }
+    });
+}
+
+#[test]
+fn a_database_that_was_moved_while_it_was_stopped_gets_a_leader() {
+    tell(3, |cluster| async move {
+        place(&cluster, &[1]).await;
+        settles(&cluster).await;
+        operator::change(&cluster, |list| list.databases.get_mut(&GROUP).unwrap().is_stopped = true).await;
+        assert!(until(TIMEOUT, || state(&cluster, 1) == Some(ReplicaState::Stopped)).await);
+        place(&cluster, &[2, 3]).await;
+    });
+}
+
+/// Node 1 misses its removal and counts nodes 2 and 3 as voters. They have deleted their replicas, and have new ones.
+#[test]
+fn empty_replicas_do_not_elect_a_node_that_has_missed_its_removal() {
+    tell(5, |cluster| async move {
+        place(&cluster, &[2, 1, 3]).await;
+        settles(&cluster).await;
+        cluster.crash(1, End::Killed);
+        place(&cluster, &[4]).await;
+        assert!(until(TIMEOUT, || [2, 3].iter().all(|node| state(&cluster, *node).is_none())).await);
+        assert!(write(&cluster, GROUP).await.is_some());
+        cluster.crash(4, End::Killed);
+        place(&cluster, &[1, 2, 3]).await;
+        cluster.start(1);
+        sleep(Duration::from_secs(10)).await;
+        assert_eq!(write(&cluster, GROUP).await, None, "only node 4 has all writes");
+    });
+}
+
+#[test]
+fn a_replica_that_differs_is_quarantined_until_it_is_rebuilt() {
+    tell(3, |cluster| async move {
+        // The first of them leads.
+        for victim in [1, 2] {
+            place(&cluster, &[1, 2, 3]).await;
+            settles(&cluster).await;
+            cluster.running(victim).unwrap().host.unwrap().corrupt(GROUP);
+            while write(&cluster, GROUP).await.is_none() {
+                sleep(Duration::from_millis(20)).await;
+            }
+            let is_quarantined = || matches!(state(&cluster, victim), Some(ReplicaState::Quarantined(_)));
+            assert!(until(TIMEOUT, is_quarantined).await);
+            cluster.crash(victim, End::PowerLost);
+            cluster.start(victim);
+            sleep(Duration::from_secs(3)).await;
+            assert!(is_quarantined() && served(&cluster.running(victim).unwrap(), GROUP).is_none());
+            assert_eq!(cluster.groups_on_disk(victim, 1).unwrap(), [GROUP], "its files are kept");
+            assert!(write(&cluster, GROUP).await.is_some(), "the others go on");
+            cluster.running(victim).unwrap().replicas.unwrap().rebuild(GROUP).unwrap();
+            settles(&cluster).await;
+        }
+    });
+}

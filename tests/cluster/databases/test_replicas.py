@@ -1,0 +1,217 @@
+"""The life cycle of a database's copies, and the verdicts of the tools about them, with real processes."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from click.testing import CliRunner, Result
+from neo4j.exceptions import DatabaseError
+
+from samyama.cli.cluster import command
+from samyama.cluster import fetch_text
+from samyama.inspect import group_of, verify
+from samyama.inspect.checksum import crc32c
+from samyama.testing import Cluster, Node, wait_until
+from samyama.testing.bolt import BoltConnection, BoltFailure
+
+pytestmark = pytest.mark.cluster
+
+TIMEOUT_S = 120
+#: Two strings with the same CRC32C. No checksum notices if one replaces the other on a disk.
+WRITTEN, CORRUPTED = "qrilgnwziymt", "cjxthztarzdi"
+
+
+@pytest.fixture
+def cluster() -> Iterator[Cluster]:
+    with Cluster(3, spares=1, settings={"raft": {"snapshot_log_entries": 50}}) as cluster:
+        yield cluster
+
+
+def run(cluster: Cluster, statement: str, database: str = "system") -> list[list[Any]]:
+    with cluster.driver(max_transaction_retry_time=TIMEOUT_S) as driver:
+        records = driver.execute_query(statement, database_=database).records
+    return [list(record) for record in records]
+
+
+def tool(cluster: Cluster, *arguments: str) -> Result:
+    """Run ``samyama cluster`` with the addresses of all members."""
+    addresses = [node.http for node in cluster]
+    return CliRunner().invoke(command, [*arguments, *addresses], catch_exceptions=False)
+
+
+def wait_healthy(cluster: Cluster) -> None:
+    done = tool(cluster, "wait", "--timeout", str(TIMEOUT_S))
+    assert done.exit_code == 0, done.output
+
+
+def copies(node: Node) -> set[str]:
+    """Return the groups that have a directory on a node."""
+    return {path.name for path in (node.directory / "data/groups").glob("*")}
+
+
+def shown(cluster: Cluster, name: str) -> dict[str, str]:
+    """Return the status of each copy in SHOW DATABASES, by the id of its node."""
+    return dict(run(cluster, f"SHOW DATABASE {name} YIELD serverID, currentStatus"))
+
+
+def test_databases_keep_their_data_when_they_shrink_grow_and_move_while_stopped(
+    cluster: Cluster,
+) -> None:
+    names = [f"shop{i}" for i in range(4)]
+
+    def alter(rest: str) -> None:
+        for name in names:
+            run(cluster, f"ALTER DATABASE {name} SET TOPOLOGY {rest}")
+
+    def check(count: int) -> None:
+        for name in names:
+            run(cluster, "CREATE (:Sale)", name)
+            assert run(cluster, "MATCH (n) RETURN count(n)", name) == [[count]], name
+
+    def wait_for_one_copy_each() -> None:
+        def is_done() -> bool:
+            return sum(len(copies(node)) for node in cluster) == len(names)
+
+        wait_until("the other copies to be deleted", is_done, TIMEOUT_S)
+
+    for name in names:
+        run(cluster, f"CREATE DATABASE {name} TOPOLOGY 3 PRIMARIES WAIT")
+        run(cluster, "UNWIND range(1, 100) AS i CREATE (:Sale {i: i})", name)
+    alter("1 PRIMARY WAIT")
+    wait_for_one_copy_each()
+    alter("3 PRIMARIES WAIT")
+    check(101)
+    cluster.wait_equal()
+    assert shown(cluster, names[0]) == {"1": "online", "2": "online", "3": "online"}
+
+    alter("1 PRIMARY WAIT")
+    wait_for_one_copy_each()
+    for name in names:
+        run(cluster, f"STOP DATABASE {name} WAIT")
+    new = cluster.join()
+    run(cluster, f"ALTER DATABASE {names[0]} SET TOPOLOGY 3 PRIMARIES")
+    for name in names:
+        run(cluster, f"START DATABASE {name} WAIT {TIMEOUT_S} SECONDS")
+    check(102)
+    assert copies(new), "a database has moved to the new node, or the test proves less"
+    wait_healthy(cluster)
+    assert cluster.panics() == []
+    cluster.node(1).stop()
+    assert verify(cluster.node(1).directory / "data").damages == []
+
+
+def test_a_node_can_be_stopped_only_if_every_database_keeps_its_majority(cluster: Cluster) -> None:
+    cluster.join()
+    run(cluster, "CREATE DATABASE three TOPOLOGY 3 PRIMARIES WAIT")
+    run(cluster, "CREATE DATABASE single TOPOLOGY 1 PRIMARY WAIT")
+    wait_healthy(cluster)
+    [only] = shown(cluster, "single")
+    refused = tool(cluster, "can-stop", only, "--wait", str(TIMEOUT_S))
+    assert refused.exit_code == 1
+    assert "database single would be unavailable: it has only 1 primary" in refused.output
+    allowed = tool(cluster, "can-stop", only, "--allow-downtime", "--wait", str(TIMEOUT_S))
+    assert allowed.exit_code == 0, allowed.output
+    assert tool(cluster, "can-stop", "9").exit_code == 4
+
+    cluster.node(int(only)).kill()
+    found = json.loads(tool(cluster, "status", "--json").output)["findings"]
+    assert any("database single has no leader" in one["text"] for one in found)
+    assert tool(cluster, "wait", "--leader", "--timeout", "0").exit_code == 1
+    assert shown(cluster, "single") == {only: "unknown"}
+    with pytest.raises(DatabaseError, match=r"has taken effect, but .* it has no leader"):
+        run(cluster, "START DATABASE single WAIT 0 SECONDS")
+    cluster.node(int(only)).start()
+    run(cluster, "STOP DATABASE single WAIT")
+    wait_healthy(cluster)
+    assert tool(cluster, "can-stop", only, "--wait", str(TIMEOUT_S)).exit_code == 0
+
+    down, other, _ = sorted(shown(cluster, "three"))
+    cluster.node(int(down)).kill()
+    refused = tool(cluster, "can-stop", other)
+    assert refused.exit_code == 1
+    assert "database three would be unavailable" in refused.output
+
+
+def replace_in_files(directory: Path, pattern: str, old: bytes, new: bytes) -> None:
+    files = [file for file in directory.glob(pattern) if old in file.read_bytes()]
+    assert files, f"{old!r} is in no file"
+    for file in files:
+        file.write_bytes(file.read_bytes().replace(old, new))
+
+
+def test_copies_that_differ_or_are_damaged_are_quarantined_until_they_are_rebuilt(
+    cluster: Cluster,
+) -> None:
+    assert crc32c(WRITTEN.encode()) == crc32c(CORRUPTED.encode())
+    for name in ("differs", "damaged", "sound", "stopped"):
+        run(cluster, f"CREATE DATABASE {name} WAIT")
+    run(cluster, "STOP DATABASE stopped WAIT")
+    run(cluster, f"CREATE (:Note {{text: '{WRITTEN}'}})", "differs")
+    victim = cluster.node(2)
+    data = victim.directory / "data"
+    with cluster.driver() as driver:
+        for _ in range(60):
+            driver.execute_query("CREATE (:Note {text: 'in a snapshot'})", database_="damaged")
+    wait_until("a snapshot", lambda: any(data.glob("groups/*/snapshots/snap-*[0-9a-f]")), TIMEOUT_S)
+    cluster.wait_equal()
+    victim.stop()
+    replace_in_files(data, "log/*.wal", WRITTEN.encode(), CORRUPTED.encode())
+    snapshots = data / f"groups/{group_of(data, 'damaged')}/snapshots"
+    replace_in_files(snapshots, "snap-*", b"in a snapshot", b"in a snapshoT")
+
+    def quarantined() -> set[str]:
+        status = victim.try_status()
+        return {one.name for one in status.listed if one.quarantined} if status else set()
+
+    for _ in ("at the first start", "and after a restart"):
+        victim.kill()
+        victim.start()
+        wait_until("the quarantine", lambda: quarantined() == {"differs", "damaged"}, TIMEOUT_S)
+    assert victim.metrics()['samyama_database_is_quarantined{database="differs"}'] == 1
+    assert "database=differs" in victim.log_text()
+    assert any(snapshots.iterdir()), "the files are kept"
+    with (
+        BoltConnection(victim.bolt) as connection,
+        pytest.raises(BoltFailure, match="quarantined, because its graph differs"),
+    ):
+        connection.run("MATCH (n) RETURN n", db="differs", tx_metadata={"samyama.read": "stale"})
+
+    def ready(query: str = "") -> tuple[int, str]:
+        return fetch_text(victim.http, f"/health/ready{query}", TIMEOUT_S)
+
+    wait_until("its other databases", lambda: ready("?database=sound")[0] == 200, TIMEOUT_S)
+    wait_until(
+        "not ready", lambda: "database damaged: the copy here is quar" in ready()[1], TIMEOUT_S
+    )
+    assert shown(cluster, "differs") == {"1": "online", "2": "quarantined", "3": "online"}
+    for verdict in (tool(cluster, "status"), tool(cluster, "verify")):
+        assert verdict.exit_code == 1
+        assert "its graph differs" in " ".join(verdict.output.split())
+    assert tool(cluster, "can-stop", "1").exit_code == 1
+    assert run(cluster, "MATCH (n) RETURN n.text", "differs") == [[WRITTEN]]
+
+    assert tool(cluster, "rebuild", "sound", "2").exit_code == 4
+    for name in ("differs", "damaged"):
+        assert tool(cluster, "rebuild", name, "2", "--timeout", str(TIMEOUT_S)).exit_code == 0
+    wait_healthy(cluster)
+    verified = tool(cluster, "verify", "--timeout", str(TIMEOUT_S))
+    assert verified.exit_code == 0
+    assert "stopped: not compared" in verified.output
+    assert "damaged: nodes 1, 2, 3 have the same graph" in verified.output
+    victim.wait_ready(TIMEOUT_S)
+
+
+def test_a_transaction_that_outlives_its_database_reads_no_empty_graph() -> None:
+    with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt) as reader:
+        for level in ("linearizable", "stale"):
+            run(cluster, "CREATE OR REPLACE DATABASE films WAIT")
+            run(cluster, "CREATE (:Film)", "films")
+            reader.begin(db="films", mode="r", tx_metadata={"samyama.read": level})
+            run(cluster, "STOP DATABASE films WAIT")
+            with pytest.raises(BoltFailure) as failure:
+                reader.run("MATCH (n) RETURN count(n)")
+            assert failure.value.code.startswith("Neo.TransientError"), level
