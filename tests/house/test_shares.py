@@ -19,14 +19,15 @@ def pytest_configure(config):
 WORK = "def test_it():\n    assert sum(i * i % 7 for i in range({rounds})) > 0\n"
 
 
-@pytest.mark.parametrize(("rounds", "code", "workers"), [(3_000_000, 1, 2), (300_000, 0, 0)])
+@pytest.mark.parametrize(("rounds", "code", "workers"), [(3_000_000, 1, 2), (150_000, 0, 0)])
 def test_one_file_that_takes_too_much(tmp_path: Path, rounds: int, code: int, workers: int) -> None:
     (tmp_path / "pytest.ini").write_text("[pytest]\ntestpaths = suite\n")
     suite = tmp_path / "suite"
     suite.mkdir()
     (suite / "conftest.py").write_text(PLUGIN)
-    for number in range(12):
-        (suite / f"test_{number}.py").write_text(WORK.format(rounds=300_000))
+    # With this many, a file whose processor time is measured three times too high is still within its share.
+    for number in range(30):
+        (suite / f"test_{number}.py").write_text(WORK.format(rounds=150_000))
     (suite / "test_large.py").write_text(WORK.format(rounds=rounds))
     done = subprocess.run(
         [sys.executable, "-m", "pytest", "-p", "xdist", "-n", str(workers)],
