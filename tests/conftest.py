@@ -1,9 +1,14 @@
-"""What all tests share: `--update`, which writes golden files anew instead of comparing with them; their costs."""
+"""What all tests share: `--update`, which writes golden files anew instead of comparing with them, and three plugins.
+
+They watch what tests cost (`shares.py`), what they leave in nodes (`at_rest.py`), and what is skipped (`skips.py`).
+"""
 
 from __future__ import annotations
 
 import pytest
+from tests.at_rest import AtRest
 from tests.shares import Shares
+from tests.skips import Skips
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -12,6 +17,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(Shares(), "shares")
+    config.pluginmanager.register(AtRest(), "at rest")
+    config.pluginmanager.register(Skips(), "skips")
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

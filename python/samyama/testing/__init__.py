@@ -22,6 +22,8 @@ operating-system processes with their own directories, sockets and fsyncs. Examp
 - :mod:`~samyama.testing.checkers` decides whether a recorded history is linearizable, serializable
   and complete.
 - :mod:`~samyama.testing.bolt` is a plain client, without the retries and the routing of a driver.
+- :func:`wait_for_rest` finds what a node has kept after its clients have gone: a busy thread, a
+  transaction, memory.
 - :class:`Worker` runs load in a process of its own, so that it does not disturb time measurements.
 
 For simulated clusters in virtual time see ``crates/sim``.
@@ -31,6 +33,7 @@ from samyama.testing.cluster import Cluster
 from samyama.testing.links import Links, WireCounts
 from samyama.testing.node import Node, StartFailed, Timeout, wait_until
 from samyama.testing.outcomes import told_by
+from samyama.testing.rest import wait_for_rest
 from samyama.testing.worker import Worker, WorkerFailed, serve
 
 __all__ = [
@@ -44,5 +47,6 @@ __all__ = [
     "WorkerFailed",
     "serve",
     "told_by",
+    "wait_for_rest",
     "wait_until",
 ]

@@ -86,7 +86,8 @@ class Cluster:
             )
             for i in range(size + spares)
         ]
-        self._every = nodes
+        #: All nodes: members, spares, and those that were removed.
+        self.all_nodes = nodes
         #: The members of the cluster, including those that are not running.
         self.nodes = nodes[:size]
         #: The nodes that were not added yet.
@@ -136,12 +137,12 @@ class Cluster:
                 stack.callback(self._links.close)
             stack.callback(self._ports.close)
             stack.callback(self._guard.close)
-            for node in self._every:
+            for node in self.all_nodes:
                 stack.callback(node.kill)
 
     def panics(self) -> list[str]:
         """Return the lines about panics in the logs of all nodes."""
-        return [line for node in self._every for line in node.panics()]
+        return [line for node in self.all_nodes for line in node.panics()]
 
     def start_spare(self, timeout_s: float = 60.0) -> Node:
         """Start the next spare node, which then waits to be added, and return it."""
@@ -174,7 +175,7 @@ class Cluster:
 
     def note_members(self) -> None:
         """Update :attr:`nodes` from the leader, after a change of members that was not made through this object."""
-        by_id = {node.id: node for node in self._every}
+        by_id = {node.id: node for node in self.all_nodes}
 
         def named() -> set[int] | None:
             leading = [
@@ -188,7 +189,7 @@ class Cluster:
         self.spares = [node for node in self.spares if node.id not in ids]
 
     def _statuses_of_all(self) -> list[NodeStatus]:
-        return [s for node in self._every if (s := node.try_status()) is not None]
+        return [s for node in self.all_nodes if (s := node.try_status()) is not None]
 
     def write_config(self, node: Node) -> None:
         """Write the file ``samyama.toml`` of one node."""
@@ -348,7 +349,7 @@ class Cluster:
 
     def isolate(self, id: int) -> None:
         """Cut one node off from all others, in both directions."""
-        self.partition([id], [node.id for node in self._every if node.id != id])
+        self.partition([id], [node.id for node in self.all_nodes if node.id != id])
 
     def heal(self) -> None:
         """Undo all faults of the links."""

@@ -9,7 +9,7 @@ from tests.cluster.basics.panics import PanicCase, Place, cases, measure, plant,
 
 from samyama.testing import Cluster
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.panics]
 
 #: A node that ends takes a second to come back. `python -m tests.cluster.basics.panics` has these, too.
 SLOW = {"watching over consensus", "the core of consensus", "applying, on a follower"}

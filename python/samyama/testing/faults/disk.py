@@ -141,8 +141,12 @@ class SmallDisk:
         """Fill the disk except for ``leave_bytes``."""
         with self._ballast.open("ab") as ballast:
             while (left := self.free_bytes - leave_bytes) >= 4096:
-                os.posix_fallocate(ballast.fileno(), ballast.seek(0, os.SEEK_END), left)
-                ballast.seek(0, os.SEEK_END)
+                try:
+                    os.posix_fallocate(ballast.fileno(), ballast.seek(0, os.SEEK_END), left)
+                except OSError as error:
+                    # The node may have taken some of the space in the meantime.
+                    if error.errno != errno.ENOSPC:
+                        raise
 
     def free(self) -> None:
         """Free the space that :meth:`fill` has taken."""

@@ -1,0 +1,102 @@
+"""Checks that a node is at rest: it does nothing and holds nothing for any client, and has never panicked.
+
+Many faults leave the answers right and show only here, such as a thread that spins for ever or memory that is never
+returned. No check depends on the speed of the machine: a slow node only comes to rest later.
+"""
+
+from __future__ import annotations
+
+import ssl
+import time
+from contextlib import closing, suppress
+from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from pathlib import Path
+
+from samyama.testing.node import Node
+
+__all__ = ["wait_for_rest"]
+
+#: These gauges are 0 on a node without clients. Locks need no gauge: each belongs to an open transaction.
+GAUGES = (
+    "samyama_transactions_open",
+    "samyama_statements_running",
+    "samyama_results_waiting",
+    "samyama_results_unsent_bytes",
+    "samyama_memory_taken_bytes",
+    "samyama_pool_threads_busy",
+    "samyama_planner_queue_length",
+)
+#: The threads are looked at this often before the gauges are read again.
+LOOKS = 50
+LOOK_EVERY_S = 0.003
+
+
+def wait_for_rest(
+    node: Node, timeout_s: float = 60.0, *, may_have_panicked: bool = False
+) -> list[str]:
+    """Wait until the node is at rest. Of a node that is paused or does not run, only the log is checked.
+
+    Returns: an empty list, or one sentence for each thing that was still wrong after ``timeout_s``.
+    """
+    deadline = time.monotonic() + timeout_s
+    while True:
+        is_running = node.alive and not node.paused
+        found = (_busy_threads(node) or _held(node)) if is_running else []
+        panics = [] if may_have_panicked else node.panics()
+        if panics or not found or time.monotonic() > deadline:
+            return [f"node {node.id}: {problem}" for problem in panics or found]
+        time.sleep(0.02)
+
+
+def _held(node: Node) -> list[str]:
+    try:
+        lines = _metrics_page(node).splitlines()
+    except (OSError, HTTPException) as error:
+        return [f"it does not answer: {error}"]
+    values = dict(line.split() for line in lines if line.partition(" ")[0] in GAUGES)
+    return [f"{name} is {value}" for name, value in values.items() if float(value)]
+
+
+def _metrics_page(node: Node) -> str:
+    """The certificate is not checked, because a test may have given the node one that nobody trusts."""
+    connection = HTTPConnection(node.http, timeout=10)
+    if node.requires_tls:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        connection = HTTPSConnection(node.http, timeout=10, context=context)
+    with closing(connection):
+        connection.request("GET", "/metrics")
+        response = connection.getresponse()
+        if response.status != 200:
+            raise HTTPException(f"/metrics has the status {response.status}")
+        return response.read().decode()
+
+
+def _busy_threads(node: Node) -> list[str]:
+    """Return nothing as soon as all threads sleep twice in a row.
+
+    A thread that spins is runnable at every look, however little processor time it gets. A single look could miss a
+    task that moves from one thread to another.
+    """
+    before: set[str] | None = None
+    seen: set[str] = set()
+    for _ in range(LOOKS):
+        now = _runnable_threads(node)
+        if not now and before == set():
+            return []
+        before = now
+        seen |= now
+        time.sleep(LOOK_EVERY_S)
+    return [f"a thread is busy: {', '.join(sorted(seen))}"]
+
+
+def _runnable_threads(node: Node) -> set[str]:
+    """Return the names of the threads that run or wait for a processor. Without ``/proc`` there are none."""
+    names = set()
+    with suppress(OSError):
+        for task in Path(f"/proc/{node.pid}/task").iterdir():
+            with suppress(OSError):
+                name, _, rest = (task / "stat").read_text().partition("(")[2].rpartition(") ")
+                if rest.startswith("R"):
+                    names.add(name)
+    return names
