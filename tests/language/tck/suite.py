@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+import fcntl
 import os
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
+from zipfile import ZipFile
 
 from gherkin.parser import Parser
 from gherkin.pickles.compiler import Compiler
 from tests.paths import ROOT
+from tests.python.drivers.installed import NotFetched, run
 
 __all__ = ["Scenario", "Step", "Suite", "SuiteMissing", "find_suite"]
 
 SUITE_SIZE = 3_897
+#: The newest release on Maven Central. It has the same scenarios as the tag 2024.3.
+MAVEN_VERSION = "1.0.0-M23"
 
 
 class SuiteMissing(Exception):
@@ -70,17 +75,42 @@ class Suite:
 
 
 def find_suite() -> Suite:
-    """``SAMYAMA_TCK``, else ``../shared/tck`` beside the repository.
+    """``SAMYAMA_TCK``, else ``../shared/tck`` beside the repository, else a copy that is fetched with Maven.
 
     Raises: SuiteMissing: there is nothing.
     """
     named = os.environ.get("SAMYAMA_TCK")
     directory = Path(named) if named else ROOT.parent / "shared" / "tck"
-    if not (directory / "features").is_dir():
+    if (directory / "features").is_dir():
+        return Suite(directory)
+    if named:
+        raise SuiteMissing(f"the openCypher TCK is not at {named}, which SAMYAMA_TCK names")
+    try:
+        return Suite(_fetched())
+    except NotFetched as error:
         raise SuiteMissing(
-            f"the openCypher TCK is not at {directory}: put its `features` and `graphs` there, or set SAMYAMA_TCK"
-        )
-    return Suite(directory)
+            f"the openCypher TCK could not be fetched ({error}): install Maven, or name a directory with its"
+            " `features` and `graphs` in SAMYAMA_TCK"
+        ) from None
+
+
+def _fetched() -> Path:
+    """Return the directory into which the suite is unpacked the first time. Raises: NotFetched."""
+    place = ROOT / "target" / f"opencypher-tck-{MAVEN_VERSION}"
+    place.mkdir(parents=True, exist_ok=True)
+    # All workers of pytest get here at the same time.
+    with (place / "lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (place / "suite").is_dir():
+            artifact = f"-Dartifact=org.opencypher:tck:{MAVEN_VERSION}"
+            run("mvn", "--quiet", "dependency:copy", artifact, "-DoutputDirectory=.", cwd=place)
+            with ZipFile(place / f"tck-{MAVEN_VERSION}.jar") as jar:
+                names = [
+                    name for name in jar.namelist() if name.startswith(("features/", "graphs/"))
+                ]
+                jar.extractall(place / "unpacking", names)
+            (place / "unpacking").rename(place / "suite")
+    return place / "suite"
 
 
 def _read(path: Path, where: Path) -> Iterator[Scenario]:
