@@ -132,6 +132,10 @@ against-neo4j: build ## long: every function and operator with values of all typ
 unseen: build ## long: random reads of open transactions against random writes of others; CHECKS, SEED
 	@$(BIN)/python -m tests.cluster.transactions.unseen --checks $(CHECKS) --seed $(SEED)
 
+campaign: MINUTES = 10
+campaign: build ## long: the whole product against a small model, with real processes and drawn settings, operations and faults; MINUTES, SEED, JOBS
+	@$(BIN)/python -m tests.campaign --minutes $(MINUTES) --seed $(SEED) --jobs $(JOBS)
+
 HISTORIES ?= 100
 CHAOS     := target/chaos
 LOGS      := target/log
@@ -189,7 +193,10 @@ bench-console: build ## the console: time and size of a first visit; 5,000 nodes
 	@$(BIN)/python -m tests.cluster.console.measure
 
 # Debian: apt-get install librocksdb-dev libclang-dev. The engine in .venv has RocksDB afterwards, until the next `make build`.
-test-rocksdb wheel-rocksdb: export ROCKSDB_LIB_DIR ?= $(dir $(firstword $(shell find /usr/lib /usr/local/lib -name librocksdb.so)))
+lint-rocksdb test-rocksdb wheel-rocksdb: export ROCKSDB_LIB_DIR ?= $(dir $(firstword $(shell find /usr/lib /usr/local/lib -name librocksdb.so)))
+
+lint-rocksdb: setup ## compile and lint the code and the tests of the feature `rocksdb`, without linking; needs librocksdb-dev and libclang-dev
+	@$(PYO3) nice cargo clippy --release --quiet --all-targets $(CRATES),samyama-py/rocksdb -- -D warnings
 
 test-rocksdb: $(VENV)/.dev ## long: the log in RocksDB: openraft's suite, torn tails, flipped bits, a full disk, 200 kills, its package; needs librocksdb-dev and libclang-dev
 	@cargo test --release --quiet -p samyama-raft --features rocksdb --lib -- rocks

@@ -1,0 +1,150 @@
+"""What the cluster must contain, according to the answers that its clients have received.
+
+All data are *batches*. A batch is a number of nodes with the same values, each with a relationship to itself. Every
+write creates, changes or deletes one whole batch, and no two writes create batches with the same number. So a write
+that is lost, doubled, done in part or done in the wrong database leaves a state that the model does not allow.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any
+
+from samyama.testing.outcomes import Told
+
+__all__ = ["ADMIN", "CONTENT", "HOME", "Batch", "Database", "Model", "User", "Write"]
+
+HOME = "neo4j"
+#: Returns the rows that :meth:`Database.differences` judges.
+CONTENT = (
+    "MATCH (n) RETURN n.batch AS batch, count(*) AS nodes, size(n.text) AS characters,"
+    " n.version AS version, sum(COUNT { (n)-[:OF]->(n) }) AS relationships"
+)
+
+
+@dataclass(frozen=True)
+class Batch:
+    """One state of a batch. Where a state is expected, None means that the batch does not exist."""
+
+    nodes: int
+    #: The length of the string ``text`` of each node.
+    characters: int
+    version: int = 0
+
+
+@dataclass(eq=False)
+class Database:
+    name: str
+    #: The numbers of primaries and secondaries. None: every member has a copy.
+    topology: tuple[int, int] | None = None
+    is_stopped: bool = False
+    is_read_only: bool = False
+    #: The states that each batch may have. There are two while the outcome of a write is unknown.
+    batches: dict[int, set[Batch | None]] = field(default_factory=dict)
+    #: ``index`` or ``constraint``, by name.
+    schema: dict[str, str] = field(default_factory=dict)
+
+    def certain(self) -> dict[int, Batch]:
+        """Return the batches that certainly exist. No others are changed, because an unknown write may still arrive."""
+        single = {number: [*states] for number, states in self.batches.copy().items()}
+        return {n: states[0] for n, states in single.items() if len(states) == 1 and states[0]}
+
+    def size(self) -> tuple[int, int]:
+        """Return the most nodes and the most characters that the database may have."""
+        states = [state for states in self.batches.copy().values() for state in states if state]
+        return sum(s.nodes for s in states), sum(s.nodes * s.characters for s in states)
+
+    def differences(self, rows: list[list[Any]]) -> Iterator[str]:
+        """Yield a sentence for each batch that the rows of ``CONTENT`` show in a state that it must not have."""
+        found: dict[int, list[Batch | None]] = defaultdict(list)
+        for number, nodes, characters, version, relationships in rows:
+            found[number].append(Batch(nodes, characters, version))
+            if relationships != nodes:
+                yield f"batch {number} has {nodes} nodes and {relationships} relationships"
+        batches = self.batches.copy()
+        for number in sorted({*found, *batches}, key=str):
+            states, allowed = found.get(number, [None]), batches.get(number, {None})
+            if len(states) > 1 or states[0] not in allowed:
+                yield f"batch {number} is {_words(states, 'and')}, and must be {_words(allowed, 'or')}"
+
+
+def _words(states: Any, joint: str) -> str:
+    return f" {joint} ".join(sorted(str(state or "absent") for state in states))
+
+
+@dataclass
+class Write:
+    """A statement that takes one batch from one state to another. Until :meth:`note` is called, both are allowed."""
+
+    database: Database
+    batch: int
+    before: Batch | None
+    after: Batch | None
+    query: str
+    parameters: dict[str, Any]
+    #: The fields of RUN or BEGIN, such as ``db``.
+    extra: dict[str, Any] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        self.note("unknown")
+
+    def note(self, told: Told) -> None:
+        """Tell the model what the client was told."""
+        self.database.batches[self.batch] = {
+            "acknowledged": {self.after},
+            "refused": {self.before},
+            "unknown": {self.before, self.after},
+        }[told]
+
+
+@dataclass
+class User:
+    name: str
+    password: str
+    #: The role that only this user has.
+    role: str = "admin"
+    #: The name of a database or an alias.
+    home: str = HOME
+    may_write: bool = True
+
+
+ADMIN = User("neo4j", "password of the campaign")
+
+
+@dataclass
+class Model:
+    databases: dict[str, Database] = field(default_factory=lambda: {HOME: Database(HOME)})
+    #: The target of each alias. The parts of a composite database are aliases with the name ``composite.part``.
+    aliases: dict[str, str] = field(default_factory=dict)
+    composites: list[str] = field(default_factory=list)
+    #: All users except the administrator.
+    users: list[User] = field(default_factory=list)
+    #: The writes with an idempotency key, each with the time at which it was first sent.
+    keyed: list[tuple[Write, float]] = field(default_factory=list)
+    _numbers: Iterator[int] = field(default_factory=lambda: itertools.count(1))
+
+    def number(self) -> int:
+        """Return a number that no batch and no name has had."""
+        return next(self._numbers)
+
+    def started(self) -> list[Database]:
+        return [database for database in self.databases.values() if not database.is_stopped]
+
+    def writable(self) -> list[Database]:
+        return [database for database in self.started() if not database.is_read_only]
+
+    def created(self) -> list[Database]:
+        """Return all databases except the first one, which cannot be changed by commands."""
+        return [database for database in self.databases.values() if database.name != HOME]
+
+    def resolve(self, name: str) -> Database | None:
+        """Return the database that has this name or alias."""
+        return self.databases.get(self.aliases.get(name, name))
+
+    def parts(self, composite: str) -> dict[str, Database]:
+        """Return the parts of a composite database by their full names."""
+        names = [alias for alias in self.aliases if alias.startswith(f"{composite}.")]
+        return {name: self.databases[self.aliases[name]] for name in names}

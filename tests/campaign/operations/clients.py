@@ -1,0 +1,95 @@
+"""Statements that fail, and clients that leave. Neither may change anything, or leave anything behind in a node."""
+
+from __future__ import annotations
+
+from tests.campaign.drawing import draw_address, draw_write
+from tests.campaign.registry import operation
+from tests.campaign.run import Run
+
+from samyama.testing.bolt import BoltConnection
+from samyama.testing.bolt.connection import PULL, RUN
+
+#: Statements with their errors. Those that write fail after they have changed something.
+FAILING = {
+    "UNWIND [1, 0] AS x CREATE (:Item {batch: -1 / x})": "ArithmeticError",
+    "CREATE (n:Item {batch: -1}) WITH n UNWIND [1, {}] AS x SET n.version = x": "TypeError",
+    "CREATE (n:Item {batch: -1})-[:OF]->(:Item) DELETE n": "ConstraintValidationFailed",
+    "UNWIND range(5000, 0, -1) AS x RETURN 1 / x": "ArithmeticError",
+    "CREATE (:Item {batch: $missing})": "ParameterMissing",
+    "CREATE (:Item {batch: unknown})": "SyntaxError",
+}
+
+
+@operation(3)
+def fail(run: Run) -> None:
+    for database in run.model.writable():
+        (use, extra), query = draw_address(run, database), run.pick(FAILING)
+        run.expect_failure(FAILING[query], run.statement(use + query, **extra))
+
+
+@operation()
+def fail_in_a_transaction(run: Run) -> None:
+    database = run.pick(run.model.writable())
+    address, query = draw_address(run, database), run.pick(FAILING)
+    write = draw_write(run, database, address)
+
+    def transaction(connection: BoltConnection) -> None:
+        connection.begin(**address[1])
+        run.statement(write.query, write.parameters)(connection)
+        run.statement(address[0] + query)(connection)
+        connection.commit()
+
+    run.expect_failure(FAILING[query], transaction)
+    write.note("refused")
+
+
+@operation()
+def leave_before_the_answer(run: Run) -> None:
+    """The write may take effect or not, but only as a whole."""
+    write = draw_write(run, is_large=run.pick([False, True]))
+    run.trace(f"{write.query} {write.batch} {write.extra}")
+    run.send(lambda c: c.send((RUN, write.query, write.parameters, write.extra), (PULL, {"n": -1})))
+
+
+@operation()
+def leave_a_transaction(run: Run) -> None:
+    write = draw_write(run)
+
+    def begin(connection: BoltConnection) -> None:
+        connection.begin(**write.extra)
+        run.statement(write.query, write.parameters)(connection)
+
+    run.send(begin)
+    write.note("refused")
+
+
+@operation()
+def leave_a_large_result(run: Run) -> None:
+    use, extra = draw_address(run, run.pick(run.model.started()))
+    query = use + "UNWIND range(1, 100000) AS i UNWIND range(1, 100000) AS k RETURN i, k"
+
+    def read_a_little(connection: BoltConnection) -> None:
+        connection.send((RUN, query, {}, extra), (PULL, {"n": 10}))
+        connection.summary()
+        connection.summary([])
+
+    run.trace(f"{query} {extra}")
+    run.send(read_a_little)
+
+
+@operation()
+def terminate_a_transaction(run: Run) -> None:
+    """An administrator ends an open transaction. Only the node that has it can do that, so all are asked."""
+    write, mark = draw_write(run), run.model.number()
+    find = "SHOW TRANSACTIONS YIELD transactionId, metaData WHERE metaData.mark = $mark RETURN transactionId"
+
+    def transaction(connection: BoltConnection) -> None:
+        connection.begin(**write.extra, tx_metadata={"mark": mark})
+        run.statement(write.query, write.parameters)(connection)
+        for node in run.cluster:
+            with run.connect(node) as other:
+                for [id] in other.run(find, {"mark": mark}, db="system").rows:
+                    other.run("TERMINATE TRANSACTIONS $id", {"id": id}, db="system")
+        connection.commit()
+
+    write.note(run.send(transaction, expected="Terminated").told)

@@ -1,0 +1,104 @@
+"""Commands that create, change, stop and drop databases."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from tests.campaign.check import check_everything
+from tests.campaign.drawing import draw_write
+from tests.campaign.model import Database
+from tests.campaign.registry import operation
+from tests.campaign.run import Run
+
+
+def _pick(run: Run, databases: Iterable[Database]) -> Database:
+    """Prefer the oldest database, so that one database goes through many changes."""
+    listed = list(databases)
+    return run.pick(listed[:1] * 2 * len(listed) + listed)
+
+
+def _draw_topology(run: Run) -> dict[str, int]:
+    members = len(run.cluster.nodes)
+    primaries = run.pick([1, members, run.random.randint(1, members)])
+    secondaries = run.pick([0, run.random.randint(0, members - primaries)])
+    return {"primaries": primaries, "secondaries": secondaries}
+
+
+def _wait(run: Run) -> str:
+    """Return the end of a command. Without WAIT, the next steps meet a database that is still changing."""
+    return run.pick(["", "" if run.has_fault else " WAIT"])
+
+
+@operation()
+def create_database(run: Run) -> None:
+    database = Database(f"db{run.model.number()}")
+    if run.pick([False, True]):
+        run.administer("CREATE DATABASE $name IF NOT EXISTS" + _wait(run), name=database.name)
+    else:
+        topology = _draw_topology(run)
+        query = "CREATE DATABASE $name IF NOT EXISTS TOPOLOGY $primaries PRIMARIES $secondaries SECONDARIES"
+        run.administer(query + _wait(run), name=database.name, **topology)
+        database.topology = (topology["primaries"], topology["secondaries"])
+    run.model.databases[database.name] = database
+
+
+@operation(0.3)
+def replace_database(run: Run) -> None:
+    """The name now stands for an empty database. No write to the old one may be under way."""
+    name = run.pick(d.name for d in run.model.created() if d.name not in run.model.aliases.values())
+    run.recover()
+    run.administer("CREATE OR REPLACE DATABASE $name WAIT", name=name)
+    run.model.databases[name] = Database(name)
+
+
+@operation(0.5)
+def drop_database(run: Run) -> None:
+    name = run.pick(run.model.created()).name
+    run.administer("DROP DATABASE $name IF EXISTS CASCADE ALIASES" + _wait(run), name=name)
+    del run.model.databases[name]
+    run.model.aliases = {alias: to for alias, to in run.model.aliases.items() if to != name}
+
+
+@operation(5)
+def change_topology(run: Run) -> None:
+    """The next steps meet copies that are still moving, or the move is completed first."""
+    database, topology = _pick(run, run.model.created()), _draw_topology(run)
+    query = "ALTER DATABASE $name SET TOPOLOGY $primaries PRIMARIES $secondaries SECONDARIES"
+    run.administer(query + _wait(run), name=database.name, **topology)
+    database.topology = (topology["primaries"], topology["secondaries"])
+    if run.pick([False, True]):
+        check_everything(run)
+
+
+@operation(1.5)
+def stop_database(run: Run) -> None:
+    database = _pick(run, (one for one in run.model.created() if not one.is_stopped))
+    run.administer("STOP DATABASE $name" + _wait(run), name=database.name)
+    database.is_stopped = True
+
+
+@operation(1.5)
+def start_database(run: Run) -> None:
+    database = run.pick(one for one in run.model.created() if one.is_stopped)
+    run.administer("START DATABASE $name" + _wait(run), name=database.name)
+    database.is_stopped = False
+
+
+@operation()
+def change_access(run: Run) -> None:
+    database = run.pick(run.model.created())
+    if database.is_read_only:
+        run.administer("ALTER DATABASE $name SET ACCESS READ WRITE", name=database.name)
+    else:
+        run.administer("ALTER DATABASE $name SET ACCESS READ ONLY", name=database.name)
+    database.is_read_only = not database.is_read_only
+
+
+@operation()
+def write_where_it_is_refused(run: Run) -> None:
+    database = run.pick(one for one in run.model.created() if one not in run.model.writable())
+    run.recover()
+    write = draw_write(run, database)
+    error = "DatabaseUnavailable" if database.is_stopped else "WriteOnReadOnlyAccessDatabase"
+    run.expect_failure(error, run.statement(write.query, write.parameters, **write.extra))
+    write.note("refused")

@@ -1,0 +1,107 @@
+"""Commands that take databases into files and out of them, and those that read the files of a node."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from tests.campaign.drawing import draw_batch
+from tests.campaign.model import Database
+from tests.campaign.operations.faults import stopped
+from tests.campaign.registry import operation
+from tests.campaign.run import Run, Skip
+
+#: These commands handle each node in Python, so they are only used on small databases.
+NODES_MAX = 5_000
+CHARACTERS_MAX = 4 << 20
+
+
+def _is_small(database: Database) -> bool:
+    nodes, characters = database.size()
+    return nodes <= NODES_MAX and characters <= CHARACTERS_MAX
+
+
+def _keep_or_drop(run: Run, database: Database, is_complete: bool) -> None:
+    if not is_complete:
+        run.recover()
+        run.administer("DROP DATABASE $name IF EXISTS", name=database.name)
+        raise Skip
+    run.model.databases[database.name] = database
+    if not run.has_fault:
+        run.wait_caught_up()
+
+
+def _copy(run: Run, save: Callable[..., bool], load: Callable[..., bool]) -> None:
+    """Copy a database through a file. The copy may have or lack what is written in the meantime."""
+    source = run.pick(filter(_is_small, run.model.started()))
+    copy, before = Database(f"db{run.model.number()}"), source.batches.copy()
+    if run.has_fault:
+        run.recover()
+    if not save(source.name, f"{copy.name}.file"):
+        raise Skip
+    after = source.batches.copy()
+    copy.batches = {number: after[number] | before.get(number, {None}) for number in after}
+    copy.schema = dict(source.schema)
+    run.administer("CREATE DATABASE $name IF NOT EXISTS WAIT", name=copy.name)
+    _keep_or_drop(run, copy, load(copy.name, f"{copy.name}.file"))
+
+
+@operation()
+def back_up_and_restore(run: Run) -> None:
+    uri = run.pick(run.cluster).neo4j_uri
+    _copy(
+        run,
+        lambda name, file: run.command("backup", uri, "--database", name, "--to", file),
+        lambda name, file: run.command("restore", file, "--into", uri, "--database", name),
+    )
+
+
+@operation(0.5)
+def dump_and_load(run: Run) -> None:
+    uri = run.pick(run.cluster).neo4j_uri
+    _copy(
+        run,
+        lambda name, file: run.command("dump", uri, "--database", name, "--to", file),
+        lambda name, file: run.command("shell", uri, "--database", name, "--file", file),
+    )
+
+
+@operation()
+def import_files(run: Run) -> None:
+    """All members must run for an import."""
+    if run.has_fault:
+        run.recover()
+    database, number = Database(f"db{run.model.number()}"), run.model.number()
+    batch = draw_batch(run, database, is_large=run.pick([False, True]))
+    database.batches[number] = {batch}
+    text, ids = "x" * batch.characters, range(batch.nodes)
+    rows = "".join(f"{i},{number},{i},0,batch{number},{text}\n" for i in ids)
+    (run.directory / "n.csv").write_text(f":ID,batch:int,number:int,version:int,title,text\n{rows}")
+    (run.directory / "r.csv").write_text(":START_ID,:END_ID\n" + "".join(f"{i},{i}\n" for i in ids))
+    files = ["--nodes", "Item=n.csv", "--relationships", "OF=r.csv"]
+    # A row of CSV may have 4 MiB.
+    is_done = run.command(
+        "import",
+        *[*files, "--to", run.cluster.uri, "--database", database.name],
+        may_refuse=batch.characters > 4_000_000,
+    )
+    _keep_or_drop(run, database, is_done)
+
+
+@operation(0.5)
+def inspect_a_node(run: Run) -> None:
+    """The second implementation of the formats, in Python, accepts the files that a node has written."""
+    if not all(map(_is_small, run.model.databases.values())):
+        raise Skip
+    with stopped(run) as node:
+        data = node.directory / "data"
+        run.command("log verify", data)
+        snapshots = sorted(data.rglob("snap-" + "?" * 16 + "-" + "?" * 16))
+        run.pick(
+            [
+                lambda: run.command("log graph", data),
+                lambda: run.command("log show", data),
+                lambda: run.command("config check", "--config", node.config_file),
+                lambda: run.command("config show", "--config", node.config_file),
+                *[lambda: run.command("snapshot show", snapshots[-1])] * bool(snapshots),
+            ]
+        )()

@@ -1,0 +1,88 @@
+"""Indexes and constraints, and searches in them."""
+
+from __future__ import annotations
+
+from tests.campaign.drawing import draw_address
+from tests.campaign.model import Database
+from tests.campaign.registry import operation
+from tests.campaign.run import Finding, Run
+
+INDEXES = {
+    "by_batch": "CREATE INDEX by_batch IF NOT EXISTS FOR (n:Item) ON (n.batch)",
+    "by_version": "CREATE INDEX by_version IF NOT EXISTS FOR (n:Item) ON (n.batch, n.version)",
+    "by_title": "CREATE TEXT INDEX by_title IF NOT EXISTS FOR (n:Item) ON (n.title)",
+    "words": "CREATE FULLTEXT INDEX words IF NOT EXISTS FOR (n:Item) ON EACH [n.title]",
+    "near": "CREATE VECTOR INDEX near IF NOT EXISTS FOR (n:Item) ON n.embedding",
+}
+CONSTRAINTS = {
+    "once": "CREATE CONSTRAINT once IF NOT EXISTS FOR (n:Item) REQUIRE (n.batch, n.number) IS UNIQUE",
+    "versioned": "CREATE CONSTRAINT versioned IF NOT EXISTS FOR (n:Item) REQUIRE n.version IS NOT NULL",
+}
+WORDS = "CALL db.index.fulltext.queryNodes('words', $text) YIELD node RETURN count(node)"
+#: The signs of the syntax of searches, alone and with a word.
+PIECES = [*'()[]{}+-!"*?~/\\', "NOT ", "a AND ", "a OR ", "a:", "^2"]
+
+
+def _create(run: Run, name: str) -> Database:
+    database = run.pick(run.model.writable())
+    run.administer((INDEXES | CONSTRAINTS)[name], db=database.name)
+    database.schema[name] = "index" if name in INDEXES else "constraint"
+    return database
+
+
+def _having(run: Run, index: str) -> Database:
+    """Return a database with this index, which is created if none has it."""
+    having = [database for database in run.model.started() if index in database.schema]
+    return run.pick(having) if having else _create(run, index)
+
+
+@operation()
+def create_index(run: Run) -> None:
+    _create(run, run.pick(INDEXES))
+
+
+@operation()
+def create_constraint(run: Run) -> None:
+    _create(run, run.pick(CONSTRAINTS))
+
+
+@operation()
+def drop_from_schema(run: Run) -> None:
+    database, name = run.pick((one, name) for one in run.model.writable() for name in one.schema)
+    if database.schema[name] == "index":
+        run.administer("DROP INDEX $name IF EXISTS", db=database.name, name=name)
+    else:
+        run.administer("DROP CONSTRAINT $name IF EXISTS", db=database.name, name=name)
+    del database.schema[name]
+
+
+@operation()
+def search_words(run: Run) -> None:
+    """The full-text index finds all nodes of a batch."""
+    database = _having(run, "words")
+    number, batch = run.pick(database.certain().items())
+    use, extra = draw_address(run, database)
+    rows = run.read(use + WORDS, {"text": f"batch{number}"}, **extra)
+    if rows != [[batch.nodes]]:
+        raise Finding("wrong search", f"{rows} of batch {number} in {database.name}: {batch}")
+
+
+@operation()
+def search_anything(run: Run) -> None:
+    """A visitor types what they like into a search box. The answer is rows or an error."""
+    name = _having(run, "words").name
+    for piece in PIECES:
+        text = (piece + run.pick(["", "", run.pick(PIECES)])) * run.pick([1, 30, 1_000, 20_000])
+        action = run.statement(WORDS, {"text": text + "a"}, db=name, mode="r")
+        run.send(action, expected="ArgumentError")
+
+
+@operation()
+def search_vectors(run: Run) -> None:
+    """The vector index finds no node that was deleted."""
+    database = _having(run, "near")
+    gone = {number for number, states in database.batches.copy().items() if states == {None}}
+    query = "CALL db.index.vector.queryNodes('near', 50, [1.0, 2.0]) YIELD node RETURN node.batch"
+    found = {number for [number] in run.read(query, db=database.name)}
+    if wrong := found & gone | found - database.batches.copy().keys():
+        raise Finding("wrong search", f"{database.name} does not have the batches {wrong}")

@@ -1,0 +1,293 @@
+"""What an operation works with: the cluster, the model, and clients that know which answers are allowed."""
+
+from __future__ import annotations
+
+import subprocess
+import time
+from collections.abc import Callable, Iterable
+from contextlib import ExitStack
+from dataclasses import dataclass, field
+from pathlib import Path
+from random import Random
+from typing import Any, TypeVar
+
+from tests.campaign.model import ADMIN, Model, User, Write
+from tests.campaign.settings import REFUSALS
+from tests.command import samyama_command
+
+from samyama.cluster.client import NodeStatus, NodeUnreachable
+from samyama.exits import Exit
+from samyama.testing import Cluster, Node, told_by, wait_for_rest
+from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
+from samyama.testing.bolt.connection import PULL, RUN
+from samyama.testing.outcomes import COMMIT_FAILED, Told
+
+__all__ = ["LINEARIZABLE", "Finding", "Outcome", "Run", "Skip"]
+
+T = TypeVar("T")
+#: During a fault, a client waits this long for an answer.
+FAULT_TIMEOUT_S = 3.0
+LINEARIZABLE = {"mode": "r", "tx_metadata": {"samyama.read": "linearizable"}}
+
+
+class Finding(Exception):
+    """The product has done something wrong. Two findings of the same ``kind`` count as the same while shrinking."""
+
+    def __init__(self, kind: str, details: str) -> None:
+        super().__init__(f"{kind}: {details}")
+        self.kind = kind
+
+
+class Skip(Exception):
+    """The operation cannot be done now, for example because there is no database that it could drop."""
+
+
+@dataclass
+class Outcome:
+    told: Told
+    #: What the action has returned, if it was acknowledged.
+    value: Any = None
+    #: Otherwise the last word of the error code.
+    error: str = ""
+
+
+@dataclass
+class Run:
+    cluster: Cluster
+    settings: dict[str, Any]
+    directory: Path
+    #: How long anything may take while there is no fault. It is never a measurement.
+    patience_s: float
+    model: Model = field(default_factory=Model)
+    #: Each step has its own, so that it makes the same choices if other steps are left out.
+    random: Random = field(default_factory=Random)
+    #: What goes on beside the steps, such as a fault: how many more steps it lasts, and the function that ends it.
+    ongoing: list[tuple[int, Callable[[], None]]] = field(default_factory=list)
+    has_fault: bool = False
+    #: The ids of the nodes whose processes may have ended.
+    may_be_down: set[int] = field(default_factory=set)
+    #: Undoes what must not outlast the run, such as a thread or a mount, also after a finding.
+    cleanup: ExitStack = field(default_factory=ExitStack)
+    #: Called with each statement and command, and what became of it.
+    trace: Callable[[str], None] = lambda _: None
+
+    def pick(self, things: Iterable[T]) -> T:
+        """Return one of the things. Raises: Skip: there is none."""
+        if not (listed := list(things)):
+            raise Skip
+        return self.random.choice(listed)
+
+    def magnitude(self, low: int, high: int) -> int:
+        """Return a number of the range, such that all orders of magnitude are equally likely."""
+        return round(low * (high / low) ** self.random.random())
+
+    # ---------------------------------------------------------------------------------------------- clients
+
+    def connect(
+        self, node: Node, user: User = ADMIN, kind: type[BoltConnection] = BoltConnection
+    ) -> BoltConnection:
+        auth = {"scheme": "basic", "principal": user.name, "credentials": user.password}
+        timeout_s = FAULT_TIMEOUT_S if self.has_fault else self.patience_s
+        return kind(node.bolt, timeout_s=timeout_s, auth=auth)
+
+    def send(
+        self,
+        action: Callable[[BoltConnection], Any],
+        *,
+        user: User = ADMIN,
+        expected: str | None = None,
+        nodes: list[Node] | None = None,
+        kind: type[BoltConnection] = BoltConnection,
+    ) -> Outcome:
+        """Call ``action`` with a connection to one node after the other, as long as drivers would try again.
+
+        During a fault each node is tried once, and any error is allowed. Otherwise only those are allowed that a busy
+        machine or the drawn limits can cause, and the one whose code ends in ``expected``.
+        """
+        nodes = list(nodes or self.cluster.nodes)
+        # How often this is called depends on the timing, so it must not use up the step's random numbers.
+        Random(hash(self.random.getstate()[1])).shuffle(nodes)
+        deadline = time.monotonic() + self.patience_s
+        while True:
+            is_disturbed, errors = self.has_fault, {}
+            for node in nodes:
+                try:
+                    with self.connect(node, user, kind) as connection:
+                        return Outcome("acknowledged", action(connection))
+                except (BoltFailure, ConnectionLost) as error:
+                    self.trace(f"node {node.id}: {str(error)[:200]}")
+                    errors[node.id] = str(error)
+                    if outcome := self._judge(error, expected, is_disturbed or self.has_fault):
+                        return outcome
+            if is_disturbed:
+                return Outcome("refused", error="fault")
+            if time.monotonic() > deadline:
+                raise Finding("unavailable", f"for {self.patience_s:g} s: {errors}")
+            time.sleep(0.2)
+
+    def _judge(
+        self, error: BoltFailure | ConnectionLost, expected: str | None, is_disturbed: bool
+    ) -> Outcome | None:
+        """Return the outcome that the error means, or None if the request is to be sent again."""
+        self.check_processes()
+        told, code = told_by(error)
+        word = code.rpartition(".")[2]
+        if word == expected or word in self._refusals():
+            return Outcome(told, error=word)
+        if is_disturbed:
+            return Outcome(told, error=word) if told == "unknown" else None
+        if isinstance(error, ConnectionLost) and "timed out" in str(error):
+            raise Finding("no answer", f"within {self.patience_s:g} s: {error}")
+        if isinstance(error, ConnectionLost) or code == COMMIT_FAILED:
+            return Outcome(told, error=word) if told == "unknown" else None
+        if ".TransientError." in code or word == "NotALeader":
+            return None
+        raise Finding(f"unexpected {word}", str(error))
+
+    def _refusals(self) -> set[str]:
+        return {word for name in self.settings for word in REFUSALS.get(name, ())}
+
+    def statement(
+        self, query: str, parameters: dict[str, Any] | None = None, **extra: Any
+    ) -> Callable[[BoltConnection], Any]:
+        """Return an action for :meth:`send` that runs one statement and returns its rows."""
+        self.trace(f"{query[:300]} {str(parameters or '')[:120]} {extra or ''}")
+        return lambda connection: connection.run(query, parameters, **extra).rows
+
+    def write(self, write: Write, **options: Any) -> Outcome:
+        """Send a write as a transaction of its own, and tell the model. ``options`` are those of :meth:`send`."""
+        outcome = self.send(self.statement(write.query, write.parameters, **write.extra), **options)
+        write.note(outcome.told)
+        return outcome
+
+    def write_pipelined(self, writes: list[Write], **options: Any) -> None:
+        """Send all writes before the first answer is read, each as a transaction of its own, and tell the model."""
+        waiting = list(writes)
+
+        def send_all(connection: BoltConnection) -> None:
+            self.trace(f"pipelined: {[(w.query[:24], w.batch, w.extra) for w in waiting]}")
+            pairs = [((RUN, w.query, w.parameters, w.extra), (PULL, {"n": -1})) for w in waiting]
+            connection.send(*(message for pair in pairs for message in pair))
+            while waiting:
+                connection.summary()
+                connection.summary([])
+                waiting.pop(0).note("acknowledged")
+
+        outcome = self.send(send_all, **options)
+        for one in waiting:
+            one.note(outcome.told)
+
+    def read(self, query: str, parameters: dict[str, Any] | None = None, **extra: Any) -> Any:
+        """Return the rows of a linearizable read. Raises: Skip: a fault or a limit has prevented it."""
+        outcome = self.send(self.statement(query, parameters, **LINEARIZABLE | extra))
+        if outcome.told != "acknowledged":
+            raise Skip
+        return outcome.value
+
+    def expect_failure(self, word: str, action: Callable[[Any], Any], **options: Any) -> None:
+        """Send something that must fail with the error whose code ends in ``word``."""
+        if self.send(action, expected=word, **options).told == "acknowledged":
+            raise Finding("no error", f"a statement has succeeded that must fail with {word}")
+
+    def administer(self, query: str, *, db: str = "system", **parameters: Any) -> None:
+        """Send a command until it is acknowledged, as an operator would. It must be safe to repeat.
+
+        Raises: Skip: one of the drawn limits refuses it.
+        """
+        action, may_be_done = self.statement(query, parameters, db=db), False
+        for _ in range(10):
+            outcome = self.send(action)
+            if outcome.told == "acknowledged":
+                if not self.has_fault:
+                    self.wait_caught_up()
+                return
+            may_be_done |= outcome.told == "unknown"
+            if not may_be_done and not self.has_fault:
+                raise Skip
+            self.recover()
+        raise Finding("unavailable", f"`{query}` has failed ten times, last with {outcome.error}")
+
+    def command(self, name: str, *arguments: object, may_refuse: bool = False) -> bool:
+        """Run ``samyama NAME ARGUMENTS``. Return false if it has failed in a way that is allowed."""
+        words = [*name.split(), *map(str, arguments)]
+        try:
+            done = samyama_command(
+                *words,
+                cwd=self.directory,
+                timeout_s=4 * self.patience_s,
+                SAMYAMA_PASSWORD=ADMIN.password,
+            )
+        except subprocess.TimeoutExpired as error:
+            raise Finding("no answer", str(error)) from None
+        said = f"samyama {' '.join(words)}: exit code {done.returncode}"
+        said += f"\n{done.stdout[-1_500:]}{done.stderr[-1_500:]}" if done.returncode else ""
+        self.trace(said)
+        self.check_processes()
+        is_passing = any(w in said for w in ("TransientError", "NotALeader", *self._refusals()))
+        is_allowed = may_refuse or is_passing or self.has_fault or done.returncode == Exit.UNKNOWN
+        if done.returncode in (Exit.BUG, Exit.WRONG_USE) or (done.returncode and not is_allowed):
+            raise Finding(f"{name} has failed", said)
+        return done.returncode == 0
+
+    # ---------------------------------------------------------------------------------------------- waiting
+
+    def wait(self, kind: str, what_is_wrong: Callable[[], str | None]) -> None:
+        """Wait until nothing is wrong. Raises: Finding: something still is after ``patience_s``."""
+        deadline = time.monotonic() + self.patience_s
+        while True:
+            self.check_processes()
+            try:
+                wrong = what_is_wrong()
+            except NodeUnreachable as error:
+                wrong = str(error)
+            if not wrong:
+                return
+            if time.monotonic() > deadline:
+                raise Finding(kind, f"after {self.patience_s:g} s: {wrong}")
+            time.sleep(0.1)
+
+    def statuses(self) -> list[NodeStatus]:
+        """Return the status of every member. Raises: NodeUnreachable."""
+        return [node.status() for node in self.cluster]
+
+    def wait_caught_up(self) -> None:
+        """Wait until all members know of the newest databases, aliases and users."""
+        newest: list[int] = []
+
+        def behind() -> str | None:
+            statuses = self.statuses()
+            if any(status.leader is None for status in statuses):
+                return f"a member knows no leader: {statuses}"
+            newest[:] = newest or [max(status.committed_index for status in statuses)]
+            late = [status.id for status in statuses if status.applied_index < newest[0]]
+            return f"nodes {late} have not applied index {newest[0]}" if late else None
+
+        self.wait("unavailable", behind)
+
+    def check_processes(self) -> None:
+        for node in self.cluster:
+            if not node.alive and node.id not in self.may_be_down:
+                raise Finding("a node has ended", f"node {node.id}, exit code {node.exit_code}")
+
+    def go_on(self, end: Callable[[], None]) -> None:
+        """Let something that has begun last for the next few steps. Then ``end`` is called."""
+        self.ongoing.append((self.random.randint(1, 4), end))
+
+    def end_step(self) -> None:
+        """End what has lasted long enough."""
+        due = [end for steps, end in self.ongoing if steps == 0]
+        self.ongoing = [(steps - 1, end) for steps, end in self.ongoing if steps > 0]
+        for end in due:
+            end()
+        self.check_processes()
+        if panics := self.cluster.panics():
+            raise Finding("panic", panics[0])
+
+    def recover(self) -> None:
+        """End all that is going on, and wait until every node is up to date and at rest."""
+        while self.ongoing:
+            self.ongoing.pop()[1]()
+        self.wait_caught_up()
+        for node in self.cluster:
+            if problems := wait_for_rest(node, self.patience_s):
+                raise Finding("panic" if node.panics() else "not at rest", "; ".join(problems))
