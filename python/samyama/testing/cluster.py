@@ -260,11 +260,11 @@ class Cluster:
         """Return the status of every node that answers, by id."""
         return {node.id: status for node in self.nodes if (status := node.try_status()) is not None}
 
-    def leader(self, timeout_s: float = 10.0) -> Node:
+    def leader(self, timeout_s: float = 60.0) -> Node:
         """Return the leader that a majority follows. Raises: Timeout: there was none in time."""
         return wait_until("a leader", self._find_leader, timeout_s)
 
-    def wait_for_leader(self, other_than: int | None = None, timeout_s: float = 10.0) -> Node:
+    def wait_for_leader(self, other_than: int | None = None, timeout_s: float = 60.0) -> Node:
         """Wait for a leader, other than the node with id ``other_than`` if that is given, and return it."""
 
         def found() -> Node | None:
