@@ -182,3 +182,19 @@ def test_an_operator_ends_whatever_is_open(cluster: Cluster, at: str) -> None:
                 ask()
             assert caught.value.code == "Neo.ClientError.Transaction.Terminated"
         assert idle.run("MATCH (n:Never) RETURN count(n)").value == 0
+
+
+def test_a_commit_right_after_terminate_is_told_why_it_fails(cluster: Cluster) -> None:
+    """The commit may arrive while the follower is still rolling the transaction back on the leader."""
+    node = cluster.followers()[0]
+    find = (
+        "SHOW TRANSACTIONS YIELD transactionId, metaData WHERE metaData.doomed RETURN transactionId"
+    )
+    with BoltConnection(node.bolt, timeout_s=60) as client:
+        for _ in range(30):
+            client.begin(tx_metadata={"doomed": True})
+            client.run("CREATE ()")
+            with BoltConnection(node.bolt, timeout_s=60) as operator:
+                operator.run("TERMINATE TRANSACTIONS $id", {"id": operator.run(find).value})
+            with pytest.raises(BoltFailure, match="Terminated"):
+                client.commit()

@@ -32,8 +32,9 @@ impl BoltSession {
                 () = self.interrupt.raised() => terminated(),
                 () = time => timed_out(by_client),
             };
-            self.reset_all().await;
+            // The next request cancels this future, perhaps while it waits for the leader. So the reason comes first.
             self.ended = Some(why);
+            self.reset_all().await;
         }
         pending().await
     }
