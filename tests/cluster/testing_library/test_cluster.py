@@ -51,15 +51,14 @@ def test_nodes_end_when_the_process_that_started_them_is_killed() -> None:
 
 def test_a_fault_that_bites_nothing_is_void() -> None:
     class Idle(Isolate):
-        """Cuts a wire on which nothing travels: between two followers there is no traffic."""
+        """Cuts a wire on which nothing travels: the spare node at its end does not run."""
 
         name = "a cut that nobody notices"
 
         def _choose(self, cluster: Cluster, _: random.Random) -> list[tuple[int, int]]:
-            one, other = cluster.followers()
-            return [(one.id, other.id)]
+            return [(cluster.spares[0].id, cluster.leader().id)]
 
-    with Cluster(3, links=True) as cluster:
+    with Cluster(3, spares=1, links=True) as cluster:
         cluster.wait_equal()
         with pytest.raises(Void, match="nothing shows"):
             Nemesis(cluster, 0).do(Idle(), 0.0)
