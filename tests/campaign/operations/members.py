@@ -22,12 +22,21 @@ def _start_spare(run: Run) -> Node:
     return run.cluster.start_spare(run.patience_s)
 
 
+def _options(run: Run) -> list[object]:
+    return [*_addresses(run), "--timeout", run.patience_s]
+
+
+def _has_stopped(run: Run) -> bool:
+    """A stopped database cannot leave a node, so the removal of that node is refused."""
+    return any(database.is_stopped for database in run.model.created())
+
+
 def _note_members(run: Run) -> None:
-    """Stop the process of a node that was removed, as the command tells the operator to do."""
+    """Stop the process of a node that was removed or not added, as an operator would."""
     before = list(run.cluster)
     run.cluster.note_members()
-    for node in before:
-        if node not in run.cluster:
+    for node in [*before, *run.cluster.spares]:
+        if node.alive and node not in run.cluster:
             node.stop(run.patience_s)
     run.wait_caught_up()
 
@@ -35,14 +44,17 @@ def _note_members(run: Run) -> None:
 @operation(2)
 def add_member(run: Run) -> None:
     new = _start_spare(run)
-    run.command("cluster add", new.http, *_addresses(run), "--timeout", run.patience_s)
+    run.command("cluster add", new.http, *_options(run))
     _note_members(run)
 
 
 @operation()
 def replace_member(run: Run) -> None:
     new, old = _start_spare(run), run.pick(run.cluster)
-    run.command("cluster replace", old.id, new.http, *_addresses(run), "--timeout", run.patience_s)
+    arguments = [old.id, new.http, *_options(run)]
+    if not run.command("cluster replace", *arguments, may_refuse=_has_stopped(run)):
+        # The new node may be a learner by now. It gets its vote, and the old one stays.
+        run.command("cluster add", new.http, *_options(run))
     _note_members(run)
 
 
@@ -53,7 +65,7 @@ def remove_member(run: Run) -> None:
     if run.has_fault:
         run.recover()
     old = run.pick(run.cluster)
-    run.command("cluster remove", old.id, *_addresses(run), "--timeout", run.patience_s)
+    run.command("cluster remove", old.id, *_options(run), may_refuse=_has_stopped(run))
     _note_members(run)
 
 
