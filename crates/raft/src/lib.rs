@@ -26,6 +26,8 @@ mod elections;
 mod environment;
 mod failover;
 pub mod failpoints;
+#[doc(hidden)]
+pub mod fuzz;
 mod groups;
 mod handover;
 mod histogram;

@@ -70,6 +70,8 @@ mod failures;
 mod files;
 mod forward;
 mod frontend;
+#[doc(hidden)]
+pub mod fuzz;
 mod host;
 mod http;
 mod interrupt;

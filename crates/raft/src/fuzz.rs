@@ -1,0 +1,44 @@
+//! The parsers of this crate that are not public, for the fuzzer in `tools/fuzz`. Each function may refuse its
+//! input, but must not panic.
+
+use std::pin::pin;
+use std::task::{Context, Poll, Waker};
+
+use bytes::{Bytes, BytesMut};
+
+use crate::GroupId;
+use crate::consensus::convert::decode_membership;
+use crate::consensus::snapshot_head::{SnapshotHead, decode_head, encode_head};
+use crate::messages::{Answer, Request};
+use crate::network::frame::{FrameKind, put_frame, read_frame};
+
+/// Reads frames, and the message in each.
+pub fn peer_frames(mut bytes: &[u8]) {
+    // Reading from memory never has to wait.
+    let mut context = Context::from_waker(Waker::noop());
+    while let Poll::Ready(Ok(Some(frame))) = pin!(read_frame(&mut bytes, 1 << 20)).poll(&mut context) {
+        if frame.kind == FrameKind::Answer {
+            drop(Answer::decode(frame.body));
+        } else if let Ok(Request::Append { entries, .. }) = Request::decode(frame.body) {
+            entries.iter().for_each(|entry| drop(decode_membership(&entry.payload)));
+        }
+    }
+}
+
+/// Returns a message in a frame.
+pub fn framed(body: &Bytes, is_answer: bool) -> Vec<u8> {
+    let mut out = BytesMut::new();
+    put_frame(&mut out, GroupId(0), if is_answer { FrameKind::Answer } else { FrameKind::Request }, 1, body);
+    out.to_vec()
+}
+
+/// Reads the head of a snapshot file.
+pub fn snapshot_head(mut bytes: &[u8]) {
+    drop(decode_head(&mut bytes));
+}
+
+/// Returns the valid head of a snapshot file.
+pub fn sample_snapshot_head() -> Vec<u8> {
+    let head = SnapshotHead { last: None, membership_id: None, membership: Bytes::new(), ids_max: 3 };
+    encode_head(&head, &[7; 16])
+}
