@@ -18,6 +18,9 @@ def test_a_cluster_forms_writes_and_stops() -> None:
             "MATCH (n:N) RETURN sum(n.i) AS sum, count(*) AS count"
         )
         assert records[0].data() == {"sum": 45, "count": 10}
+        shown = "SHOW DATABASES YIELD name, writer, currentStatus WHERE name = 'neo4j' RETURN currentStatus, writer"
+        copies = sorted(tuple(record) for record in driver.execute_query(shown).records)
+        assert copies == [("online", False), ("online", False), ("online", True)]
         cluster.wait_equal()
         assert cluster.nodes[-1].stop() == 0
 
