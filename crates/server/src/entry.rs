@@ -213,6 +213,9 @@ impl Entry {
         if header.count == 0 {
             return Err(damaged("it holds no transaction"));
         }
+        if first.checked_add(u64::from(count)).is_none() {
+            return Err(damaged("its transaction numbers are out of range"));
+        }
         if part >= header.parts {
             return Err(damaged("there are fewer parts than its number says"));
         }

@@ -37,10 +37,10 @@ const fn target(
 static TARGETS: [Target; 11] = [
     target("search", 128, |bytes| exec::search_text(&text(bytes)), samples::search),
     target("regex", 1_024, |bytes| exec::regular_expression(&text(bytes)), samples::regex),
-    target("date", 256, |bytes| exec::date_pattern(&text(bytes)), samples::date),
+    target("date", 1_024, |bytes| exec::date_pattern(&text(bytes)), samples::date),
     target("json", 512, |bytes| exec::json(&text(bytes)), samples::json),
     target("csv", 64, exec::csv, samples::csv),
-    target("packstream", 256, packstream, samples::packstream),
+    target("packstream", 1_024, packstream, samples::packstream),
     target("peer", 128, samyama_raft::fuzz::peer_frames, samples::peer),
     target("log", 256, log::open, log::samples),
     target("entry", 256, samyama_server::fuzz::entry, samples::entry),
@@ -61,8 +61,13 @@ fn prepare() {
     // Without a stack of its own, the fuzzer's signal handler could not save the input that overflows the stack.
     let stack = vec![0_u8; 1 << 20].leak();
     let stack = libc::stack_t { ss_sp: stack.as_mut_ptr().cast(), ss_flags: 0, ss_size: stack.len() };
-    // SAFETY: the memory is never freed, and nothing else refers to it.
-    assert_eq!(unsafe { libc::sigaltstack(&stack, std::ptr::null_mut()) }, 0);
+    // SAFETY: the memory is never freed, and nothing else refers to it. Zeros are a valid `sigaction`: the default.
+    unsafe {
+        assert_eq!(libc::sigaltstack(&stack, std::ptr::null_mut()), 0);
+        // libFuzzer keeps this flag when it installs its handler.
+        let action = libc::sigaction { sa_flags: libc::SA_ONSTACK, ..std::mem::zeroed() };
+        assert_eq!(libc::sigaction(libc::SIGSEGV, &action, std::ptr::null_mut()), 0);
+    }
     if let Ok(corpus) = std::env::var("SAMYAMA_FUZZ_CORPUS") {
         for (number, sample) in (CHOSEN.samples)().iter().enumerate() {
             std::fs::write(format!("{corpus}/sample-{number}"), sample).expect("the corpus can be written");
@@ -88,7 +93,7 @@ fn packstream(bytes: &[u8]) {
     }
     if let Ok(row) = RecordReader::new(Arc::new(BundledZones)).read(bytes) {
         for dialect in [Dialect::of(Version::new(4, 4), false), Dialect::of(Version::new(5, 8), true)] {
-            drop(write_record(&mut Vec::new(), &row, dialect, &NoEntities));
+            let _ = write_record(&mut Vec::new(), &row, dialect, &NoEntities);
         }
     }
 }

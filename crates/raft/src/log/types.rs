@@ -32,7 +32,12 @@ impl LogId {
     }
 
     pub(crate) fn take(bytes: &mut &[u8]) -> Result<LogId, FormatError> {
-        Ok(LogId { leader: Leadership::take(bytes)?, index: bytes.take_u64()? })
+        let (leader, index) = (Leadership::take(bytes)?, bytes.take_u64()?);
+        // No log gets this far, and everything that computes with indexes relies on that.
+        if index > i64::MAX.cast_unsigned() {
+            return malformed(format!("the log index {index}"));
+        }
+        Ok(LogId { leader, index })
     }
 
     pub(crate) fn put_optional(id: Option<&LogId>, out: &mut Vec<u8>) {

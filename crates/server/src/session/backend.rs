@@ -52,6 +52,7 @@ impl BoltBackend {
             next_qid: 0,
             ahead: Ahead::default(),
             written_at: Instant::now(),
+            has_relayed_command: false,
         }
     }
 }

@@ -132,6 +132,8 @@ pub struct BoltSession {
     ahead: Ahead,
     /// When the last transaction ended that may have written something.
     written_at: Instant,
+    /// Whether the transaction has sent a change of users, privileges or databases to another member.
+    has_relayed_command: bool,
 }
 
 impl Session for BoltSession {
@@ -246,6 +248,9 @@ impl Session for BoltSession {
             if let Some(reply) = self.pull_once(qid, left, discard, records).await? {
                 if matches!(reply, PullReply::Done(_)) {
                     self.finish_result(qid);
+                    if self.open.is_none() {
+                        self.follow_relayed_command().await;
+                    }
                 }
                 return Ok(reply);
             }
@@ -282,6 +287,7 @@ impl Session for BoltSession {
         let index = Box::pin(self.commit_open(open, note)).await;
         self.written_at = Instant::now();
         self.presence.end(true);
+        self.follow_relayed_command().await;
         let bookmark = write_bookmark(&database.mark, index?).into();
         for (name, limit) in awaited {
             Box::pin(self.wait_for_change(&name, limit)).await?;
@@ -334,6 +340,15 @@ impl BoltSession {
         match self.unchecked.clone() {
             Some(auth) => Box::pin(self.authenticate(auth)).await,
             None => Ok(()),
+        }
+    }
+
+    /// Waits until this node has applied a change of users, privileges or databases that another member has made for
+    /// the client. Statements on other databases depend on it, and their bookmarks do not cover it. The change is
+    /// committed, so the client gets its answer even if this node cannot catch up in time.
+    async fn follow_relayed_command(&mut self) {
+        if std::mem::take(&mut self.has_relayed_command) {
+            Box::pin(self.process.home().catch_up(self.process.settings.read_timeout)).await;
         }
     }
 
@@ -553,6 +568,7 @@ impl BoltSession {
                 interrupt.guard(Box::pin(self.write(*pending))).await??
             }
         };
+        self.has_relayed_command |= changes_accounts && !matches!(state, ResultState::Running(_));
         match (awaited, &mut self.open) {
             // The cluster learns of the command when it is committed.
             (Some(awaited), Some(open)) => open.awaited.push(awaited),

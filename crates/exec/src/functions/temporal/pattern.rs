@@ -1,7 +1,7 @@
 //! `apoc.date.format` and `apoc.date.parse`: write and read instants by a pattern with Java's letters, such
 //! as `yyyy-MM-dd HH:mm:ss`. An instant is a number since 1970.
 
-use super::civil::{Civil, civil_of, day_of_week, day_of_year, days_in_month, days_of};
+use super::civil::{Civil, YEAR_MAX, civil_of, day_of_week, day_of_year, days_in_month, days_of};
 use super::invalid;
 use super::zone::{ZoneName, at_instant, instant_of, offset_seconds, offset_text, parse_offset};
 use crate::ExecError;
@@ -242,7 +242,8 @@ impl Read {
     /// Returns whether the date and the time exist.
     fn is_possible(&self) -> bool {
         let Civil { year, month, day } = self.civil;
-        (1..=12).contains(&month)
+        year <= YEAR_MAX
+            && (1..=12).contains(&month)
             && (1..=if self.is_day_of_year { 366 } else { days_in_month(year, month) }).contains(&day)
             && self.minute < 60
             && self.second < 60
@@ -284,7 +285,8 @@ pub(crate) fn parse(text: &str, pattern: &str, zone: &ZoneName) -> Result<i64, E
     let second = hour * 3600 + read.minute * 60 + read.second;
     let zone = read.offset.map_or_else(|| zone.clone(), ZoneName::Offset);
     let first = Civil { day: 1, ..read.civil };
-    Ok(instant_of(&zone, days_of(first) + read.civil.day - 1, second)? * 1_000 + read.ms)
+    let instant = instant_of(&zone, days_of(first) + read.civil.day - 1, second)?;
+    instant.checked_mul(1_000).and_then(|ms| ms.checked_add(read.ms)).ok_or_else(wrong)
 }
 
 #[cfg(test)]
@@ -311,6 +313,9 @@ mod tests {
         let utc = ZoneName::Offset(0);
         for text in ["nope", "2020-13-01 00:00:00", "2020-01-02", "2020-02-30 00:00:00", "é"] {
             assert!(parse(text, DEFAULT, &utc).is_err(), "{text}");
+        }
+        for year in ["999999999", "1577934245123"] {
+            assert!(parse(year, "yyyy", &utc).is_err(), "the milliseconds of the year {year} are no Integer");
         }
         assert!(format(0, "foo", &utc).is_err());
     }
