@@ -24,6 +24,7 @@ SLICE = {
     "fulltext": ["alias/pipelined/follower"],
     "vector": ["name/auto-commit/follower"],
     "schema_procedures": ["use/transaction/follower"],
+    "roles": ["name/auto-commit/follower"],
 }
 
 
