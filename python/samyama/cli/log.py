@@ -24,6 +24,7 @@ from samyama.inspect.render import (
     record_documents,
     verdict_lines,
 )
+from samyama.salvage import Refused, SalvagedDatabase, salvage
 
 __all__ = ["command", "noting"]
 
@@ -67,7 +68,7 @@ def log_directory(directory: Path) -> Path:
 
 @click.group()
 def command() -> None:
-    """Inspect a node's log on disk. Nothing is changed, and the node may be running.
+    """Inspect a node's log on disk. Except for `move`, nothing in the directory is changed.
 
     DIRECTORY is the node's data directory (node.data_directory).
     """
@@ -186,6 +187,72 @@ def graph(directory: Path, at: int | None, database: str | None, as_json: bool) 
     for name, value in document.items():
         if value not in (None, []):
             click.echo(f"{name.replace('_', ' '):<19} {value}")
+
+
+@command.command("salvage")
+@click.argument("directory", type=DIRECTORY)
+@click.option(
+    "--to",
+    "target",
+    required=True,
+    type=click.Path(path_type=Path),
+    help="The new data directory; it must not exist.",
+)
+@click.option(
+    "--standalone",
+    is_flag=True,
+    help="DIRECTORY belongs to a member of a cluster: make a new cluster of one node from it.",
+)
+@click.option("--json", "as_json", is_flag=True, help="One JSON object.")
+def salvage_command(directory: Path, target: Path, standalone: bool, as_json: bool) -> None:
+    """Copy what can be saved of a damaged directory into a new one, and say what each database loses.
+
+    Each database keeps its newest snapshot that is whole, and its entries up to the first one that
+    cannot be read. DIRECTORY is not changed, and no node may run on it. Exit code 0: the new
+    directory is complete, and a node can start on it. 4: nothing was written; the message says why.
+
+    \b
+    Example: samyama log salvage data --to data-salvaged
+    """
+    try:
+        with noting() as note:
+            done = salvage(directory, target, standalone=standalone, progress=note)
+    except (Refused, Damage, OSError) as problem:
+        click.echo(f"samyama: {problem}", err=True)
+        sys.exit(Exit.REFUSED)
+    if as_json:
+        click.echo(msgspec.json.format(msgspec.json.encode(done), indent=2))
+        return
+    for damage in done.damages:
+        click.echo(f"DAMAGED {damage}")
+    for database in done.databases:
+        click.echo(_describe_salvaged(database))
+    if done.is_new_cluster:
+        click.echo("The other members may have acknowledged entries that this one never had.")
+    alone = ", as a new cluster without other members" if done.is_new_cluster else ""
+    click.echo(f"{target}: start node {done.node} on it{alone}")
+
+
+def _describe_salvaged(database: SalvagedDatabase) -> str:
+    name = database.name or f"a database whose name is lost (Raft group {database.group})"
+    if database.kept_index is None:
+        parts = ["NOTHING is saved"]
+    else:
+        parts = [f"saved up to log index {database.kept_index}"]
+    if database.lost_entries:
+        least = "at least " * database.may_lose_more
+        parts.append(f"LOST: {least}{database.lost_entries} entries")
+    elif database.may_lose_more:
+        parts.append("later entries MAY BE LOST")
+    elif database.kept_index is None:
+        parts.append("this node had no copy")
+    else:
+        parts.append("nothing is lost")
+    if database.group == 0 and (database.lost_entries or database.may_lose_more):
+        parts.append("so may be changes of users, privileges and databases")
+    if database.unconfirmed_entries and database.kept_index is not None:
+        parts.append(f"the last {database.unconfirmed_entries} are not known to be committed")
+    return f"{name}{' (stopped)' * database.is_stopped}: {'; '.join(parts)}"
 
 
 @command.command("move")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 
 from samyama.inspect.damage import Damage
@@ -37,6 +38,16 @@ class Replay:
     keys: KeyTable = field(default_factory=KeyTable)
     #: The parts of an entry whose last part has not been read yet.
     parts: Collector = field(default_factory=Collector)
+
+    @classmethod
+    def of_snapshot(cls, file: Path, progress: Progress | None = None) -> Replay:
+        """Load a snapshot. Raises: Damage."""
+        with open_snapshot(file) as snapshot:
+            graph = snapshot.load(None if progress is None else partial(progress, file.name))
+            index = snapshot.head.last.index if snapshot.head.last else None
+            return cls(
+                graph, index, keys=snapshot.state.keys, parts=Collector(snapshot.state.parts)
+            )
 
     def apply(self, entry: Entry, file: Path) -> None:
         """Apply the next entry, if the fence and the rules for parts let it take effect. Raises: Damage."""
@@ -219,16 +230,7 @@ def replay(
     if log.damage is not None:
         raise log.damage
     files = snapshot_files(snapshots_of(directory, group))
-    result = Replay(Graph(), None)
-    if files:
-        note = (
-            None if progress is None else lambda done, total: progress(files[0].name, done, total)
-        )
-        with open_snapshot(files[0]) as snapshot:
-            result.graph = snapshot.load(note)
-            result.index = snapshot.head.last.index if snapshot.head.last else None
-            result.keys = snapshot.state.keys
-            result.parts = Collector(snapshot.state.parts)
+    result = Replay.of_snapshot(files[0], progress) if files else Replay(Graph(), None)
     if at is not None and result.index is not None and at < result.index:
         raise ValueError(f"the newest snapshot ends at {result.index}, behind {at}")
     for entry in log.groups[group].entries if group in log.groups else ():

@@ -31,7 +31,7 @@ from samyama.inspect.records import (
     read_record,
 )
 
-__all__ = ["GroupLog", "Log", "Segment", "Tear", "read_log"]
+__all__ = ["GroupLog", "Log", "Segment", "Tear", "read_header", "read_log", "segment_files"]
 
 HEADER_BYTES = 512
 _NAME = re.compile(r"([0-9a-f]{16})\.wal")
@@ -137,6 +137,37 @@ def read_log(
     return _LogReader(Path(directory), owner, progress).read()
 
 
+def segment_files(directory: Path) -> list[tuple[int, Path]]:
+    """Return the segments in the directory ``log/`` with their numbers, the oldest first."""
+    named = ((_NAME.fullmatch(file.name), file) for file in directory.iterdir())
+    return sorted((int(found[1], 16), file) for found, file in named if found)
+
+
+def read_header(file: Path, number: int, data: bytes, owner: bytes | None) -> Segment:
+    """Read the header of a segment. ``owner`` None accepts any cluster and node. Raises: Damage."""
+    if len(data) < HEADER_BYTES:
+        raise Damage(file, len(data), "the file is shorter than a header")
+    if data[:8] != b"SAMYAWAL":
+        raise Damage(file, 0, "it does not begin with a log segment's magic")
+    stored = int.from_bytes(data[HEADER_BYTES - 4 : HEADER_BYTES], "little")
+    if crc32c(data[: HEADER_BYTES - 4]) != stored:
+        raise Damage(file, HEADER_BYTES - 4, "the header's checksum is wrong")
+    cursor = Cursor(data[8 : HEADER_BYTES - 4], file, 8)
+    version = int.from_bytes(cursor.take(2), "little")
+    if version != 1:
+        raise Damage(file, 8, f"format version {version}; this program reads 1")
+    if (said := cursor.u64()) != number:
+        raise Damage(
+            file,
+            10,
+            f"it was renamed: its first sequence number is {said}, the name says {number}",
+        )
+    found = cursor.take(24)
+    if owner not in (None, found):
+        raise Damage(file, 18, "it belongs to another cluster or node")
+    return Segment(file, number, found, read_checkpoint(cursor), len(data))
+
+
 class _LogReader:
     def __init__(
         self, directory: Path, owner: bytes | None, progress: Callable[[int, int], None] | None
@@ -147,19 +178,15 @@ class _LogReader:
 
     def read(self) -> Log:
         log = self.log
-        numbered = (
-            (int(found[1], 16), file)
-            for file in log.directory.iterdir()
-            if (found := _NAME.fullmatch(file.name))
-        )
-        files = sorted(numbered)
+        files = segment_files(log.directory)
         total, done = sum(file.stat().st_size for _, file in files), 0
         gap: Damage | None = None
         before: tuple[list[Segment], dict[int, GroupLog]] | None = None
         try:
             for position, (number, file) in enumerate(files):
                 data = file.read_bytes()
-                segment = self._read_header(file, number, data)
+                segment = read_header(file, number, data, self.owner)
+                self.owner = segment.owner
                 connects = not log.segments or (number == self.sequence and log.segments[-1].sealed)
                 if not connects:
                     gap = gap or self._describe_gap(number)
@@ -187,30 +214,6 @@ class _LogReader:
                 log.segments, log.groups = before
                 log.leftovers.clear()
         return log
-
-    def _read_header(self, file: Path, number: int, data: bytes) -> Segment:
-        if len(data) < HEADER_BYTES:
-            raise Damage(file, len(data), "the file is shorter than a header")
-        if data[:8] != b"SAMYAWAL":
-            raise Damage(file, 0, "it does not begin with a log segment's magic")
-        stored = int.from_bytes(data[HEADER_BYTES - 4 : HEADER_BYTES], "little")
-        if crc32c(data[: HEADER_BYTES - 4]) != stored:
-            raise Damage(file, HEADER_BYTES - 4, "the header's checksum is wrong")
-        cursor = Cursor(data[8 : HEADER_BYTES - 4], file, 8)
-        version = int.from_bytes(cursor.take(2), "little")
-        if version != 1:
-            raise Damage(file, 8, f"format version {version}; this program reads 1")
-        if (said := cursor.u64()) != number:
-            raise Damage(
-                file,
-                10,
-                f"it was renamed: its first sequence number is {said}, the name says {number}",
-            )
-        owner = cursor.take(24)
-        self.owner = owner if self.owner is None else self.owner
-        if owner != self.owner:
-            raise Damage(file, 18, "it belongs to another cluster or node")
-        return Segment(file, number, owner, read_checkpoint(cursor), len(data))
 
     def _read_records(self, segment: Segment, data: bytes) -> None:
         seed = _seed(segment)

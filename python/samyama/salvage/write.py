@@ -1,0 +1,105 @@
+"""Writes the files of a data directory, in the formats of ``docs/format``. Each file is synced."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import struct
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import BinaryIO
+
+from samyama.inspect import Entry, Identity, Kind, Leader, LogId, crc32c
+from samyama.inspect.entry import Member
+from samyama.inspect.log import HEADER_BYTES
+from samyama.inspect.records import ALIGN_BYTES, HEAD_BYTES, PADDING, VERSION
+
+__all__ = [
+    "copy_snapshot",
+    "group_records",
+    "sole_voter",
+    "sync_directory",
+    "write_identity",
+    "write_log",
+]
+
+#: A record before it has its place in a segment: its Raft group, its kind and its payload.
+Unplaced = tuple[int, Kind, bytes]
+
+
+def _with_checksum(content: bytes) -> bytes:
+    return content + struct.pack("<I", crc32c(content))
+
+
+def _log_id(id: LogId) -> bytes:
+    return struct.pack("<3Q", id.leader.term, id.leader.node, id.index)
+
+
+def _sync(file: BinaryIO) -> None:
+    file.flush()
+    os.fsync(file.fileno())
+
+
+def sync_directory(directory: Path) -> None:
+    """Make the names in a directory durable."""
+    descriptor = os.open(directory, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def write_identity(directory: Path, identity: Identity) -> None:
+    """Write the file ``IDENTITY``."""
+    fields = (2, identity.cluster, identity.node, identity.incarnation, identity.founder)
+    with (directory / "IDENTITY").open("xb") as file:
+        file.write(_with_checksum(b"SAMYNODE" + struct.pack("<H16sQQ?", *fields)))
+        _sync(file)
+
+
+def copy_snapshot(source: Path, directory: Path, cluster: bytes) -> None:
+    """Copy a snapshot into ``directory``, as one of ``cluster``."""
+    directory.mkdir(parents=True)
+    with source.open("rb") as old, (directory / source.name).open("xb") as new:
+        magic, length, _ = struct.unpack("<8sII", old.read(16))
+        head = old.read(length)
+        head = head[:1] + cluster + head[1 + len(cluster) :]
+        new.write(struct.pack("<8sII", magic, length, crc32c(head)) + head)
+        shutil.copyfileobj(old, new)
+        _sync(new)
+
+
+def sole_voter(member: Member) -> bytes:
+    """Return the payload of a membership entry in which ``member`` is the only member."""
+    addresses = (address.encode() for address in (member.peer, member.bolt, member.http))
+    voters = struct.pack("<BIIQ", 2, 1, 1, member.id)
+    members = struct.pack("<IQQ", 1, member.id, member.incarnation)
+    return voters + members + b"".join(struct.pack("<I", len(one)) + one for one in addresses)
+
+
+def group_records(
+    group: int, vote: Leader, purged: LogId | None, entries: list[Entry]
+) -> Iterator[Unplaced]:
+    """Yield the records of a group whose entries are all committed."""
+    yield group, Kind.vote, struct.pack("<2Q?", vote.term, vote.node, False)
+    if purged is not None:
+        yield group, Kind.purge, _log_id(purged)
+    for entry in entries:
+        yield group, Kind.entry, _log_id(entry.id) + bytes([entry.kind]) + entry.payload
+    if entries:
+        yield group, Kind.commit, _log_id(entries[-1].id)
+
+
+def write_log(directory: Path, owner: bytes, records: Iterable[Unplaced]) -> None:
+    """Write a log of one sealed segment. Nothing is appended to such a segment, so its records need no mask."""
+    directory.mkdir()
+    seed = crc32c(owner + bytes(8))
+    header = b"SAMYAWAL" + struct.pack("<HQ", 1, 0) + owner
+    with (directory / f"{0:016x}.wal").open("xb") as file:
+        file.write(_with_checksum(header.ljust(HEADER_BYTES - 4, b"\0")))
+        for sequence, (group, kind, payload) in enumerate((*records, (0, Kind.seal, b""))):
+            fields = (crc32c(payload, seed), len(payload), kind, VERSION, group, 0, sequence)
+            head = struct.pack("<IIBBxxIIQ", *fields)
+            padding = bytes([PADDING]) * (ALIGN_BYTES - (HEAD_BYTES + len(payload)) % ALIGN_BYTES)
+            file.write(struct.pack("<I", crc32c(head, seed)) + head + payload + padding)
+        _sync(file)

@@ -1,0 +1,167 @@
+"""``samyama log salvage`` on directories that a real node has written and refuses, with several databases."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from click.testing import CliRunner, Result
+
+import samyama
+from samyama.cli.log import command
+from samyama.exits import Exit
+from samyama.inspect import Entry, read_identity, read_log, snapshot_files, verify
+from samyama.testing import Cluster
+from samyama.testing.bolt import BoltConnection
+
+pytestmark = pytest.mark.cluster
+
+SETTINGS = {
+    "storage": {"segment_bytes": 16 << 10},
+    "raft": {"snapshot_log_entries": 45, "snapshot_log_percent": 0},
+}
+#: The number of writes to each database. Only `busy` has snapshots, and `archive` is stopped after its writes.
+WRITES = {"archive": 10, "busy": 100, "films": 36, "neo4j": 20}
+
+
+def fill(cluster: Cluster) -> Path:
+    """Write the databases, stop the nodes, and return the data directory of one."""
+    with BoltConnection(cluster.leader().bolt, timeout_s=60) as connection:
+        for name, count in WRITES.items():
+            connection.run(f"CREATE DATABASE {name} IF NOT EXISTS WAIT")
+            for i in range(count):
+                parameters = {"i": i, "text": f"<{name} {i}>" + "x" * 1_000}
+                connection.run("CREATE (:N {i: $i, text: $text})", parameters, db=name)
+            with BoltConnection(cluster.nodes[0].bolt, timeout_s=60) as reader:
+                assert reader.run("MATCH (n:N) RETURN count(n)", db=name, mode="r").value == count
+            if name == "archive":
+                connection.run("STOP DATABASE archive WAIT")
+    for node in cluster:
+        node.kill()
+    return cluster.nodes[0].directory / "data"
+
+
+@pytest.fixture(scope="module")
+def written() -> Iterator[Path]:
+    with Cluster(1, settings=SETTINGS) as cluster:
+        yield fill(cluster)
+
+
+@pytest.fixture
+def source(written: Path, tmp_path: Path) -> Path:
+    return Path(shutil.copytree(written, tmp_path / "source"))
+
+
+def place(source: Path, write: str) -> tuple[Path, int]:
+    """Return the segment and the offset of a write."""
+    return next(
+        (segment.file, record.offset)
+        for segment in read_log(source / "log").segments
+        for record in segment.records
+        if isinstance(record.value, Entry) and f"<{write}>".encode() in record.value.payload
+    )
+
+
+def flip(file: Path, offset: int) -> None:
+    data = bytearray(file.read_bytes())
+    data[offset] ^= 1
+    file.write_bytes(data)
+
+
+def run(source: Path, *options: str) -> Result:
+    before = {file: file.read_bytes() for file in source.rglob("*") if file.is_file()}
+    target = source.with_name("salvaged")
+    result = CliRunner().invoke(command, ["salvage", str(source), "--to", str(target), *options])
+    assert before == {file: file.read_bytes() for file in source.rglob("*") if file.is_file()}
+    assert target.exists() == (result.exit_code == 0), result.output
+    return result
+
+
+def salvaged(source: Path, *options: str) -> tuple[dict[str, Any], dict[str, int]]:
+    """Return the report about each database, and how many of its writes a node finds in the new directory."""
+    result, target = run(source, "--json", *options), source.with_name("salvaged")
+    assert result.exit_code == 0, result.output
+    assert not verify(target).damages
+    found = {}
+    with samyama.open(target) as database:
+        database.execute_query("START DATABASE archive WAIT")
+        for name in WRITES:
+            records = database.execute_query(
+                "MATCH (n:N) RETURN n.i ORDER BY n.i", database_=name
+            ).records
+            assert [record[0] for record in records] == list(range(len(records)))
+            found[name] = len(records)
+            database.execute_query("CREATE (:Later)", database_=name)
+        database.execute_query("CREATE DATABASE later WAIT")
+    return {one["name"]: one for one in json.loads(result.stdout)["databases"]}, found
+
+
+@pytest.mark.parametrize(("name", "offset"), [("films", 100), ("archive", 3)])
+def test_a_damaged_record_costs_only_its_database_the_writes_from_there_on(
+    source: Path, name: str, offset: int
+) -> None:
+    file, record = place(source, f"{name} 6")
+    flip(file, record + offset)
+    with pytest.raises(OSError, match="the log is damaged"):
+        samyama.open(source)
+    report, found = salvaged(source)
+    assert found == WRITES | {name: 6}
+    lost = {name: one["lost_entries"] for name, one in report.items()}
+    assert lost == dict.fromkeys(WRITES, 0) | {name: WRITES[name] - 6}
+    assert report["archive"]["is_stopped"]
+    assert not any(one["may_lose_more"] for one in report.values())
+
+
+@pytest.mark.parametrize(
+    "destroy", [Path.unlink, lambda file: file.write_bytes(bytes(file.stat().st_size))]
+)
+def test_a_lost_segment_is_reported_exactly(
+    source: Path, destroy: Callable[[Path], object]
+) -> None:
+    destroy(place(source, "films 20")[0])
+    report, found = salvaged(source)
+    assert 0 < found["films"] <= 20
+    for name, count in WRITES.items():
+        assert report[name]["lost_entries"] == count - found[name], name
+
+
+def test_an_overwritten_newest_segment_may_have_had_writes_of_every_database(source: Path) -> None:
+    newest = max((source / "log").glob("*.wal"))
+    newest.write_bytes(bytes(newest.stat().st_size))
+    output = run(source).output
+    assert output.count("later entries MAY BE LOST") == len(WRITES), output
+    assert "archive (stopped): saved up to" in output
+    assert "users, privileges" in output
+
+
+def test_a_damaged_snapshot_is_replaced_by_the_one_before_and_the_log(source: Path) -> None:
+    newest = snapshot_files(next(source.glob("groups/*/snapshots/snap-*")).parent)[0]
+    flip(newest, 2_000)
+    report, found = salvaged(source)
+    # The log may have been purged beyond the older snapshot.
+    assert found["busy"] > 40
+    assert found == {name: count - report[name]["lost_entries"] for name, count in WRITES.items()}
+    assert found | {"busy": WRITES["busy"]} == WRITES
+
+
+def test_a_directory_that_is_whole_or_in_use_is_refused(source: Path) -> None:
+    assert "nothing is damaged" in run(source).output
+    with samyama.open(source):
+        result = CliRunner().invoke(command, ["salvage", str(source), "--to", f"{source}-new"])
+    assert (result.exit_code, "a process uses" in result.output) == (Exit.REFUSED, True)
+
+
+def test_a_member_of_a_cluster_is_only_salvaged_as_a_new_cluster(tmp_path: Path) -> None:
+    with Cluster(3, settings=SETTINGS) as cluster:
+        source = Path(shutil.copytree(fill(cluster), tmp_path / "source"))
+    file, record = place(source, "films 6")
+    flip(file, record + 100)
+    refused = run(source)
+    assert refused.exit_code == Exit.REFUSED
+    assert "samyama cluster replace" in refused.output
+    assert salvaged(source, "--standalone")[1] == WRITES | {"films": 6}
+    assert read_identity(tmp_path / "salvaged").cluster != read_identity(source).cluster
