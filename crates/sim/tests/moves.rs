@@ -7,7 +7,7 @@ use std::time::Duration;
 use samyama_raft::replicas::ReplicaState;
 use samyama_raft::{GroupId, MemberId};
 use samyama_sim::cluster::{Cluster, End, until};
-use samyama_sim::moves::{begin, conclude, operator, served, settles, write};
+use samyama_sim::moves::{LARGE_BYTES, begin, conclude, operator, served, settles, write, write_bytes};
 use samyama_sim::run::run_story;
 use samyama_sim::runtime::sleep;
 use samyama_sim::setup::Setup;
@@ -76,6 +76,20 @@ fn empty_replicas_do_not_elect_a_node_that_has_missed_its_removal() {
         cluster.start(1);
         sleep(Duration::from_secs(10)).await;
         assert_eq!(write(&cluster, GROUP).await, None, "only node 4 has all writes");
+    });
+}
+
+#[test]
+fn a_returning_node_does_not_lead_while_it_replays_the_time_when_it_was_the_only_voter() {
+    tell(3, |cluster| async move {
+        place(&cluster, &[1]).await;
+        settles(&cluster).await;
+        for _ in 0..6 {
+            assert!(write_bytes(&cluster, GROUP, LARGE_BYTES).await.is_some());
+        }
+        place(&cluster, &[2]).await;
+        settles(&cluster).await;
+        place(&cluster, &[1]).await;
     });
 }
 

@@ -37,6 +37,8 @@ use crate::world::World;
 const CONVERGENCE: Duration = Duration::from_secs(120);
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(1);
 const CLIENTS: usize = 3;
+/// Two such entries do not fit into one request, so a new replica gets the log in pieces and passes through old memberships.
+pub const LARGE_BYTES: usize = 700 << 10;
 
 /// What the operator has asked for, and what has been seen of the databases.
 #[derive(Default)]
@@ -129,8 +131,15 @@ async fn client(cluster: &Cluster) {
 /// Writes to any node that believes that it leads. Returns the index of the entry if it was acknowledged.
 pub async fn write(cluster: &Cluster, group: GroupId) -> Option<LogIndex> {
     let world = &cluster.world;
+    write_bytes(cluster, group, if world.chance(0.01) { LARGE_BYTES } else { world.between(8, 500) as usize })
+        .await
+}
+
+/// Like [`write`], with an entry of about this size.
+pub async fn write_bytes(cluster: &Cluster, group: GroupId, size_bytes: usize) -> Option<LogIndex> {
+    let world = &cluster.world;
     let node = *world.pick(&leaders(cluster, group))?;
-    let payload = Bytes::from(world.bits().to_le_bytes().repeat(world.between(1, 60) as usize));
+    let payload = Bytes::from(world.bits().to_le_bytes().repeat(size_bytes / 8));
     let writing = cluster
         .visit(node, 0.0, move |running| async move { served(&running, group)?.propose(payload).await.ok() });
     let (index, _) = SimRuntime::timeout(CLIENT_TIMEOUT, writing).await.ok()?.ok()??;
