@@ -25,11 +25,11 @@ impl<T: Runtime> Node<T> {
             Change::Promote { instead_of, .. } => *instead_of,
             _ => None,
         };
-        let wanted = self.wanted();
-        let leads = first.leader_now() == Some(self.id());
-        let Some(leaving) = leaving.filter(|_| leads && !wanted.groups.is_empty()) else {
+        let Some(leaving) = leaving else { return first.change_members(change).await };
+        let wanted = self.wanted_by_leader().await?;
+        if wanted.groups.is_empty() {
             return first.change_members(change).await;
-        };
+        }
         check_running(&wanted)?;
         if let Change::Promote { id, .. } = change {
             if id == leaving {
@@ -46,10 +46,19 @@ impl<T: Runtime> Node<T> {
         first.change_members(Change::Remove { id: leaving }).await
     }
 
+    /// Returns the present list if this node leads the first group. A new leader may not have applied all of it yet.
+    async fn wanted_by_leader(&self) -> Result<Wanted, ChangeError> {
+        let leader = self.first.leader_now();
+        if leader != Some(self.id()) {
+            return Err(ChangeError::NotLeader { leader });
+        }
+        let why = "no majority answers this leader: bring nodes back, or wait for the next leader";
+        self.wanted_now().await.ok_or_else(|| ChangeError::NotNow(why.into()))
+    }
+
     /// Checks that the leader of every group confirms that a node has no vote there.
     async fn check_left(&self, leaving: MemberId) -> Result<(), ChangeError> {
-        let not_now = || ChangeError::NotNow("no majority answers this leader".into());
-        let wanted = self.wanted_now().await.ok_or_else(not_now)?;
+        let wanted = self.wanted_by_leader().await?;
         check_running(&wanted)?;
         let answers = join_all(wanted.groups.keys().map(|group| self.confirmed_members(*group, false))).await;
         let staying = wanted.groups.values().zip(answers).filter_map(|(one, confirmed)| {

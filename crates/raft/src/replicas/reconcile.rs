@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::io::ErrorKind::{QuotaExceeded, StorageFull};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -371,9 +372,8 @@ impl<T: Runtime> Reconciler<T> {
         self.node.requests.lock().quarantine.remove(&group);
         // After a restart the list may name the group again for a moment, and the record keeps a half-deleted replica closed.
         // A full disk has no room for the record, and dropping a database is how it gets room.
-        let may_found = self.phase(group) == Some(&Phase::Founder);
         match self.enter(group, Phase::Removed).await {
-            Err(error) if may_found || error.kind() != io::ErrorKind::StorageFull => return Err(error),
+            Err(error) if !matches!(error.kind(), StorageFull | QuotaExceeded) => return Err(error),
             _ => self.erase(group).await?,
         }
         self.record(|records| drop(records.groups.remove(&group))).await?;

@@ -37,7 +37,7 @@ use crate::world::World;
 const CONVERGENCE: Duration = Duration::from_secs(120);
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(1);
 const CLIENTS: usize = 3;
-/// Two such entries do not fit into one request, so a new replica gets the log in pieces and passes through old memberships.
+/// A few such entries fill a request, so a new replica gets the log in pieces and passes through old memberships.
 pub const LARGE_BYTES: usize = 700 << 10;
 
 /// What the operator has asked for, and what has been seen of the databases.
