@@ -92,6 +92,15 @@ groups:
           summary: "No quorum has acknowledged leader {{ $labels.instance }} for {{ $value }} ms."
           description: "The leader is in a minority: it acknowledges nothing. If the others have a majority, they have elected another."
           runbook: "docs/operations/alerts/leader_isolated.md"
+      - alert: SamyamaDiskHangs
+        expr: "samyama_log_sync_pending_ms > 5000"
+        for: "5s"
+        labels:
+          severity: critical
+        annotations:
+          summary: "A sync of the log of {{ $labels.instance }} has not returned for {{ $value }} ms."
+          description: "The disk does not answer. The node makes nothing durable, and cannot vote. Writes to the databases that it leads may wait, although it still sends heartbeats. [SamyamaSlowDisk](slow_disk.md) sees a sync only when it has ended."
+          runbook: "docs/operations/alerts/disk_hangs.md"
       - alert: SamyamaSlowDisk
         expr: "histogram_quantile(0.99, sum by (job, instance, le) (rate(samyama_log_fsync_seconds_bucket[5m]))) > 0.1"
         for: "300s"
@@ -173,6 +182,15 @@ groups:
           summary: "The log of {{ $labels.instance }} is {{ $value }} bytes long."
           description: "Snapshots that would let the log be shortened are not built, or a follower is so far behind that what it needs is kept. A long log makes the next start slow."
           runbook: "docs/operations/alerts/log_grows.md"
+      - alert: SamyamaLogNotReclaimed
+        expr: "sum by (job, instance) (samyama_log_disk_bytes) > 4294967296 + 2 * sum by (job, instance) (samyama_log_bytes)"
+        for: "600s"
+        labels:
+          severity: warning
+        annotations:
+          summary: "The files of the log of {{ $labels.instance }} take {{ $value }} bytes, far more than its open databases need."
+          description: "All databases of a node share the files of the log. A database that is stopped or quarantined makes no snapshot, so the files with its last entries stay. They do not grow, but many such databases add up."
+          runbook: "docs/operations/alerts/log_not_reclaimed.md"
       - alert: SamyamaLogFull
         expr: "samyama_log_has_room == 0"
         for: "5s"

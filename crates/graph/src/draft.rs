@@ -37,6 +37,30 @@ impl View {
         View(Arc::new(graph))
     }
 
+    /// Returns the graph without its nodes and relationships. It stands in for this graph while a newer one is loaded: users
+    /// can log on, queries can be planned, and the fingerprint and the transaction number stay the same.
+    pub fn outline(&self) -> View {
+        let mut graph = Graph {
+            tokens: self.tokens.clone(),
+            by_label: self.by_label.iter().map(|_| IdSet::default()).collect(),
+            by_type: self.by_type.iter().map(|_| IdSet::default()).collect(),
+            accounts: Arc::clone(&self.accounts),
+            databases: self.databases.clone(),
+            is_outline: true,
+            ..Graph::default()
+        };
+        for index in self.indexes() {
+            let created = match index.owner.as_ref().and_then(|owner| self.constraint_named(owner)) {
+                Some(constraint) => graph.create_constraint(constraint, Some(index)),
+                None => graph.create_index(index, None),
+            };
+            assert!(created.is_ok(), "index {} does not fit an empty graph: {created:?}", index.name);
+        }
+        let (transaction_number, schema_epoch, fingerprint) =
+            (self.transaction_number, self.schema_epoch, self.fingerprint);
+        View::from_graph(Graph { transaction_number, schema_epoch, fingerprint, ..graph })
+    }
+
     /// Returns the graph as a user may see it. What the user may not see does not exist for any function that
     /// reads the returned view. It is free of cost if the user may see everything.
     pub fn seen_by(&self, rights: &Arc<Rights>) -> View {

@@ -105,6 +105,8 @@ pub struct Graph {
     pub(crate) transaction_number: u64,
     pub(crate) schema_epoch: u64,
     pub(crate) fingerprint: u128,
+    /// See [`Graph::is_outline`].
+    pub(crate) is_outline: bool,
     /// What the reader of this graph may see. None if that is everything.
     pub(crate) sight: Option<Sight>,
 }
@@ -115,6 +117,12 @@ impl Graph {
     /// Returns the number of the last transaction that was applied, or 0 for an empty graph.
     pub fn transaction_number(&self) -> u64 {
         self.transaction_number
+    }
+
+    /// Returns whether the nodes and relationships were left out ([`View::outline`](crate::View::outline)). No statement
+    /// may run on such a graph.
+    pub fn is_outline(&self) -> bool {
+        self.is_outline
     }
 
     /// Returns a number that changes whenever a token, index or constraint is created or dropped. A plan that

@@ -52,7 +52,8 @@ pub mod vector;
 mod verify;
 
 pub use codec::{
-    SnapshotBuilder, decode_effect, decode_value, encode_effect, encode_value, read_snapshot, write_snapshot,
+    SnapshotBuilder, check_snapshot, decode_effect, decode_value, encode_effect, encode_value, read_snapshot,
+    write_snapshot,
 };
 pub use compare::Equivalent;
 pub use copied::{Copied, CopiedNode, CopiedRelationship};

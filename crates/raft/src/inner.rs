@@ -15,10 +15,12 @@ use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
 use crate::change::Asked;
+use crate::consensus::apply::SharedMachine;
 use crate::consensus::network::Sending;
 use crate::consensus::serve::Server;
 use crate::consensus::snapshots::SnapshotStore;
 use crate::consensus::types::{Cfg, Raft};
+use crate::election_timer::ElectionTimer;
 use crate::elections::Elections;
 use crate::idle::{Beats, Idle};
 use crate::journey::Journeys;
@@ -61,6 +63,8 @@ pub(crate) struct Inner<T: Runtime> {
     pub(crate) reporter: Reporter,
     pub(crate) watched: Watched,
     pub(crate) server: Arc<Server<T>>,
+    pub(crate) machine: SharedMachine,
+    pub(crate) timer: Arc<ElectionTimer>,
     pub(crate) journeys: Arc<Journeys>,
     pub(crate) leases: Arc<Leases>,
     pub(crate) transport: Arc<dyn Transport>,

@@ -22,6 +22,7 @@ mod admission;
 mod change;
 mod consensus;
 pub mod disk;
+mod election_timer;
 mod elections;
 mod environment;
 mod failover;
@@ -57,6 +58,7 @@ mod roster;
 mod runtime;
 mod secrets;
 mod silence;
+mod stalls;
 mod starting;
 mod status;
 mod threads;
@@ -71,7 +73,9 @@ pub use groups::Groups;
 pub use histogram::{BOUNDS_US, Histogram};
 pub use identity::parse_cluster_id;
 pub use journey::Journey;
-pub use machine::{Applied, CommittedEntry, Fingerprints, SnapshotSource, StagedState, StateMachine};
+pub use machine::{
+    Applied, CommittedEntry, Decode, Fingerprints, FreesSpace, SnapshotSource, StagedState, StateMachine,
+};
 pub use member::Member;
 pub use moving::move_log;
 pub use process::RaftProcess;

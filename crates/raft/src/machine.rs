@@ -31,6 +31,12 @@ pub enum Applied {
 /// A state that was decoded from a snapshot and is not installed yet.
 pub type StagedState = Box<dyn Any + Send>;
 
+/// A function that reads a snapshot and verifies it.
+pub type Decode = fn(&mut dyn io::Read) -> io::Result<StagedState>;
+
+/// A function that tells whether a proposal frees disk space once it is applied.
+pub type FreesSpace = fn(&Bytes) -> bool;
+
 /// The state of one moment, kept so that another thread can write it to a snapshot later. It is cheap to
 /// create. `write` is called again if it fails.
 pub trait SnapshotSource: Send + Sync {
@@ -41,11 +47,22 @@ pub trait SnapshotSource: Send + Sync {
 pub type Fingerprints = Box<dyn Fn(LogIndex) -> Option<u128> + Send + Sync>;
 
 /// The replicated state machine. It must be deterministic: the same entries give the same state on every
-/// node. One task makes all calls, in log order.
+/// node. The calls are made one after the other, in log order, but not all on the same thread.
 pub trait StateMachine: Send + 'static {
     /// Applies a batch of entries in order and returns one result per entry. Publishes one view, after the
     /// last entry.
     fn apply(&mut self, entries: Vec<CommittedEntry>) -> Vec<Applied>;
+
+    /// Returns whether applying these entries, and freeing what they replace, takes no more than a few milliseconds, however
+    /// large the state is. Only then does it run on the thread that sends the heartbeats of all groups.
+    fn is_quick(&self, _entries: &[CommittedEntry]) -> bool {
+        false
+    }
+
+    /// Returns the function that recognises the proposals that are accepted although the disk is full.
+    fn frees_space(&self) -> FreesSpace {
+        |_| false
+    }
 
     /// Returns a handle that keeps the memory of the current state. The caller takes it before `apply` and drops it
     /// after the proposers have their answers, so that they do not wait until what the entries replaced is freed.
@@ -69,7 +86,16 @@ pub trait StateMachine: Send + 'static {
 
     /// Returns the function that reads and verifies a snapshot. That function runs outside the apply task and
     /// must not touch the current state.
-    fn decode_snapshot(&self) -> fn(&mut dyn io::Read) -> io::Result<StagedState>;
+    fn decode_snapshot(&self) -> Decode;
+
+    /// Returns the function that verifies the checksums of a snapshot from the leader. Its result is dropped, so it should
+    /// not build a large state.
+    fn check_snapshot(&self) -> Decode {
+        self.decode_snapshot()
+    }
+
+    /// Frees the memory of the current state, because a snapshot is about to be decoded. The next call is `install`.
+    fn release(&mut self) {}
 
     /// Replaces the state with a decoded snapshot by swapping one pointer. `last` is the last log index that
     /// the snapshot covers, or None for an empty snapshot.

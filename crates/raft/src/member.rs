@@ -36,6 +36,7 @@ use crate::consensus::serve::Server;
 use crate::consensus::snapshots::SnapshotStore;
 use crate::consensus::store::LogStore;
 use crate::consensus::types::{Cfg, MemberRecord, Proposal};
+use crate::election_timer::ElectionTimer;
 use crate::environment::MemberEnvironment;
 use crate::failpoints::{self, Place};
 use crate::idle::{Idle, IdleMember, watch_nodes};
@@ -102,7 +103,7 @@ impl<T: Runtime> Member<T> {
         let starting = Arc::clone(&environment.starting);
         starting.begin(StartStep::ReadsSnapshot, snapshots.as_ref().map_or(0, SnapshotStore::newest_bytes));
         let machine = first_state::<T>(machine, snapshots.as_ref(), &log, &config, group).await?;
-        let mut settings = crate::consensus::config::build(&config, group).map_err(io::Error::other)?;
+        let mut settings = crate::consensus::config::build(&config).map_err(io::Error::other)?;
         // The watcher allows elections when the log has passed the tombstone.
         settings.enable_elect = environment.removed_by.is_none();
         let founders = match environment.roster.identity().founder {
@@ -111,7 +112,7 @@ impl<T: Runtime> Member<T> {
         };
         let fingerprints = machine.fingerprints();
         let watched = Watched::default();
-        let decode = machine.decode_snapshot();
+        let (check, frees_space) = (machine.check_snapshot(), machine.frees_space());
         let journeys = Arc::new(Journeys::new(T::now));
         let machine = Machine::<T>::open(
             machine,
@@ -127,6 +128,8 @@ impl<T: Runtime> Member<T> {
         let bound_for_ms = if config.leases_allowed { config.election_timeout_ms_min } else { 0 };
         let bound_for = Duration::from_millis(bound_for_ms);
         let leases = Leases::new::<T>(config.node_id, bound_for, &log, environment.promises);
+        let shared_machine = machine.inner.clone();
+        let timer = Arc::new(ElectionTimer::new(&config, Arc::clone(&environment.beats.stalls), T::now()));
         let network = Network::<T> {
             me: config.node_id,
             group,
@@ -134,6 +137,7 @@ impl<T: Runtime> Member<T> {
             snapshot_chunk_bytes: environment.snapshot_chunk_bytes,
             journeys: Arc::clone(&journeys),
             leases: Arc::clone(&leases),
+            timer: Arc::clone(&timer),
             sending: Arc::clone(&watched.sending),
             runtime: std::marker::PhantomData,
         };
@@ -166,8 +170,11 @@ impl<T: Runtime> Member<T> {
                 log.clone(),
                 Arc::clone(&leases),
                 snapshots,
-                decode,
+                check,
+                frees_space,
             )),
+            machine: shared_machine,
+            timer,
             leases,
             raft,
             log,
@@ -194,6 +201,8 @@ impl<T: Runtime> Member<T> {
             member.spawn(watch_leaders(Arc::clone(&inner)));
             let beats = Arc::clone(&inner.beats);
             member.spawn(async move { beats.lateness.measure::<T>().await });
+            let (stalls, config) = (Arc::clone(&inner.beats.stalls), inner.config.clone());
+            member.spawn(async move { stalls.measure::<T>(&config).await });
         }
         member.spawn(propose_in_order(Arc::clone(&inner), handed));
         member.spawn(watcher::watch(Arc::clone(&inner)));
@@ -256,7 +265,11 @@ impl<T: Runtime> Member<T> {
                     let request = Request::decode(request).map_err(|error| error.to_string());
                     let request = request.and_then(|request| inner.admit(from, request));
                     if matches!(request, Ok(Request::Append { .. } | Request::Beat { .. })) {
-                        inner.beats.silence.hear(from, T::now());
+                        let now = T::now();
+                        inner.beats.silence.hear(from, now);
+                        if matches!(request, Ok(Request::Append { .. })) {
+                            inner.timer.restart(now);
+                        }
                     }
                     match request {
                         Ok(Request::Moved { address }) => {
@@ -286,6 +299,7 @@ impl<T: Runtime> Member<T> {
                             Ok(()) => {
                                 if matches!(request, Request::Transfer { .. }) {
                                     inner.watched.elections.stand(Reason::HandedOver);
+                                    inner.timer.note_transfer(T::now());
                                 }
                                 inner.server.answer(request).await
                             }
@@ -312,7 +326,7 @@ impl<T: Runtime> Member<T> {
         payload: Bytes,
     ) -> impl Future<Output = Result<(LogIndex, Applied), ProposeError>> + Send + 'static + use<T> {
         let (responder, done) = ProgressResponder::complete_only();
-        let shortage = self.inner.log.shortage();
+        let shortage = self.inner.log.shortage_for(&payload, self.inner.server.frees_space);
         let handed = match &shortage {
             None => self.inner.proposals.try_send(Handed { payload, responder }),
             Some(_) => Ok(()),
@@ -486,6 +500,7 @@ impl<T: Runtime> Member<T> {
         self.inner.server.snapshots.iter().for_each(SnapshotStore::close);
         // A handle may outlive the member, and must not claim that it has every write.
         self.inner.watched.decides_alone.store(false, Ordering::Release);
+        self.inner.machine.close::<T>().await;
         close_log::<T>(&self.inner.log).await;
     }
 }

@@ -158,6 +158,15 @@ pub fn on_behalf_of<T>(end_node: EndNode, work: impl FnOnce() -> T) -> T {
     done
 }
 
+/// Returns `work` for a thread of a pool, where it runs on behalf of the node of the present thread.
+pub(crate) fn for_this_node(work: impl FnOnce()) -> impl FnOnce() {
+    let node = NODE.with(|node| node.borrow().clone());
+    move || match node {
+        Some(node) => on_behalf_of(node, work),
+        None => work(),
+    }
+}
+
 /// Starts a thread that belongs to the same node as the present one.
 ///
 /// # Errors

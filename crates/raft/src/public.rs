@@ -218,6 +218,8 @@ pub struct RaftStatus {
     pub fsyncs: u64,
     /// Payload bytes of the log entries that are not purged.
     pub log_bytes: u64,
+    /// How long the log of the node has been waiting for its disk to make a batch durable, or 0.
+    pub sync_pending_ms: u64,
     /// Milliseconds since a quorum last acknowledged this leader.
     pub quorum_acked_ms_ago: Option<u64>,
     /// The reason why this node accepts no new writes at present: its disk is full.

@@ -34,6 +34,9 @@ pub trait Runtime: Debug + Clone + Copy + Default + Eq + Ord + Send + Sync + 'st
     /// Runs long work that must not delay consensus, for example building or reading a snapshot.
     fn offload(work: Box<dyn FnOnce() + Send>);
 
+    /// Runs work that must not delay consensus, but for which clients wait. It has the usual priority, and starts soon.
+    fn run_on_pool(work: Box<dyn FnOnce() + Send>);
+
     /// Runs the log's writer until the log is closed or dropped. `is_alone` tells whether the node knows of no other member.
     fn run_writer(writer: WriterLoop, is_alone: impl Fn() -> bool + Send + Sync + 'static);
 }
@@ -54,6 +57,18 @@ pub(crate) async fn offloaded<T: Runtime, R: Send + 'static>(
         Ok(Err(id)) => Err(io::Error::other(format!("a bug of Samyama, in the node's log under {id}"))),
         Err(_) => Err(io::Error::other("there was no thread for something long")),
     }
+}
+
+/// Runs `work` with [`Runtime::run_on_pool`] and returns its result. A panic in `work` is not contained.
+///
+/// # Errors
+/// When `work` panicked, or the runtime is being shut down.
+pub(crate) async fn pooled<T: Runtime, R: Send + 'static>(
+    work: impl FnOnce() -> R + Send + 'static,
+) -> io::Result<R> {
+    let (sender, receiver) = oneshot::channel();
+    T::run_on_pool(Box::new(move || drop(sender.send(work()))));
+    receiver.await.map_err(|_| io::Error::other("work on another thread has ended without a result"))
 }
 
 /// The niceness of threads that run offloaded work, so that building a snapshot does not slow down writes.
@@ -90,6 +105,10 @@ impl Runtime for Tokio {
             work();
         });
         drop(spawned);
+    }
+
+    fn run_on_pool(work: Box<dyn FnOnce() + Send>) {
+        drop(tokio::task::spawn_blocking(panics::for_this_node(work)));
     }
 
     /// A node that is alone flushes on the thread of consensus, which saves each write two wake-ups of threads. A slow disk

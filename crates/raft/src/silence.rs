@@ -6,6 +6,9 @@
 //! the other voters of each group that the silent node leads. If a majority has heard nothing for the shortest timeout
 //! either, and their logs go no further than its own, it takes over as after the end of a process ([`crate::failover`]).
 //!
+//! Time in which this node did not run does not count ([`crate::stalls`]), and repeated elections wait longer
+//! ([`crate::election_timer`]).
+//!
 //! The question changes nothing at the voters, so a node that alone is cut off deposes nobody. openraft's own timer keeps
 //! running, and covers all other cases: for example a node that is alive, but no longer leads one of its groups.
 
@@ -48,9 +51,9 @@ impl Silence {
         }
     }
 
-    /// Returns false for a node that was never heard, because this node may have started just now.
-    fn has_lasted(&self, node: MemberId, now: Instant, length: Duration) -> bool {
-        self.nodes.lock().get(&node).is_some_and(|heard| now - heard.at >= length)
+    /// Returns when a node was last heard, or None if it never was.
+    fn heard_at(&self, node: MemberId) -> Option<Instant> {
+        self.nodes.lock().get(&node).map(|heard| heard.at)
     }
 
     /// Returns the beginning of the longest silence that has not timed out yet.
@@ -58,15 +61,10 @@ impl Silence {
         self.nodes.lock().values().filter(|heard| !heard.has_timed_out).map(|heard| heard.at).min()
     }
 
-    /// Shortens every silence by `stall`, a time during which this node did not run.
-    fn discount(&self, stall: Duration, now: Instant) {
-        self.nodes.lock().values_mut().for_each(|heard| heard.at = now.min(heard.at + stall));
-    }
-
-    /// Returns the nodes whose timeout has passed since the last call.
-    fn take_timed_out(&self, now: Instant, timeout: Duration) -> Vec<MemberId> {
+    /// Returns the nodes whose timeout has passed since the last call. `is_due` gets the moment when one was last heard.
+    fn take_timed_out(&self, is_due: impl Fn(Instant) -> bool) -> Vec<MemberId> {
         let mut nodes = self.nodes.lock();
-        let due = nodes.iter_mut().filter(|(_, heard)| !heard.has_timed_out && now - heard.at >= timeout);
+        let due = nodes.iter_mut().filter(|(_, heard)| !heard.has_timed_out && is_due(heard.at));
         due.map(|(node, heard)| {
             heard.has_timed_out = true;
             *node
@@ -77,25 +75,16 @@ impl Silence {
 
 /// The task that waits for the timeouts. `inner` is the member of the first group.
 pub(crate) async fn watch_leaders<T: Runtime>(inner: Arc<Inner<T>>) {
-    let (silence, interval) =
-        (&inner.beats.silence, Duration::from_millis(inner.config.heartbeat_interval_ms));
+    let (silence, stalls) = (&inner.beats.silence, &inner.beats.stalls);
     let mut timeout = inner.patience_with_leader();
     loop {
         let Some(oldest) = silence.oldest() else {
             silence.begun.notified().await;
             continue;
         };
-        // A process that was stopped, or got no processor, has not read what the leader sent in that time. The short
-        // sleeps show how long that was.
-        let began = T::now();
-        let pause = (oldest + timeout).saturating_duration_since(began).min(interval);
-        T::Rt::sleep(pause).await;
+        T::Rt::sleep(timeout.saturating_sub(stalls.silence(oldest, T::now()))).await;
         let now = T::now();
-        let stall = (now - began).saturating_sub(pause);
-        if stall > interval {
-            silence.discount(stall, now);
-        }
-        for node in silence.take_timed_out(now, timeout) {
+        for node in silence.take_timed_out(|heard| stalls.silence(heard, now) >= timeout) {
             inner.beats.members().into_iter().for_each(|member| member.replace_if_led_by(node));
             timeout = inner.patience_with_leader();
         }
@@ -111,12 +100,22 @@ impl<T: Runtime> Inner<T> {
     /// Returns whether `leader` leads this group as far as this node knows, and has been silent for the shortest timeout.
     fn is_silent(&self, leader: MemberId) -> bool {
         let shortest = Duration::from_millis(self.config.election_timeout_ms_min);
+        // A node that was never heard is not silent, because this node may have started just now.
+        let heard = self.beats.silence.heard_at(leader);
         *self.watched.leader.borrow() == Some(leader)
-            && self.beats.silence.has_lasted(leader, T::now(), shortest)
+            && heard.is_some_and(|heard| self.beats.stalls.silence(heard, T::now()) >= shortest)
     }
 
     /// Takes over from a silent leader if a majority of the voters agrees.
     pub(crate) async fn replace_silent(&self, leader: MemberId) {
+        let backoff = self.timer.backoff(T::now());
+        if backoff > 1 {
+            let heard = self.beats.silence.heard_at(leader);
+            T::Rt::sleep(self.patience_with_leader() * (backoff - 1)).await;
+            if self.beats.silence.heard_at(leader) != heard {
+                return;
+            }
+        }
         let Some(flushed) = self.raft.watch_log_progress().get() else { return };
         if self.would_be_elected(leader).await && self.is_silent(leader) {
             tracing::info!("node {leader}, which led, is silent: this node stands for election");
@@ -159,16 +158,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_silence_times_out_once_and_a_stall_of_this_node_does_not_count() {
+    fn a_silence_times_out_once() {
         let (silence, start) = (Silence::default(), Instant::now());
-        let (at, timeout) = (|ms| start + Duration::from_millis(ms), Duration::from_millis(200));
+        let at = |ms| start + Duration::from_millis(ms);
         silence.hear(1, at(0));
         silence.hear(2, at(100));
-        assert_eq!(silence.take_timed_out(at(200), timeout), [1]);
+        assert_eq!(silence.take_timed_out(|heard| heard <= at(0)), [1]);
         assert_eq!(silence.oldest(), Some(at(100)));
-        silence.discount(Duration::from_secs(5), at(5_250));
-        assert!(silence.take_timed_out(at(5_250), timeout).is_empty());
-        assert_eq!(silence.take_timed_out(at(5_300), timeout), [2]);
-        assert!(silence.has_lasted(1, at(5_300), timeout) && !silence.has_lasted(3, at(5_300), timeout));
+        assert_eq!(silence.take_timed_out(|heard| heard <= at(100)), [2]);
+        assert_eq!((silence.heard_at(1), silence.heard_at(3)), (Some(at(0)), None));
     }
 }

@@ -43,6 +43,7 @@ pub(crate) fn collect<T: Runtime>(inner: &Inner<T>) -> RaftStatus {
         is_idle: inner.idle.is_idle(),
         fsyncs: log.fsyncs,
         log_bytes: log.bytes,
+        sync_pending_ms: log.sync_pending.as_millis() as u64,
         // The leader of an idle group wakes when no quorum answers its node.
         quorum_acked_ms_ago: metrics.last_quorum_acked.map(|at| match inner.idle.is_idle() {
             true => 0,

@@ -19,7 +19,7 @@ use crate::log::LogId;
 use crate::membership::addresses_of;
 use crate::news::News;
 use crate::runtime::Runtime;
-use crate::{Fatal, GroupId, Leadership, LogIndex, MemberId, Standing};
+use crate::{Fatal, Leadership, LogIndex, MemberId, Standing, Term};
 
 /// How often things are checked for which there is no event.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -133,26 +133,28 @@ fn has_lost_quorum<T: Runtime>(inner: &Inner<T>, current: &Metrics<T>) -> bool {
     quorum_silence(inner, current).is_some_and(|silence| silence > patience)
 }
 
-/// Returns how long ago a quorum has last answered this leader. An idle group asks for no answers, so its silence
+/// Returns how long this leader has run since a quorum last answered it. An idle group asks for no answers, so its silence
 /// begins when it wakes.
 fn quorum_silence<T: Runtime>(inner: &Inner<T>, current: &Metrics<T>) -> Option<Duration> {
-    if inner.idle.is_idle() {
+    if inner.idle.is_idle() || current.state != ServerState::Leader {
         return None;
     }
-    let silence = current.last_quorum_acked?.elapsed();
-    Some(inner.idle.woken_for(T::now()).map_or(silence, |awake| awake.min(silence)))
+    let now = T::now();
+    let since = match current.last_quorum_acked {
+        Some(acked) => now.checked_sub(acked.elapsed())?,
+        None => inner.timer.term_began()?,
+    };
+    Some(inner.beats.stalls.silence(inner.idle.woken_at().map_or(since, |woken| woken.max(since)), now))
 }
 
-/// Lets a leader without a quorum send heartbeats only part of the time, so that a voter that hears it, but is not
-/// heard, can replace it. See `quorum_loss_probe_interval` in the configuration of openraft.
+/// Lets a leader without a quorum send heartbeats only part of the time. Otherwise a leader that the others hear, but that
+/// does not hear them, could block the election of another one for ever (openraft#2080).
 fn pause_heartbeats<T: Runtime>(inner: &Inner<T>, current: &Metrics<T>) {
-    if inner.group == GroupId::FIRST {
-        return;
-    }
-    let patience = inner.config.election_timeout_ms_max;
-    let silence = quorum_silence(inner, current).map_or(0, |silence| silence.as_millis() as u64);
-    let is_paused =
-        silence.checked_sub(patience).is_some_and(|over| (over / (2 * patience)).is_multiple_of(2));
+    let patience = Duration::from_millis(inner.config.election_timeout_ms_max);
+    // The followers have a margin and a backoff too, and the pause must be long enough for them.
+    let pause = patience * (1 + inner.timer.backoff(T::now())) + inner.beats.stalls.margin();
+    let over = quorum_silence(inner, current).and_then(|silence| silence.checked_sub(patience));
+    let is_paused = over.is_some_and(|over| (over.as_millis() / pause.as_millis()).is_multiple_of(2));
     inner.raft.runtime_config().heartbeat(!is_paused);
 }
 
@@ -178,6 +180,8 @@ fn lane_opening<T: Runtime>(
 struct Memory {
     /// openraft's state in the last round.
     state: ServerState,
+    /// The term in the last round. None in the first round.
+    term: Option<Term>,
     /// Whether another node led in the last round.
     had_leader: bool,
     /// The applied index when a snapshot was last triggered.
@@ -209,6 +213,7 @@ impl Default for Memory {
     fn default() -> Self {
         Memory {
             state: ServerState::Learner,
+            term: None,
             had_leader: false,
             snapshot_asked_at: 0,
             snapshot_seen: 0,
@@ -266,6 +271,9 @@ impl Memory {
     }
 
     fn note_elections<T: Runtime>(&mut self, inner: &Inner<T>, current: &Metrics<T>) {
+        if self.term.replace(current.current_term).is_some_and(|before| before != current.current_term) {
+            inner.timer.note_election(T::now());
+        }
         if current.state != self.state {
             match current.state {
                 ServerState::Candidate => {

@@ -277,6 +277,7 @@ impl Alone {
             is_idle: false,
             fsyncs: 0,
             log_bytes: 0,
+            sync_pending_ms: 0,
             quorum_acked_ms_ago: Some(0),
             shortage: None,
             fatal: None,

@@ -245,6 +245,14 @@ pub fn run_read(
     run_on: RunOn,
     sink: impl FnMut(Batch) -> bool,
 ) -> Result<ReadDone, ExecError> {
+    if view.is_outline() {
+        let why = "This node is loading a snapshot of the database. Try again, or ask another node.";
+        return Err(ExecError::database_error(
+            "Neo.TransientError.General.DatabaseUnavailable",
+            "08N09",
+            why,
+        ));
+    }
     let timed = match (statement.was_long(), run_on) {
         // The work on a serving thread would be thrown away again.
         (Some(was_long), RunOn::SharedThreadUntil(_)) if was_long.load(Ordering::Relaxed) => {

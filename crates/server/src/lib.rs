@@ -66,6 +66,7 @@ mod encryption;
 mod engine;
 mod entities;
 mod entry;
+mod entry_kinds;
 mod failures;
 mod files;
 mod forward;

@@ -13,16 +13,18 @@
 //! new view. The parts collected so far are discarded when something else than the next part comes: another
 //! entry that passes the fence, a part after a missing one, or any entry of another leader.
 
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::sync::Arc;
 
 use samyama_graph::{Draft, View};
 use samyama_raft::panics::{self, PanicId};
 use samyama_raft::{
-    Applied, CommittedEntry, Fatal, Fingerprints, LogIndex, SnapshotSource, StagedState, StateMachine,
+    Applied, CommittedEntry, Decode, Fatal, Fingerprints, FreesSpace, LogIndex, SnapshotSource, StagedState,
+    StateMachine,
 };
 
 use crate::entry::{BodyReader, Entry, EntryError, EntryHeader, Piece, checksum_of};
+use crate::entry_kinds;
 use crate::keys::Keyed;
 use crate::shared::Shared;
 use crate::snapshot::{self, Content, Parts, State};
@@ -354,6 +356,16 @@ impl StateMachine for Machine {
         results
     }
 
+    fn is_quick(&self, entries: &[CommittedEntry]) -> bool {
+        // Any entry may discard the parts of a large one.
+        self.state.parts.is_none()
+            && entry_kinds::is_quick(entries, &self.state.view, &self.shared, !self.verify)
+    }
+
+    fn frees_space(&self) -> FreesSpace {
+        entry_kinds::frees_space
+    }
+
     fn keep_state(&self) -> Option<Box<dyn Send>> {
         Some(Box::new(self.state.view.clone()))
     }
@@ -371,8 +383,19 @@ impl StateMachine for Machine {
         Box::new(ContentSource(Content { state: self.state.clone(), keys: self.shared.keys.lock().clone() }))
     }
 
-    fn decode_snapshot(&self) -> fn(&mut dyn Read) -> io::Result<StagedState> {
+    fn decode_snapshot(&self) -> Decode {
         |input| Ok(Box::new(snapshot::read(input)?) as StagedState)
+    }
+
+    fn check_snapshot(&self) -> Decode {
+        |input| snapshot::check(input).map(|()| Box::new(()) as StagedState)
+    }
+
+    fn release(&mut self) {
+        self.drop_parts();
+        self.shared.clear_prepared();
+        self.state.view = self.state.view.outline();
+        self.publish();
     }
 
     fn install(&mut self, staged: StagedState, last: Option<LogIndex>) {

@@ -41,6 +41,12 @@ pub struct Basis {
 }
 
 impl Published {
+    /// Returns the index that must be applied for a read that needs `asked`. While a snapshot is loaded there is no graph to
+    /// read, so that is a later one than this.
+    pub fn needed_for(&self, asked: LogIndex) -> LogIndex {
+        if self.view.is_outline() { asked.max(self.index + 1) } else { asked }
+    }
+
     pub fn basis(&self) -> Basis {
         Basis { index: self.index, leader: self.leader, staleness: None, is_confirmed: false }
     }
@@ -304,6 +310,12 @@ impl Shared {
         let mut queue = self.prepared.lock();
         let at = queue.iter().position(|p| p.header == *header && p.crc == crc)?;
         queue.drain(..=at).next_back().map(|p| p.view)
+    }
+
+    /// Returns the schema epoch of the view that was prepared for exactly this entry, if there is one.
+    pub fn prepared_epoch(&self, header: &EntryHeader, crc: u32) -> Option<u64> {
+        let queue = self.prepared.lock();
+        queue.iter().find(|p| p.header == *header && p.crc == crc).map(|p| p.view.schema_epoch())
     }
 
     /// Returns true if the lane has built a view for this entry.

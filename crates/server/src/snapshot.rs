@@ -101,6 +101,15 @@ fn write_parts(parts: &Parts, out: &mut dyn Write) -> io::Result<()> {
 
 /// Reads what [`write`] has written, and checks its CRCs.
 pub fn read(input: &mut dyn Read) -> io::Result<Content> {
+    read_with(input, samyama_graph::read_snapshot)
+}
+
+/// Checks the CRCs of what [`write`] has written, without building the graph.
+pub fn check(input: &mut dyn Read) -> io::Result<()> {
+    read_with(input, |graph| samyama_graph::check_snapshot(graph).map(|()| View::default())).map(drop)
+}
+
+fn read_with(input: &mut dyn Read, read_graph: fn(&mut dyn Read) -> io::Result<View>) -> io::Result<Content> {
     let mut head = vec![0; FIXED_BYTES];
     input.read_exact(&mut head)?;
     if &head[..4] != MAGIC {
@@ -121,7 +130,7 @@ pub fn read(input: &mut dyn Read) -> io::Result<Content> {
     read_crc(&head, input)?;
     let parts = if bodies > 0 { Some(read_parts(bodies, input)?) } else { None };
     let keys = KeyTable::read(input)?;
-    let view: View = samyama_graph::read_snapshot(input)?;
+    let view = read_graph(input)?;
     let mut ranges = &head[FIXED_BYTES..];
     let ranges = (0..count).map(|_| take_range(&mut ranges)).collect::<Result<VecDeque<_>, _>>()?;
     let outcomes = Outcomes { last_leader: has_leader.then_some(leader), ranges };

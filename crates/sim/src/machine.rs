@@ -98,6 +98,19 @@ impl StateMachine for Observed {
         outcomes
     }
 
+    /// Some small batches go to another thread too, because the simulation has few large ones.
+    fn is_quick(&self, entries: &[CommittedEntry]) -> bool {
+        self.inner.is_quick(entries) && entries.iter().all(|entry| entry.index % COMPARED_EVERY != 5)
+    }
+
+    fn check_snapshot(&self) -> samyama_raft::Decode {
+        self.inner.check_snapshot()
+    }
+
+    fn release(&mut self) {
+        self.inner.release();
+    }
+
     fn snapshot_source(&self) -> Box<dyn SnapshotSource> {
         self.life.world.count("snapshots begun");
         self.inner.snapshot_source()

@@ -120,6 +120,14 @@ impl Runtime for Simulated {
         }));
     }
 
+    fn run_on_pool(work: Box<dyn FnOnce() + Send>) {
+        drop(life::spawn(async move {
+            let took = life::current().map(|life| life.world.delay(Duration::from_millis(2)));
+            sleep(took.unwrap_or_default()).await;
+            work();
+        }));
+    }
+
     fn run_writer(writer: WriterLoop, _is_alone: impl Fn() -> bool + Send + Sync + 'static) {
         let wait_for_disk = || async {
             if let Some(life) = life::current() {

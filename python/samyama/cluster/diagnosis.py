@@ -14,6 +14,9 @@ from samyama.cluster.survey import Survey
 
 __all__ = ["Finding", "diagnose"]
 
+#: A sync of the log that has taken longer than this is reported.
+SYNC_PENDING_MS_MAX = 3_000
+
 
 class Finding(msgspec.Struct, frozen=True, kw_only=True):
     """One problem of a cluster.
@@ -156,6 +159,14 @@ def _failures(survey: Survey) -> Iterator[Finding]:
                 + (", which leads, takes no writes: " if leads else " has no room: ")
                 + status.shortage,
                 advice="free space on its disk or enlarge the volume; it goes on by itself",
+            )
+        if status.sync_pending_ms > SYNC_PENDING_MS_MAX:
+            leads = "leader" in (status.role, *(database.role for database in status.databases))
+            yield Finding(
+                severity="critical" if leads else "warning",
+                text=f"the disk of node {status.id}{', which leads,' * leads} has not finished a sync of the log for"
+                f" {status.sync_pending_ms / 1000:.0f} s",
+                advice="look at its disk (dmesg, iostat); if the other nodes are well, kill this one, and they go on",
             )
         if status.draining:
             yield Finding(

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import re
+from bisect import bisect_right
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -49,19 +50,17 @@ class Tear(msgspec.Struct, frozen=True):
 class GroupLog:
     """The log of one Raft group, and so of one database."""
 
-    #: The state at the beginning of the oldest segment.
-    began_with: Checkpoint
     state: Checkpoint
     #: The entries that are not purged.
     entries: list[Entry] = field(default_factory=list)
-    #: Whether all entries that are needed were repeated since the beginning.
-    is_repeated: bool = False
+    #: The entries below this index are in segments that are not there. They must be purged by the end of the log.
+    missing_until: int = 0
+    #: The number of the segment with which the known entries begin.
+    begins_in: int = 0
 
-    def needs_nothing_before(self) -> bool:
-        """Return whether no entry in older segments is needed."""
-        before, purged = self.began_with.last, self.state.purged
-        is_purged = before is None or (purged is not None and before.index <= purged.index)
-        return self.is_repeated or is_purged
+    def is_complete(self) -> bool:
+        """Return whether no entry is needed that is in a segment that is not there."""
+        return self.missing_until <= _after(self.state.purged)
 
 
 @dataclass(slots=True)
@@ -81,16 +80,13 @@ class Segment:
 
 @dataclass(slots=True)
 class Log:
-    """The content of a log directory. If there is damage, this holds everything before it.
+    """The content of a log directory. If a record or a header is damaged, this holds everything before it.
 
     All Raft groups of a node share its log. Group 0 keeps the first database, the users and the list of databases.
     """
 
     directory: Path
     segments: list[Segment] = field(default_factory=list)
-    #: Files that a purge should have removed before it was interrupted. The next start of the node
-    #: removes them.
-    leftovers: list[Path] = field(default_factory=list)
     groups: dict[int, GroupLog] = field(default_factory=dict)
     tear: Tear | None = None
     damage: Damage | None = None
@@ -104,7 +100,7 @@ class Log:
     @property
     def first(self) -> GroupLog:
         """The log of group 0."""
-        return self.groups.get(0, GroupLog(Checkpoint(), Checkpoint()))
+        return self.groups.get(0, GroupLog(Checkpoint()))
 
     @property
     def state(self) -> Checkpoint:
@@ -175,45 +171,45 @@ class _LogReader:
         self.log = Log(directory)
         self.owner, self.progress = owner, progress
         self.sequence = 0
+        #: By the number of each segment that does not follow another one: the damage if something before it is needed.
+        self.gaps: dict[int, Damage] = {}
+        self.before_gap: dict[int, GroupLog] = {}
 
     def read(self) -> Log:
         log = self.log
         files = segment_files(log.directory)
         total, done = sum(file.stat().st_size for _, file in files), 0
-        gap: Damage | None = None
-        before: tuple[list[Segment], dict[int, GroupLog]] | None = None
         try:
             for position, (number, file) in enumerate(files):
                 data = file.read_bytes()
-                segment = read_header(file, number, data, self.owner)
-                self.owner = segment.owner
-                connects = not log.segments or (number == self.sequence and log.segments[-1].sealed)
-                if not connects:
-                    gap = gap or self._describe_gap(number)
-                    before = before or (log.segments, log.groups)
-                    log.leftovers += [old.file for old in log.segments]
-                    log.segments = []
-                if not log.segments:
-                    log.groups = {0: GroupLog(segment.began_with, segment.began_with)}
-                    self.sequence = number
-                elif segment.began_with != log.state:
-                    raise Damage(file, 0, "its header disagrees with the segments before it")
-                log.segments.append(segment)
-                self._read_records(segment, data)
+                self._read_segment(file, number, data)
                 if position == len(files) - 1:
-                    log.tear = self._judge_tail(segment, data)
+                    log.tear = self._judge_tail(log.segments[-1], data)
                 done += len(data)
                 if self.progress is not None:
                     self.progress(done, total)
-            self._check(gap)
+            self._check()
         except Damage as damage:
             log.damage = damage
-            if before is not None and damage is gap:
-                # No purge explains the gap. So the segments before it are not leftovers: they are
-                # the last part of the log that can be read.
-                log.segments, log.groups = before
-                log.leftovers.clear()
         return log
+
+    def _read_segment(self, file: Path, number: int, data: bytes) -> None:
+        log = self.log
+        if log.segments and not (last := log.segments[-1]).sealed:
+            what = f"record {self.sequence} cannot be read, and later segments exist"
+            raise Damage(last.file, last.end, what)
+        segment = read_header(file, number, data, self.owner)
+        self.owner = segment.owner
+        if not log.segments or number != self.sequence:
+            self.gaps[number] = self._describe_gap(segment)
+            # A group whose state does not follow was deleted in the meantime.
+            self.before_gap, log.groups = log.groups, {}
+            log.groups[0] = _bridge(self.before_gap.pop(0, None), segment.began_with, number)
+            self.sequence = number
+        elif segment.began_with != log.state:
+            raise Damage(file, 0, "its header disagrees with the segments before it")
+        log.segments.append(segment)
+        self._read_records(segment, data)
 
     def _read_records(self, segment: Segment, data: bytes) -> None:
         seed = _seed(segment)
@@ -241,15 +237,15 @@ class _LogReader:
             return
         if isinstance(record.value, State):
             told = record.value.checkpoint
-            is_oldest = len(self.log.segments) == 1
-            if (group is None and not is_oldest) or (group is not None and group.state != told):
+            if group is None and segment.number in self.gaps:
+                group = _bridge(self.before_gap.pop(record.group, None), told, segment.number)
+            elif group is None or group.state != told:
                 what = (
                     f"the state of Raft group {record.group} disagrees with the segments before it"
                 )
                 raise Damage(segment.file, record.offset, what)
-            group = group or GroupLog(told, told)
         elif group is None:
-            group = GroupLog(Checkpoint(), Checkpoint())
+            group = GroupLog(Checkpoint())
         groups[record.group] = group
         try:
             _append(group, record)
@@ -301,34 +297,57 @@ class _LogReader:
                 f"record {due} has format version {head.version}: a later program wrote it",
             )
 
-    def _describe_gap(self, next_number: int) -> Damage:
+    def _describe_gap(self, following: Segment) -> Damage:
+        """Return the damage for the case that something is needed that stood before a segment."""
+        if not self.log.segments:
+            what = f"the log begins with record {following.number}, and the segments before it are missing"
+            return Damage(following.file, 0, what)
         last = self.log.segments[-1]
-        if last.sealed:
-            what = (
-                f"the segment that begins with record {self.sequence} is missing; the next one begins "
-                f"with {next_number}"
-            )
-        else:
-            what = f"record {self.sequence} cannot be read, and later segments exist"
+        what = (
+            f"the segment that begins with record {self.sequence} is missing; the next one begins "
+            f"with {following.number}"
+        )
         return Damage(last.file, last.end, what)
 
-    def _check(self, gap: Damage | None) -> None:
+    def _check(self) -> None:
         log = self.log
         if not log.segments:
             return
-        first, newest = log.segments[0], log.segments[-1]
-        if first.number > 0 and not all(g.needs_nothing_before() for g in log.groups.values()):
-            raise gap or Damage(
-                first.file,
-                0,
-                f"the log begins with record {first.number}, and the segments before it are missing",
-            )
+        newest = log.segments[-1]
+        for group in log.groups.values():
+            if not group.is_complete():
+                raise self.gaps[group.begins_in]
         for number, group in log.groups.items():
             try:
                 _check_group(group)
             except ValueError as problem:
                 of = f"Raft group {number}: " if number else ""
                 raise Damage(newest.file, newest.end, f"{of}{problem}") from None
+
+
+def _after(id: LogId | None) -> int:
+    """Return the index that follows an entry, or 0 for none."""
+    return 0 if id is None else id.index + 1
+
+
+def _truncate(group: GroupLog, keep: LogId | None) -> None:
+    group.missing_until = min(group.missing_until, _after(keep))
+    while group.entries and group.entries[-1].id.index >= _after(keep):
+        group.entries.pop()
+
+
+def _bridge(before: GroupLog | None, state: Checkpoint, segment: int) -> GroupLog:
+    """Return the log of a group that has ``state`` after segments that are not there.
+
+    If its last entry was read before them, all earlier ones are right too. Otherwise none of them is needed any more.
+    """
+    if before is not None and _after(before.state.purged) <= _after(state.purged):
+        _truncate(before, state.last)
+        if before.entries and before.entries[-1].id == state.last:
+            before.state = state
+            before.entries = [e for e in before.entries if e.id.index >= _after(state.purged)]
+            return before
+    return GroupLog(state, missing_until=_after(state.last), begins_in=segment)
 
 
 def _append(group: GroupLog, record: Record) -> None:
@@ -347,24 +366,23 @@ def _append(group: GroupLog, record: Record) -> None:
             if state.vote is not None and state.vote > value:
                 raise ValueError("a vote goes back")
         case Kind.truncation, (LogId() | None) as keep:
-            while group.entries and (keep is None or group.entries[-1].id.index > keep.index):
-                group.entries.pop()
+            _truncate(group, keep)
+        case Kind.purge, LogId():
+            del group.entries[: bisect_right(group.entries, value.index, key=lambda e: e.id.index)]
         case Kind.state, State(is_repeated=True):
             group.entries.clear()
-            group.is_repeated = True
+            group.missing_until = 0
     group.state = state.after(record)
 
 
 def _check_group(group: GroupLog) -> None:
     """Check that nothing of a group is missing. Raises: ValueError."""
     state = group.state
-    if state.purged is not None:
-        group.entries = [entry for entry in group.entries if entry.id.index > state.purged.index]
-        if group.entries and group.entries[0].id.index != state.purged.index + 1:
-            raise ValueError(
-                f"entries begin with {group.entries[0].id.index} and are purged up to "
-                f"{state.purged.index}: some are missing"
-            )
+    if state.purged and group.entries and group.entries[0].id.index != state.purged.index + 1:
+        raise ValueError(
+            f"entries begin with {group.entries[0].id.index} and are purged up to "
+            f"{state.purged.index}: some are missing"
+        )
     last = group.entries[-1].id if group.entries else state.purged
     if last != state.last:
         raise ValueError(f"the log ends with {state.last} and does not hold it")

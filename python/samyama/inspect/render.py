@@ -362,5 +362,3 @@ def _log_summary(log: Log) -> Iterator[str]:
             f"  torn: {log.tear.bytes} bytes at {log.tear.file}, offset {log.tear.offset}: a write that was not "
             "finished and never acknowledged; the next start cuts it off"
         )
-    for file in log.leftovers:
-        yield f"  {file.name}: left over from a purge; the next start removes it"

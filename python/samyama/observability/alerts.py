@@ -190,6 +190,20 @@ ALERTS = (
         ("Restore the network; bring nodes back.",),
     ),
     Alert(
+        "SamyamaDiskHangs",
+        "critical",
+        5,
+        "samyama_log_sync_pending_ms > 5000",
+        "A sync of the log of {{ $labels.instance }} has not returned for {{ $value }} ms.",
+        "The disk does not answer. The node makes nothing durable, and cannot vote. Writes to the databases that it leads"
+        " may wait, although it still sends heartbeats. [SamyamaSlowDisk](slow_disk.md) sees a sync only when it has ended.",
+        (_STATUS, "`dmesg` and `iostat -x 1` on the machine; the state of a network volume."),
+        (
+            "If the other nodes are well, kill this one: they elect new leaders at once, and nothing acknowledged is lost.",
+            "Repair the disk and start the node again, or replace the node.",
+        ),
+    ),
+    Alert(
         "SamyamaSlowDisk",
         "warning",
         300,
@@ -311,6 +325,23 @@ ALERTS = (
         ("Space on the disk for the next snapshot; bring the follower back.",),
     ),
     Alert(
+        "SamyamaLogNotReclaimed",
+        "warning",
+        600,
+        "sum by (job, instance) (samyama_log_disk_bytes)"
+        " > 4294967296 + 2 * sum by (job, instance) (samyama_log_bytes)",
+        "The files of the log of {{ $labels.instance }} take {{ $value }} bytes, far more than its open databases need.",
+        "All databases of a node share the files of the log. A database that is stopped or quarantined makes no snapshot,"
+        " so the files with its last entries stay. They do not grow, but many such databases add up.",
+        (
+            "`SHOW DATABASES`: which ones are not online?",
+            "`samyama log verify DIRECTORY` lists the entries of each.",
+        ),
+        (
+            "Start such a database for a while: it makes a snapshot once the others have filled a few more files. Or drop it.",
+        ),
+    ),
+    Alert(
         "SamyamaLogFull",
         "critical",
         5,
@@ -323,7 +354,10 @@ ALERTS = (
             "`samyama_raft_snapshot_index` and `samyama_raft_purged_index`: is the log shortened?",
             _LOG,
         ),
-        ("Free space or enlarge the volume. The node goes on by itself; no restart is needed.",),
+        (
+            "Free space or enlarge the volume. The node goes on by itself; no restart is needed.",
+            "`DROP DATABASE` is accepted although the disk is full, and frees the space of that database.",
+        ),
     ),
     Alert(
         "SamyamaCopyQuarantined",
@@ -367,7 +401,7 @@ ALERTS = (
         "More than half of the disk is in use, and if it goes on filling as in the last hour, nothing is free in four"
         " hours. The node then refuses writes ([SamyamaLogFull](log_full.md)).",
         (
-            "`samyama_log_bytes` and `samyama_raft_snapshot_bytes`: is it the database that grows, or something else on"
+            "`samyama_log_disk_bytes` and `samyama_raft_snapshot_bytes`: is it the database that grows, or something else on"
             " the same disk?",
             "`samyama_raft_purged_index`: is the log shortened?",
         ),

@@ -140,6 +140,7 @@ PANELS = (
         ),
     ),
     Panel("Writes", "Length of the log", "bytes", (_now("samyama_log_bytes"),)),
+    Panel("Writes", "Files of the log", "bytes", (_now("samyama_log_disk_bytes"),)),
     Panel(
         "Queries",
         "Statements",

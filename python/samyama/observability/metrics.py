@@ -104,6 +104,13 @@ METRICS = (
     _counter("Log", "log_fsyncs_total", "calls", "fdatasync calls of the log."),
     _histogram("Log", "log_fsync_seconds", "How long fdatasync of the log's files takes."),
     _gauge("Log", "log_bytes", "bytes", "Bytes of the entries that no snapshot has replaced yet."),
+    _gauge("Log", "log_disk_bytes", "bytes", "Size of the log's files, which all databases share."),
+    _gauge(
+        "Log",
+        "log_sync_pending_ms",
+        "milliseconds",
+        "How long the log has been waiting for its oldest unfinished sync, in ms; 0 if there is none.",
+    ),
     _gauge("Log", "log_has_room", "0 or 1", "0 while the disk is full and writes are refused."),
     _counter(
         "Writes",

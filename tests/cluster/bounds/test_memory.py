@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
+from pathlib import Path
 
 import psutil
 import pytest
@@ -202,3 +203,40 @@ def test_half_received_messages_count() -> None:
             10,
         )
         assert run(node, "CREATE (n) RETURN 1") == "1"
+
+
+def test_a_follower_that_installs_a_snapshot_does_not_hold_the_graph_twice() -> None:
+    settings = {"raft": {"snapshot_log_entries": 20, "snapshot_log_percent": 0}}
+    with Cluster(3, settings=settings) as cluster:
+        leader, follower = cluster.leader(), cluster.followers()[0]
+        empty_bytes = psutil.Process(follower.pid).memory_info().rss
+        for _ in range(8):
+            assert run(leader, f"{GROW} RETURN count(*)", text="x" * 1_000) == "10000"
+        cluster.wait_equal()
+        follower.pause()
+        behind = leader.status().last_log_index
+
+        def is_purged() -> bool:
+            run(leader, "CREATE (:Later) RETURN 1")
+            # What is on its way to the follower arrives when it goes on.
+            return leader.status().purged_index > behind + 50
+
+        wait_until("the leader to purge what the follower lacks", is_purged, 120, every_s=0)
+        process = Path(f"/proc/{follower.pid}")
+        (process / "clear_refs").write_text("5")
+        graph_bytes = psutil.Process(follower.pid).memory_info().rss - empty_bytes
+        follower.resume()
+        stale = {"mode": "r", "tx_metadata": {"samyama.read": "stale"}}
+        with BoltConnection(follower.bolt, timeout_s=60) as connection:
+
+            def is_installed() -> bool:
+                with suppress(BoltFailure):
+                    assert (
+                        connection.run("MATCH (n:Filler) RETURN count(n)", **stale).value == 80_000
+                    )
+                return follower.status().applied_index > behind + 50
+
+            wait_until("the snapshot to be installed", is_installed, 120, every_s=0.01)
+        peak_bytes = int((process / "status").read_text().split("VmHWM:")[1].split()[0]) << 10
+        print(f"graph {graph_bytes // MIB} MiB, at most {(peak_bytes - empty_bytes) // MIB} MiB")
+        assert peak_bytes - empty_bytes < graph_bytes + 40 * MIB

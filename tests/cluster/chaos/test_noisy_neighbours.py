@@ -10,7 +10,6 @@ from tests.cluster.chaos.neighbours import (
     never_read,
     slow_queries,
 )
-from tests.cluster.steady import STEADY
 
 from samyama.testing import Cluster
 
@@ -25,10 +24,10 @@ def nobody_was_elected(found: Disturbance) -> None:
 
 
 def test_ten_seconds_of_processor_on_every_node_cost_no_election() -> None:
-    with Cluster(3, settings=STEADY) as cluster:
+    with Cluster(3) as cluster:
         nobody_was_elected(measure(cluster, "slow queries", slow_queries(cluster, CPU_SECONDS)))
 
 
 def test_twenty_clients_that_never_read_cost_no_election() -> None:
-    with Cluster(3, settings=STEADY) as cluster:
+    with Cluster(3) as cluster:
         nobody_was_elected(measure(cluster, "unread answers", never_read(cluster, count=20)))

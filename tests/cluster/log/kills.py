@@ -188,7 +188,7 @@ def _what_was_under_way(node: Node) -> tuple[str, int]:
     superfluous = (
         purged is not None and len(log.segments) > 1 and max(indexes, default=-1) <= purged.index
     )
-    if superfluous or log.leftovers or _purge_is_due(node, -1 if purged is None else purged.index):
+    if superfluous or _purge_is_due(node, -1 if purged is None else purged.index):
         return "a purge", torn_bytes
     return "writes", torn_bytes
 

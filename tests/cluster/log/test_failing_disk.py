@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 
+from samyama.cluster.diagnosis import diagnose
+from samyama.cluster.survey import take_survey
 from samyama.exits import Exit
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
@@ -123,3 +127,21 @@ def test_transactions_larger_than_a_segment_on_a_slow_disk_leave_the_log_whole()
         node.kill()
         cluster.start()
         assert numbers(node) == set(range(12))
+
+
+def test_a_sync_that_hangs_is_shown_while_it_hangs() -> None:
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        node.stop()
+        disk = FailingDisk(node)
+        cluster.start()
+        with BoltConnection(node.bolt, timeout_s=60) as connection, ThreadPoolExecutor(1) as pool:
+            disk.delay("fdatasync", 120_000)
+            writing = pool.submit(write, connection, 0)
+            wait_until("the status to show it", lambda: node.status().sync_pending_ms > 3_000, 30)
+            assert node.metrics()["samyama_log_sync_pending_ms"] > 3_000
+            findings = diagnose(take_survey([node.http]))
+            disk.mend()
+            writing.result()
+        assert any("node 1, which leads, has not finished a sync" in one.text for one in findings)
+        wait_until("the sync to end", lambda: node.status().sync_pending_ms == 0)

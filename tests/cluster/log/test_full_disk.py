@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 
 import pytest
 
+from samyama.inspect.identity import read_replicas
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.faults.disk import SmallDisk, may_mount
@@ -138,3 +139,37 @@ def test_of_three_nodes_one_with_a_full_disk_stops_nobody_and_catches_up(who: st
         cluster.wait_equal()
         assert count(node) == acknowledged
         print(f"{who}: {acknowledged} acknowledged, {refused} refused meanwhile")
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_dropping_a_database_makes_room_on_a_full_disk(size: int) -> None:
+    with ExitStack() as stack:
+        cluster = Cluster(size, settings=SETTINGS)
+        stack.callback(cluster.close)
+        disks = [stack.enter_context(SmallDisk(node, 24)) for node in cluster]
+        cluster.start()
+        with BoltConnection(cluster.leader().bolt, timeout_s=30) as connection:
+            connection.run("CREATE DATABASE large WAIT")
+            for _ in range(40):
+                connection.run(
+                    "CREATE (:N {filler: $filler})", {"filler": "x" * 100_000}, db="large"
+                )
+
+            # A founder deletes nothing before it has recorded that it must never begin the group again.
+            wait_until(
+                "the nodes to record that the database has begun",
+                lambda: all(read_replicas(disk.directory) == {1: "member"} for disk in disks),
+            )
+
+            def is_full() -> bool:
+                for disk in disks:
+                    disk.fill()
+                with suppress(BoltFailure):
+                    connection.run(
+                        "CREATE (:N {filler: $filler})", {"filler": "x" * 100_000}, db="large"
+                    )
+                return write(connection, 0) is not None
+
+            wait_until("writes to be refused", is_full, 60, every_s=0)
+            connection.run("DROP DATABASE large")
+            wait_until("writes to come back", lambda: write(connection, 1) is None, 30)

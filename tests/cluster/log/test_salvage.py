@@ -106,7 +106,7 @@ def test_a_damaged_record_costs_only_its_database_the_writes_from_there_on(
 ) -> None:
     file, record = place(source, f"{name} 6")
     flip(file, record + offset)
-    with pytest.raises(OSError, match="the log is damaged"):
+    with pytest.raises(OSError, match="samyama log salvage"):
         samyama.open(source)
     report, found = salvaged(source)
     assert found == WRITES | {name: 6}

@@ -260,6 +260,20 @@ CASES = [
     AlertCase(
         "SamyamaCopyQuarantined", False, series("samyama_database_is_quarantined", always(0))
     ),
+    *(
+        AlertCase(
+            "SamyamaLogNotReclaimed",
+            fires,
+            [
+                *series("samyama_log_disk_bytes", always(9e9)),
+                *series("samyama_log_bytes", always(1e6)),
+                *series("samyama_log_bytes", always(needed_bytes), database="films"),
+            ],
+        )
+        for fires, needed_bytes in ((True, 1e6), (False, 4e9))
+    ),
+    AlertCase("SamyamaDiskHangs", True, series("samyama_log_sync_pending_ms", growing(1_000))),
+    AlertCase("SamyamaDiskHangs", False, series("samyama_log_sync_pending_ms", always(40))),
     AlertCase("SamyamaLogFull", True, series("samyama_log_has_room", always(0))),
     AlertCase("SamyamaLogFull", False, series("samyama_log_has_room", always(1))),
     AlertCase("SamyamaDiskFillsUp", True, disk(free=lambda at: 40e9 - 4e6 * at)),

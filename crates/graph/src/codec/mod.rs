@@ -11,5 +11,5 @@ mod value;
 
 pub use builder::SnapshotBuilder;
 pub use effect::{decode_effect, encode_effect};
-pub use snapshot::{read_snapshot, write_snapshot};
+pub use snapshot::{check_snapshot, read_snapshot, write_snapshot};
 pub use value::{decode_value, encode_value};

@@ -185,6 +185,24 @@ pub(super) fn section_crc(kind: u8, bytes: &[u8]) -> u32 {
 /// # Errors
 /// `InvalidData` with a description if the snapshot is damaged, or the error of `input`.
 pub fn read_snapshot(input: &mut dyn Read) -> io::Result<View> {
+    let header = read_header(input)?;
+    let sections = std::iter::from_fn(|| read_records(input).transpose());
+    let is_large = header.nodes.saturating_add(header.relationships) >= THREADS_FROM;
+    let loader = if is_large { load_on_two_threads(sections) } else { load(sections) }?;
+    header.finish(loader.finish().map_err(refused)?)
+}
+
+/// Reads a snapshot to its end and checks its checksums, without building the graph.
+///
+/// # Errors
+/// If `input` fails, or the snapshot is damaged.
+pub fn check_snapshot(input: &mut dyn Read) -> io::Result<()> {
+    read_header(input)?;
+    while read_section(input)?.0 != END {}
+    Ok(())
+}
+
+fn read_header(input: &mut dyn Read) -> io::Result<Header> {
     let mut start = [0; 10];
     input.read_exact(&mut start)?;
     if &start[..8] != MAGIC {
@@ -198,11 +216,7 @@ pub fn read_snapshot(input: &mut dyn Read) -> io::Result<View> {
     if kind != HEADER {
         return Err(damaged("the header is missing"));
     }
-    let header = Header::decode(&mut &header[..]).map_err(|error| damaged(format!("header: {error}")))?;
-    let sections = std::iter::from_fn(|| read_records(input).transpose());
-    let is_large = header.nodes.saturating_add(header.relationships) >= THREADS_FROM;
-    let loader = if is_large { load_on_two_threads(sections) } else { load(sections) }?;
-    header.finish(loader.finish().map_err(refused)?)
+    Header::decode(&mut &header[..]).map_err(|error| damaged(format!("header: {error}")))
 }
 
 fn load(sections: impl Iterator<Item = io::Result<Records>>) -> io::Result<Loader> {

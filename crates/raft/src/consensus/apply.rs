@@ -1,5 +1,8 @@
 //! The boxed state machine behind openraft's trait. It collects the committed entries that are ready, applies
 //! them as one batch, and then answers their proposers.
+//!
+//! This task shares its thread with the heartbeats of all groups. So it applies only quick batches itself. All else that
+//! grows with the data runs on another thread, also the freeing of memory (`docs/decisions/0309-applying-leaves-the-thread-of-the-heartbeats.md`).
 
 use std::io;
 use std::io::ErrorKind::{QuotaExceeded, StorageFull};
@@ -21,29 +24,75 @@ use crate::failpoints::{self, Place};
 use crate::journey::Journeys;
 use crate::log::LogId;
 use crate::roster::Roster;
-use crate::runtime::offloaded;
+use crate::runtime::{offloaded, pooled};
 use crate::starting::StartProgress;
-use crate::{CommittedEntry, LogIndex, SnapshotSource, StateMachine, watch};
+use crate::{Applied, CommittedEntry, LogIndex, SnapshotSource, StateMachine, watch};
 
 /// The maximum number of entries in one batch. One view is published for each batch.
 const BATCH_MAX: usize = 1_024;
 /// A batch ends with the entry that makes it this large, so that a start can stop before the memory is full.
 const BATCH_BYTES_MAX: usize = 1 << 20;
+/// How often a member that is shut down looks whether the last batch is applied.
+const CLOSE_RETRY: Duration = Duration::from_millis(2);
 /// How soon a snapshot is tried again after the disk was full.
 const NO_ROOM_RETRY: Duration = Duration::from_secs(5);
 /// How soon a snapshot is tried again after it panicked. It may panic again, and each attempt takes longer
 /// the larger the graph is.
 const PANICKED_RETRY: Duration = Duration::from_secs(60);
 
+/// The state machine of a member, until the member is shut down. The task that applies entries lends it to other threads.
+#[derive(Clone)]
+pub(crate) struct SharedMachine(Arc<Mutex<Option<Box<dyn StateMachine>>>>);
+
+impl SharedMachine {
+    fn with<R>(&self, work: impl FnOnce(&mut dyn StateMachine) -> R) -> io::Result<R> {
+        let mut machine = self.0.lock();
+        Ok(work(&mut **machine.as_mut().ok_or_else(|| io::Error::other("the database was closed"))?))
+    }
+
+    /// Like `with`, on another thread.
+    async fn with_pooled<T: Runtime, R: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut dyn StateMachine) -> R + Send + 'static,
+    ) -> io::Result<R> {
+        let machine = self.clone();
+        pooled::<T, _>(move || machine.with(work)).await?
+    }
+
+    /// Waits until nothing is being applied, and lets nothing be applied afterwards. Another thread frees the state.
+    pub(crate) async fn close<T: Runtime>(&self) {
+        let taken = loop {
+            if let Some(mut machine) = self.0.try_lock() {
+                break machine.take();
+            }
+            T::Rt::sleep(CLOSE_RETRY).await;
+        };
+        T::offload(Box::new(move || drop(taken)));
+    }
+}
+
+/// Applies a batch. Also returns the state before it, which is freed after the proposers have their answers.
+fn apply_batch(
+    machine: &mut dyn StateMachine,
+    batch: Vec<CommittedEntry>,
+) -> (Vec<Applied>, Option<Box<dyn Send>>) {
+    // A panic here is not contained, because the state may contain only half of an entry. The node
+    // ends, and starts again from what is on disk.
+    failpoints::pass(Place::Apply);
+    let replaced = machine.keep_state();
+    (machine.apply(batch), replaced)
+}
+
 /// The state machine as openraft uses it.
 pub(crate) struct Machine<T: Runtime> {
-    /// Only one task uses it. The lock is there because openraft requires a type that threads can share.
-    inner: Mutex<Box<dyn StateMachine>>,
+    pub(crate) inner: SharedMachine,
     snapshots: Option<SnapshotStore>,
     last_applied: Option<OLogId<T>>,
     membership: OMembership<T>,
     /// The newest snapshot that was loaded or installed.
     current: Option<(Meta, Option<SnapshotFile>)>,
+    /// Held while a snapshot is written, which keeps the state in memory.
+    building: Arc<tokio::sync::Mutex<()>>,
     applied: Arc<watch::Sender<LogIndex>>,
     roster: Arc<Roster>,
     /// Counts the entries that are applied during the start.
@@ -80,11 +129,12 @@ impl<T: Runtime> Machine<T> {
             current = Some((meta, Some(file)));
         }
         Ok(Machine {
-            inner: Mutex::new(inner),
+            inner: SharedMachine(Arc::new(Mutex::new(Some(inner)))),
             snapshots,
             last_applied,
             membership,
             current,
+            building: Arc::default(),
             applied,
             roster,
             starting,
@@ -160,11 +210,11 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
             }
             let last = batch.last().map_or(0, |entry| entry.index);
             self.starting.advance(batch.len() as u64, batch_bytes as u64)?;
-            // A panic here is not contained, because the state may contain only half of an entry. The node
-            // ends, and starts again from what is on disk.
-            failpoints::pass(Place::Apply);
-            let replaced = self.inner.get_mut().keep_state();
-            let outcomes = self.inner.get_mut().apply(batch);
+            let is_quick = self.inner.with(|machine| machine.is_quick(&batch))?;
+            let (outcomes, replaced) = match is_quick {
+                true => self.inner.with(|machine| apply_batch(machine, batch))?,
+                false => self.inner.with_pooled::<T, _>(|machine| apply_batch(machine, batch)).await?,
+            };
             assert!(
                 outcomes.len() == responders.len(),
                 "apply gave {} outcomes for {}",
@@ -178,18 +228,21 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
                     responder.send(Outcome(outcome));
                 }
             }
-            drop(replaced);
+            if !is_quick {
+                T::run_on_pool(Box::new(move || drop(replaced)));
+            }
         }
     }
 
     async fn try_create_snapshot_builder(&mut self, _force: bool) -> Option<Builder<T>> {
-        Some(self.get_snapshot_builder().await)
+        Some(self.get_snapshot_builder().await).filter(|builder| builder.source.is_some())
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder<T> {
         Builder {
-            source: Arc::from(self.inner.get_mut().snapshot_source()),
+            source: self.inner.with(|machine| Arc::from(machine.snapshot_source())).ok(),
             snapshots: self.snapshots.clone(),
+            building: Arc::clone(&self.building),
             meta: Meta { last_log_id: self.last_applied, last_membership: self.membership.clone() },
             ids_max: self.roster.ids_max(),
             runtime: PhantomData,
@@ -197,23 +250,33 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
     }
 
     async fn install_snapshot(&mut self, meta: &Meta, snapshot: SnapshotData) -> Result<(), io::Error> {
-        let SnapshotData { mut file, staged } = snapshot;
-        let staged = match (staged, &file, &self.snapshots) {
-            (Some(staged), _, _) => staged,
-            // A snapshot of this node, which openraft installs at start.
-            (None, Some(own), Some(store)) if store.is_own(own) => {
-                own.decode(self.inner.get_mut().decode_snapshot())?
-            }
-            (None, Some(foreign), Some(store)) => {
-                let (own, _, staged) = store.copy(foreign)?.finish(self.inner.get_mut().decode_snapshot())?;
-                file = Some(own);
-                staged
-            }
-            (None, _, _) => return Err(io::Error::other("a snapshot without content")),
+        let SnapshotData { file, is_received } = snapshot;
+        let decode = self.inner.with(|machine| machine.decode_snapshot())?;
+        let file = match (file, &self.snapshots) {
+            (Some(own), Some(store)) if store.is_own(&own) => own,
+            (Some(foreign), Some(store)) => store.copy(&foreign)?.finish(decode)?.0,
+            _ => return Err(io::Error::other("a snapshot without content")),
         };
-        self.inner.get_mut().install(staged, meta.last_log_id.map(|id| id.index()));
-        let ids_max = file.as_ref().map_or(Ok(0), |file| file.head().map(|head| head.ids_max))?;
-        self.note_installed(meta, file, ids_max);
+        // The old state goes first, so that the node never needs memory for both. From here on an error stops the node.
+        drop(self.building.lock().await);
+        self.inner.with_pooled::<T, _>(|machine| machine.release()).await?;
+        let source = file.clone();
+        let decoding = offloaded::<T, _>(move || source.decode(decode));
+        let staged = match decoding.await.and_then(|staged| staged) {
+            Ok(staged) => staged,
+            Err(error) if is_received => {
+                // The log is not purged yet, so the node can start again with what it had.
+                file.remove()?;
+                let why =
+                    "the snapshot from the leader cannot be loaded, and was removed; start the node again";
+                return Err(io::Error::other(format!("{why}. The reason was: {error}")));
+            }
+            Err(error) => return Err(error),
+        };
+        let last = meta.last_log_id.map(|id| id.index());
+        self.inner.with_pooled::<T, _>(move |machine| machine.install(staged, last)).await?;
+        let ids_max = file.head()?.ids_max;
+        self.note_installed(meta, Some(file), ids_max);
         Ok(())
     }
 
@@ -226,20 +289,22 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
         {
             return Ok(Some(Snapshot {
                 meta: meta_of::<T>(&head)?,
-                snapshot: SnapshotData { file: Some(file), staged: None },
+                snapshot: SnapshotData { file: Some(file), is_received: false },
             }));
         }
         Ok(self.current.as_ref().map(|(meta, file)| Snapshot {
             meta: meta.clone(),
-            snapshot: SnapshotData { file: file.clone(), staged: None },
+            snapshot: SnapshotData { file: file.clone(), is_received: false },
         }))
     }
 }
 
 /// Writes the state of one moment to a snapshot while writes go on.
 pub(crate) struct Builder<T: Runtime> {
-    source: Arc<dyn SnapshotSource>,
+    /// None if the database was closed, or the snapshot is written.
+    source: Option<Arc<dyn SnapshotSource>>,
     snapshots: Option<SnapshotStore>,
+    building: Arc<tokio::sync::Mutex<()>>,
     meta: Meta,
     ids_max: u64,
     runtime: PhantomData<T>,
@@ -251,16 +316,31 @@ impl<T: Runtime> RaftSnapshotBuilder<Cfg<T>> for Builder<T> {
     async fn build_snapshot(
         &mut self,
     ) -> Result<Snapshot<LeaderId, u64, MemberRecord, SnapshotData>, io::Error> {
+        let source = self.source.take().ok_or_else(|| io::Error::other("the database was closed"))?;
+        let built = self.write(&source).await;
+        // This frees all that writes have replaced in the meantime.
+        T::offload(Box::new(move || drop(source)));
+        built
+    }
+}
+
+impl<T: Runtime> Builder<T> {
+    async fn write(
+        &self,
+        source: &Arc<dyn SnapshotSource>,
+    ) -> io::Result<Snapshot<LeaderId, u64, MemberRecord, SnapshotData>> {
         let meta = self.meta.clone();
         let Some(store) = self.snapshots.clone() else {
             // Without a disk there is no file to write. An empty snapshot still allows openraft to purge the
             // log.
-            return Ok(Snapshot { meta, snapshot: SnapshotData { file: None, staged: None } });
+            return Ok(Snapshot { meta, snapshot: SnapshotData { file: None, is_received: false } });
         };
         let head = Arc::new(head_of(&meta, self.ids_max));
         loop {
-            let (store, head, source) = (store.clone(), Arc::clone(&head), Arc::clone(&self.source));
+            let (store, head, source) = (store.clone(), Arc::clone(&head), Arc::clone(source));
+            let guard = Arc::clone(&self.building).lock_owned().await;
             let building = offloaded::<T, _>(move || {
+                let _guard = guard;
                 failpoints::pass(Place::SnapshotBuild);
                 store.write(&head, |out| source.write(out))
             });
@@ -276,7 +356,10 @@ impl<T: Runtime> RaftSnapshotBuilder<Cfg<T>> for Builder<T> {
             };
             match built {
                 Ok(file) => {
-                    return Ok(Snapshot { meta, snapshot: SnapshotData { file: Some(file), staged: None } });
+                    return Ok(Snapshot {
+                        meta,
+                        snapshot: SnapshotData { file: Some(file), is_received: false },
+                    });
                 }
                 // The node does not have to stop when the disk is full: the log has its own reserved space,
                 // and space may be freed.

@@ -2,9 +2,9 @@
 
 use openraft::{Config, SnapshotPolicy};
 
-use crate::{GroupId, NodeConfig};
+use crate::NodeConfig;
 
-pub(crate) fn build(config: &NodeConfig, group: GroupId) -> Result<Config, String> {
+pub(crate) fn build(config: &NodeConfig) -> Result<Config, String> {
     let interval_ms = config.heartbeat_interval_ms;
     // The pause, an interval and a tick of openraft must together be shorter than the election timeout.
     let pause_ms_max = config.election_timeout_ms_min.saturating_sub(interval_ms + interval_ms / 2);
@@ -30,10 +30,8 @@ pub(crate) fn build(config: &NodeConfig, group: GroupId) -> Result<Config, Strin
         // A restarted leader would continue in its old term with an older applied state. The fence would
         // accept writes from a lane that opens in that state.
         enable_leader_restore: Some(false),
-        // Without this, a leader that lost its quorum can block the election of another one for ever
-        // (openraft#2080). A leader that was idle would be silent too. So for groups that can be idle, the watcher
-        // does the same.
-        quorum_loss_probe_interval: (group == GroupId::FIRST).then_some(2 * config.election_timeout_ms_max),
+        // The watcher does this itself, because openraft would count the time in which the node was idle or did not run.
+        quorum_loss_probe_interval: None,
         // The pauses before a follower that did not answer is tried again.
         backoff: "20ms 40ms 80ms ...300ms".into(),
         ..Config::default()

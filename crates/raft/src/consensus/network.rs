@@ -24,6 +24,7 @@ use super::convert::*;
 use super::replicate::{AppendOutcome, replicate};
 use super::snapshots::SnapshotData;
 use super::types::*;
+use crate::election_timer::ElectionTimer;
 use crate::failpoints::{self, Place};
 use crate::journey::Journeys;
 use crate::lease::Leases;
@@ -45,6 +46,7 @@ pub(crate) struct Network<T> {
     pub(crate) snapshot_chunk_bytes: usize,
     pub(crate) journeys: Arc<Journeys>,
     pub(crate) leases: Arc<Leases>,
+    pub(crate) timer: Arc<ElectionTimer>,
     /// For each peer to which a snapshot is being sent: the bytes that have arrived there, and the size of
     /// the snapshot.
     pub(crate) sending: Sending,
@@ -58,6 +60,10 @@ pub(crate) struct Peer<T> {
     to: MemberId,
     channel: Channel,
 }
+
+/// A vote that is lower than any other, so that openraft learns nothing from it.
+const NO_VOTE: crate::log::Vote =
+    crate::log::Vote { leader: crate::Leadership { term: 0, node: 0 }, committed: false };
 
 /// The answer to entries may take this many heartbeat intervals.
 const APPEND_HEARTBEATS: u32 = 4;
@@ -268,6 +274,10 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
         rpc: VoteRequest<Cfg<T>>,
         option: RPCOption,
     ) -> Result<VoteResponse<Cfg<T>>, RPCError<Cfg<T>>> {
+        if !self.network.timer.has_expired(T::now()) {
+            // openraft asks again after an election timeout, unless it hears from a leader.
+            return Ok(VoteResponse::new(open_vote::<T>(NO_VOTE), None, false));
+        }
         let last = rpc.last_log_id.as_ref().map(log_id::<T>);
         let request =
             Request::PreVote { vote: vote::<T>(&rpc.vote), last, transfer: rpc.leadership_transfer };
@@ -300,6 +310,7 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
         rpc: TransferLeaderRequest<Cfg<T>>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<Cfg<T>>, RPCError<Cfg<T>>> {
+        self.network.timer.note_transfer(T::now());
         let ttl = option.hard_ttl();
         let from = vote::<T>(rpc.from_leader());
         // The receiver takes this request for a release from its promise.

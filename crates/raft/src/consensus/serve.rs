@@ -15,13 +15,14 @@ use tokio::sync::{Mutex, oneshot};
 use super::apply::meta_of;
 use super::convert::*;
 use super::network::any_error;
-use super::snapshots::{Decode, Receiving, SnapshotData, SnapshotStore};
+use super::snapshots::{Receiving, SnapshotData, SnapshotStore};
 use super::types::*;
 use crate::failpoints::{self, Place};
 use crate::lease::Leases;
 use crate::log::{EntryKind, Log, LogEntry, Vote};
 use crate::messages::{Answer, Request, SnapshotChunk};
 use crate::runtime::offloaded;
+use crate::{Decode, FreesSpace};
 
 /// How long the leader waits for news of an installation before it asks again. It is far below the time limit of a request,
 /// because a large snapshot takes minutes to install.
@@ -46,7 +47,9 @@ pub(crate) struct Server<T: Runtime> {
     log: Log,
     leases: Arc<Leases>,
     pub(crate) snapshots: Option<SnapshotStore>,
-    pub(crate) decode: Decode,
+    /// Verifies a snapshot that was received.
+    check: Decode,
+    pub(crate) frees_space: FreesSpace,
     /// The snapshot that arrives from the leader. There is at most one at a time.
     incoming: Mutex<Incoming>,
     runtime: PhantomData<T>,
@@ -58,9 +61,19 @@ impl<T: Runtime> Server<T> {
         log: Log,
         leases: Arc<Leases>,
         snapshots: Option<SnapshotStore>,
-        decode: Decode,
+        check: Decode,
+        frees_space: FreesSpace,
     ) -> Self {
-        Server { raft, log, leases, snapshots, decode, incoming: Mutex::default(), runtime: PhantomData }
+        Server {
+            raft,
+            log,
+            leases,
+            snapshots,
+            check,
+            frees_space,
+            incoming: Mutex::default(),
+            runtime: PhantomData,
+        }
     }
 
     pub(crate) async fn answer(&self, request: Request) -> Answer {
@@ -75,7 +88,7 @@ impl<T: Runtime> Server<T> {
             Request::Append { vote, previous, committed, entries, wants_promise } => {
                 // If the disk is full, entries are refused here. Accepted entries must be written in order,
                 // so later votes would have to wait for room too.
-                if let Some(why) = self.log.shortage().filter(|_| self.need_room(&entries)) {
+                if let Some(why) = self.shortage_for(&entries) {
                     return Err(why.to_string());
                 }
                 let entries: io::Result<Vec<_>> = entries.into_iter().map(open_entry::<T>).collect();
@@ -127,11 +140,13 @@ impl<T: Runtime> Server<T> {
         }
     }
 
-    /// Returns false if a node whose disk is full can still accept these entries. A new leader sends entries that are here
+    /// Returns the reason why these entries are refused, if the disk is full. A new leader sends entries that are here
     /// already, and its blank first entry, which fits into the reserved space. Linearizable reads wait for that entry.
-    fn need_room(&self, entries: &[LogEntry]) -> bool {
+    fn shortage_for(&self, entries: &[LogEntry]) -> Option<Arc<str>> {
+        self.log.shortage()?;
         let is_new = |entry: &LogEntry| self.log.id_at(entry.id.index) != Some(entry.id);
-        entries.iter().any(|entry| entry.kind != EntryKind::Blank && is_new(entry))
+        let mut needing_room = entries.iter().filter(|entry| entry.kind != EntryKind::Blank && is_new(entry));
+        needing_room.find_map(|entry| self.log.shortage_for(&entry.payload, self.frees_space))
     }
 
     async fn answer_vote(
@@ -213,7 +228,7 @@ impl<T: Runtime> Server<T> {
         }
         let (sender, answer) = oneshot::channel();
         *incoming = Incoming::Installing { name: chunk.name, answer };
-        let installation = install::<T>(self.raft.clone(), self.decode, current, chunk.vote);
+        let installation = install::<T>(self.raft.clone(), self.check, current, chunk.vote);
         // Nobody may be waiting for the answer any more.
         drop(T::Rt::spawn(async move { drop(sender.send(installation.await)) }));
         self.installed(&mut incoming, chunk.total).await
@@ -234,22 +249,22 @@ impl<T: Runtime> Server<T> {
     }
 }
 
-/// Verifies and decodes a snapshot whose pieces are all here, and puts it in place of the graph.
+/// Verifies a snapshot whose pieces are all here, and puts it in place of the graph.
 async fn install<T: Runtime>(
     raft: Raft<T>,
-    decode: Decode,
+    check: Decode,
     received: Receiving,
     leader: Vote,
 ) -> io::Result<Answer> {
     // This is offloaded, because reading and flushing a large snapshot takes seconds.
-    let (file, head, staged) = offloaded::<T, _>(move || {
+    let (file, head) = offloaded::<T, _>(move || {
         failpoints::pass(Place::SnapshotInstall);
-        received.finish(decode)
+        received.finish(check)
     })
     .await??;
     let snapshot = Snapshot {
         meta: meta_of::<T>(&head)?,
-        snapshot: SnapshotData { file: Some(file), staged: Some(staged) },
+        snapshot: SnapshotData { file: Some(file), is_received: true },
     };
     let response = raft.install_full_snapshot(open_vote::<T>(leader), snapshot).await;
     let response = response.map_err(|error| io::Error::other(any_error(error)))?;

@@ -15,19 +15,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::snapshot_head::{SnapshotHead, decode_head, encode_head};
-use crate::StagedState;
 use crate::disk::{Disk, DiskFile};
 use crate::threads::{Mutex, MutexGuard};
-
-/// The function that decodes a snapshot into a state that is not installed yet.
-pub(crate) type Decode = fn(&mut dyn Read) -> io::Result<StagedState>;
+use crate::{Decode, StagedState};
 
 /// The content of a snapshot as openraft passes it on.
 pub struct SnapshotData {
     /// None for a node without a disk.
     pub(crate) file: Option<SnapshotFile>,
-    /// The decoded and verified state, if the snapshot came from a peer.
-    pub(crate) staged: Option<StagedState>,
+    /// Whether the snapshot has just come from a peer.
+    pub(crate) is_received: bool,
 }
 
 /// A finished snapshot with its file open. It can be read to its end even if newer snapshots replace it in
@@ -253,6 +250,15 @@ impl SnapshotFile {
         decoded.map_err(|error| self.refuse(input.offset, error))
     }
 
+    /// Removes the file.
+    ///
+    /// # Errors
+    /// Any error of the disk.
+    pub(crate) fn remove(&self) -> io::Result<()> {
+        self.store.remove_if_there(&self.name)?;
+        self.store.disk.sync_directory()
+    }
+
     fn refuse(&self, offset: u64, error: io::Error) -> io::Error {
         if !matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof) {
             return io::Error::new(
@@ -265,7 +271,8 @@ impl SnapshotFile {
             format!(
                 "{}, before offset {offset}: the snapshot is damaged: {error}. The log that led to it may be gone, so this \
                  node does not start. If the other nodes are well, remove this one from the cluster and add a new node with \
-                 a new id and an empty directory; keep this directory for examination",
+                 a new id and an empty directory; keep this directory for examination. Otherwise `samyama log salvage` \
+                 saves what is left",
                 self.store.disk.describe(&self.name)
             ),
         )
@@ -321,7 +328,7 @@ impl Receiving {
     ///
     /// # Errors
     /// When the snapshot is damaged, or the disk fails.
-    pub(crate) fn finish(self, decode: Decode) -> io::Result<(SnapshotFile, SnapshotHead, StagedState)> {
+    pub(crate) fn finish(self, decode: Decode) -> io::Result<(SnapshotFile, SnapshotHead)> {
         let receiving = format!("{}.recv", self.name);
         let finished = self.read(decode).and_then(|decoded| {
             self.content.sync_data()?;
@@ -329,9 +336,9 @@ impl Receiving {
             Ok(decoded)
         });
         match finished {
-            Ok((head, staged)) => {
+            Ok(head) => {
                 let Receiving { store, name, content, .. } = self;
-                Ok((SnapshotFile { name, content, store }, head, staged))
+                Ok((SnapshotFile { name, content, store }, head))
             }
             Err(error) => {
                 // The caller needs the first error, not one from cleaning up.
@@ -341,10 +348,10 @@ impl Receiving {
         }
     }
 
-    fn read(&self, decode: Decode) -> io::Result<(SnapshotHead, StagedState)> {
+    fn read(&self, decode: Decode) -> io::Result<SnapshotHead> {
         let mut input = Input::of(&self.content)?;
         let head = self.store.decode_head(&self.name, &mut input);
-        let decoded = head.and_then(|head| Ok((head, decode(&mut input)?)));
+        let decoded = head.and_then(|head| decode(&mut input).map(|_| head));
         decoded.map_err(|error| {
             let (file, offset) = (self.store.disk.describe(&self.name), input.offset);
             io::Error::new(error.kind(), format!("{file}, received, before offset {offset}: {error}"))

@@ -16,6 +16,7 @@ use crate::messages::{Answer, LedGroup, Request};
 use crate::network::Channel;
 use crate::runtime::Runtime;
 use crate::silence::Silence;
+use crate::stalls::Stalls;
 use crate::{GroupId, Leadership, MemberId};
 
 /// What a node knows about the idle groups of all nodes. All members of a node share it.
@@ -26,6 +27,7 @@ pub(crate) struct Beats {
     begun: Notify,
     pub(crate) lateness: Lateness,
     pub(crate) silence: Silence,
+    pub(crate) stalls: Arc<Stalls>,
 }
 
 #[derive(Default)]
@@ -85,12 +87,12 @@ impl State {
         self.version += 1;
     }
 
-    /// Returns how many of the group's voters have answered after `since`, and how many there are, both with this
+    /// Returns how many of the group's voters have answered recently, and how many there are, both with this
     /// node.
-    fn count_answers(&self, led: &Led, since: Option<Instant>) -> (usize, usize) {
+    fn count_answers(&self, led: &Led, is_recent: impl Fn(Instant) -> bool) -> (usize, usize) {
         let voters = led.others.iter().filter(|(_, votes)| *votes);
         let has_answered = |(id, _): &&(MemberId, bool)| {
-            self.followers.get(id).is_some_and(|follower| follower.answered > since)
+            self.followers.get(id).is_some_and(|follower| follower.answered.is_some_and(&is_recent))
         };
         (1 + voters.clone().filter(has_answered).count(), 1 + voters.count())
     }
@@ -126,18 +128,18 @@ impl Beats {
             && led.others == others
             && !led.is_refused
         {
-            let since = led.since;
+            let (since, is_recent) = (led.since, |at| self.stalls.silence(at, now) <= patience);
             let is_open = |id: &MemberId| {
                 state.followers.get(id).is_none_or(|follower| {
                     let last = follower.answered.max(follower.met);
-                    follower.version < since && last.is_none_or(|last| now - last <= patience)
+                    follower.version < since && last.is_none_or(is_recent)
                 })
             };
             if led.others.iter().any(|(id, _)| is_open(id)) {
                 return Agreement::Waits;
             }
             // Nodes that do not answer have to ask for votes when they return, which wakes the leader.
-            let (answered, voters) = state.count_answers(led, now.checked_sub(patience));
+            let (answered, voters) = state.count_answers(led, is_recent);
             if answered <= voters / 2 {
                 return Agreement::Refused;
             }
@@ -165,7 +167,10 @@ impl Beats {
     /// Returns whether a node has sent a heartbeat of late.
     pub(crate) fn is_alive(&self, node: MemberId, now: Instant) -> bool {
         let state = self.state.lock();
-        state.leaders.get(&node).is_some_and(|leader| now - leader.heard <= leader.patience)
+        state
+            .leaders
+            .get(&node)
+            .is_some_and(|leader| self.stalls.silence(leader.heard, now) <= leader.patience)
     }
 
     /// Returns when a node last answered a heartbeat.
@@ -232,9 +237,8 @@ impl Beats {
     /// Wakes members whose leader, or whose majority, does not answer. Returns the heartbeats that are due.
     fn next_round(&self, now: Instant, patience: Duration) -> Vec<(MemberId, Request)> {
         let mut state = self.state.lock();
-        let since = now.checked_sub(patience);
         let is_cut_off = |(group, led): (&GroupId, &Led)| {
-            let (answered, voters) = state.count_answers(led, since);
+            let (answered, voters) = state.count_answers(led, |at| self.stalls.silence(at, now) <= patience);
             (led.is_accepted && answered <= voters / 2).then_some(*group)
         };
         let cut_off: Vec<GroupId> = state.led.iter().filter_map(is_cut_off).collect();
@@ -242,8 +246,9 @@ impl Beats {
             state.led.remove(group);
             state.change_list();
         }
-        let is_silent =
-            |(id, leader): (&MemberId, &LeadingNode)| (now - leader.heard > leader.patience).then_some(*id);
+        let is_silent = |(id, leader): (&MemberId, &LeadingNode)| {
+            (self.stalls.silence(leader.heard, now) > leader.patience).then_some(*id)
+        };
         let silent: Vec<MemberId> = state.leaders.iter().filter_map(is_silent).collect();
         state.leaders.retain(|id, _| !silent.contains(id));
         let beats = state.due(now, patience);

@@ -39,9 +39,9 @@ impl Idle {
         self.is_idle.load(Ordering::SeqCst)
     }
 
-    /// Returns how long ago the member woke, if it was ever idle.
-    pub(crate) fn woken_for(&self, now: Instant) -> Option<Duration> {
-        self.woken_at.lock().map(|at| now - at)
+    /// Returns when the member woke, if it was ever idle.
+    pub(crate) fn woken_at(&self) -> Option<Instant> {
+        *self.woken_at.lock()
     }
 }
 
@@ -88,6 +88,7 @@ impl<T: Runtime> IdleMember for Inner<T> {
         if was_idle {
             self.idle.is_idle.store(false, Ordering::SeqCst);
             *self.idle.woken_at.lock() = Some(T::now());
+            self.timer.restart(T::now());
             self.raft.runtime_config().tick(true);
             self.idle.woken.notify_one();
         }

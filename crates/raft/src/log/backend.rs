@@ -11,6 +11,7 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
@@ -121,6 +122,10 @@ pub struct Gauges {
     bytes: AtomicU64,
     is_short: AtomicBool,
     shortage: Mutex<Option<Arc<str>>>,
+    /// How much can still be written during a shortage.
+    room_bytes: AtomicU64,
+    /// When the write and sync began that are in progress. It is only shown, so a simulation may read the real clock here.
+    writing_since: Mutex<Option<Instant>>,
     /// The groups whose old entries keep the log long.
     holding: Mutex<BTreeSet<GroupId>>,
 }
@@ -139,7 +144,30 @@ impl Gauges {
         (self.fsyncs.load(Ordering::Relaxed), self.bytes.load(Ordering::Relaxed))
     }
 
-    /// Notes the groups that have written nothing for long and whose old entries keep the log from becoming
+    /// Runs `write`, and lets [`Gauges::sync_pending`] see it.
+    pub(super) fn while_writing<R>(&self, write: impl FnOnce() -> R) -> R {
+        *self.writing_since.lock() = Some(Instant::now());
+        let written = write();
+        *self.writing_since.lock() = None;
+        written
+    }
+
+    /// Returns how long the writer has been waiting for the disk to make a batch durable. Zero if it is not waiting.
+    pub fn sync_pending(&self) -> Duration {
+        self.writing_since.lock().map_or(Duration::ZERO, |since| since.elapsed())
+    }
+
+    /// Notes how much can still be written if the disk is full.
+    pub fn set_room(&self, bytes: u64) {
+        self.room_bytes.store(bytes, Ordering::Relaxed);
+    }
+
+    /// Returns the number of [`Gauges::set_room`].
+    pub fn room_bytes(&self) -> u64 {
+        self.room_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Notes the groups that write little or nothing and whose old entries keep the log from becoming
     /// shorter. They should make a snapshot and purge their entries.
     pub fn set_holding(&self, groups: BTreeSet<GroupId>) {
         *self.holding.lock() = groups;

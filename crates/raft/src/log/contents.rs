@@ -53,7 +53,7 @@ impl Contents {
         let mut located = self.locations.lock();
         match record {
             Record::Entry(entry) => {
-                located.add(group, entry.id.index, offset);
+                located.add(group, entry.id.index, offset, record.bytes_max());
                 if let Some(segment) = self.segments.last_mut() {
                     let newest = segment.newest.entry(group).or_default();
                     *newest = entry.id.index.max(*newest);
@@ -124,16 +124,15 @@ impl Contents {
         segment.newest.iter().filter(needs).map(|(group, _)| *group)
     }
 
-    /// Removes the segments from the beginning that are no longer needed, and returns their names. All their
-    /// entries are purged or are in a later segment, and a later segment begins with the state to which their
+    /// Removes the segments that are no longer needed, wherever they are, and returns their names. All their
+    /// entries are purged or are in a later segment, and every later segment begins with the state to which their
     /// other records led.
     pub(super) fn take_superfluous(&mut self) -> Vec<String> {
-        let mut names = Vec::new();
-        while self.segments.len() > 1 && self.needing(&self.segments[0]).next().is_none() {
-            let first_sequence = self.segments.remove(0).first_sequence;
-            self.locations.lock().end_segment(first_sequence);
-            names.push(segment::name(first_sequence));
-        }
-        names
+        let sealed = self.segments.iter().rev().skip(1).rev();
+        let superfluous = sealed.filter(|segment| self.needing(segment).next().is_none());
+        let gone: Vec<u64> = superfluous.map(|segment| segment.first_sequence).collect();
+        self.segments.retain(|segment| gone.binary_search(&segment.first_sequence).is_err());
+        gone.iter().for_each(|first_sequence| self.locations.lock().end_segment(*first_sequence));
+        gone.into_iter().map(segment::name).collect()
     }
 }

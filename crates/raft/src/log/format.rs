@@ -97,6 +97,15 @@ impl Record {
         }
     }
 
+    /// Returns an upper bound for the size of a record on disk, unless it is a state.
+    pub(super) fn bytes_max(&self) -> u64 {
+        let payload = match self {
+            Record::Entry(entry) => entry.payload.len() + HEAD_BYTES,
+            _ => HEAD_BYTES,
+        };
+        extent_of(payload) as u64
+    }
+
     fn write_payload(&self, out: &mut Vec<u8>) {
         match self {
             Record::Entry(entry) => {

@@ -9,6 +9,9 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use bytes::Bytes;
 
 use super::backend::{EntryReader, RecoveredGroup, Repair};
 use super::format::Record;
@@ -21,7 +24,7 @@ use super::types::{LogEntry, LogId, Vote};
 use crate::disk::Disk;
 use crate::limits::{LOG_MEMORIES_MAX, LOG_MEMORY_SHARE};
 use crate::threads::Mutex;
-use crate::{GroupId, LogIndex};
+use crate::{FreesSpace, GroupId, LogIndex};
 
 /// The number of entries whose memory is released with each append.
 const RELEASED_AT_ONCE: usize = 256;
@@ -110,6 +113,8 @@ pub struct LogStatus {
     pub bytes: u64,
     /// The payload bytes of the entries that are in memory.
     pub bytes_in_memory: u64,
+    /// How long the log of the node has been waiting for its disk.
+    pub sync_pending: Duration,
 }
 
 /// Entries that have to be read from disk.
@@ -380,7 +385,7 @@ impl Log {
         self.shared.state.lock().ledger.bytes_up_to(index)
     }
 
-    /// Returns whether this group has been idle for long, and its old entries keep the log of the node long.
+    /// Returns whether this group writes little or nothing, and its old entries keep the log of the node long.
     pub fn is_holding(&self) -> bool {
         self.shared.node.gauges.is_holding(self.shared.group)
     }
@@ -389,6 +394,13 @@ impl Log {
     /// accepted. What was accepted before usually still fits.
     pub fn shortage(&self) -> Option<Arc<str>> {
         self.shared.node.gauges.shortage()
+    }
+
+    /// Returns the reason why a proposal should be refused, or None if it may be appended. While the disk is full, only
+    /// one that frees space may, and only if it leaves most of the reserved space to votes.
+    pub fn shortage_for(&self, payload: &Bytes, frees_space: FreesSpace) -> Option<Arc<str>> {
+        let fits = || payload.len() as u64 * 4 <= self.shared.node.gauges.room_bytes();
+        self.shortage().filter(|_| !(fits() && frees_space(payload)))
     }
 
     pub fn status(&self) -> LogStatus {
@@ -403,6 +415,7 @@ impl Log {
             bytes_written,
             bytes: state.ledger.bytes(),
             bytes_in_memory: state.tail_bytes as u64,
+            sync_pending: self.shared.node.gauges.sync_pending(),
         }
     }
 }

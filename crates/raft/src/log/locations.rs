@@ -15,11 +15,12 @@ use crate::{GroupId, LogIndex};
 /// The number of bytes that are read from a segment with one call, unless an entry is larger.
 const READ_BYTES: u64 = 1 << 20;
 
-/// The place of an entry: the number of its segment, and its offset there in units of [`ALIGN_BYTES`].
+/// The place of an entry: the number of its segment, its offset there in units of [`ALIGN_BYTES`], and its size.
 #[derive(Clone, Copy, Debug)]
 struct Location {
     segment: u32,
     unit: u32,
+    bytes: u32,
 }
 
 impl Location {
@@ -45,6 +46,25 @@ struct GroupLocations {
     /// The index of the first entry. It has no meaning if there is no entry.
     first: LogIndex,
     entries: VecDeque<Location>,
+    /// The size of all these entries.
+    bytes: u64,
+}
+
+impl GroupLocations {
+    fn remove(&mut self, places: Range<usize>) {
+        self.bytes -= self.entries.drain(places).map(|location| u64::from(location.bytes)).sum::<u64>();
+    }
+}
+
+/// Where the entries of a group are that are not purged.
+pub(super) struct Extent {
+    pub(super) range: Range<LogIndex>,
+    /// Their size on disk.
+    pub(super) bytes: u64,
+    /// The number of segments that have begun since the oldest of them was written.
+    pub(super) oldest_age: u32,
+    /// The same for the newest.
+    pub(super) newest_age: u32,
 }
 
 #[derive(Clone)]
@@ -76,7 +96,7 @@ impl Located {
     }
 
     /// Notes the place of the next entry of a group, in the newest segment.
-    pub(super) fn add(&mut self, group: GroupId, index: LogIndex, offset: u64) {
+    pub(super) fn add(&mut self, group: GroupId, index: LogIndex, offset: u64, bytes: u64) {
         let locations = self.groups.entry(group).or_default();
         if locations.entries.is_empty() {
             locations.first = index;
@@ -85,13 +105,15 @@ impl Located {
         assert!(due == index, "the place of entry {index} is noted where that of {due} is due");
         let unit = u32::try_from(offset / ALIGN_BYTES as u64);
         let Ok(unit) = unit else { panic!("a segment of the log has more than 32 GiB") };
-        locations.entries.push_back(Location { segment: self.next_segment - 1, unit });
+        locations.entries.push_back(Location { segment: self.next_segment - 1, unit, bytes: bytes as u32 });
+        locations.bytes += bytes;
     }
 
     /// Forgets the entries of a group with this index or a higher one.
     pub(super) fn truncate(&mut self, group: GroupId, from: LogIndex) {
         if let Some(locations) = self.groups.get_mut(&group) {
-            locations.entries.truncate(from.saturating_sub(locations.first) as usize);
+            let count = locations.entries.len();
+            locations.remove(count.min(from.saturating_sub(locations.first) as usize)..count);
         }
     }
 
@@ -99,7 +121,7 @@ impl Located {
     pub(super) fn purge(&mut self, group: GroupId, up_to: LogIndex) {
         if let Some(locations) = self.groups.get_mut(&group) {
             let gone = (up_to + 1).saturating_sub(locations.first).min(locations.entries.len() as u64);
-            locations.entries.drain(..gone as usize);
+            locations.remove(0..gone as usize);
             locations.first += gone;
         }
     }
@@ -109,13 +131,17 @@ impl Located {
         self.groups.remove(&group);
     }
 
-    /// Returns the indexes of a group's entries, and the first sequence number of the segment with the oldest
-    /// of them. Returns None if it has no entry.
-    pub(super) fn entries_of(&self, group: GroupId) -> Option<(Range<LogIndex>, u64)> {
-        let locations = self.groups.get(&group)?;
-        let oldest = self.segments.get(&locations.entries.front()?.segment)?;
-        let end = locations.first + locations.entries.len() as u64;
-        Some((locations.first..end, oldest.first_sequence))
+    /// Returns where the entries of a group are, or None if it has no entry.
+    pub(super) fn extent(&self, group: GroupId) -> Option<Extent> {
+        let GroupLocations { first, entries, bytes } = self.groups.get(&group)?;
+        let age = |location: &Location| self.next_segment - 1 - location.segment;
+        let range = *first..first + entries.len() as u64;
+        Some(Extent {
+            range,
+            bytes: *bytes,
+            oldest_age: age(entries.front()?),
+            newest_age: age(entries.back()?),
+        })
     }
 
     /// Returns the places of these entries, up to the first one that is not known.
@@ -128,17 +154,10 @@ impl Located {
     }
 }
 
-impl Locations {
-    /// Reads entries in order, until `bytes_max` bytes of payload are exceeded. The last entry that is returned
-    /// is then the one that exceeded them.
-    pub(super) fn read_some(
-        &self,
-        group: GroupId,
-        range: Range<LogIndex>,
-        bytes_max: usize,
-    ) -> io::Result<Vec<LogEntry>> {
+impl EntryReader for Locations {
+    fn read(&self, group: GroupId, range: Range<LogIndex>) -> io::Result<Vec<LogEntry>> {
         let places = self.0.lock().find(group, range.clone());
-        let (mut window, mut bytes) = (Window::default(), 0);
+        let mut window = Window::default();
         let mut entries = Vec::with_capacity(places.len());
         for (index, (location, segment)) in range.zip(places) {
             let entry = window.entry(location, &segment).map_err(|error| {
@@ -149,19 +168,9 @@ impl Locations {
                 let what = format!("entry {} stands where entry {index} was written", entry.id.index);
                 return Err(io::Error::new(io::ErrorKind::InvalidData, what));
             }
-            bytes += entry.payload.len();
             entries.push(entry);
-            if bytes > bytes_max {
-                break;
-            }
         }
         Ok(entries)
-    }
-}
-
-impl EntryReader for Locations {
-    fn read(&self, group: GroupId, range: Range<LogIndex>) -> io::Result<Vec<LogEntry>> {
-        self.read_some(group, range, usize::MAX)
     }
 }
 

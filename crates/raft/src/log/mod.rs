@@ -34,6 +34,7 @@ mod ledger;
 mod locations;
 mod node;
 mod queue;
+mod reclaim;
 mod recovery;
 mod replay;
 #[cfg(feature = "rocksdb")]

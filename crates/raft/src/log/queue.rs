@@ -305,7 +305,7 @@ impl WriterLoop {
     fn write(&mut self, batch: Batch) {
         failpoints::pass(Place::Log);
         if self.failed.is_none() {
-            match self.backend.write(&batch.records) {
+            match self.backend.gauges().while_writing(|| self.backend.write(&batch.records)) {
                 Ok(()) => {}
                 Err(WriteError::NoRoom(why)) if self.is_closing.load(Ordering::Acquire) => self.fail(&why),
                 Err(WriteError::NoRoom(_)) => {

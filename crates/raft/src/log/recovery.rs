@@ -14,15 +14,20 @@
 //! The part that is kept must contain every entry that a commit mark names. This is checked for each group, in
 //! `replay`.
 //!
+//! A segment may be absent anywhere but at the end, because segments are removed when nobody needs their entries. The next
+//! one begins with the state of every group. The log is damaged if a group needs an entry that was not read.
+//!
 //! Everything that recovery reports is durable. The process may have been killed between a write and its
 //! sync, or a sync may have failed, and then the records that were read may exist in memory only. So recovery
 //! writes the last batch again, and syncs it and the directory, before it returns. It also overwrites a torn
 //! tail with zeros. Otherwise the next start would find the tail after valid records.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 
 use super::backend::{Recovered, Repair};
+use super::checkpoint::Checkpoint;
 use super::contents::{Begun, Contents};
 use super::format::{Record, seed};
 use super::replay::Replay;
@@ -38,7 +43,7 @@ pub enum DamageError {
     #[error(
         "{file}, offset {offset}: the log is damaged: {what}. Acknowledged writes may be missing, so this node does not \
          start. If the other nodes are well, remove this one from the cluster and add a new node with a new id and an empty \
-         directory; keep this directory for examination"
+         directory; keep this directory for examination. Otherwise `samyama log salvage` saves what is left"
     )]
     Damaged { file: String, offset: u64, what: String },
     #[error("{file}: {source}")]
@@ -88,8 +93,8 @@ struct Reading {
     replay: Replay,
     /// It has at least one segment.
     contents: Contents,
-    /// Segments that an interrupted purge should have removed.
-    leftovers: Vec<u64>,
+    /// For each group: the first sequence number of the segment with which its known entries begin.
+    begins_in: BTreeMap<GroupId, u64>,
     /// The sequence number of the next record.
     sequence: u64,
     newest: Newest,
@@ -116,13 +121,12 @@ fn read(disk: &dyn Disk, owner: &[u8; 24], options: LogOptions) -> Result<Option
     let mut reading = Reading {
         replay: Replay::new(options.memory_bytes_max),
         contents: Contents::default(),
-        leftovers: Vec::new(),
+        begins_in: BTreeMap::new(),
         sequence: oldest,
         newest: Newest::default(),
     };
-    // Set if a segment does not follow the one before it. This is an error unless the segments before the gap
-    // were superfluous.
-    let mut gap = None;
+    // For each segment that does not follow another one: the error, should something be needed that was before it.
+    let mut gaps = BTreeMap::new();
     for &first in &firsts {
         let name = segment::name(first);
         let file = disk.describe(&name);
@@ -134,33 +138,29 @@ fn read(disk: &dyn Disk, owner: &[u8; 24], options: LogOptions) -> Result<Option
             what,
         };
         let header = segment::decode_header(&bytes, first, owner).map_err(|what| damaged(0, what))?;
-        let is_first = reading.contents.segments.is_empty();
-        let follows = is_first || (first == reading.sequence && reading.newest.is_sealed);
-        if !follows {
-            gap = Some(reading.describe_gap(disk, first));
-            let before = std::mem::take(&mut reading.contents).segments;
-            reading.leftovers.extend(before.into_iter().map(|segment| segment.first_sequence));
+        if !reading.contents.segments.is_empty() && !reading.newest.is_sealed {
+            let what = format!("record {} cannot be read, and later segments exist", reading.sequence);
+            return Err(reading.damaged_at_end(disk, what));
         }
-        if reading.contents.segments.is_empty() {
-            reading.replay.begin(header);
-            reading.contents.groups.insert(GroupId::FIRST, header);
-            reading.sequence = first;
+        let is_after_gap = reading.contents.segments.is_empty() || first != reading.sequence;
+        if is_after_gap {
+            gaps.insert(first, reading.describe_gap(disk, first));
         } else if header != reading.contents.first_state() {
             return Err(damaged(0, "its header disagrees with the segments before it".into()));
         }
         let open = disk.open(&name).map_err(|source| DamageError::Io { file: file.clone(), source })?;
         reading.contents.begin_segment(first, open, owner);
-        let scan = Scan::new(&bytes, seed(owner, first), reading.sequence);
-        reading.read_segment(scan, first == newest, damaged)?;
+        if is_after_gap {
+            reading.bridge(GroupId::FIRST, &header);
+        }
+        let scan = Scan::new(&bytes, seed(owner, first), first);
+        reading.read_segment(scan, is_after_gap, first == newest, damaged)?;
     }
-    let begins = reading.contents.segments.first().map_or(0, |segment| segment.first_sequence);
-    if begins > 0 && !reading.replay.needs_nothing_before(&reading.contents.groups) {
-        let missing = || DamageError::Damaged {
-            file: disk.describe(&segment::name(begins)),
-            offset: 0,
-            what: format!("the log begins with record {begins}, and the segments before it are missing"),
-        };
-        return Err(gap.unwrap_or_else(missing));
+    if let Some(group) = reading.replay.incomplete(&reading.contents.groups) {
+        let gap = reading.begins_in.get(&group).and_then(|first| gaps.remove(first));
+        return Err(
+            gap.unwrap_or_else(|| reading.damaged_at_end(disk, format!("Raft group {group} lacks entries")))
+        );
     }
     let file = disk.describe(&segment::name(newest));
     let offset = reading.newest.offset as u64;
@@ -170,26 +170,53 @@ fn read(disk: &dyn Disk, owner: &[u8; 24], options: LogOptions) -> Result<Option
 }
 
 impl Reading {
-    /// Returns the error for a missing or unreadable segment before the one that begins with record `next`.
-    fn describe_gap(&self, disk: &dyn Disk, next: u64) -> DamageError {
+    /// Returns an error about the end of what was read.
+    fn damaged_at_end(&self, disk: &dyn Disk, what: String) -> DamageError {
         let last = self.contents.segments.last().map_or(0, |segment| segment.first_sequence);
+        DamageError::Damaged {
+            file: disk.describe(&segment::name(last)),
+            offset: self.newest.offset as u64,
+            what,
+        }
+    }
+
+    /// Returns the error for a missing segment before the one that begins with record `next`.
+    fn describe_gap(&self, disk: &dyn Disk, next: u64) -> DamageError {
+        if self.contents.segments.is_empty() {
+            let what = format!("the log begins with record {next}, and the segments before it are missing");
+            return DamageError::Damaged { file: disk.describe(&segment::name(next)), offset: 0, what };
+        }
         let due = self.sequence;
-        let what = if self.newest.is_sealed {
-            format!("the segment that begins with record {due} is missing; the next one begins with {next}")
-        } else {
-            format!("record {due} cannot be read, and later segments exist")
-        };
-        let file = disk.describe(&segment::name(last));
-        DamageError::Damaged { file, offset: self.newest.offset as u64, what }
+        let what =
+            format!("the segment that begins with record {due} is missing; the next one begins with {next}");
+        self.damaged_at_end(disk, what)
+    }
+
+    fn apply(&mut self, group: GroupId, record: Record, offset: usize) {
+        if !self.contents.groups.contains_key(&group) {
+            self.begins_in
+                .insert(group, self.contents.segments.last().map_or(0, |segment| segment.first_sequence));
+        }
+        self.contents.note(group, &record, offset as u64);
+        self.replay.apply(group, record);
+    }
+
+    /// Gives a group the state that it has after a gap.
+    fn bridge(&mut self, group: GroupId, state: &Checkpoint) {
+        self.replay.bridge(group, state).into_iter().for_each(|record| self.apply(group, record, 0));
     }
 
     fn read_segment(
         &mut self,
         mut scan: Scan<'_>,
+        is_after_gap: bool,
         is_newest: bool,
         damaged: impl Fn(usize, String) -> DamageError,
     ) -> Result<(), DamageError> {
         let (mut is_sealed, mut batch_offset) = (false, scan.offset());
+        // After a gap, a group whose state is not at the beginning of the segment was deleted in the meantime.
+        let others = self.contents.groups.keys().filter(|group| is_after_gap && **group != GroupId::FIRST);
+        let mut unconfirmed: BTreeSet<GroupId> = others.copied().collect();
         while let Some((head, record)) = scan.next_record() {
             let at = scan.offset() - head.extent();
             if is_sealed {
@@ -199,15 +226,19 @@ impl Reading {
                 batch_offset = at;
             }
             is_sealed = record == Record::Seal;
-            let is_oldest = self.contents.segments.len() == 1;
+            match (&record, unconfirmed.remove(&head.group)) {
+                (Record::State { state, .. }, true) => self.bridge(head.group, state),
+                (_, true) => self.apply(head.group, Record::Forget, at),
+                (_, false) => {}
+            }
             let state = self.contents.groups.get(&head.group);
             self.replay
-                .check_next(head.group, state, &record, is_oldest)
+                .check_next(head.group, state, &record, is_after_gap)
                 .map_err(|what| damaged(at, what))?;
-            self.contents.note(head.group, &record, at as u64);
-            self.replay.apply(head.group, record);
+            self.apply(head.group, record, at);
         }
         let offset = scan.offset();
+        unconfirmed.into_iter().for_each(|group| self.apply(group, Record::Forget, offset));
         self.sequence = scan.sequence();
         self.newest = Newest { offset, torn: 0, is_sealed, batch_offset, batch: Vec::new() };
         if is_newest {
@@ -253,9 +284,6 @@ impl Reading {
         file.write_all_at(&newest.batch, newest.batch_offset as u64)?;
         file.write_all_at(&vec![0; newest.torn], newest.offset as u64)?;
         file.sync_data()?;
-        for leftover in self.leftovers.drain(..) {
-            disk.remove(&segment::name(leftover))?;
-        }
         disk.sync_directory()?;
         if !newest.is_sealed {
             return Ok((file, Begun { offset: newest.offset as u64, sequence: self.sequence }));

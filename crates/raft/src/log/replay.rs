@@ -6,7 +6,7 @@ use super::backend::RecoveredGroup;
 use super::checkpoint::Checkpoint;
 use super::format::Record;
 use super::types::{LogEntry, LogId, Vote};
-use crate::GroupId;
+use crate::{GroupId, LogIndex};
 
 /// The groups that the records so far are about.
 pub(super) struct Replay {
@@ -17,10 +17,8 @@ pub(super) struct Replay {
 
 #[derive(Default)]
 struct GroupReplay {
-    /// The state at the beginning of the oldest segment.
-    began_with: Checkpoint,
-    /// Whether all entries that are needed were repeated since then.
-    is_repeated: bool,
+    /// The entries below this index are in segments that are not there. They must be purged by the end of the log.
+    missing_until: LogIndex,
     /// The entries. The vote and the commit mark are only added at the end.
     found: RecoveredGroup,
 }
@@ -30,19 +28,30 @@ impl Replay {
         Replay { groups: BTreeMap::new(), memory_bytes_max }
     }
 
-    /// Begins with the oldest segment, whose header contains this state of the first group.
-    pub(super) fn begin(&mut self, first: Checkpoint) {
-        self.groups = BTreeMap::from([(GroupId::FIRST, GroupReplay::beginning_with(first))]);
+    /// Returns the records that lead a group from what was read so far to `state`, which it has after segments that are not
+    /// there.
+    ///
+    /// If the last entry of `state` was read, all before it are right too, because equal log ids mean equal logs. Otherwise it
+    /// was in a removed segment, and nothing that was read is needed any more.
+    pub(super) fn bridge(&self, group: GroupId, state: &Checkpoint) -> Vec<Record> {
+        let continues = self.groups.get(&group).zip(state.last).is_some_and(|(replay, last)| {
+            let ledger = &replay.found.ledger;
+            ledger.id_at(last.index) == Some(last) && ledger.purged() <= state.purged
+        });
+        let mut records = vec![if continues { Record::TruncateAfter(state.last) } else { Record::Forget }];
+        records.push(Record::State { state: *state, is_repeated: false });
+        records.extend(state.purged.map(Record::PurgeUpTo));
+        records
     }
 
     /// Checks that a record can follow the ones before it. `state` is the state of its group so far, and
-    /// `is_oldest` tells whether the record is in the oldest segment.
+    /// `is_after_gap` tells whether the segment before that of the record is not there.
     pub(super) fn check_next(
         &self,
         group: GroupId,
         state: Option<&Checkpoint>,
         record: &Record,
-        is_oldest: bool,
+        is_after_gap: bool,
     ) -> Result<(), String> {
         let so_far = state.copied().unwrap_or_default();
         match record {
@@ -56,7 +65,7 @@ impl Replay {
             }
             Record::State { state: told, .. } => match state {
                 Some(known) if known == told => Ok(()),
-                None if is_oldest => Ok(()),
+                None if is_after_gap => Ok(()),
                 _ => Err(format!("the state of Raft group {group} disagrees with the segments before it")),
             },
             _ => Ok(()),
@@ -75,14 +84,14 @@ impl Replay {
         replay.apply(record, self.memory_bytes_max);
     }
 
-    /// Returns whether no entry in older segments is needed.
-    pub(super) fn needs_nothing_before(&self, states: &BTreeMap<GroupId, Checkpoint>) -> bool {
-        self.groups.iter().all(|(group, replay)| {
-            let purged = states.get(group).and_then(|state| state.purged);
-            let before = replay.began_with.last;
-            replay.is_repeated
-                || before.is_none_or(|before| purged.is_some_and(|at| before.index <= at.index))
-        })
+    /// Returns a group that needs entries of a segment that is not there.
+    pub(super) fn incomplete(&self, states: &BTreeMap<GroupId, Checkpoint>) -> Option<GroupId> {
+        let purged_until =
+            |group| states.get(group).and_then(|state| state.purged).map_or(0, |id| id.index + 1);
+        self.groups
+            .iter()
+            .find(|(group, replay)| replay.missing_until > purged_until(*group))
+            .map(|(group, _)| *group)
     }
 
     /// Checks for each group that the entries follow the purge mark without a gap, and that they include the
@@ -121,7 +130,7 @@ fn check_entry(state: &Checkpoint, entry: &LogEntry) -> Result<(), String> {
 
 impl GroupReplay {
     fn beginning_with(state: Checkpoint) -> Self {
-        let mut replay = GroupReplay { began_with: state, ..GroupReplay::default() };
+        let mut replay = GroupReplay { missing_until: state.due().unwrap_or(0), ..GroupReplay::default() };
         if let Some(purged) = state.purged {
             replay.found.ledger.purge(purged);
         }
@@ -134,6 +143,7 @@ impl GroupReplay {
             Record::Entry(entry) => found.push(entry, memory_bytes_max),
             Record::TruncateAfter(keep) => {
                 let from = keep.map_or(0, |keep| keep.index + 1);
+                self.missing_until = self.missing_until.min(from);
                 found.ledger.truncate(from);
                 while let Some(newest) = found.tail.pop_back_if(|entry| entry.id.index >= from) {
                     found.tail_bytes -= newest.payload.len();
@@ -146,7 +156,7 @@ impl GroupReplay {
                 }
             }
             Record::State { is_repeated: true, .. } => {
-                self.is_repeated = true;
+                self.missing_until = 0;
                 found.ledger.clear();
                 found.tail.clear();
                 found.tail_bytes = 0;

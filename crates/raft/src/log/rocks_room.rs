@@ -33,6 +33,7 @@ impl Room {
                 FREE_BYTES_MIN >> 20
             )
         };
+        gauges.set_room(left_bytes.saturating_sub(MARGIN_BYTES));
         gauges.set_shortage((left_bytes < FREE_BYTES_MIN).then(why));
         if left_bytes < MARGIN_BYTES { Err(WriteError::NoRoom(why())) } else { Ok(()) }
     }

@@ -7,18 +7,16 @@
 //! ([`Gauges::shortage`]). What was accepted until then goes into the other half of the current segment
 //! (`docs/decisions/0302-room-for-the-log.md`).
 //!
-//! The records of all groups are mixed in the segments, so the old entries of one group that is idle would keep
-//! the segments of all others. When a segment begins, a few such entries are therefore written once more
-//! ([`Segments::repeated`]). A group with many of them is asked to make a snapshot ([`Gauges::is_holding`]).
+//! The records of all groups are mixed in the segments. `reclaim.rs` keeps a group that writes little from keeping many of
+//! them.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
 use super::backend::{EntryReader, Gauges, RaftLogBackend, WriteError};
 use super::contents::{Begun, Contents};
 use super::errors::{classify, failed};
-use super::format::{HEAD_BYTES, Place, Record, extent_of, seed, write_record};
+use super::format::{Place, Record, seed, write_record};
 use super::frontier::Frontier;
 use super::helper::{Helper, Job, SpareResult};
 use super::segment::{self, HEADER_BYTES};
@@ -31,14 +29,6 @@ use crate::threads::{Receiver, channel};
 const ZEROS_AHEAD_BYTES: u64 = 4 << 20;
 /// The room that each segment keeps for its seal.
 const SEAL_BYTES: u64 = 64;
-/// When a segment begins, old entries of a group are repeated in it if they are at most this large together.
-const REPEATED_BYTES_MAX: u64 = 64 << 10;
-/// And if there are at most so many.
-const REPEATED_ENTRIES_MAX: u64 = 1_024;
-/// The repeated entries of all groups take at most one part in this many of a segment.
-const REPEATED_SHARE: u64 = 8;
-/// A group that has written nothing into this many of the newest segments should not keep older ones.
-const SEGMENTS_IDLE: usize = 4;
 
 /// Settings of the log on disk.
 #[derive(Clone, Copy, Debug)]
@@ -116,7 +106,7 @@ impl Segments {
         // Space for a segment is usually reserved when it is made, and then this call needs none. If the call
         // fails, only the present length of the file is certain to have space.
         let is_reserved = position.file.reserve(options.segment_bytes).is_ok();
-        Ok(Segments {
+        let mut segments = Segments {
             seed: seed(&owner, first_sequence),
             batch_first: position.sequence,
             reserved: if is_reserved { options.segment_bytes.max(len) } else { len },
@@ -133,7 +123,15 @@ impl Segments {
             owner,
             options,
             position,
-        })
+        };
+        // A crash may have interrupted a removal.
+        segments.remove_superfluous();
+        segments.note_room();
+        Ok(segments)
+    }
+
+    fn note_room(&self) {
+        self.gauges.set_room(self.reserved.saturating_sub(self.position.offset + SEAL_BYTES));
     }
 
     /// Returns the file name of the current segment.
@@ -186,8 +184,8 @@ impl Segments {
             self.gauges.note_fsync();
             self.is_sealed = true;
         }
-        let mut records = self.position.contents.states();
-        self.repeat_old_entries(&mut records).map_err(|error| failed(&*self.disk, &name, &error))?;
+        let records = self.position.contents.first_records(self.options.segment_bytes);
+        let records = records.map_err(|error| failed(&*self.disk, &name, &error))?;
         let first_sequence = self.position.sequence;
         let begun = self.position.contents.begin(&*self.disk, &spare, first_sequence, &self.owner, &records);
         let Begun { offset, sequence } = match begun {
@@ -206,46 +204,9 @@ impl Segments {
         self.frontier = Arc::new(Frontier::at(offset));
         self.reserved = self.options.segment_bytes.max(offset);
         self.is_sealed = false;
-        self.look_for_holding_groups();
+        self.gauges.set_holding(self.position.contents.holding(self.options.segment_bytes));
         self.remove_superfluous();
         Ok(())
-    }
-
-    /// Adds the few old entries of idle groups to the records with which the next segment begins.
-    fn repeat_old_entries(&self, records: &mut Vec<(GroupId, Record)>) -> io::Result<()> {
-        let Contents { groups, segments, locations } = &self.position.contents;
-        let sealed = segments.last().map_or(0, |segment| segment.first_sequence);
-        let mut room = self.options.segment_bytes / REPEATED_SHARE;
-        for (group, state) in groups {
-            let Some((range, oldest)) = locations.lock().entries_of(*group) else { continue };
-            let count = range.end - range.start;
-            if oldest >= sealed || count > REPEATED_ENTRIES_MAX {
-                continue;
-            }
-            let bytes_max = room.min(REPEATED_BYTES_MAX);
-            let entries = locations.read_some(*group, range, bytes_max as usize)?;
-            let entries: Vec<_> = entries.into_iter().map(Record::Entry).collect();
-            let bytes: u64 = entries.iter().map(room_for).sum();
-            if entries.len() as u64 == count && bytes <= bytes_max {
-                room -= bytes;
-                records.retain(|(other, _)| other != group);
-                records.push((*group, Record::State { state: *state, is_repeated: true }));
-                records.extend(entries.into_iter().map(|entry| (*group, entry)));
-            }
-        }
-        Ok(())
-    }
-
-    /// Finds the groups that keep the oldest segment although they have been idle for long.
-    fn look_for_holding_groups(&self) {
-        let contents = &self.position.contents;
-        let segments = &contents.segments;
-        let mut holding = BTreeSet::new();
-        if let Some(newest) = segments.len().checked_sub(SEGMENTS_IDLE).filter(|older| *older > 0) {
-            holding.extend(contents.needing(&segments[0]));
-            holding.retain(|group| segments[newest..].iter().all(|one| !one.newest.contains_key(group)));
-        }
-        self.gauges.set_holding(holding);
     }
 
     fn put_records(&mut self, records: &[(GroupId, Record)]) -> io::Result<()> {
@@ -337,11 +298,12 @@ impl Segments {
 
 impl RaftLogBackend for Segments {
     fn write(&mut self, records: &[(GroupId, Record)]) -> Result<(), WriteError> {
-        self.make_room(records.iter().map(|(_, record)| room_for(record)).sum())?;
+        self.make_room(records.iter().map(|(_, record)| record.bytes_max()).sum())?;
         self.put_records(records).map_err(|error| failed(&*self.disk, &self.name(), &error))?;
         if records.iter().any(|(_, record)| matches!(record, Record::PurgeUpTo(_) | Record::Forget)) {
             self.remove_superfluous();
         }
+        self.note_room();
         self.look_ahead()
     }
 
@@ -366,13 +328,4 @@ impl RaftLogBackend for Segments {
     fn idle(&mut self) -> Result<(), WriteError> {
         self.look_ahead()
     }
-}
-
-/// Returns an upper bound for the size of a record on disk.
-fn room_for(record: &Record) -> u64 {
-    let payload = match record {
-        Record::Entry(entry) => entry.payload.len() + HEAD_BYTES,
-        _ => HEAD_BYTES,
-    };
-    extent_of(payload) as u64
 }

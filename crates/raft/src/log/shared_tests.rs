@@ -66,14 +66,95 @@ fn few_old_entries_of_an_idle_group_are_repeated_and_keep_no_segments() {
 }
 
 #[test]
-fn an_idle_group_with_many_old_entries_is_asked_for_a_snapshot() {
+fn an_idle_group_with_many_old_entries_keeps_only_their_segment_and_is_asked_for_a_snapshot() {
     let mut logs = Logs::new();
     logs.append(OTHER, 20, 500);
+    let written = logs.other.read(0..99, usize::MAX).unwrap();
     logs.fill(12);
-    assert!(logs.segments() > 8 && logs.other.is_holding() && !logs.first.is_holding());
+    assert!(
+        logs.segments() == 2 && logs.other.is_holding() && !logs.first.is_holding(),
+        "{}",
+        logs.segments()
+    );
+    let open = |image| NodeLog::open(World::after(image).disk("log"), [7; 24], OPTIONS);
+    let (node, ..) = open(logs.world.live()).unwrap();
+    assert_eq!(node.group(OTHER).unwrap().read(0..99, usize::MAX).unwrap(), written);
+    let mut image = logs.world.live();
+    image.remove("log", "0000000000000000.wal");
+    assert!(open(image).is_err(), "a segment that is needed is missing");
     logs.other.purge(logs.other.ends().1.unwrap()).unwrap();
     logs.fill(2);
-    assert!(logs.segments() <= 4 && !logs.other.is_holding(), "{} segments are left", logs.segments());
+    assert!(logs.segments() == 1 && !logs.other.is_holding(), "{} segments are left", logs.segments());
+}
+
+#[test]
+fn a_group_that_writes_a_little_into_every_segment_is_asked_for_a_snapshot() {
+    let mut logs = Logs::new();
+    logs.append(OTHER, 1, 2_000);
+    for _ in 0..40 {
+        logs.append(OTHER, 1, 10);
+        logs.fill(1);
+    }
+    assert!(logs.other.is_holding() && !logs.first.is_holding());
+}
+
+/// Appends, truncates, purges and deletes in several groups at random. Whichever segments that removes, a restart must find
+/// the same logs, and must refuse a log that lacks one more segment.
+#[test]
+fn a_log_with_gaps_is_recovered_exactly() {
+    use futures_util::FutureExt;
+    use rand::{RngExt, SeedableRng};
+    let options = LogOptions { segment_bytes: 4_096, ..OPTIONS };
+    let open = |world: &World| NodeLog::open(world.disk("log"), [7; 24], options);
+    let groups = |node: &NodeLog| [0, 1, 2].map(|group| node.group(GroupId(group)).unwrap());
+    let content =
+        |logs: &[Log; 3]| logs.each_ref().map(|log| (log.ends(), log.read(0..u64::MAX, usize::MAX).unwrap()));
+    for seed in 0..30 {
+        let (mut random, world) = (rand::rngs::SmallRng::seed_from_u64(seed), World::default());
+        let (mut node, mut writer, _) = open(&world).unwrap();
+        let (mut logs, mut at) = (groups(&node), 0);
+        for step in 0..400 {
+            at = if random.random_ratio(1, 8) { random.random_range(0..3) } else { at };
+            let (log, (purged, last)) = (&logs[at], logs[at].ends());
+            let next = last.map_or(0, |id| id.index + 1);
+            let some = log.id_at(random.random_range(purged.map_or(0, |id| id.index)..=next)).or(last);
+            match (random.random_range(0..30), some, last) {
+                (0..3, Some(id), _) | (3..6, _, Some(id)) => log.purge(id).unwrap(),
+                (6..8, Some(id), _) => log.truncate_after(Some(id)).unwrap(),
+                (8, ..) if at > 0 => {
+                    let closed = log.close();
+                    while writer.step() == Step::Wrote {}
+                    closed.now_or_never().unwrap();
+                    drop(node.forget(GroupId(at as u32)).unwrap());
+                    logs[at] = node.group(GroupId(at as u32)).unwrap();
+                }
+                _ => {
+                    let id = LogId { leader: Leadership { term: 0, node: step }, index: next };
+                    let payload = Bytes::from(vec![1; 2_000 >> random.random_range(0..6)]);
+                    let entry = LogEntry { id, kind: EntryKind::Normal, payload };
+                    log.append(vec![entry], FlushCallback::new(|_| {})).unwrap();
+                }
+            }
+            while writer.step() == Step::Wrote {}
+            if step % 10 == 0 {
+                let (before, mut lacking) = (content(&logs), world.live());
+                (node, writer, _) =
+                    open(&world).unwrap_or_else(|error| panic!("seed {seed}, step {step}: {error}"));
+                logs = groups(&node);
+                assert!(content(&logs) == before, "seed {seed}, step {step}");
+                let names: Vec<_> =
+                    lacking.names().into_iter().filter(|(_, name)| name.ends_with(".wal")).collect();
+                if names.len() > 1 {
+                    lacking.remove("log", &names[random.random_range(0..names.len() - 1)].1);
+                    let found = open(&World::after(lacking)).map(|(node, ..)| content(&groups(&node)));
+                    assert!(
+                        found.is_err() || found.unwrap() == before,
+                        "seed {seed}, step {step}: entries are lost"
+                    );
+                }
+            }
+        }
+    }
 }
 
 #[test]

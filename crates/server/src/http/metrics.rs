@@ -227,6 +227,14 @@ fn raft(page: &mut Page<'_>, pages: &Pages) {
     page.each_gauge("log_bytes", "Bytes of the entries that no snapshot has replaced yet.", |of| {
         of.status.log_bytes
     });
+    page.family("log_disk_bytes", "gauge", "Size of the log's files, which all databases share.");
+    let log = pages.process.settings.data_directory.as_ref().map(|data| data.join("log"));
+    page.plain("log_disk_bytes", log.as_deref().and_then(usage::directory_bytes));
+    page.gauge(
+        "log_sync_pending_ms",
+        "How long the log has been waiting for its oldest unfinished sync, in ms; 0 if there is none.",
+        page.databases.first().map_or(0, |of| of.status.sync_pending_ms),
+    );
     page.each_gauge("log_has_room", "0 while the disk is full and writes are refused.", |of| {
         u64::from(of.status.shortage.is_none())
     });

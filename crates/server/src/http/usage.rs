@@ -55,6 +55,14 @@ pub fn file_system(directory: &Path) -> Option<FileSystem> {
     Some(FileSystem { total_bytes: bytes(found.f_blocks), free_bytes: bytes(found.f_bavail) })
 }
 
+/// Returns the disk space that the files of a directory take, with what is reserved for them.
+pub fn directory_bytes(directory: &Path) -> Option<u64> {
+    use std::os::unix::fs::MetadataExt;
+    let files = std::fs::read_dir(directory).ok()?;
+    // A file may be removed in the meantime.
+    Some(files.filter_map(|file| Some(file.ok()?.metadata().ok()?.blocks() * 512)).sum())
+}
+
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
     #[test]

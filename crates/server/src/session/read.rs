@@ -49,9 +49,12 @@ impl BoltSession {
             if published.is_closed { Err(closed(&database.name)) } else { Ok((published, basis)) }
         };
         let published = database.published();
+        let asked = published.needed_for(asked);
         if published.index >= asked {
             return with_basis(published);
         }
+        // A read that waits must not keep the old graph in memory.
+        drop(published);
         if !self.interrupt.guard(Box::pin(database.wait_for_bookmark(asked, timeout))).await? {
             return Err(failure(
                 "Neo.TransientError.Transaction.BookmarkTimeout",
@@ -125,7 +128,7 @@ impl BoltSession {
         let database = &admitted.terms.database;
         let (asked, staleness) = admitted.terms.known_point(since)?;
         database.shared.with_published(|published| {
-            if published.index < asked || published.is_closed {
+            if published.index < published.needed_for(asked) || published.is_closed {
                 return None;
             }
             if statement.authority.user.is_some() {

@@ -1,0 +1,70 @@
+//! Keeps groups that write little or nothing from keeping many segments (`docs/decisions/0308-no-group-pins-the-log.md`).
+//!
+//! A segment is removed as soon as no group needs its entries, whether older segments stay or not. So a group that is
+//! closed keeps at most the segments that it has written to. If its entries are few, they are written once more at the
+//! beginning of a new segment. If they are many, the group is asked to make a snapshot.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+
+use super::backend::EntryReader;
+use super::contents::Contents;
+use super::format::Record;
+use super::locations::Extent;
+use crate::GroupId;
+
+/// The repeated entries of all groups take at most one part in this many of a segment.
+const REPEATED_SHARE: u64 = 8;
+/// Entries that are at most this large together are repeated when their segment is the last but one.
+const FEW_BYTES_MAX: u64 = 64 << 10;
+/// A group that has written nothing into this many of the newest segments is idle.
+const IDLE_AGE: u32 = 4;
+/// Larger entries are repeated at this age. A group that is open has had time for a snapshot until then.
+const REPEATED_AGE: u32 = 2 * IDLE_AGE;
+/// A group writes little if its entries are spread over more segments than this,
+const SPARSE_AGE: u32 = 16;
+/// and take less than one part in this many of them.
+const SPARSE_SHARE: u64 = 64;
+
+impl Contents {
+    fn extents(&self) -> Vec<(GroupId, Extent)> {
+        let located = self.locations.lock();
+        self.groups.keys().filter_map(|group| Some((*group, located.extent(*group)?))).collect()
+    }
+
+    /// Returns the records with which the next segment begins: the state of each group, and the old entries of some.
+    ///
+    /// # Errors
+    /// When these entries cannot be read.
+    pub(super) fn first_records(&self, segment_bytes: u64) -> io::Result<Vec<(GroupId, Record)>> {
+        let (mut extents, mut room) = (self.extents(), segment_bytes / REPEATED_SHARE);
+        // If there is not room for all groups, they take turns.
+        extents.sort_by_key(|(_, extent)| Reverse(extent.oldest_age));
+        let mut repeated = BTreeMap::new();
+        for (group, Extent { range, bytes, oldest_age, .. }) in extents {
+            let age_min = if bytes <= FEW_BYTES_MAX { 1 } else { REPEATED_AGE };
+            if oldest_age >= age_min && bytes <= room {
+                room -= bytes;
+                repeated.insert(group, self.locations.read(group, range)?);
+            }
+        }
+        let mut records = self.states();
+        records.retain(|(group, _)| !repeated.contains_key(group));
+        for (group, entries) in repeated {
+            records.push((group, Record::State { state: self.groups[&group], is_repeated: true }));
+            records.extend(entries.into_iter().map(|entry| (group, Record::Entry(entry))));
+        }
+        Ok(records)
+    }
+
+    /// Returns the groups that keep old segments although they write little or nothing.
+    pub(super) fn holding(&self, segment_bytes: u64) -> BTreeSet<GroupId> {
+        let is_holding = |Extent { bytes, oldest_age, newest_age, .. }: &Extent| {
+            let is_sparse =
+                *oldest_age > SPARSE_AGE && bytes * SPARSE_SHARE < u64::from(*oldest_age) * segment_bytes;
+            *newest_age >= IDLE_AGE || is_sparse
+        };
+        self.extents().into_iter().filter(|(_, extent)| is_holding(extent)).map(|(group, _)| group).collect()
+    }
+}

@@ -1,0 +1,48 @@
+"""A host that stalls all its nodes again and again, as an overloaded one does, causes no election."""
+
+from __future__ import annotations
+
+import time
+
+import pytest
+
+from samyama.testing import Cluster, wait_until
+from samyama.testing.bolt import BoltConnection
+
+pytestmark = pytest.mark.cluster
+
+
+def terms(cluster: Cluster) -> dict[str, int]:
+    """Return the highest term of each database."""
+    found = {}
+    for status in cluster.statuses().values():
+        for name, term in (
+            ("neo4j", status.term),
+            *((one.name, one.term) for one in status.databases),
+        ):
+            found[name] = max(term, found.get(name, 0))
+    return found
+
+
+def test_time_in_which_no_node_ran_is_not_the_silence_of_a_leader() -> None:
+    with Cluster(3) as cluster:
+        with BoltConnection(cluster.leader().bolt, timeout_s=60) as connection:
+            for number in range(3):
+                connection.run(f"CREATE DATABASE unused{number} WAIT")
+
+        def settled() -> dict[str, int] | None:
+            """The databases have become idle, and their leaders are where they should be."""
+            before = terms(cluster)
+            time.sleep(2)
+            is_spread = len(set(cluster.database_leaders().values())) == 3
+            return before if is_spread and terms(cluster) == before else None
+
+        before = wait_until("the leaders to settle", settled, 120)
+        for stall_s in (0.7, 0.35, 0.5, 0.35, 0.7, 0.35):
+            for node in cluster:
+                node.pause()
+            time.sleep(stall_s)
+            for node in cluster:
+                node.resume()
+            time.sleep(0.4)
+        assert terms(cluster) == before

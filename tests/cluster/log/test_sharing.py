@@ -1,0 +1,75 @@
+"""All databases of a node share its log and the thread of its heartbeats. None of them may hold up the others."""
+
+from __future__ import annotations
+
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from itertools import pairwise
+
+import pytest
+
+from samyama.inspect import verify
+from samyama.testing import Cluster, wait_until
+from samyama.testing.bolt import BoltConnection
+from samyama.testing.bolt.connection import Reply
+
+pytestmark = pytest.mark.cluster
+
+SEGMENT_BYTES = 256 << 10
+
+
+def test_a_stopped_database_does_not_keep_the_log_from_being_reclaimed() -> None:
+    settings = {
+        "storage": {"segment_bytes": SEGMENT_BYTES},
+        "raft": {"snapshot_log_entries": 20, "snapshot_log_percent": 0},
+    }
+    with Cluster(1, settings=settings) as cluster:
+        node = cluster.nodes[0]
+        log = node.directory / "data/log"
+        with BoltConnection(node.bolt, timeout_s=60) as connection:
+            connection.run("CREATE DATABASE archive WAIT")
+            for _ in range(10):
+                connection.run("CREATE (:Old {text: $text})", {"text": "x" * 30_000}, db="archive")
+            connection.run("STOP DATABASE archive WAIT")
+            for i in range(300):
+                connection.run(
+                    "MERGE (n:N) SET n.text = $text + $i", {"text": "x" * 30_000, "i": i}
+                )
+        wait_until("the log to be reclaimed", lambda: len(list(log.glob("*.wal"))) < 12, 20)
+        assert SEGMENT_BYTES < node.metrics()["samyama_log_disk_bytes"] < 14 * SEGMENT_BYTES
+        node.kill()
+        assert not verify(log.parent).damages
+        cluster.start()
+        with BoltConnection(node.bolt, timeout_s=60) as connection:
+            connection.run("START DATABASE archive WAIT")
+            assert connection.run("MATCH (n:Old) RETURN count(n)", db="archive").value == 10
+
+
+def test_followers_that_index_a_long_text_go_on_with_their_other_databases() -> None:
+    """The longest write is compared with the time of the indexing, so the speed of the machine does not matter."""
+    text = " ".join(f"w{i * 7919 % 1_000_003:x}" for i in range(250_000))
+    with Cluster(3) as cluster, ExitStack() as stack, ThreadPoolExecutor(1) as pool:
+        small, large, *readers = (
+            stack.enter_context(BoltConnection(node.bolt, timeout_s=120))
+            for node in (cluster.leader(), cluster.leader(), *cluster)
+        )
+
+        def wait_until_applied(reply: Reply) -> None:
+            for reader in readers:
+                reader.run("RETURN 1", db="texts", mode="r", bookmarks=[reply.summary["bookmark"]])
+
+        small.run("CREATE (:Small)")
+        large.run("CREATE DATABASE texts WAIT")
+        large.run("CREATE FULLTEXT INDEX words FOR (n:Text) ON EACH [n.text]", db="texts")
+        wait_until_applied(large.run("CREATE (:Draft {text: $text})", {"text": text}, db="texts"))
+        # The entry has a few bytes. The followers begin to index the text when the leader has answered.
+        reply = large.run("MATCH (n:Draft) SET n:Text", db="texts")
+        indexing, moments = pool.submit(wait_until_applied, reply), [time.monotonic()]
+        while not indexing.done():
+            small.run("CREATE (:Small)")
+            moments.append(time.monotonic())
+        indexing.result()
+    longest_s = max(later - earlier for earlier, later in pairwise(moments))
+    print(f"the longest write took {longest_s:.2f} of {moments[-1] - moments[0]:.2f} s")
+    assert longest_s < (moments[-1] - moments[0]) / 2
