@@ -1,8 +1,8 @@
 //! What all handles of a member share, and the values that its tasks keep up to date for others.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -29,6 +29,7 @@ use crate::log::{Log, LogId};
 use crate::machine::Fingerprints;
 use crate::messages::{Answer, Request};
 use crate::network::{CallFuture, Channel, GroupRequest, Transport};
+use crate::panics::PanicId;
 use crate::replicas::Founders;
 use crate::replicas::reports::Reporter;
 use crate::roster::Roster;
@@ -127,6 +128,9 @@ impl<T: Runtime> Inner<T> {
 
     /// Reports a fatal error. If there are several, the first one is kept.
     pub(crate) fn fail(&self, reason: Fatal) {
+        if self.watched.panicked.get().is_some() {
+            return;
+        }
         self.watched.fatal.send_if_modified(|fatal| {
             let is_first = fatal.is_none();
             if is_first {
@@ -158,6 +162,8 @@ pub(crate) struct Watched {
     pub(crate) lane_ready: watch::Sender<Option<(Leadership, LogIndex)>>,
     /// The first fatal error of this node.
     pub(crate) fatal: watch::Sender<Option<Fatal>>,
+    /// Set if applying has panicked. That stops this member, and its replica is quarantined. It is no fatal error.
+    pub(crate) panicked: Arc<OnceLock<PanicId>>,
     /// Whether the node was told to stop.
     pub(crate) is_stopping: AtomicBool,
     /// True if this node is the only voter and its lane is ready. This is separate from `lane_ready` because
@@ -181,6 +187,7 @@ impl Default for Watched {
             leader: watch::Sender::new(None),
             lane_ready: watch::Sender::new(None),
             fatal: watch::Sender::new(None),
+            panicked: Arc::default(),
             is_stopping: AtomicBool::new(false),
             decides_alone: AtomicBool::new(false),
             elections_started: AtomicU64::new(0),

@@ -114,7 +114,7 @@ impl<T: Runtime> Member<T> {
         let watched = Watched::default();
         let (check, frees_space) = (machine.check_snapshot(), machine.frees_space());
         let journeys = Arc::new(Journeys::new(T::now));
-        let machine = Machine::<T>::open(
+        let mut machine = Machine::<T>::open(
             machine,
             snapshots.clone(),
             Arc::clone(&watched.applied),
@@ -122,6 +122,8 @@ impl<T: Runtime> Member<T> {
             Arc::clone(&starting),
             Arc::clone(&journeys),
         )?;
+        // A node can go on without any other group, but not without the first.
+        machine.panicked = (group != GroupId::FIRST).then(|| Arc::clone(&watched.panicked));
         let committed = log.committed().map_or(0, |id| id.index);
         starting.begin(StartStep::AppliesLog, committed.saturating_sub(*watched.applied.borrow()));
         // Without an answer for this long, a follower would stand for election.

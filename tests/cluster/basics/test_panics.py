@@ -7,7 +7,8 @@ from collections.abc import Iterator
 import pytest
 from tests.cluster.basics.panics import PanicCase, Place, cases, measure, plant, start
 
-from samyama.testing import Cluster
+from samyama.testing import Cluster, wait_until
+from samyama.testing.bolt import BoltConnection, BoltFailure
 
 pytestmark = [pytest.mark.cluster, pytest.mark.panics]
 
@@ -25,6 +26,21 @@ def test_writes_go_on_after_a_panic_in_each_kind_of_thread(place: Place) -> None
     for case in cases(len(place.cluster.nodes)):
         if case.kind not in SLOW:
             judge(place, case)
+
+
+def test_a_panic_while_one_database_applies_does_not_end_the_node() -> None:
+    with start(1) as cluster, cluster.driver(max_transaction_retry_time=120) as driver:
+        node = cluster.nodes[0]
+        driver.execute_query("CREATE DATABASE films WAIT")
+        assert plant(node, "apply") == 200
+        with BoltConnection(node.bolt) as connection, pytest.raises(BoltFailure):
+            connection.run("CREATE (:Film)", db="films")
+        driver.execute_query("CREATE (:Other)")
+        wait_until("the quarantine", lambda: "this copy is quarantined" in node.log_text(), 120)
+        # The entry is committed, and the planted panic happens only once.
+        assert (
+            driver.execute_query("MATCH (n) RETURN count(n)", database_="films").records[0][0] == 1
+        )
 
 
 def judge(place: Place, case: PanicCase) -> None:

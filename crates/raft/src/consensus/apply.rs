@@ -7,7 +7,7 @@
 use std::io;
 use std::io::ErrorKind::{QuotaExceeded, StorageFull};
 use std::marker::PhantomData;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::{FutureExt, Stream, StreamExt};
@@ -23,6 +23,7 @@ use super::types::*;
 use crate::failpoints::{self, Place};
 use crate::journey::Journeys;
 use crate::log::LogId;
+use crate::panics::{self, PanicId};
 use crate::roster::Roster;
 use crate::runtime::{offloaded, pooled};
 use crate::starting::StartProgress;
@@ -72,20 +73,33 @@ impl SharedMachine {
 }
 
 /// Applies a batch. Also returns the state before it, which is freed after the proposers have their answers.
+///
+/// After a panic the state may contain half of an entry, so it is never used again. With `panicked`, the panic is noted there
+/// and ends only this member. Without it, the node ends.
 fn apply_batch(
     machine: &mut dyn StateMachine,
     batch: Vec<CommittedEntry>,
-) -> (Vec<Applied>, Option<Box<dyn Send>>) {
-    // A panic here is not contained, because the state may contain only half of an entry. The node
-    // ends, and starts again from what is on disk.
-    failpoints::pass(Place::Apply);
-    let replaced = machine.keep_state();
-    (machine.apply(batch), replaced)
+    panicked: Option<&OnceLock<PanicId>>,
+) -> io::Result<(Vec<Applied>, Option<Box<dyn Send>>)> {
+    let apply = || {
+        failpoints::pass(Place::Apply);
+        let replaced = machine.keep_state();
+        (machine.apply(batch), replaced)
+    };
+    let Some(panicked) = panicked else { return Ok(apply()) };
+    panics::contained(apply).map_err(|id| io::Error::other(not_applied(*panicked.get_or_init(|| id))))
+}
+
+/// Explains a panic while entries were applied.
+pub(crate) fn not_applied(id: PanicId) -> String {
+    format!("an entry of its log cannot be applied; the node's log says more under {id}")
 }
 
 /// The state machine as openraft uses it.
 pub(crate) struct Machine<T: Runtime> {
     pub(crate) inner: SharedMachine,
+    /// See [`apply_batch`].
+    pub(crate) panicked: Option<Arc<OnceLock<PanicId>>>,
     snapshots: Option<SnapshotStore>,
     last_applied: Option<OLogId<T>>,
     membership: OMembership<T>,
@@ -130,6 +144,7 @@ impl<T: Runtime> Machine<T> {
         }
         Ok(Machine {
             inner: SharedMachine(Arc::new(Mutex::new(Some(inner)))),
+            panicked: None,
             snapshots,
             last_applied,
             membership,
@@ -211,9 +226,13 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
             let last = batch.last().map_or(0, |entry| entry.index);
             self.starting.advance(batch.len() as u64, batch_bytes as u64)?;
             let is_quick = self.inner.with(|machine| machine.is_quick(&batch))?;
-            let (outcomes, replaced) = match is_quick {
-                true => self.inner.with(|machine| apply_batch(machine, batch))?,
-                false => self.inner.with_pooled::<T, _>(|machine| apply_batch(machine, batch)).await?,
+            let panicked = self.panicked.clone();
+            let apply =
+                move |machine: &mut dyn StateMachine| apply_batch(machine, batch, panicked.as_deref());
+            let (outcomes, replaced) = if is_quick {
+                self.inner.with(apply)??
+            } else {
+                self.inner.with_pooled::<T, _>(apply).await??
             };
             assert!(
                 outcomes.len() == responders.len(),

@@ -7,7 +7,7 @@
 //! absent --a new group names this node as a founder--> founder --its first entry is durable--> member
 //! absent or tombstone --wanted here--> member, empty, until the group's leader adds it as a learner
 //! member --the group's leader confirms that this node is no member--> tombstone, files deleted
-//! member --its fingerprint differs from a majority's--> quarantined, files kept
+//! member --its fingerprint differs, or it fails to open or apply--> quarantined, files kept
 //! any --the database is dropped--> absent, files deleted
 //! ```
 //!

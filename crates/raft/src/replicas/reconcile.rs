@@ -18,6 +18,7 @@ use tracing::Instrument;
 use super::records::{Phase, Record, Records};
 use super::tombstone::Tombstone;
 use super::{BUSY_INTERVAL, IDLE_INTERVAL, Node, ReplicaState, Wanted, WantedGroup};
+use crate::consensus::apply::not_applied;
 use crate::log::{FlushCallback, Vote};
 use crate::member::Member;
 use crate::runtime::Runtime;
@@ -45,7 +46,21 @@ struct Open<T: Runtime> {
     is_served: bool,
 }
 
-/// Why a replica could not be opened, and when that is tried again.
+impl<T: Runtime> Open<T> {
+    /// Returns why the member has stopped. The host ends the node after a fatal error of a member that it serves.
+    fn failure(&self) -> Option<String> {
+        let watched = &self.member.inner.watched;
+        let fatal = watched
+            .fatal
+            .borrow()
+            .as_ref()
+            .filter(|_| !self.is_served)
+            .map(|why| format!("it has failed: {why}"));
+        watched.panicked.get().copied().map(not_applied).or(fatal)
+    }
+}
+
+/// Why a replica last failed, and when it is opened again. This is kept while it is open, so that the pause goes on growing.
 struct Failure {
     why: Arc<str>,
     pause: Duration,
@@ -168,26 +183,23 @@ impl<T: Runtime> Reconciler<T> {
         Ok(())
     }
 
+    /// Opens a replica, unless that has failed a moment ago. Closes it if its member has stopped.
     async fn open_unless_waiting(&mut self, group: GroupId, wanted: &WantedGroup) {
-        let failure = self.failures.get(&group);
-        let is_waiting = failure.is_some_and(|failure| failure.retry_at > T::now());
-        let pause = failure.map_or(IDLE_INTERVAL, |failure| RETRY_INTERVAL_MAX.min(2 * failure.pause));
+        let is_waiting = self.failures.get(&group).is_some_and(|failure| failure.retry_at > T::now());
         let why = match self.open.get(&group) {
-            // The host ends the node if a member fails that it serves.
-            Some(open) if open.is_served => return,
-            Some(open) => open.member.inner.watched.fatal.borrow().as_ref().map(ToString::to_string),
+            Some(open) => open.failure(),
             None if is_waiting => return,
             None => {
                 self.publish(group, wanted);
-                self.open(group, wanted).await.err().map(|error| error.to_string())
+                self.open(group, wanted).await.err().map(|error| format!("it cannot be opened: {error}"))
             }
         };
-        let Some(why) = why.map(|why| format!("it cannot be opened: {why}")) else {
-            return drop(self.failures.remove(&group));
-        };
+        let Some(why) = why else { return };
         self.close(group).await;
         self.node.host.free(group);
         tracing::error!("this copy is quarantined, because {why}");
+        let pause =
+            self.failures.get(&group).map_or(IDLE_INTERVAL, |last| RETRY_INTERVAL_MAX.min(2 * last.pause));
         self.failures.insert(group, Failure { why: why.into(), pause, retry_at: T::now() + pause });
     }
 
@@ -239,7 +251,9 @@ impl<T: Runtime> Reconciler<T> {
         let state = match (self.phase(group), self.failures.get(&group)) {
             (None | Some(Phase::Removed), _) => None,
             (Some(Phase::Quarantined(why)), _) => Some(ReplicaState::Quarantined(why.as_str().into())),
-            (_, Some(failure)) => Some(ReplicaState::Quarantined(Arc::clone(&failure.why))),
+            (_, Some(failure)) if !self.open.contains_key(&group) => {
+                Some(ReplicaState::Quarantined(Arc::clone(&failure.why)))
+            }
             _ if self.open.get(&group).is_some_and(|open| open.is_served) => Some(ReplicaState::Online),
             _ if wanted.is_stopped => Some(ReplicaState::Stopped),
             _ => Some(ReplicaState::Starting),

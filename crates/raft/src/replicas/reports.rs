@@ -22,7 +22,7 @@ pub enum ReplicaState {
     Online,
     /// The database is stopped.
     Stopped,
-    /// The replica differs from the others or cannot be opened, as the text explains. Its files are kept.
+    /// The replica differs from the others, or cannot be opened or applied, as the text explains. Its files are kept.
     Quarantined(Arc<str>),
 }
 
