@@ -131,6 +131,13 @@ def add_member(members: Members, new: str, tell: Tell, instead_of: int | None = 
     # If the new node is a member and the old one is not, an earlier command has already done this.
     if instead_of is not None and instead_of not in ids and node.id not in ids:
         raise Refused(f"there is no node {instead_of}; members are {', '.join(map(str, ids))}")
+    # The leader would refuse the last step, when the new node is a learner already.
+    stopped = next((one.name for one in leader.listed if one.is_stopped), None)
+    if instead_of in ids and stopped is not None:
+        raise Refused(
+            f"the database {stopped} is stopped, and only a running one can leave a node: START DATABASE {stopped} first,"
+            " or drop it"
+        )
     if not any(member.id == node.id and member.voter for member in leader.members):
         body = {"id": node.id, "peer": node.peer, "bolt": node.bolt, "http": node.http}
         members.step("add", body)

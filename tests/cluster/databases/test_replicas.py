@@ -13,6 +13,7 @@ from neo4j.exceptions import DatabaseError
 
 from samyama.cli.cluster import command
 from samyama.cluster import fetch_text
+from samyama.cluster.client import Refused
 from samyama.inspect import group_of, verify
 from samyama.inspect.checksum import crc32c
 from samyama.testing import Cluster, Node, wait_until
@@ -92,6 +93,12 @@ def test_databases_keep_their_data_when_they_shrink_grow_and_move_while_stopped(
     wait_for_one_copy_each()
     for name in names:
         run(cluster, f"STOP DATABASE {name} WAIT")
+    with pytest.raises(Refused, match="shop0 is stopped"):
+        cluster.join(instead_of=1)
+    assert [(member.id, member.voter) for member in cluster.leader().status().members] == [
+        (id, True) for id in (1, 2, 3)
+    ]
+    cluster.spares[0].stop()
     new = cluster.join()
     run(cluster, f"ALTER DATABASE {names[0]} SET TOPOLOGY 3 PRIMARIES")
     for name in names:
