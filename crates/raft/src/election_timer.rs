@@ -67,8 +67,7 @@ impl ElectionTimer {
 
     /// Notes that the term has changed.
     pub(crate) fn note_election(&self, now: Instant) {
-        let is_overloaded = self.stalls.margin() > self.timeout_min;
-        let timeouts = if is_overloaded { REPEAT_TIMEOUTS_OVERLOADED } else { REPEAT_TIMEOUTS };
+        let timeouts = if self.is_overloaded() { REPEAT_TIMEOUTS_OVERLOADED } else { REPEAT_TIMEOUTS };
         let mut state = self.state.lock();
         (state.started_at, state.term_began) = (now, Some(now));
         if now < std::mem::replace(&mut state.transfer_until, now) {
@@ -84,10 +83,18 @@ impl ElectionTimer {
         self.state.lock().term_began
     }
 
-    /// Returns the factor by which the election timeout is longer at present.
+    /// Returns the factor by which the election timeout is longer at present. Unless the host is overloaded, the backoff ends
+    /// as soon as a leader has been heard for a few timeouts.
     pub(crate) fn backoff(&self, now: Instant) -> u32 {
+        let is_overloaded = self.is_overloaded();
         let state = self.state.lock();
-        if now < state.backs_off_until { 1 << state.doublings } else { 1 }
+        let heard_for = state.term_began.map(|began| state.started_at.saturating_duration_since(began));
+        let is_stable = !is_overloaded && heard_for >= Some(self.timeout_max * REPEAT_TIMEOUTS);
+        if now < state.backs_off_until && !is_stable { 1 << state.doublings } else { 1 }
+    }
+
+    fn is_overloaded(&self) -> bool {
+        self.stalls.margin() > self.timeout_min
     }
 
     pub(crate) fn has_expired(&self, now: Instant) -> bool {
@@ -119,7 +126,9 @@ mod tests {
         assert_eq!(timer.backoff(now + ms(10)), 1, "a transfer of leadership");
         assert_eq!(backoffs(&mut now, 500), [2, 4, 8, 8, 8]);
         assert!(!timer.has_expired(now + ms(1_199)) && timer.has_expired(now + ms(1_200)));
-        assert_eq!(timer.backoff(now + ms(10_000)), 1, "the leader has lasted");
+        assert_eq!(timer.backoff(now + ms(10_000)), 1, "there was no further election");
+        timer.restart(now + ms(1_200));
+        assert_eq!(timer.backoff(now + ms(1_200)), 1, "the leader has lasted");
         now = stalls.run_late(now, 200, ms(20));
         assert_eq!(backoffs(&mut now, 5_000), [1, 2, 4, 8, 8], "an overloaded host");
     }

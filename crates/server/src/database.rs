@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use samyama_exec::ServerServices;
 use samyama_graph::DatabaseRecord;
-use samyama_raft::{GroupId, LogIndex, ReadError};
+use samyama_raft::{GroupId, Leadership, LogIndex, ReadError};
 
 use crate::commits::{CommitMetrics, Measured};
 use crate::config::Config;
@@ -127,6 +127,13 @@ impl Database {
             Ok(Ok(point)) => self.shared.wait_for(point, timeout).await,
             _ => false,
         }
+    }
+
+    /// Confirms that the result of a write which has changed nothing was computed on the newest graph, and returns the log
+    /// index on which it rests. Returns None if another leadership has begun, so that the write has to run again.
+    pub async fn confirm(&self, leader: Leadership) -> Result<Option<LogIndex>, ReadError> {
+        let index = self.read_point().await?;
+        Ok(self.shared.is_led_by(leader).then_some(index))
     }
 
     /// Like [`Database::read_point`], but with another time limit.

@@ -204,6 +204,12 @@ impl Shared {
         look(&self.published.load())
     }
 
+    /// Returns whether the last applied entry is one of this leadership. After a read index, that proves that no other node
+    /// led before. The read index alone does not: a deposed leader gets one too, from its successor.
+    pub fn is_led_by(&self, leader: Leadership) -> bool {
+        self.with_published(|published| published.leader == Some(leader))
+    }
+
     pub fn outcomes(&self) -> Outcomes {
         self.outcomes.lock().clone()
     }

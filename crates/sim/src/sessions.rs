@@ -48,7 +48,8 @@ pub async fn write_here(running: Running, statement: Arc<Statement>) -> Attempt 
             if !answer.proven {
                 // Nothing was written. The result or the error is true if this node still leads.
                 match running.gate.read_point(READ_PATIENCE).await {
-                    Ok(point) => index = point,
+                    Ok(point) if running.shared.is_led_by(answer.leader) => index = point,
+                    Ok(_) => return Err(Undone::NotDone),
                     Err(_) => return Err(Undone::Failed(Fate::Never)),
                 }
             }
@@ -145,6 +146,10 @@ pub async fn read_here(
 /// Returns the rows of a read on the published view.
 pub fn rows_of(statement: &Statement, running: &Running) -> Option<Rows> {
     let view = running.shared.published().view.clone();
+    if view.is_outline() {
+        // The node is loading a snapshot. A session would wait.
+        return None;
+    }
     let mut rows = Vec::new();
     let read = run_read(statement, &view, RunOn::Pool, |batch| {
         rows.extend(batch.to_rows());

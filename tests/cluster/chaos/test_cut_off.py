@@ -164,3 +164,24 @@ def test_a_batch_in_doubt_is_no_failed_batch() -> None:
         assert code in (UNKNOWN, "Neo.DatabaseError.Statement.ExecutionFailed"), code
         cluster.heal()
         cluster.wait_equal()
+
+
+def test_a_deposed_leader_does_not_acknowledge_a_write_that_found_nothing_on_its_old_graph() -> None:
+    """Such a write has no log entry. The read index that confirms it must not come from the next leader."""
+    with Cluster(3, links=True, settings={**SETTINGS, "reads": {"timeout_ms": 60_000}}) as cluster:
+        old, delete = cluster.leader(), "MATCH (n:Lock) DELETE n RETURN count(n)"
+        with BoltConnection(old.bolt, timeout_s=120) as late:
+            assert late.run(delete).value == 0
+            old.pause()
+            cluster.isolate(old.id)
+            with cluster.driver(cluster.wait_for_leader(other_than=old.id)) as driver:
+                driver.execute_query("CREATE (:Lock)")
+            late.send((RUN, delete, {}, {}), PULL)
+            old.resume()
+            # The statement runs while the node still believes that it leads.
+            time.sleep(0.2)
+            cluster.heal()
+            rows: list[list[Any]] = []
+            late.summary()
+            late.summary(rows)
+            assert rows == [[1]]

@@ -170,7 +170,11 @@ impl BoltSession {
             self.interrupt.guard(pending.admitted.terms.database.lane.run(Kind::Write { statement })).await?;
         let is_first = done.counters == Counters::default() && done.rows.is_empty();
         let outcome = match reply {
-            Reply::Answer(answer) => self.outcome(pending, *answer).await?,
+            Reply::Answer(answer) => match self.outcome(pending, *answer).await? {
+                Some(outcome) => outcome,
+                None if is_first => return Err(Undone::NotDone),
+                None => return Err(after_some(failures::no_leader()).into()),
+            },
             Reply::Refused(Refusal::NotLeader) if is_first => return Err(Undone::NotDone),
             // This node would refuse the later batches as well.
             Reply::Refused(Refusal::NotLeader) => return Err(after_some(failures::no_leader()).into()),
@@ -204,18 +208,18 @@ impl BoltSession {
         Ok(())
     }
 
-    /// Returns how a batch has ended. If the log does not prove that this node led, asks for a read point
-    /// first.
-    async fn outcome(&self, pending: &Pending, answer: Answer) -> Result<BatchOutcome, Failure> {
+    /// Returns how a batch has ended. Returns None if it has changed nothing, and this node may no longer have led when it ran.
+    async fn outcome(&self, pending: &Pending, answer: Answer) -> Result<Option<BatchOutcome>, Failure> {
         let Answer { outcome, mut index, leader, proven, .. } = answer;
         if !proven {
-            let point = self.interrupt.guard(pending.admitted.terms.database.read_point()).await?;
-            index = point.map_err(|error| of_read(&error))?;
+            let confirmed = self.interrupt.guard(pending.admitted.terms.database.confirm(leader)).await?;
+            let Some(confirmed) = confirmed.map_err(|error| of_read(&error))? else { return Ok(None) };
+            index = confirmed;
         }
-        Ok(match outcome {
+        Ok(Some(match outcome {
             Ok(ran) => BatchOutcome::Committed(Box::new(ran), index, leader),
             Err(error) => BatchOutcome::Failed(of_execution(&error, pending.admitted.terms.client_timeout)),
-        })
+        }))
     }
 
     /// Keeps the rows of a batch that has failed. Without a reason, the batch was skipped. The columns that

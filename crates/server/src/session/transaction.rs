@@ -276,7 +276,10 @@ async fn commit_here(
     match database.lane.run(Kind::Commit { transaction, relay }).await {
         Reply::Answer(answer) if answer.proven => Ok(answer.index),
         // The transaction has changed nothing. What it has read was true if this node still leads.
-        Reply::Answer(_) => database.read_point().await.map_err(|error| of_read(&error)),
+        Reply::Answer(answer) => {
+            let confirmed = database.confirm(answer.leader).await.map_err(|error| of_read(&error))?;
+            confirmed.ok_or_else(failures::leader_lost)
+        }
         Reply::Repeated(applied) => Ok(applied.index),
         Reply::Refused(refusal) => Err(of_refusal(&refusal)),
     }

@@ -122,7 +122,15 @@ impl BoltSession {
         let database = &pending.admitted.terms.database;
         let Answer { outcome, mut index, leader, proven, .. } = answer;
         if !proven {
-            index = database.read_point().await.map_err(|error| of_read(&error))?;
+            index = match (database.confirm(leader).await, self.ahead.submitted()) {
+                (Ok(Some(index)), _) => index,
+                (Ok(None), 0) => return Err(Undone::NotDone),
+                (Err(error), 0) => return Err(of_read(&error).into()),
+                // The statements behind this one may have been committed, so it must not run again after them.
+                (_, behind) => {
+                    return Err(with_those_behind(failures::unknown(), &Refusal::Unknown, behind).into());
+                }
+            };
         }
         let mut ran = outcome
             .map_err(|error| Undone::Failed(of_execution(&error, pending.admitted.terms.client_timeout)))?;
