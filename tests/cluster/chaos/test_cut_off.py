@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from samyama.cluster.client import Refused, transfer_leadership
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 
@@ -166,22 +167,32 @@ def test_a_batch_in_doubt_is_no_failed_batch() -> None:
         cluster.wait_equal()
 
 
-def test_a_deposed_leader_does_not_acknowledge_a_write_that_found_nothing_on_its_old_graph() -> None:
+def test_a_deposed_leader_does_not_acknowledge_a_write_that_found_nothing_on_its_old_graph() -> (
+    None
+):
     """Such a write has no log entry. The read index that confirms it must not come from the next leader."""
-    with Cluster(3, links=True, settings={**SETTINGS, "reads": {"timeout_ms": 60_000}}) as cluster:
-        old, delete = cluster.leader(), "MATCH (n:Lock) DELETE n RETURN count(n)"
-        with BoltConnection(old.bolt, timeout_s=120) as late:
-            assert late.run(delete).value == 0
-            old.pause()
-            cluster.isolate(old.id)
-            with cluster.driver(cluster.wait_for_leader(other_than=old.id)) as driver:
-                driver.execute_query("CREATE (:Lock)")
-            late.send((RUN, delete, {}, {}), PULL)
-            old.resume()
-            # The statement runs while the node still believes that it leads.
-            time.sleep(0.2)
-            cluster.heal()
-            rows: list[list[Any]] = []
-            late.summary()
-            late.summary(rows)
-            assert rows == [[1]]
+    settings = {"reads": {"timeout_ms": 60_000}, "limits": {"commit_timeout_ms": 90_000}}
+    cluster = Cluster(3, links=True, settings=settings)
+    old, delete = cluster.node(1), "MATCH (n:Lock) DELETE n RETURN count(n)"
+    # This node goes on believing that it leads, long after the others have replaced it.
+    old.environment["SAMYAMA_RAFT__ELECTION_TIMEOUT_MS_MAX"] = "60000"
+
+    def leads() -> bool:
+        with contextlib.suppress(Refused):
+            transfer_leadership(cluster.leader().http, old.id)
+        return cluster.leader() is old
+
+    with cluster, BoltConnection(old.bolt, timeout_s=120) as late:
+        wait_until("node 1 to lead", leads, 120)
+        assert late.run(delete).value == 0
+        cluster.isolate(old.id)
+        with cluster.driver(cluster.wait_for_leader(other_than=old.id)) as driver:
+            driver.execute_query("CREATE (:Lock)")
+        late.send((RUN, delete, {}, {}), PULL)
+        # The statement runs on the old graph in the meantime.
+        time.sleep(0.3)
+        cluster.heal()
+        rows: list[list[Any]] = []
+        late.summary()
+        late.summary(rows)
+        assert rows == [[1]]

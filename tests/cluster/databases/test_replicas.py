@@ -214,7 +214,7 @@ def test_copies_that_differ_or_are_damaged_are_quarantined_until_they_are_rebuil
 
 def test_a_transaction_that_outlives_its_database_reads_no_empty_graph() -> None:
     with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt) as reader:
-        for level in ("linearizable", "stale"):
+        for level in ("stale", "linearizable"):
             run(cluster, "CREATE OR REPLACE DATABASE films WAIT")
             run(cluster, "CREATE (:Film)", "films")
             reader.begin(db="films", mode="r", tx_metadata={"samyama.read": level})
