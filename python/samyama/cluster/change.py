@@ -135,8 +135,8 @@ def add_member(members: Members, new: str, tell: Tell, instead_of: int | None = 
     stopped = next((one.name for one in leader.listed if one.is_stopped), None)
     if instead_of in ids and stopped is not None:
         raise Refused(
-            f"the database {stopped} is stopped, and only a running one can leave a node: START DATABASE {stopped} first,"
-            " or drop it"
+            f"the database {stopped} is stopped, and only a running one can leave a node:"
+            f" START DATABASE {stopped} first, or drop it"
         )
     if not any(member.id == node.id and member.voter for member in leader.members):
         body = {"id": node.id, "peer": node.peer, "bolt": node.bolt, "http": node.http}

@@ -53,7 +53,7 @@ def replace_member(run: Run) -> None:
     new, old = _start_spare(run), run.pick(run.cluster)
     arguments = [old.id, new.http, *_options(run)]
     if not run.command("cluster replace", *arguments, may_refuse=_has_stopped(run)):
-        # The new node may be a learner by now. It gets its vote, and the old one stays.
+        # The new node runs by now, so it is added, and the old one stays.
         run.command("cluster add", new.http, *_options(run))
     _note_members(run)
 
