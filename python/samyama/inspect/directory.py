@@ -147,6 +147,8 @@ def _verify_log(verdict: Verdict, progress: Progress | None) -> None:
     verdict.log = log = read_log(directory, owner=owner, progress=note)
     if log.damage is not None:
         verdict.damages.append(log.damage)
+    elif not any(directory.iterdir()) and _had_log(verdict.directory):
+        verdict.damages.append(Damage(directory, 0, "it is empty, and the node has had a log"))
     parts: defaultdict[int, Collector] = defaultdict(Collector)
     for segment in log.segments:
         for record in segment.records:
@@ -155,6 +157,13 @@ def _verify_log(verdict: Verdict, progress: Progress | None) -> None:
                     _verify_entry(record.value, parts[record.group], segment.file, record.offset)
                 except Damage as damage:
                     verdict.damages.append(damage)
+
+
+def _had_log(directory: Path) -> bool:
+    """Return whether a data directory has anything that a node writes only after its log."""
+    return any(
+        any(directory.glob(pattern)) for pattern in ("PEERS", "snapshots/snap-*", "groups/*")
+    )
 
 
 def _verify_entry(entry: Entry, parts: Collector, file: Path, offset: int) -> None:

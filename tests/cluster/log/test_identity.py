@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from samyama.exits import Exit
-from samyama.inspect import Damage, crc32c, read_identity
+from samyama.inspect import Damage, crc32c, read_identity, verify
 from samyama.testing import Cluster, Node, StartFailed, wait_until
 
 pytestmark = pytest.mark.cluster
@@ -130,6 +130,8 @@ def test_a_directory_that_is_there_in_part(tmp_path: Path, missing: str) -> None
         shutil.move(there, aside)
         said = refusal(node)
         assert str(there) in said
+        # The refused start has made an empty directory for the log.
+        assert there in [damage.file for damage in verify(there.parent).damages]
         assert {"IDENTITY": "copied or removed in part", "log": "has forgotten its vote"}[
             missing
         ] in said

@@ -107,11 +107,14 @@ pub fn databases(process: &Process, asker: &Asker) -> Vec<Row> {
         };
         let located =
             || placement::located(record, &cluster, reports.as_deref().unwrap_or(&Reports::default()));
+        let leader = reports
+            .as_ref()
+            .map_or(Some(cluster.id), |reports| Some(reports.leader(GroupId(record.group))?.0));
         let copies = match process.database(name) {
             _ if record.is_composite => Vec::new(),
-            // Only the leader knows how far the others lag behind.
-            Named::Open(database) if database.raft.leader_now() == Some(cluster.id) => {
-                copies(database.raft.status())
+            // The leader knows how far the others lag behind. Without a leader, a copy knows more than the wanted placement.
+            Named::Open(database) if leader.is_none_or(|leader| leader == cluster.id) => {
+                copies(RaftStatus { leader, ..database.raft.status() })
             }
             _ => copies(located()),
         };
