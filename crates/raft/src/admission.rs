@@ -98,6 +98,7 @@ fn check_vote(from: MemberId, request: &Request, term: impl Fn() -> Term) -> Res
         | Request::Report
         | Request::Members { .. }
         | Request::Fingerprint { .. }
+        | Request::Applied { .. }
         | Request::Silence { .. } => {
             return Ok(());
         }

@@ -293,6 +293,7 @@ impl<T: Runtime> Member<T> {
                             let confirmed = inner.confirm_members(leave.then_some(from)).await;
                             confirmed.map_or_else(Answer::Refused, Answer::Members)
                         }
+                        Ok(Request::Applied { index }) => inner.answer_when_applied(index).await,
                         Ok(Request::Fingerprint { index }) => match inner.fingerprint_at(index) {
                             Some(fingerprint) => Answer::Fingerprint(fingerprint),
                             None => Answer::Refused(format!("the fingerprint at {index} is not known here")),

@@ -103,6 +103,10 @@ pub enum Request {
     Fingerprint {
         index: LogIndex,
     },
+    /// Asks for an answer when the receiver has applied an entry.
+    Applied {
+        index: LogIndex,
+    },
     /// A follower that wants to stand for election asks whether the leader is silent towards this voter too.
     Silence {
         leader: MemberId,
@@ -224,6 +228,10 @@ impl Request {
                 out.put_u8(15);
                 out.put_u64(*index);
             }
+            Request::Applied { index } => {
+                out.put_u8(16);
+                out.put_u64(*index);
+            }
             Request::Silence { leader } => {
                 out.put_u8(12);
                 out.put_u64(*leader);
@@ -309,6 +317,7 @@ impl Request {
             13 => Request::Report,
             14 => Request::Members { leave: input.take_u8()? != 0 },
             15 => Request::Fingerprint { index: input.take_u64()? },
+            16 => Request::Applied { index: input.take_u64()? },
             kind => return malformed(format!("a request of the unknown kind {kind}")),
         })
     }

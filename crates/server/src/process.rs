@@ -155,6 +155,20 @@ impl Process {
         self.replicas.get()
     }
 
+    /// Returns a number that changes with the list of databases and aliases.
+    pub fn list_version(&self) -> u128 {
+        self.home().shared.with_published(|published| published.view.databases().fingerprint())
+    }
+
+    /// Waits until the other nodes know the list, if it has changed since it had the version `before`.
+    pub async fn announce_list(&self, before: Option<u128>) {
+        if let (Some(replicas), Some(before)) = (self.replicas(), before)
+            && before != self.list_version()
+        {
+            replicas.announce(self.home().shared.with_published(|published| published.index)).await;
+        }
+    }
+
     /// Returns what the nodes have last reported about their replicas.
     pub fn reports(&self) -> Arc<Reports> {
         self.replicas().map(Replicas::reports).unwrap_or_default()

@@ -195,10 +195,10 @@ class _LogReader:
 
     def _read_segment(self, file: Path, number: int, data: bytes) -> None:
         log = self.log
+        segment = read_header(file, number, data, self.owner)
         if log.segments and not (last := log.segments[-1]).sealed:
             what = f"record {self.sequence} cannot be read, and later segments exist"
             raise Damage(last.file, last.end, what)
-        segment = read_header(file, number, data, self.owner)
         self.owner = segment.owner
         if not log.segments or number != self.sequence:
             self.gaps[number] = self._describe_gap(segment)

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 from click.testing import CliRunner, Result
 from neo4j.exceptions import DatabaseError
+from tests.cluster.steady import STEADY
 
 from samyama.cli.cluster import command
 from samyama.cluster import fetch_text
@@ -222,3 +223,24 @@ def test_a_transaction_that_outlives_its_database_reads_no_empty_graph() -> None
             with pytest.raises(BoltFailure) as failure:
                 reader.run("MATCH (n) RETURN count(n)")
             assert failure.value.code.startswith("Neo.TransientError"), level
+
+
+def test_a_changed_alias_holds_on_every_node_when_the_command_returns() -> None:
+    with Cluster(3, links=True, settings=STEADY) as cluster:
+        for name in ("one", "two"):
+            run(cluster, f"CREATE DATABASE {name} WAIT")
+        run(cluster, "CREATE ALIAS current FOR DATABASE two")
+        leader, late = cluster.leader(), cluster.followers()[0]
+        cluster.links.delay(leader.id, late.id, 30)
+        with (
+            BoltConnection(leader.bolt, timeout_s=TIMEOUT_S) as admin,
+            BoltConnection(late.bolt, timeout_s=TIMEOUT_S) as writer,
+        ):
+            admin.run("ALTER ALIAS current SET DATABASE TARGET one")
+            writer.run("CREATE (:Meant {for: 'one'})", db="current")
+            admin.begin()
+            admin.run("ALTER ALIAS current SET DATABASE TARGET two")
+            admin.commit()
+            writer.run("CREATE (:Meant {for: 'two'})", db="current")
+        for name in ("one", "two"):
+            assert run(cluster, "MATCH (n:Meant) RETURN n.for", name) == [[name]]

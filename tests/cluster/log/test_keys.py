@@ -11,9 +11,12 @@ from samyama.inspect.keys import read_keyed
 
 
 def keyed(
-    relay: RelayKey | None = None, client: str | None = None, answers: bytes = b"\x09"
+    relay: RelayKey | None = None,
+    client: str | None = None,
+    answers: bytes = b"\x09",
+    stamp_ms: int = 7,
 ) -> Keyed:
-    return Keyed(relay, client, 7 if client else 0, is_abandoned=False, answers=answers)
+    return Keyed(relay, client, stamp_ms if client else 0, is_abandoned=False, answers=answers)
 
 
 def relay(sequence: int, settled_below: int = 0, incarnation: int = 1, node: int = 2) -> RelayKey:
@@ -48,7 +51,11 @@ def test_the_oldest_go_first(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(bounds, "RELAYING_NODES_MAX", 2)
     table = KeyTable()
     for number in range(5):
-        table.note(keyed(relay(number), f"k{number}"), number, number)
+        table.note(
+            keyed(relay(number), f"k{number}", stamp_ms=number * bounds.CLIENT_KEY_AGE_MS_MIN),
+            number,
+            number,
+        )
     assert list(table.clients) == ["k2", "k3", "k4"]
     assert list(table.relaying[2].kept) == [2, 3, 4]
     assert table.relaying[2].settled_below == 2
@@ -62,8 +69,10 @@ def test_answers_count(monkeypatch: pytest.MonkeyPatch) -> None:
     table = KeyTable()
     table.note(keyed(client="a", answers=bytes(600)), 1, 1)
     table.note(keyed(client="b", answers=bytes(200)), 2, 2)
-    assert list(table.clients) == ["b"]
-    assert table.client_bytes == 128 + 1 + 200
+    assert list(table.clients) == ["a", "b"], "no key is dropped before its time"
+    table.note(keyed(client="c", answers=b"", stamp_ms=7 + bounds.CLIENT_KEY_AGE_MS_MIN), 3, 3)
+    assert list(table.clients) == ["b", "c"]
+    assert table.client_bytes == 2 * (128 + 1) + 200
 
 
 def test_keys_that_are_cut_or_too_long_are_damage() -> None:

@@ -128,6 +128,7 @@ impl<T: Runtime> Server<T> {
             | Request::Report
             | Request::Silence { .. }
             | Request::Members { .. }
+            | Request::Applied { .. }
             | Request::Fingerprint { .. } => Err("only one group is asked here".into()),
             Request::ReadIndex => {
                 let linearizer = self

@@ -4,9 +4,9 @@
 use futures_util::future::{BoxFuture, join_all};
 
 use super::{Node, Replicas, Wanted};
-use crate::MemberId;
 use crate::change::{Change, ChangeError};
 use crate::runtime::Runtime;
+use crate::{MemberId, Role};
 
 impl<T: Runtime> Replicas<T> {
     /// Carries out one step of a change of the cluster's members, on the leader of the first group. A step that removes a node
@@ -48,11 +48,11 @@ impl<T: Runtime> Node<T> {
 
     /// Returns the present list if this node leads the first group. A new leader may not have applied all of it yet.
     async fn wanted_by_leader(&self) -> Result<Wanted, ChangeError> {
-        let leader = self.first.leader_now();
-        if leader != Some(self.id()) {
-            return Err(ChangeError::NotLeader { leader });
+        let status = self.first.status();
+        if status.role != Role::Leader {
+            return Err(ChangeError::NotLeader { leader: status.leader });
         }
-        let why = "no majority answers this leader: bring nodes back, or wait for the next leader";
+        let why = "a majority does not answer this leader: bring nodes back, or wait for the next leader";
         self.wanted_now().await.ok_or_else(|| ChangeError::NotNow(why.into()))
     }
 

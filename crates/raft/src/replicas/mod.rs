@@ -17,10 +17,12 @@
 //! - [`rebalance`]: the task with which leaders move their groups to the wanted nodes.
 //! - [`reports`]: what each node tells the others about its replicas.
 //! - [`compare`]: the task that compares fingerprints with other members.
+//! - [`announce`]: how a change of the list reaches all nodes before it is acknowledged.
 //! - [`leaving`]: how a node leaves the cluster without taking a group's majority with it.
 //!
 //! All of this is generic over the runtime, so the simulation runs it.
 
+mod announce;
 mod compare;
 mod leaving;
 mod rebalance;

@@ -284,7 +284,11 @@ impl Session for BoltSession {
         let database = Arc::clone(&open.terms.database);
         // If another member has relayed the transaction, that member waits.
         let awaited = if note.is_none() { std::mem::take(&mut open.awaited) } else { Vec::new() };
+        let list_before = open.list_before;
         let index = Box::pin(self.commit_open(open, note)).await;
+        if list_before.is_some() {
+            Box::pin(self.process.announce_list(list_before)).await;
+        }
         self.written_at = Instant::now();
         self.presence.end(true);
         self.follow_relayed_command().await;
@@ -544,6 +548,7 @@ impl BoltSession {
         let changes_accounts = changes_accounts(&pending.admitted.prepared.plan);
         let administration = changes_accounts.then(|| pending.admitted.clone());
         let is_run = changes_accounts && !matches!(pending.admitted.execution(), Execution::Explain);
+        let list_before = is_run.then(|| self.process.list_version());
         let awaited = if is_run { self.awaited_database(&pending.admitted)? } else { None };
         let state = match pending.admitted.execution() {
             Execution::Explain => {
@@ -569,6 +574,13 @@ impl BoltSession {
             }
         };
         self.has_relayed_command |= changes_accounts && !matches!(state, ResultState::Running(_));
+        // The node that runs a command announces it.
+        if list_before.is_some() && matches!(state, ResultState::Running(_)) {
+            match &mut self.open {
+                Some(open) => open.list_before = open.list_before.or(list_before),
+                None => Box::pin(self.process.announce_list(list_before)).await,
+            }
+        }
         match (awaited, &mut self.open) {
             // The cluster learns of the command when it is committed.
             (Some(awaited), Some(open)) => open.awaited.push(awaited),

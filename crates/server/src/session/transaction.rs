@@ -34,6 +34,8 @@ pub struct Open {
     pub mode: Mode,
     /// The databases for which statements have said WAIT, each with its time limit.
     pub awaited: Vec<(Arc<str>, Duration)>,
+    /// The version of the list of databases before the first command about users or databases, if one has run on this node.
+    pub list_before: Option<u128>,
     _admission: Admission,
 }
 
@@ -63,7 +65,15 @@ pub enum Writing {
 
 impl Open {
     pub fn new(terms: Arc<Terms>, options: TransactionOptions, mode: Mode, admission: Admission) -> Self {
-        Self { terms, options, began_ns: now_ns(), mode, awaited: Vec::new(), _admission: admission }
+        Self {
+            terms,
+            options,
+            began_ns: now_ns(),
+            mode,
+            awaited: Vec::new(),
+            list_before: None,
+            _admission: admission,
+        }
     }
 
     /// Returns whether nothing has run yet.

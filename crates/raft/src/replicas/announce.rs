@@ -1,0 +1,40 @@
+//! Makes a change of the list of databases known to all nodes before it is acknowledged.
+//!
+//! Each node resolves names and aliases with the list as far as it has applied it. Without this wait, a client that changes an
+//! alias through one node and then writes through another would write to the old database.
+
+use std::sync::Arc;
+
+use futures_util::future::{BoxFuture, join_all};
+use openraft::AsyncRuntime;
+
+use super::{ANSWER_TIMEOUT, Replicas};
+use crate::LogIndex;
+use crate::inner::Inner;
+use crate::messages::{Answer, Request};
+use crate::network::Channel;
+use crate::runtime::Runtime;
+
+impl<T: Runtime> Inner<T> {
+    /// Answers [`Request::Applied`].
+    pub(crate) async fn answer_when_applied(&self, index: LogIndex) -> Answer {
+        let mut applied = self.watched.applied.subscribe();
+        let waiting = async move { applied.wait_for(move |at| *at >= index).await.is_ok() };
+        match T::Rt::timeout(ANSWER_TIMEOUT, waiting).await {
+            Ok(true) => Answer::ReadIndex { index },
+            _ => Answer::Refused(format!("entry {index} is not applied here yet")),
+        }
+    }
+}
+
+impl<T: Runtime> Replicas<T> {
+    /// Waits until every other member of the cluster has applied the first group up to `index`. A node that is down, cut off or
+    /// far behind is waited for at most a second.
+    pub fn announce(&self, index: LogIndex) -> BoxFuture<'static, ()> {
+        let first = Arc::clone(&self.0.first.inner);
+        Box::pin(async move {
+            let ask = |node| first.call(node, Channel::Read, &Request::Applied { index }, ANSWER_TIMEOUT);
+            join_all(first.roster.others().into_iter().map(ask)).await;
+        })
+    }
+}
