@@ -72,6 +72,9 @@ impl SharedMachine {
     }
 }
 
+/// Keeps the memory of the state before a batch ([`StateMachine::keep_state`]).
+type Replaced = Option<Box<dyn Send>>;
+
 /// Applies a batch. Also returns the state before it, which is freed after the proposers have their answers.
 ///
 /// After a panic the state may contain half of an entry, so it is never used again. With `panicked`, the panic is noted there
@@ -80,7 +83,7 @@ fn apply_batch(
     machine: &mut dyn StateMachine,
     batch: Vec<CommittedEntry>,
     panicked: Option<&OnceLock<PanicId>>,
-) -> io::Result<(Vec<Applied>, Option<Box<dyn Send>>)> {
+) -> io::Result<(Vec<Applied>, Replaced)> {
     let apply = || {
         failpoints::pass(Place::Apply);
         let replaced = machine.keep_state();

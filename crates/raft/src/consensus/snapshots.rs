@@ -269,10 +269,10 @@ impl SnapshotFile {
         io::Error::new(
             io::ErrorKind::InvalidData,
             format!(
-                "{}, before offset {offset}: the snapshot is damaged: {error}. The log that led to it may be gone, so this \
-                 node does not start. If the other nodes are well, remove this one from the cluster and add a new node with \
-                 a new id and an empty directory; keep this directory for examination. Otherwise `samyama log salvage` \
-                 saves what is left",
+                "{}, before offset {offset}: the snapshot is damaged: {error}. The log that led to it may be gone. \
+                 Keep this directory for examination. If the other nodes are well, `samyama cluster rebuild` replaces a \
+                 quarantined copy; a node that does not start has to be replaced by one with a new id and an empty \
+                 directory. Otherwise `samyama log salvage` saves what is left",
                 self.store.disk.describe(&self.name)
             ),
         )
