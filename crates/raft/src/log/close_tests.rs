@@ -77,6 +77,18 @@ async fn a_group_can_be_closed_and_opened_again_beside_others() {
     assert_eq!(node.group(GroupId::FIRST).unwrap().ends().1, Some(id(1)));
 }
 
+#[tokio::test]
+async fn a_group_whose_entries_were_never_written_is_not_opened_again() {
+    let world = World::default();
+    let options = LogOptions { segment_bytes: 1 << 16, sync: true, memory_bytes_max: 1_000 };
+    let (node, writer, _) = NodeLog::open(world.disk("log"), [7; 24], options).unwrap();
+    let log = node.group(GroupId(5)).unwrap();
+    append(&log, 0);
+    drop(writer);
+    log.close().await;
+    assert!(node.group(GroupId(5)).is_err());
+}
+
 /// Checks a backend. `open` opens the same log each time, as a restart does.
 pub(super) fn check_that_a_forgotten_group_begins_empty(open: impl Fn() -> (NodeLog, WriterLoop)) {
     let group = GroupId(5);

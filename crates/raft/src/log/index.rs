@@ -185,8 +185,9 @@ impl Log {
         };
         let shared = Arc::clone(&self.shared);
         async move {
-            done.await;
-            if is_first {
+            // If the writer has failed, the state has entries that the disk lacks. A member that was opened on it would
+            // acknowledge them, so the group stays closed until the node starts again.
+            if done.await && is_first {
                 let state = GroupState { is_closed: false, ..shared.state.lock().clone() };
                 shared.node.give_back(shared.group, state);
             }

@@ -6,6 +6,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
+use futures_util::FutureExt;
 use tokio::sync::{Notify, oneshot};
 
 use super::backend::{EntryReader, Gauges, RaftLogBackend, Recovered, Repair};
@@ -81,14 +82,14 @@ impl NodeShared {
     }
 }
 
-/// Returns a callback that resolves the future, whether the records were written or not.
-pub(super) fn awaited() -> (FlushCallback, impl Future<Output = ()> + Send + 'static) {
+/// Returns a callback, and a future that resolves with whether the records were written.
+pub(super) fn awaited() -> (FlushCallback, impl Future<Output = bool> + Send + 'static) {
     let (sender, done) = oneshot::channel();
-    let callback = FlushCallback::new(move |_| {
+    let callback = FlushCallback::new(move |outcome| {
         // The caller may have stopped waiting.
-        let _ = sender.send(());
+        let _ = sender.send(outcome.is_ok());
     });
-    (callback, async move { drop(done.await) })
+    (callback, async move { done.await.unwrap_or(false) })
 }
 
 impl NodeLog {
@@ -180,7 +181,7 @@ impl NodeLog {
             }
             None => callback.tell(Ok(())),
         }
-        Ok(done)
+        Ok(done.map(drop))
     }
 
     /// Returns the reason why no new writes should be accepted, which is a full disk, or None if they may be
@@ -201,6 +202,6 @@ impl NodeLog {
         // If the writer has already ended, the callback is dropped with the message, and the future resolves
         // too.
         drop(self.shared.send(last));
-        done
+        done.map(drop)
     }
 }
