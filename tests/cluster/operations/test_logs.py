@@ -34,7 +34,11 @@ def test_members_and_leaders_are_told_in_words() -> None:
             assert re.search(r"members: (node \d \(peer 127\.0\.0\.1:\d+\)(, )?){3}$", members)
             (runs,) = lines(node, "the node runs")
             assert f"bolt={node.bolt}" in runs
-            assert not lines(node, " WARN "), "it is well"
+            # With these timeouts, the first election can take so long that a node rightly warns of it.
+            starting, _, running = node.log_text().partition(" leads in term ")
+            early = [line for line in starting.splitlines() if " WARN " in line]
+            assert all("nobody leads" in line for line in early)
+            assert " WARN " not in running, "it is well"
 
         for follower in followers:
             follower.kill()
