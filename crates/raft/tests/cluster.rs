@@ -84,7 +84,6 @@ fn a_leader_whose_process_is_gone_is_replaced_before_its_lease_ends() {
     cluster.start(leader);
     // `write` proposes again after an unknown outcome, which the elections at the start can cause.
     let mut payloads = cluster.wait_equal();
-    println!("{payloads:?}");
     payloads.dedup_by(|later, earlier| later == "before" && earlier == "before");
     assert_eq!(payloads, ["before", "without a follower", "after"]);
 }
