@@ -256,7 +256,7 @@ ERROR_CODES = (
         "ClientError.Transaction.TransactionTimedOut",
         "50N42",
         "It took longer than `limits.query_timeout_ms`, or ten seconds to compile, or it kept other writes waiting for longer than `limits.exclusive_write_timeout_ms`. Nothing was done.",
-        "Make it quicker (`PROFILE`), give it a timeout of its own, or raise the limit.",
+        "Make it quicker (`PROFILE`), or raise the limit. A client's own timeout cannot lift it.",
     ),
     ErrorCode(
         "ClientError.Transaction.TransactionTimedOutClientConfiguration",

@@ -75,7 +75,7 @@ pub struct Settings {
     pub level: ReadLevel,
     /// The longest time that a read waits until this node has applied the log far enough.
     pub read_timeout: Duration,
-    /// The time limit of transactions whose client sets none. None if there is no limit.
+    /// The longest time that a transaction may take; a client can only lower it. None if there is no limit.
     pub query_timeout: Option<Duration>,
     /// How long a statement may keep the other writes of its database waiting.
     pub exclusive_write_timeout: Duration,
