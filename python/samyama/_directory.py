@@ -1,15 +1,25 @@
-"""Reads the node id from a data directory (its file ``IDENTITY``, see ``docs/format/identity.md``)."""
+"""Syncs a directory, and reads the node id from the file ``IDENTITY`` (see ``docs/format/identity.md``)."""
 
 from __future__ import annotations
 
+import os
 import struct
 from pathlib import Path
 
-__all__ = ["node_id_of"]
+__all__ = ["node_id_of", "sync_directory"]
 
 _MAGIC = b"SAMYNODE"
 #: Magic, version, cluster, node, incarnation, founder, checksum.
 _LAYOUT = struct.Struct("<8sH16sQQ?I")
+
+
+def sync_directory(directory: Path) -> None:
+    """Make the names in a directory durable."""
+    descriptor = os.open(directory, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
 
 
 def node_id_of(directory: Path) -> int | None:

@@ -18,6 +18,7 @@ from typing import IO, Any
 
 import msgspec
 
+from samyama._directory import sync_directory
 from samyama.backup.records import check_record
 
 __all__ = ["BackupDamaged", "BackupFile", "Contents", "Head"]
@@ -81,7 +82,7 @@ class BackupFile:
                 raw.flush()
                 os.fsync(raw.fileno())
             temporary.rename(self.path)
-            _sync_directory(self.path.parent)
+            sync_directory(self.path.parent)
         except BaseException:
             with suppress(FileNotFoundError):
                 temporary.unlink()
@@ -232,11 +233,3 @@ class _BackupReader:
         if self._next():
             raise self._fail("something follows the end")
         self.end = end.end
-
-
-def _sync_directory(path: Path) -> None:
-    descriptor = os.open(path, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)

@@ -9,6 +9,7 @@ from typing import Any, TypeVar
 import click
 
 from samyama._authority import CA_VARIABLE
+from samyama.cli.credentials import credentials_options
 
 __all__ = [
     "HTTP_DEFAULT",
@@ -16,6 +17,7 @@ __all__ = [
     "URI_DEFAULT",
     "URI_VARIABLE",
     "ca_option",
+    "cluster_options",
     "is_by_default",
 ]
 
@@ -44,6 +46,12 @@ def ca_option(function: F) -> F:
         expose_value=False,
         help=f"PEM: the authority of the servers' certificates (default: {CA_VARIABLE}, else those of the system).",
     )(function)
+
+
+def cluster_options(function: F) -> F:
+    """Add the HTTP addresses of a cluster to a command, as ``addresses``, with ``--ca`` and the credentials."""
+    argument = click.argument("addresses", nargs=-1, metavar="[HOST:PORT]...", envvar=HTTP_VARIABLE)
+    return argument(ca_option(credentials_options(function)))
 
 
 def is_by_default(uri: str) -> bool:

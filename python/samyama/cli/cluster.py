@@ -15,8 +15,7 @@ from rich.text import Text
 
 from samyama.cli import copies, creation
 from samyama.cli import members as members_commands
-from samyama.cli.addresses import HTTP_DEFAULT, HTTP_VARIABLE, ca_option
-from samyama.cli.credentials import credentials_options
+from samyama.cli.addresses import HTTP_DEFAULT, cluster_options
 from samyama.cluster.client import (
     NodeUnreachable,
     Refused,
@@ -35,11 +34,6 @@ _STYLES = {"critical": "bold red", "warning": "yellow", "note": "dim"}
 F = TypeVar("F", bound=Callable[..., Any])
 
 
-def _addresses(function: F) -> F:
-    argument = click.argument("addresses", nargs=-1, metavar="[HOST:PORT]...", envvar=HTTP_VARIABLE)
-    return argument(ca_option(credentials_options(function)))
-
-
 def _json_flag(function: F) -> F:
     return click.option("--json", "as_json", is_flag=True, help="One JSON object.")(function)
 
@@ -56,7 +50,7 @@ def command() -> None:
 
 
 @command.command()
-@_addresses
+@cluster_options
 @_json_flag
 def status(addresses: tuple[str, ...], as_json: bool) -> None:
     """Show the status of every member and every database, and what is wrong.
@@ -78,7 +72,7 @@ def status(addresses: tuple[str, ...], as_json: bool) -> None:
 
 
 @command.command()
-@_addresses
+@cluster_options
 @_json_flag
 def members(addresses: tuple[str, ...], as_json: bool) -> None:
     """List the members of the cluster with their addresses.
@@ -114,7 +108,7 @@ def members(addresses: tuple[str, ...], as_json: bool) -> None:
 
 @command.command("transfer-leader")
 @click.argument("target", required=False, metavar="[ID]")
-@_addresses
+@cluster_options
 @_json_flag
 def transfer_leader(target: str | None, addresses: tuple[str, ...], as_json: bool) -> None:
     """Transfer leadership to member ID, or to the most advanced follower.
@@ -152,7 +146,7 @@ def transfer_leader(target: str | None, addresses: tuple[str, ...], as_json: boo
 
 
 @command.command()
-@_addresses
+@cluster_options
 @click.option("--timeout", "timeout_s", default=60.0, show_default=True, help="Seconds.")
 @click.option("--leader", "leader_only", is_flag=True, help="Wait for a leader of each, no more.")
 def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> None:
@@ -182,7 +176,7 @@ def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> Non
 
 
 @command.command("verify")
-@_addresses
+@cluster_options
 @click.option("--timeout", "timeout_s", default=10.0, show_default=True, help="Seconds.")
 @_json_flag
 def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) -> None:

@@ -7,8 +7,7 @@ import time
 
 import click
 
-from samyama.cli.addresses import HTTP_DEFAULT, HTTP_VARIABLE, ca_option
-from samyama.cli.credentials import credentials_options
+from samyama.cli.addresses import HTTP_DEFAULT, cluster_options
 from samyama.cluster.client import NodeUnreachable, Refused, fetch_status, rebuild_copy
 from samyama.cluster.databases import obstacles_to_stop
 from samyama.cluster.survey import Survey, take_survey
@@ -17,8 +16,6 @@ from samyama.exits import Exit
 __all__ = ["can_stop", "rebuild"]
 
 _PAUSE_S = 0.2
-
-_addresses = click.argument("addresses", nargs=-1, metavar="[HOST:PORT]...", envvar=HTTP_VARIABLE)
 
 
 def _find(node: str, addresses: tuple[str, ...]) -> tuple[Survey, int]:
@@ -42,9 +39,7 @@ def _exit_for(error: NodeUnreachable | Refused) -> SystemExit:
 
 @click.command("can-stop")
 @click.argument("node")
-@_addresses
-@ca_option
-@credentials_options
+@cluster_options
 @click.option(
     "--wait", "wait_s", default=0.0, show_default=True, help="Seconds to wait for the answer yes."
 )
@@ -84,9 +79,7 @@ def can_stop(node: str, addresses: tuple[str, ...], wait_s: float, allow_downtim
 @click.command()
 @click.argument("database")
 @click.argument("node")
-@_addresses
-@ca_option
-@credentials_options
+@cluster_options
 @click.option("--timeout", "timeout_s", default=600.0, show_default=True, help="Seconds.")
 def rebuild(database: str, node: str, addresses: tuple[str, ...], timeout_s: float) -> None:
     """Replace the quarantined copy of DATABASE on NODE by a new one from its leader.

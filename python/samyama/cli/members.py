@@ -12,8 +12,7 @@ from rich.console import Console
 from rich.progress import BarColumn, TextColumn, TimeElapsedColumn
 from rich.progress import Progress as Bar
 
-from samyama.cli.addresses import HTTP_DEFAULT, HTTP_VARIABLE, ca_option
-from samyama.cli.credentials import credentials_options
+from samyama.cli.addresses import HTTP_DEFAULT, cluster_options
 from samyama.cluster.change import (
     ChangeFailed,
     Members,
@@ -39,8 +38,7 @@ def _options(function: F) -> F:
         show_default=True,
         help="Seconds for a step, and for a node that catches up without coming further.",
     )(function)
-    argument = click.argument("addresses", nargs=-1, metavar="[HOST:PORT]...", envvar=HTTP_VARIABLE)
-    return argument(ca_option(credentials_options(function)))
+    return cluster_options(function)
 
 
 @click.command()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 import tempfile
 import time
@@ -12,6 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from samyama._database import Database
+from samyama._directory import sync_directory
 from samyama._remote import Address, Remote
 from samyama.cluster.client import DatabaseStatus, NodeUnreachable, Refused, fetch_status, send_seed
 from samyama.errors import ClientError, SamyamaError
@@ -51,18 +51,10 @@ class NewDirectory:
                 # This waits until the node leads, and so has begun its log.
                 database.execute("MATCH (n) RETURN count(n)").consume()
             (data / "SEED").unlink()
-            _sync(data)
+            sync_directory(data)
             data.rename(self._path)
-        _sync(parent)
+        sync_directory(parent)
         return str(self._path)
-
-
-def _sync(directory: Path) -> None:
-    descriptor = os.open(directory, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
 
 
 class NewDatabase:

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import msgspec
 
+from samyama._directory import sync_directory
 from samyama.inspect import (
     Damage,
     Entry,
@@ -250,6 +251,6 @@ def _build(target: Path, identity: Identity, saved: dict[int, _Kept], is_new_clu
         write.write_identity(directory, identity)
         for one in (*directory.rglob("*"), directory):
             if one.is_dir():
-                write.sync_directory(one)
+                sync_directory(one)
         directory.rename(target)
-    write.sync_directory(target.parent)
+    sync_directory(target.parent)

@@ -18,7 +18,6 @@ __all__ = [
     "copy_snapshot",
     "group_records",
     "sole_voter",
-    "sync_directory",
     "write_identity",
     "write_log",
 ]
@@ -38,15 +37,6 @@ def _log_id(id: LogId) -> bytes:
 def _sync(file: BinaryIO) -> None:
     file.flush()
     os.fsync(file.fileno())
-
-
-def sync_directory(directory: Path) -> None:
-    """Make the names in a directory durable."""
-    descriptor = os.open(directory, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
 
 
 def write_identity(directory: Path, identity: Identity) -> None:

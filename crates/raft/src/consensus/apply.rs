@@ -5,7 +5,6 @@
 //! grows with the data runs on another thread, also the freeing of memory (`docs/decisions/0309-applying-leaves-the-thread-of-the-heartbeats.md`).
 
 use std::io;
-use std::io::ErrorKind::{QuotaExceeded, StorageFull};
 use std::marker::PhantomData;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -20,6 +19,7 @@ use super::convert::*;
 use super::snapshot_head::SnapshotHead;
 use super::snapshots::{SnapshotData, SnapshotFile, SnapshotStore};
 use super::types::*;
+use crate::disk::is_no_room;
 use crate::failpoints::{self, Place};
 use crate::journey::Journeys;
 use crate::log::LogId;
@@ -385,7 +385,7 @@ impl<T: Runtime> Builder<T> {
                 }
                 // The node does not have to stop when the disk is full: the log has its own reserved space,
                 // and space may be freed.
-                Err(error) if matches!(error.kind(), StorageFull | QuotaExceeded) => {
+                Err(error) if is_no_room(&error) => {
                     tracing::error!(
                         "no room for a snapshot, so the log grows on; it is tried again: {error}"
                     );

@@ -3,11 +3,7 @@
 use std::io;
 
 use super::backend::WriteError;
-use crate::disk::{Disk, OutOfFiles};
-
-fn is_no_room(error: &io::Error) -> bool {
-    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
-}
+use crate::disk::{Disk, OutOfFiles, is_no_room};
 
 /// Returns the error for a call that can be repeated if it has found no room.
 pub(super) fn classify(disk: &dyn Disk, name: &str, error: &io::Error) -> WriteError {

@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::io::ErrorKind::{QuotaExceeded, StorageFull};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -19,6 +18,7 @@ use super::records::{Phase, Record, Records};
 use super::tombstone::Tombstone;
 use super::{BUSY_INTERVAL, IDLE_INTERVAL, Node, ReplicaState, Wanted, WantedGroup};
 use crate::consensus::apply::not_applied;
+use crate::disk::is_no_room;
 use crate::log::{FlushCallback, Vote};
 use crate::member::Member;
 use crate::runtime::Runtime;
@@ -387,7 +387,7 @@ impl<T: Runtime> Reconciler<T> {
         // After a restart the list may name the group again for a moment, and the record keeps a half-deleted replica closed.
         // A full disk has no room for the record, and dropping a database is how it gets room.
         match self.enter(group, Phase::Removed).await {
-            Err(error) if !matches!(error.kind(), StorageFull | QuotaExceeded) => return Err(error),
+            Err(error) if !is_no_room(&error) => return Err(error),
             _ => self.erase(group).await?,
         }
         self.record(|records| drop(records.groups.remove(&group))).await?;
