@@ -387,9 +387,14 @@ pub fn stopping() -> Failure {
     )
 }
 
-/// Returns the failure for clients of a node that has failed. A server's process ends then; a program that
-/// embeds the database has to be told.
-pub fn node_failed(why: &Fatal) -> Failure {
+/// Returns the failure for clients of a server that has failed. Its process is about to end, so drivers and
+/// relaying members have to try another node.
+pub fn server_failed(why: &Fatal) -> Failure {
+    failure(UNAVAILABLE, "08N09", format!("Nothing was done: this node has failed and is ending: {why}"))
+}
+
+/// Returns the failure for a program whose embedded database has failed. Trying again would not help.
+pub fn embedded_failed(why: &Fatal) -> Failure {
     failure(
         "Neo.DatabaseError.General.UnknownError",
         "50N00",

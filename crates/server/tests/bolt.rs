@@ -176,3 +176,15 @@ fn a_transaction_is_seen_when_it_is_committed_and_not_when_its_connection_goes()
         assert_eq!(count(&records), 1, "the first is there, the second is gone");
     });
 }
+
+/// A server answers for a moment after it has failed. Drivers and relaying members must then go to another node.
+#[test]
+fn a_node_that_has_failed_tells_clients_to_try_again() {
+    let node = start();
+    on_runtime(async {
+        let mut client = connect(&node).await;
+        node.process().progress.end(Err(samyama_raft::Fatal::Disk("the disk is gone".into())));
+        let refused = ask(&mut client, "CREATE", Some(&TransactionOptions::default())).await;
+        assert_eq!(refused.err().as_deref(), Some("Neo.TransientError.General.DatabaseUnavailable"));
+    });
+}

@@ -418,7 +418,10 @@ impl BoltSession {
     /// node has failed, is stopping, or is not a member of its cluster.
     fn check_in(&self) -> Result<(), Failure> {
         if let Some(why) = self.process.progress.failure() {
-            return Err(failures::node_failed(&why));
+            return Err(match self.identity.principal() {
+                Principal::Program => failures::embedded_failed(&why),
+                _ => failures::server_failed(&why),
+            });
         }
         if self.process.is_stopping() && self.info.forwarded_by.is_none() {
             return Err(failures::stopping());
