@@ -7,7 +7,6 @@ from contextlib import suppress
 from pathlib import Path
 
 import click
-from rich.console import Console
 
 from samyama.cli.addresses import URI_DEFAULT, URI_VARIABLE, ca_option, is_by_default
 from samyama.cli.credentials import credentials_options
@@ -107,11 +106,10 @@ def command(
         sys.exit(Exit.REFUSED)
     is_interactive = not commands and not files and sys.stdin.isatty()
     on_terminal = sys.stdout.isatty()
-    console = Console(highlight=False)
     shell = Shell(
         connection,
-        console,
-        console if is_interactive and on_terminal else Console(stderr=True, highlight=False),
+        sys.stdout,
+        sys.stdout if is_interactive and on_terminal else sys.stderr,
         format=format_ or ("table" if on_terminal else "plain"),
         database=database,
         summaries=on_terminal if summary is None else summary,

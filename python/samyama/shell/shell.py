@@ -44,12 +44,17 @@ class History(Protocol):
     def clear(self) -> None: ...
 
 
+def _console(file: IO[str]) -> Console:
+    """Return a new console. None is used twice, because a console that Ctrl-C interrupts may stay silent for good."""
+    return Console(file=file, highlight=False)
+
+
 class Shell:
     """The state of one user's session: connection, open transaction, parameters and output.
 
     Args:
         connection: Runs the statements. The shell does not close it.
-        console: Receives the rows.
+        out: Receives the rows.
         messages: Receives everything else.
         format: ``table``, ``plain``, ``csv`` or ``json``.
         database: The name of the database.
@@ -60,8 +65,8 @@ class Shell:
     def __init__(
         self,
         connection: Connection,
-        console: Console,
-        messages: Console,
+        out: IO[str],
+        messages: IO[str],
         *,
         format: str,
         database: str = "neo4j",
@@ -69,8 +74,8 @@ class Shell:
         pages: bool = False,
     ) -> None:
         self.connection = connection
-        self.console = console
-        self.messages = messages
+        self._out = out
+        self._messages = messages
         self.format = format
         self.database = database
         self.summaries = summaries
@@ -83,6 +88,11 @@ class Shell:
         self.transaction: Transaction | None = None
         self._session: Session | None = None
         self._names: Names | None = None
+
+    @property
+    def console(self) -> Console:
+        """A new console for rows."""
+        return _console(self._out)
 
     # ------------------------------------------------------------------------------------------------ running
 
@@ -131,7 +141,7 @@ class Shell:
         """Print the rows and return their number, or None if the user closed the pager before the last one."""
         if not self.pages:
             return print_result(self.console, result, self.format)
-        screen = Screen(self.console.file, self.console.height)
+        screen = Screen(self._out, self.console.height)
         # TextIOBase is no IO[str] for the type checker, but it has all methods that the console
         # uses.
         paged = Console(file=cast("IO[str]", screen), width=self.console.width, highlight=False)
@@ -216,7 +226,7 @@ class Shell:
 
     def say(self, text: str, style: str = "dim") -> None:
         """Print a message about the result."""
-        self.messages.print(Text(text, style=style), soft_wrap=True)
+        _console(self._messages).print(Text(text, style=style), soft_wrap=True)
 
     def warn(self, text: str) -> None:
         """Print a message about an error."""
