@@ -328,7 +328,7 @@ ERROR_CODES = (
     ErrorCode(
         "DatabaseError.Database.UnableToStartDatabase",
         "08N09",
-        "A command with `WAIT` has taken effect, but its database has no leader or is not yet on the nodes that should have it.",
+        "A command with `WAIT` has taken effect, but its database has no leader, is not yet on the nodes that should have it, or is not yet closed on nodes that do not answer.",
         "Do not repeat the command. `samyama cluster status` says what is missing.",
     ),
     ErrorCode(

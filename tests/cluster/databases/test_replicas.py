@@ -244,3 +244,18 @@ def test_a_changed_alias_holds_on_every_node_when_the_command_returns() -> None:
             writer.run("CREATE (:Meant {for: 'two'})", db="current")
         for name in ("one", "two"):
             assert run(cluster, "MATCH (n:Meant) RETURN n.for", name) == [[name]]
+
+
+def test_wait_fails_while_a_node_that_is_cut_off_can_still_accept_writes() -> None:
+    with Cluster(3, links=True, settings=STEADY) as cluster:
+        run(cluster, "CREATE DATABASE everywhere WAIT")
+        run(cluster, "CREATE DATABASE solo TOPOLOGY 1 PRIMARY WAIT")
+        [far] = [cluster.node(int(id)) for id in shown(cluster, "solo")]
+        cluster.isolate(far.id)
+        leader = cluster.wait_for_leader(other_than=far.id)
+        with BoltConnection(leader.bolt, timeout_s=TIMEOUT_S) as admin:
+            admin.run("DROP DATABASE everywhere WAIT")
+            for command in ("STOP", "CREATE OR REPLACE"):
+                with pytest.raises(BoltFailure, match=f"node {far.id} did not confirm"):
+                    admin.run(f"{command} DATABASE solo WAIT 0 SECONDS")
+                admin.reset()

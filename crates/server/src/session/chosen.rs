@@ -15,7 +15,8 @@ use super::admit::{Admitted, changes_accounts};
 use super::options::{self, Terms};
 use super::routing::served_elsewhere;
 use super::{BoltSession, databases};
-use crate::databases::{Named, waiting};
+use crate::databases::Named;
+use crate::databases::waiting::{self, Awaited};
 use crate::failures::{self, of_execution};
 use crate::plan_cache::Prepared;
 use crate::principal::Principal;
@@ -157,32 +158,31 @@ impl BoltSession {
     }
 
     /// Returns the database for whose change the client wants to wait, and for how long at most.
-    pub(super) fn awaited_database(
-        &self,
-        admitted: &Admitted,
-    ) -> Result<Option<(Arc<str>, Duration)>, Failure> {
+    pub(super) fn awaited_database(&self, admitted: &Admitted) -> Result<Option<Awaited>, Failure> {
         let parameters = Parameters {
             named: Arc::clone(&admitted.parameters),
             literals: admitted.prepared.literals.to_vec(),
         };
         let awaited = admitted.prepared.plan.awaited_database(&parameters);
         let awaited = awaited.map_err(|error| of_execution(&error, false))?;
-        Ok(awaited.map(|(name, seconds)| (name, Duration::from_secs(seconds))))
+        Ok(awaited.map(|(name, seconds)| Awaited::new(&self.process, name, Duration::from_secs(seconds))))
     }
 
     /// Waits until the cluster has done what the list of databases says.
     ///
     /// # Errors
-    /// When a running database has no leader, or is not where it should be, after `limit`.
-    pub(super) async fn wait_for_change(&self, name: &str, limit: Duration) -> Result<(), Failure> {
+    /// When the time is over, and a running database has no leader or is not where it should be, or a stopped or dropped one
+    /// may still accept writes.
+    pub(super) async fn wait_for_change(&self, awaited: &Awaited) -> Result<(), Failure> {
         // The command is committed, so no failure of the wait may be one that drivers answer by running it again.
-        let waited = self.interrupt.guard(Box::pin(waiting::until_done(&self.process, name, limit))).await;
+        let waited = self.interrupt.guard(Box::pin(waiting::until_done(&self.process, awaited))).await;
         let Err(missing) = waited.unwrap_or_else(|_| Err("the wait was interrupted".into())) else {
             return Ok(());
         };
         let message = format!(
-            "The command has taken effect, but the database `{name}` is not ready: {missing}. The cluster goes on with it; \
-             `samyama cluster status` shows how far it has come."
+            "The command has taken effect, but it is not complete for the database `{}`: {missing}. The cluster goes on with \
+             it; `samyama cluster status` shows how far it has come.",
+            awaited.name
         );
         Err(failures::failure("Neo.DatabaseError.Database.UnableToStartDatabase", "08N09", message))
     }

@@ -293,8 +293,8 @@ impl Session for BoltSession {
         self.presence.end(true);
         self.follow_relayed_command().await;
         let bookmark = write_bookmark(&database.mark, index?).into();
-        for (name, limit) in awaited {
-            Box::pin(self.wait_for_change(&name, limit)).await?;
+        for awaited in &awaited {
+            Box::pin(self.wait_for_change(awaited)).await?;
         }
         Ok(CommitReply { bookmark })
     }
@@ -588,8 +588,8 @@ impl BoltSession {
             // The cluster learns of the command when it is committed.
             (Some(awaited), Some(open)) => open.awaited.push(awaited),
             // A relayed statement has not run yet. The member that runs it waits.
-            (Some((name, limit)), None) if !matches!(state, ResultState::Relayed(_)) => {
-                Box::pin(self.wait_for_change(&name, limit)).await?;
+            (Some(awaited), None) if !matches!(state, ResultState::Relayed(_)) => {
+                Box::pin(self.wait_for_change(&awaited)).await?;
             }
             _ => {}
         }

@@ -16,6 +16,7 @@ use super::statement::{Pending, ResultState};
 use super::{BoltSession, result};
 use crate::clock::now_ns;
 use crate::database::Database;
+use crate::databases::waiting::Awaited;
 use crate::failures::{self, of_execution, of_read, of_refusal};
 use crate::forward::{KeyRing, RelayNote, Relays};
 use crate::keys::RelayKey;
@@ -32,8 +33,8 @@ pub struct Open {
     /// The time of BEGIN, in nanoseconds since the epoch.
     pub began_ns: i128,
     pub mode: Mode,
-    /// The databases for which statements have said WAIT, each with its time limit.
-    pub awaited: Vec<(Arc<str>, Duration)>,
+    /// The databases for which statements have said WAIT.
+    pub awaited: Vec<Awaited>,
     /// The version of the list of databases before the first command about users or databases, if one has run on this node.
     pub list_before: Option<u128>,
     _admission: Admission,
