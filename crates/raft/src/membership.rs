@@ -372,6 +372,10 @@ async fn promote<T: Runtime>(
     check_caught_up(roll, id)?;
     check_majority(inner, &voters).await?;
     if instead_of == Some(inner.id) {
+        // Only a voter can take over, so the successor of a sole voter gets its vote first.
+        if roll.voters.len() == 1 {
+            submit(inner, &roll.metrics, ChangeMembers::AddVoterIds([id].into()), Keep::AsLearner).await?;
+        }
         return hand_over(inner).await;
     }
     submit(inner, &roll.metrics, ChangeMembers::ReplaceAllVoters(voters), Keep::Nothing).await?;

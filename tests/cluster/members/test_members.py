@@ -100,6 +100,18 @@ def test_one_node_grows_to_three_and_five_and_shrinks_back() -> None:
         assert not cluster.panics()
 
 
+def test_the_only_node_is_replaced() -> None:
+    with Cluster(1, spares=1) as cluster:
+        (old,), new = cluster.nodes, cluster.start_spare()
+        write(old, 0, 10)
+        replaced = cluster_command("replace", str(old.id), new.http, old.http)
+        assert replaced.returncode == 0, replaced.stderr
+        wait_until_removed(old)
+        old.kill()
+        write(new, 10, 10)
+        assert ask(new, COUNT) == 20
+
+
 def test_a_wiped_disk_is_refused_under_its_old_id_and_welcome_under_a_new_one() -> None:
     with Cluster(
         3, spares=2, settings={"raft": {"snapshot_log_entries": 50, "snapshot_log_percent": 0}}
