@@ -18,6 +18,7 @@ ALLOWED = (
     "needs root, to mount",
     "make a cgroup",
     "no spare core",
+    "cannot fill the table",
     "no /dev/full",
     # This needs an engine of its own: `make test-rocksdb`. CI only compiles it.
     "built without RocksDB",
