@@ -183,6 +183,12 @@ class _Answer(msgspec.Struct, kw_only=True):
     http: str | None = None
 
 
+# These are made while the module is imported. If two threads decode a type for the first time at once, msgspec crashes.
+_STATUS = msgspec.json.Decoder(NodeStatus)
+_FINGERPRINTS = msgspec.json.Decoder(Fingerprints)
+_ANSWER = msgspec.json.Decoder(_Answer)
+
+
 def _connection(address: str, timeout_s: float) -> http.client.HTTPConnection:
     is_encrypted = address.startswith("https://")
     name = address.removeprefix("https://" if is_encrypted else "http://")
@@ -259,7 +265,7 @@ def fetch_status(address: str, timeout_s: float = 2.0) -> NodeStatus:
     if code == 503:
         raise NodeUnreachable(f"{address}: {body.strip()}")
     try:
-        return msgspec.json.decode(body, type=NodeStatus)
+        return _STATUS.decode(body)
     except msgspec.DecodeError as error:
         raise NodeUnreachable(
             f"{address}: answered {code} with something that is no status: {error}"
@@ -277,7 +283,7 @@ def fetch_fingerprints(
     if code == 404:
         raise NodeUnreachable(f"{address}: {body.strip()}")
     try:
-        return msgspec.json.decode(body, type=Fingerprints)
+        return _FINGERPRINTS.decode(body)
     except msgspec.DecodeError as error:
         raise NodeUnreachable(f"{address}: answered {code} without fingerprints: {error}") from None
 
@@ -294,7 +300,7 @@ def transfer_leadership(address: str, to: int | None, timeout_s: float = 10.0) -
     path = "/leadership/transfer" if to is None else f"/leadership/transfer/{to}"
     code, body = _request("POST", address, path, timeout_s)
     try:
-        answer = msgspec.json.decode(body, type=_Answer)
+        answer = _ANSWER.decode(body)
     except msgspec.DecodeError:
         raise Refused(f"{address}: {code} {body.strip()}") from None
     if code != 200 or answer.leader is None:
@@ -328,7 +334,7 @@ def _check_done(address: str, code: int, text: str) -> None:
     if code == 200:
         return
     try:
-        why = msgspec.json.decode(text, type=_Answer).error
+        why = _ANSWER.decode(text).error
     except msgspec.DecodeError:
         raise Refused(f"{address}: {code} {text.strip()}") from None
     if code in (409, 503, 504):
@@ -345,7 +351,7 @@ def send_seed(address: str, pieces: Iterable[bytes], size_bytes: int, timeout_s:
     """
     code, text = _request("POST", address, "/seed", timeout_s, pieces, size_bytes)
     try:
-        answer = msgspec.json.decode(text, type=_Answer)
+        answer = _ANSWER.decode(text)
     except msgspec.DecodeError:
         raise Refused(f"{address}: {code} {text.strip()}") from None
     if code != 200:

@@ -7,7 +7,15 @@ import msgspec
 from samyama.cluster.client import DatabaseStatus, Follower, ListedDatabase
 from samyama.cluster.survey import Survey
 
-__all__ = ["HOME", "DatabaseSurvey", "Obstacle", "by_database", "is_lagging", "obstacles_to_stop"]
+__all__ = [
+    "HOME",
+    "DatabaseSurvey",
+    "Obstacle",
+    "by_database",
+    "is_lagging",
+    "is_silent",
+    "obstacles_to_stop",
+]
 
 #: The database that every node has. Its members are the members of the cluster.
 HOME = "neo4j"
@@ -97,6 +105,11 @@ def is_lagging(member: Follower) -> bool:
     """Return whether a leader sees this member far behind."""
     is_far = (member.lag_entries or 0) > LAG_ENTRIES_MAX or (member.lag_ms or 0) > LAG_MS_MAX
     return is_far or member.snapshot_bytes is not None
+
+
+def is_silent(member: Follower) -> bool:
+    """Return whether a follower has not answered its leader for long. While nothing is written, it does not lag."""
+    return member.lag_entries is not None and (member.answered_ms_ago or 0) > LAG_MS_MAX
 
 
 class Obstacle(msgspec.Struct, frozen=True, kw_only=True):

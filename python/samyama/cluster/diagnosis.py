@@ -9,7 +9,14 @@ from typing import Literal
 import msgspec
 
 from samyama.cluster.client import Follower, NodeStatus
-from samyama.cluster.databases import HOME, SILENCE_MS_MAX, DatabaseSurvey, by_database, is_lagging
+from samyama.cluster.databases import (
+    HOME,
+    SILENCE_MS_MAX,
+    DatabaseSurvey,
+    by_database,
+    is_lagging,
+    is_silent,
+)
 from samyama.cluster.survey import Survey
 
 __all__ = ["Finding", "diagnose"]
@@ -208,13 +215,20 @@ def _lags(survey: Survey) -> Iterator[Finding]:
     answering = {status.id for status in survey.statuses}
     for member in leader.members:
         entries, ms = member.lag_entries or 0, member.lag_ms or 0
-        if member.id not in answering or not is_lagging(member):
+        if member.id not in answering:
             continue
-        yield Finding(
-            severity="warning",
-            text=f"node {member.id} is {entries} entries and {ms / 1000:.1f} s behind",
-            advice="if the number shrinks it catches up; if not, its disk, its CPU or its network is too slow",
-        )
+        if is_lagging(member):
+            yield Finding(
+                severity="warning",
+                text=f"node {member.id} is {entries} entries and {ms / 1000:.1f} s behind",
+                advice="if the number shrinks it catches up; if not, its disk, its CPU or its network is too slow",
+            )
+        elif is_silent(member):
+            yield Finding(
+                severity="warning",
+                text=f"node {member.id} runs, but does not answer its leader, node {leader.id}",
+                advice=f"check the network between the peer ports of {member.id} and {leader.id}",
+            )
 
 
 def _databases(survey: Survey) -> Iterator[Finding]:
@@ -289,6 +303,8 @@ def _copies(database: DatabaseSurvey, answering: set[int]) -> Iterator[Finding]:
             what = f"does not follow its leader, node {leader}"
         elif is_lagging(member):
             what = f"is {member.lag_entries or 0} entries and {(member.lag_ms or 0) / 1000:.1f} s behind"
+        elif is_silent(member):
+            what = f"does not answer its leader, node {leader}"
         else:
             continue
         yield Finding(

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
 from typing import Any
 
+import msgspec
 import pytest
 
 from samyama.cluster.client import Fingerprints, Follower, NodeStatus
@@ -55,6 +58,17 @@ def test_a_full_disk_is_said() -> None:
     ]
     assert said(survey(node(1), node(2, shortage=why), node(3))) == [
         f"warning: node 2 has no room: {why}"
+    ]
+
+
+def test_a_follower_that_is_cut_off_is_reported_although_nothing_is_written() -> None:
+    def with_silence(ms: int) -> Survey:
+        members = [member(1), *(member(i, lag_entries=0, answered_ms_ago=ms * i) for i in (2, 3))]
+        return survey(node(1, members=members), node(2), node(3))
+
+    assert said(with_silence(50)) == []
+    assert said(with_silence(2_000)) == [
+        "warning: node 3 runs, but does not answer its leader, node 1"
     ]
 
 
@@ -169,3 +183,16 @@ def test_equal_means_all_were_compared() -> None:
     assert not Verdict(index=5, fingerprints=same, silent={"h3": "refused"}).equal
     assert not Verdict(index=5, fingerprints={1: "x", 2: "y"}, silent={}).equal
     assert not Verdict(index=None, fingerprints={}, silent={}).equal
+
+
+def test_the_first_answers_of_a_process_are_decoded_by_many_threads_at_once() -> None:
+    program = """if True:
+        import sys
+        from samyama.cluster import client, survey
+        client._fetch_page = lambda *_: (200, sys.argv[1])
+        sys.setswitchinterval(1e-6)
+        survey.take_survey([f"h{i}:7474" for i in range(8)])
+    """
+    for _ in range(3):
+        status = msgspec.json.encode(node(1)).decode()
+        subprocess.run([sys.executable, "-c", program, status], check=True)
