@@ -175,6 +175,8 @@ pub(crate) struct Watched {
     /// For each follower, the latest moment of which it is known to have every entry.
     pub(crate) caught_up: Mutex<BTreeMap<MemberId, Instant>>,
     pub(crate) sending: Sending,
+    /// Is set when a peer has found this node's snapshot damaged.
+    pub(crate) is_snapshot_damaged: Arc<AtomicBool>,
     /// The membership change in progress, described for people.
     pub(crate) change: Mutex<Option<String>>,
     pub(crate) elections: Elections,
@@ -195,6 +197,7 @@ impl Default for Watched {
             heartbeat_timeouts: AtomicU64::new(0),
             caught_up: Mutex::default(),
             sending: Sending::default(),
+            is_snapshot_damaged: Arc::default(),
             change: Mutex::default(),
             elections: Elections::default(),
         }

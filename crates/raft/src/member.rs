@@ -141,6 +141,7 @@ impl<T: Runtime> Member<T> {
             leases: Arc::clone(&leases),
             timer: Arc::clone(&timer),
             sending: Arc::clone(&watched.sending),
+            is_snapshot_damaged: Arc::clone(&watched.is_snapshot_damaged),
             runtime: std::marker::PhantomData,
         };
         let store = LogStore::new(

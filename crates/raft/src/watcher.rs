@@ -330,7 +330,7 @@ impl Memory {
 
     /// Triggers a snapshot when the log since the last one is long enough, in entries or bytes, and is no
     /// longer small compared with that snapshot. So a large graph is not written again after every few
-    /// changes. Also triggers one if the group is idle and its old entries keep the log of the node long.
+    /// changes. Also triggers one if the group is idle and its old entries keep the log of the node long, or if the newest one is damaged.
     async fn trigger_snapshot<T: Runtime>(&mut self, inner: &Inner<T>, current: &Metrics<T>) {
         let applied = *inner.watched.applied.borrow();
         let newest = current.snapshot.as_ref().map_or(0, |id| id.index());
@@ -347,7 +347,13 @@ impl Memory {
         let is_large = new_bytes >= inner.config.snapshot_log_bytes;
         let share = inner.snapshot_bytes().saturating_mul(inner.config.snapshot_log_percent) / 100;
         let is_due = (is_long || is_large) && new_bytes >= share;
-        if was_ignored || (applied > since && (is_due || inner.log.is_holding())) {
+        let is_damaged = inner.watched.is_snapshot_damaged.swap(false, Ordering::Relaxed);
+        if is_damaged {
+            tracing::error!(
+                "a peer has found this node's snapshot damaged, so a new one is written: check the disk"
+            );
+        }
+        if is_damaged || was_ignored || (applied > since && (is_due || inner.log.is_holding())) {
             self.snapshot_asked_at = applied;
             self.bytes_at_snapshot = Some(bytes);
             if let Err(error) = inner.raft.trigger().snapshot().await {

@@ -259,3 +259,19 @@ def test_wait_fails_while_a_node_that_is_cut_off_can_still_accept_writes() -> No
                 with pytest.raises(BoltFailure, match=f"node {far.id} did not confirm"):
                     admin.run(f"{command} DATABASE solo WAIT 0 SECONDS")
                 admin.reset()
+
+
+def test_a_leader_replaces_its_snapshot_when_a_peer_finds_it_damaged() -> None:
+    snapshots = {"snapshot_log_entries": 10, "snapshot_log_percent": 0}
+    with Cluster(1, spares=1, settings={"raft": snapshots}) as cluster:
+        [node] = cluster.nodes
+        for _ in range(35):
+            run(cluster, "CREATE ()", "neo4j")
+        wait_until("a snapshot", lambda: node.status().snapshot_index >= 25, TIMEOUT_S)
+        for file in (node.directory / "data/snapshots").glob("snap-*[0-9a-f]"):
+            with file.open("r+b") as damaged:
+                damaged.seek(-12, 2)
+                damaged.write(b"damage")
+        added = tool(cluster, "add", cluster.start_spare().http, "--timeout", str(TIMEOUT_S))
+        assert added.exit_code == 0, added.output
+        assert "a peer has found this node's snapshot damaged" in node.log_text()

@@ -5,6 +5,7 @@ use std::future::Future;
 use std::io;
 use std::marker::PhantomData;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -22,7 +23,7 @@ use parking_lot::Mutex;
 
 use super::convert::*;
 use super::replicate::{AppendOutcome, replicate};
-use super::snapshots::SnapshotData;
+use super::snapshots::{RECEIVED_DAMAGED, SnapshotData};
 use super::types::*;
 use crate::election_timer::ElectionTimer;
 use crate::failpoints::{self, Place};
@@ -50,6 +51,8 @@ pub(crate) struct Network<T> {
     /// For each peer to which a snapshot is being sent: the bytes that have arrived there, and the size of
     /// the snapshot.
     pub(crate) sending: Sending,
+    /// Is set when a peer has found this node's snapshot damaged.
+    pub(crate) is_snapshot_damaged: Arc<AtomicBool>,
     pub(crate) runtime: PhantomData<T>,
 }
 
@@ -188,7 +191,12 @@ impl<T: Runtime> Peer<T> {
                 // At the end of the snapshot, the next piece is empty: it asks whether the snapshot is installed.
                 Answer::SnapshotChunk { received } if received == offset + len => offset = received,
                 Answer::SnapshotDone { vote } => return Ok(vote),
-                Answer::Refused(why) => return Err(CallError::Broken(why)),
+                Answer::Refused(why) => {
+                    if why.starts_with(RECEIVED_DAMAGED) {
+                        self.network.is_snapshot_damaged.store(true, Ordering::Relaxed);
+                    }
+                    return Err(CallError::Broken(why));
+                }
                 _ => {
                     return Err(CallError::Broken(
                         "the peer answered a snapshot's piece with something else".into(),

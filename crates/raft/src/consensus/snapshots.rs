@@ -19,6 +19,9 @@ use crate::disk::{Disk, DiskFile};
 use crate::threads::{Mutex, MutexGuard};
 use crate::{Decode, StagedState};
 
+/// How a peer's refusal begins if a snapshot has reached it completely, and cannot be read.
+pub(crate) const RECEIVED_DAMAGED: &str = "the snapshot that was received is damaged";
+
 /// The content of a snapshot as openraft passes it on.
 pub struct SnapshotData {
     /// None for a node without a disk.
@@ -354,7 +357,11 @@ impl Receiving {
         let decoded = head.and_then(|head| decode(&mut input).map(|_| head));
         decoded.map_err(|error| {
             let (file, offset) = (self.store.disk.describe(&self.name), input.offset);
-            io::Error::new(error.kind(), format!("{file}, received, before offset {offset}: {error}"))
+            let is_damaged =
+                matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof);
+            let what =
+                if is_damaged { RECEIVED_DAMAGED } else { "the snapshot that was received cannot be read" };
+            io::Error::new(error.kind(), format!("{what}: {file}, before offset {offset}: {error}"))
         })
     }
 }
