@@ -2,7 +2,6 @@
 //! read points. What the databases of a node share is in `process.rs`.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -46,7 +45,6 @@ pub struct Database {
     gate: ReadGate,
     /// The last read point, and when it was asked for.
     last_point: Mutex<Option<(LogIndex, Instant)>>,
-    is_read_only: AtomicBool,
     /// How long a read waits for a read point.
     read_timeout: Duration,
 }
@@ -81,7 +79,6 @@ impl Database {
             services,
             relay_keys: KeyRing::new(config.node.id, Arc::clone(&shared)),
             last_point: Mutex::default(),
-            is_read_only: AtomicBool::new(false),
             gate: ReadGate::start(Arc::clone(shared.host()), read_index(raft.clone())),
             read_timeout: Duration::from_millis(config.reads.timeout_ms),
             raft,
@@ -170,15 +167,6 @@ impl Database {
         }
         let (point, asked_at) = (*self.last_point.lock())?;
         (asked_at >= since).then(|| (point, asked_at.elapsed()))
-    }
-
-    /// Returns whether the database takes no writes, because an administrator has decided so.
-    pub fn is_read_only(&self) -> bool {
-        self.is_read_only.load(Ordering::Relaxed)
-    }
-
-    pub fn set_read_only(&self, is_read_only: bool) {
-        self.is_read_only.store(is_read_only, Ordering::Relaxed);
     }
 
     pub fn published(&self) -> Arc<Published> {

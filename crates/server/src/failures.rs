@@ -64,9 +64,10 @@ fn note(diagnostics: &mut Map, key: &str, text: &str) {
 }
 
 /// Returns the failure for a write to a database that an administrator has made read-only.
-pub fn read_only_database(name: &str) -> Failure {
+pub fn read_only_database(name: Option<&str>) -> Failure {
+    let name = name.map(|name| format!(" `{name}`")).unwrap_or_default();
     let message =
-        format!("The database `{name}` is read-only. ALTER DATABASE ... SET ACCESS READ WRITE changes that.");
+        format!("The database{name} is read-only. ALTER DATABASE ... SET ACCESS READ WRITE changes that.");
     failure("Neo.ClientError.General.WriteOnReadOnlyAccessDatabase", "08N08", message)
 }
 
@@ -90,6 +91,14 @@ pub fn several_graphs(name: &str, is_dynamic: bool) -> Failure {
         "{what} This feature is only available on composite databases.\nAttempted to access graph {name}"
     );
     failure("Neo.ClientError.Statement.SyntaxError", status, message)
+}
+
+/// Returns the failure for a transaction on a composite database if one of its graphs has become another database.
+pub fn graph_changed(name: &str) -> Failure {
+    let message = format!(
+        "Run the transaction again: `{name}` stands for another database than when it was first used; nothing of it was committed."
+    );
+    failure("Neo.TransientError.Transaction.Outdated", "25N11", message)
 }
 
 /// Returns the failure for a transaction on a composite database that has read other data in a graph than are there
@@ -263,6 +272,7 @@ pub fn of_refusal(refusal: &Refusal) -> Failure {
             format!("The transaction is too large: {what}. Split it."),
         ),
         Refusal::NoRoom(why) => failure(UNAVAILABLE, NO_ROOM, format!("Nothing was done: {why}.")),
+        Refusal::ReadOnly => read_only_database(None),
         Refusal::Panicked(id) => panicked(*id),
         Refusal::Unknown => unknown(),
     }
@@ -301,6 +311,20 @@ pub fn rows_lost(sent: u64) -> Failure {
              changed is committed: do not run it again."
         ),
     )
+}
+
+/// Returns the failure for a write that was committed before an operator terminated it.
+pub fn terminated_after_commit() -> Failure {
+    let message = "An operator has terminated the statement while its rows were sent. What it changed is committed: do not run \
+                   it again.";
+    failure(COMMIT_FAILED, "08007", message)
+}
+
+/// Returns the failure for a write that an operator has terminated on the node that relayed it.
+pub fn terminated_in_relay() -> Failure {
+    let message = "An operator has terminated the statement while the leader ran it. Whether it was committed is not known. \
+                   Look before you run it again.";
+    failure(COMMIT_FAILED, "08007", message)
 }
 
 /// Returns the failure for a statement that was done before under the same key, if its rows are not kept.

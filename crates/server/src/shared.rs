@@ -6,6 +6,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -162,6 +163,7 @@ pub struct Shared {
     changed: watch::Sender<LogIndex>,
     /// The fingerprint of the list of databases in the published view.
     databases: watch::Sender<u128>,
+    is_read_only: AtomicBool,
     host: Arc<dyn Host>,
 }
 
@@ -186,12 +188,22 @@ impl Shared {
             fingerprints: Mutex::default(),
             changed: watch::Sender::new(0),
             databases: watch::Sender::new(0),
+            is_read_only: AtomicBool::new(false),
         })
     }
 
     /// Returns the host whose clock and tasks serve everybody who waits here.
     pub fn host(&self) -> &Arc<dyn Host> {
         &self.host
+    }
+
+    /// Returns whether the database takes no writes, because an administrator has decided so. The lane asks before each commit.
+    pub fn is_read_only(&self) -> bool {
+        self.is_read_only.load(Ordering::Relaxed)
+    }
+
+    pub fn set_read_only(&self, is_read_only: bool) {
+        self.is_read_only.store(is_read_only, Ordering::Relaxed);
     }
 
     pub fn published(&self) -> Arc<Published> {

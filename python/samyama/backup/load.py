@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any
+from typing import Any, TypeVar
 
 from samyama._database import Session, Transaction
 from samyama.backup.export import require_graph
@@ -26,6 +26,8 @@ __all__ = ["NotEmpty", "load_graph"]
 #: enough for one entry of the log.
 ROWS_MAX = 2_000
 CHARACTERS_MAX = 4_000_000
+
+T = TypeVar("T")
 
 
 class NotEmpty(Exception):
@@ -41,11 +43,12 @@ def load_graph(
 
     Raises:
         NotEmpty: there are nodes, indexes or constraints already.
-        ValueError: the database is ``system``, or a record cannot be loaded although the file is undamaged.
+        ValueError: the database is ``system``, its name has come to stand for another one, or a record cannot be
+            loaded although the file is undamaged.
         SamyamaError: the database refuses a record, for example because it violates a constraint.
     """
-    _require_empty(session)
     loader = _Loader(session, progress)
+    _require_empty(session)
     for record in records:
         loader.take(record)
     loader.finish()
@@ -66,9 +69,14 @@ def _require_empty(session: Session) -> None:
         raise NotEmpty(f"it has indexes or constraints: {', '.join(map(str, rules))}")
 
 
+def _database_id(runner: Session | Transaction) -> str:
+    return str(runner.run("CALL db.info() YIELD id RETURN id").single(strict=True)[0])
+
+
 class _Loader:
     def __init__(self, session: Session, progress: Callable[[Contents], None]) -> None:
         self._session = session
+        self._database_id = _database_id(session)
         self._progress = progress
         self.loaded = Contents()
         self._indexes: list[str] = []
@@ -79,8 +87,7 @@ class _Loader:
 
     def take(self, record: dict[str, Any]) -> None:
         if "constraint" in record:
-            self._session.run(str(record["constraint"])).consume()
-            self.loaded.schema += 1
+            self._define(str(record["constraint"]))
         elif "index" in record:
             self._indexes.append(str(record["index"]))
         else:
@@ -94,20 +101,39 @@ class _Loader:
     def finish(self) -> None:
         self._flush()
         for statement in self._indexes:
-            self._session.run(statement).consume()
-            self.loaded.schema += 1
+            self._define(statement)
+        self._check_database(self._session)
         self._progress(self.loaded)
+
+    def _check_database(self, runner: Session | Transaction) -> None:
+        """Each transaction looks its database up by name, and ``ALTER ALIAS`` or ``CREATE OR REPLACE`` can change that."""
+        if _database_id(runner) != self._database_id:
+            raise ValueError(
+                "the name of the database stands for another one than at the beginning, so the rest is not loaded"
+            )
+
+    def _define(self, statement: str) -> None:
+        self._check_database(self._session)
+        self._session.run(statement).consume()
+        self.loaded.schema += 1
+
+    def _write(self, work: Callable[[Transaction], T]) -> T:
+        def checked(transaction: Transaction) -> T:
+            self._check_database(transaction)
+            return work(transaction)
+
+        return self._session.execute_write(checked)
 
     def _flush(self) -> None:
         batch, self._batch, self._characters = self._batch, [], 0
         if not batch:
             return
         if "n" in batch[0]:
-            ids = self._session.execute_write(_create_nodes, batch)
+            ids = self._write(lambda transaction: _create_nodes(transaction, batch))
             self._ids.update(zip((record["n"] for record in batch), ids, strict=True))
             self.loaded.nodes += len(batch)
         else:
-            self._session.execute_write(_create_relationships, batch, self._ids)
+            self._write(lambda transaction: _create_relationships(transaction, batch, self._ids))
             self.loaded.relationships += len(batch)
         self._progress(self.loaded)
 

@@ -38,6 +38,9 @@ pub(super) fn run(arguments: &[Value], context: &mut Context<'_>) -> Result<Proc
     if compiled.plan.kind() != PlanKind::Read || compiled.plan.batched().is_some() {
         return Err(refused("its query may only read: write with a clause of the query around it"));
     }
+    if compiled.plan.database().is_some() || !compiled.plan.graphs().is_empty() {
+        return Err(refused("its query cannot have USE: put that into the query around it"));
+    }
     let limits = Limits {
         memory_bytes_max: context.limits.memory_bytes_max.saturating_sub(context.memory.used_bytes()),
         ..context.limits.clone()

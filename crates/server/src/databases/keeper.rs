@@ -62,7 +62,7 @@ impl Parts {
     ) {
         let group = if record.is_composite { NO_GROUP } else { GroupId(record.group) };
         let database = self.database((name, group, Arc::clone(&record.uuid)), consensus, shared);
-        database.set_read_only(record.is_read_only);
+        database.shared.set_read_only(record.is_read_only);
         process.add(&database);
         // The list may have changed since the caller has read it, and before the keeper could see this database.
         note_access(process, process.home().published().view.databases());
@@ -115,6 +115,6 @@ fn open_new(process: &Arc<Process>, parts: &Parts, list: &Databases) {
 
 fn note_access(process: &Process, list: &Databases) {
     for database in process.databases() {
-        database.set_read_only(list.get(&database.name).is_some_and(|record| record.is_read_only));
+        database.shared.set_read_only(list.get(&database.name).is_some_and(|record| record.is_read_only));
     }
 }

@@ -209,6 +209,10 @@ impl Core {
             Ok(job) => job,
             Err(is_done) => return is_done,
         };
+        if self.shared.is_read_only() {
+            refuse(job, Refusal::ReadOnly);
+            return false;
+        }
         let last_resort = job.conflicts >= POOL_CONFLICTS_MAX;
         let mark = open.head.mark(!open.claims.is_empty());
         let ran = run_here(&*self.host, &statement, open.head.draft_mut(), last_resort);

@@ -231,6 +231,8 @@ pub enum Refusal {
     },
     /// The disk is full. The text says what to do.
     NoRoom(Arc<str>),
+    /// An administrator has made the database read-only.
+    ReadOnly,
     /// The job before it did not run to its end, or has to run again. Nothing of this one takes effect.
     Behind,
     /// A bug of Samyama made the lane or the statement panic. The node's log describes it under this id.

@@ -90,6 +90,10 @@ impl Core {
             open.answer(Waiter::new(job, Ok(ran)));
             return self.end(id);
         }
+        if self.shared.is_read_only() {
+            refuse(job, Refusal::ReadOnly);
+            return self.end(id);
+        }
         let effects: Arc<[Effect]> = transaction.effects.into();
         let keyed = statement.and_then(|statement| keyed(&statement, &ran, &*self.host));
         let applied = open.head.adopt(transaction.draft, Arc::clone(&effects), keyed.as_ref());

@@ -190,6 +190,9 @@ impl Core {
         };
         let keys = Keys { relay, client: transaction.client_key.clone() };
         let refusal = match open.keys.standing(&keys, &self.shared) {
+            Standing::New if self.shared.is_read_only() && !transaction.effects.is_empty() => {
+                Some(Refusal::ReadOnly)
+            }
             Standing::New => None,
             // If the client runs the transaction again, it gets the answer of the one that has the key.
             Standing::OnHead | Standing::Applied(_) => Some(taken_key()),

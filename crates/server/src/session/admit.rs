@@ -139,8 +139,10 @@ fn check(
     process: &Process,
 ) -> Result<Authority, Failure> {
     let plan = &prepared.plan;
-    if plan.kind() != PlanKind::Read && terms.database.is_read_only() {
-        return Err(failures::read_only_database(&terms.database.name));
+    // A write with a key may have been committed before. The lane answers it again, or refuses it.
+    let has_key = terms.client_key.is_some() || terms.relay.is_some();
+    if plan.kind() != PlanKind::Read && !has_key && terms.database.shared.is_read_only() {
+        return Err(failures::read_only_database(Some(&terms.database.name)));
     }
     let missing: Vec<Arc<str>> =
         plan.parameters().iter().filter(|name| !parameters.contains_key(name)).cloned().collect();

@@ -14,7 +14,7 @@ use std::time::Instant;
 use samyama_exec::expression::value_bytes;
 use samyama_exec::plan::ROWS;
 use samyama_exec::{Batch, Batched, CancelFlag, Counters, ExecError, OnError, Parameters};
-use samyama_graph::{Map, Value};
+use samyama_graph::{Map, Value, View};
 use samyama_raft::{Leadership, LogIndex, MemberId};
 
 use super::BoltSession;
@@ -48,6 +48,8 @@ struct BatchesResult {
     leader: Option<Leadership>,
     /// Ends the part of the query that runs now.
     cancel: CancelFlag,
+    /// Whether a batch has changed anything, so that the query must not run again.
+    has_begun: bool,
 }
 
 /// How a batch ended.
@@ -58,7 +60,7 @@ enum BatchOutcome {
 
 /// Changes a failure that follows committed batches. Its code must not be one after which drivers send the
 /// query again, because then these batches would run twice.
-fn after_some(mut failure: Failure) -> Failure {
+pub(super) fn after_some(mut failure: Failure) -> Failure {
     if failure.code.starts_with("Neo.TransientError.") || failure.code == failures::NOT_A_LEADER {
         failure.code = "Neo.DatabaseError.Statement.ExecutionFailed".into();
     }
@@ -82,12 +84,6 @@ fn as_value(rows: BatchRows) -> Value {
 impl BoltSession {
     /// Runs the batches in the lane of this node.
     async fn run_batches(&self, pending: &Pending) -> Result<Running, Undone<Failure>> {
-        let timeout = pending.admitted.terms.client_timeout;
-        let plan = Arc::clone(&pending.admitted.prepared.plan);
-        let Some(batched) = plan.batched() else {
-            return Err(failures::invalid("The plan has no batches; this is a bug.").into());
-        };
-        let size = batched.rows(&self.parameters(pending)).map_err(|error| of_execution(&error, timeout))?;
         let (published, _) = self.read_view(&pending.admitted.terms, Instant::now()).await?;
         let mut done = BatchesResult {
             rows: Vec::new(),
@@ -96,13 +92,34 @@ impl BoltSession {
             index: published.index,
             leader: published.leader,
             cancel: CancelFlag::default(),
+            has_begun: false,
         };
+        let running = self.run_parts(pending, published.view.clone(), &mut done).await;
+        running.map_err(|undone| match undone {
+            _ if !done.has_begun => undone,
+            Undone::Told(failure) | Undone::Failed(failure) => after_some(failure).into(),
+            Undone::Unknown => after_some(failures::unknown()).into(),
+            Undone::NotDone | Undone::KeyStale => after_some(failures::no_leader()).into(),
+        })
+    }
+
+    async fn run_parts(
+        &self,
+        pending: &Pending,
+        view: View,
+        done: &mut BatchesResult,
+    ) -> Result<Running, Undone<Failure>> {
+        let timeout = pending.admitted.terms.client_timeout;
+        let plan = Arc::clone(&pending.admitted.prepared.plan);
+        let Some(batched) = plan.batched() else {
+            return Err(failures::invalid("The plan has no batches; this is a bug.").into());
+        };
+        let size = batched.rows(&self.parameters(pending)).map_err(|error| of_execution(&error, timeout))?;
         // The first part has no deadline, because it runs until the last batch is made. Instead, each wait for
         // its next rows has the time of one transaction.
         let outer = self.part(pending, Arc::clone(&batched.outer), None, &done.cancel);
         let outer = Statement { deadline: None, ..outer };
-        let opening =
-            Stream::start(&self.process, &self.process.pool, Arc::new(outer), published.view.clone());
+        let opening = Stream::start(&self.process, &self.process.pool, Arc::new(outer), view);
         let mut outer =
             self.interrupt.guard(opening).await?.map_err(|error| of_execution(&error, timeout))?;
         let (mut waiting, mut is_broken, mut is_over) = (BatchRows::new(), false, false);
@@ -115,7 +132,10 @@ impl BoltSession {
             while waiting.len() >= size || (is_over && !waiting.is_empty()) {
                 let rest = waiting.split_off(size.min(waiting.len()));
                 let rows = std::mem::replace(&mut waiting, rest);
-                self.run_batch(pending, batched, rows, &mut is_broken, &mut done).await?;
+                self.run_batch(pending, batched, rows, &mut is_broken, done).await?;
+                if self.interrupt.is_raised() {
+                    return Err(failures::terminated().into());
+                }
             }
         }
         Ok(self.finish_batches(pending, done).await?)
@@ -166,25 +186,23 @@ impl BoltSession {
         }
         let statement =
             Arc::new(self.part(pending, Arc::clone(&batched.inner), Some(rows.clone()), &done.cancel));
-        let reply =
-            self.interrupt.guard(pending.admitted.terms.database.lane.run(Kind::Write { statement })).await?;
-        let is_first = done.counters == Counters::default() && done.rows.is_empty();
+        let reply = self
+            .interrupt
+            .guard_commit(pending.admitted.terms.database.lane.run(Kind::Write { statement }))
+            .await?;
         let outcome = match reply {
             Reply::Answer(answer) => match self.outcome(pending, *answer).await? {
                 Some(outcome) => outcome,
-                None if is_first => return Err(Undone::NotDone),
-                None => return Err(after_some(failures::no_leader()).into()),
+                None => return Err(Undone::NotDone),
             },
-            Reply::Refused(Refusal::NotLeader) if is_first => return Err(Undone::NotDone),
             // This node would refuse the later batches as well.
-            Reply::Refused(Refusal::NotLeader) => return Err(after_some(failures::no_leader()).into()),
+            Reply::Refused(Refusal::NotLeader) => return Err(Undone::NotDone),
             Reply::Repeated(_) => {
                 return Err(failures::invalid("A batch has no key; this is a bug.").into());
             }
             // It is not known whether the batch was committed. REPORT STATUS has no value for that, and no
             // later batch may rest on it.
-            Reply::Refused(Refusal::Unknown) if is_first => return Err(failures::unknown().into()),
-            Reply::Refused(Refusal::Unknown) => return Err(after_some(failures::unknown()).into()),
+            Reply::Refused(Refusal::Unknown) => return Err(failures::unknown().into()),
             Reply::Refused(refusal) => BatchOutcome::Failed(of_refusal(&refusal)),
         };
         match (outcome, batched.on_error) {
@@ -193,13 +211,13 @@ impl BoltSession {
                 let status = batched.status.then(|| status(true, true, Some(&id), None));
                 let mut found: BatchRows = ran.rows.iter().flat_map(Batch::to_rows).collect();
                 found.iter_mut().for_each(|row| row.extend(status.clone()));
+                done.has_begun |= ran.counters != Counters::default();
                 self.keep(pending, found, done)?;
                 add(&mut done.counters, &ran.counters);
                 done.index = done.index.max(index);
                 done.leader = Some(leader);
             }
-            (BatchOutcome::Failed(failure), OnError::Fail) if is_first => return Err(failure.into()),
-            (BatchOutcome::Failed(failure), OnError::Fail) => return Err(after_some(failure).into()),
+            (BatchOutcome::Failed(failure), OnError::Fail) => return Err(failure.into()),
             (BatchOutcome::Failed(failure), on_error) => {
                 *is_broken = on_error == OnError::Break;
                 self.keep_failed(pending, batched, rows, Some(&failure.message), done)?;
@@ -258,11 +276,15 @@ impl BoltSession {
     }
 
     /// Runs the clauses after the CALL on all rows that the batches have returned.
-    async fn finish_batches(&self, pending: &Pending, done: BatchesResult) -> Result<Running, Failure> {
+    async fn finish_batches(&self, pending: &Pending, done: &mut BatchesResult) -> Result<Running, Failure> {
         let database = &pending.admitted.terms.database;
         let published = database.published();
-        let statement =
-            self.part(pending, Arc::clone(&pending.admitted.prepared.plan), Some(done.rows), &done.cancel);
+        let statement = self.part(
+            pending,
+            Arc::clone(&pending.admitted.prepared.plan),
+            Some(std::mem::take(&mut done.rows)),
+            &done.cancel,
+        );
         let rows = super::result::read(&self.process, database, Arc::new(statement), published.view.clone());
         let rows = self.interrupt.guard(rows).await?;
         let rows = rows.map_err(|error| of_execution(&error, pending.admitted.terms.client_timeout))?;

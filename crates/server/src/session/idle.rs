@@ -12,9 +12,11 @@ use std::time::Instant;
 use samyama_bolt::Failure;
 
 use super::BoltSession;
+use super::ahead::with_those_behind;
 use super::options::Terms;
 use super::statement::ResultState;
-use crate::failures::{terminated, timed_out};
+use crate::failures::{self, terminated, timed_out};
+use crate::lane::Refusal;
 
 impl BoltSession {
     /// Waits until the time limit of what is open is reached or an operator ends it. Then drops it, and keeps
@@ -29,7 +31,7 @@ impl BoltSession {
                 }
             };
             let why = tokio::select! {
-                () = self.interrupt.raised() => terminated(),
+                () = self.interrupt.raised() => self.interrupted(),
                 () = time => timed_out(by_client),
             };
             // The next request cancels this future, perhaps while it waits for the leader. So the reason comes first.
@@ -37,6 +39,20 @@ impl BoltSession {
             self.reset_all().await;
         }
         pending().await
+    }
+
+    /// Returns the failure for a result that is interrupted. `Terminated` promises that nothing was committed, which is not true
+    /// of an auto-commit write whose rows are being sent.
+    pub(super) fn interrupted(&self) -> Failure {
+        let failure = self.results.iter().find_map(|(_, result)| match result {
+            _ if self.open.is_some() || self.interrupt.is_by_client() => None,
+            ResultState::Running(running) if !running.read => Some(failures::terminated_after_commit()),
+            ResultState::Relayed(_) => Some(failures::terminated_in_relay()),
+            _ => None,
+        });
+        failure.map_or_else(terminated, |failure| {
+            with_those_behind(failure, &Refusal::Unknown, self.ahead.submitted())
+        })
     }
 
     /// Returns when the open transaction or result has to end, and whether the client has set that limit.

@@ -90,7 +90,7 @@ use self::statement::{Pending, ResultState};
 use self::transaction::{Mode, Open, Writing};
 use self::words::WORDS;
 use crate::bookmark::write_bookmark;
-use crate::failures::{self, failure, of_compilation, of_execution};
+use crate::failures::{self, failure, of_compilation};
 use crate::forward::Relays;
 use crate::interrupt::Interrupt;
 use crate::limits::RESULTS_OPEN_MAX;
@@ -508,8 +508,8 @@ impl BoltSession {
                 // would think that it had failed.
                 let deadline = running.terms.deadline.filter(|_| running.read || !auto_commit);
                 let emitting = until(deadline, running.rows.emit(n, discard, records));
-                let more = interrupt.guard(emitting).await?;
-                if more.map_err(|error| of_execution(&error, running.terms.client_timeout))? {
+                let Ok(more) = interrupt.guard(emitting).await else { return Err(self.interrupted()) };
+                if more.map_err(|error| running.failure(&error))? {
                     return Ok(Some(PullReply::HasMore));
                 }
                 if let Some(transaction) = running.composite.take() {
@@ -567,13 +567,13 @@ impl BoltSession {
             Execution::InBatches if self.open.is_some() => return Err(batches::not_in_transaction()),
             Execution::InBatches => {
                 let interrupt = Arc::clone(&self.interrupt);
-                interrupt.guard(Box::pin(self.write_in_batches(*pending))).await??
+                interrupt.guard_commit(Box::pin(self.write_in_batches(*pending))).await??
             }
             _ if self.open.is_some() => Box::pin(self.start_in_transaction(pending)).await?,
             Execution::Read => ResultState::Running(self.read(pending).await?),
             Execution::Write | Execution::Command => {
                 let interrupt = Arc::clone(&self.interrupt);
-                interrupt.guard(Box::pin(self.write(*pending))).await??
+                interrupt.guard_commit(Box::pin(self.write(*pending))).await??
             }
         };
         self.has_relayed_command |= changes_accounts && !matches!(state, ResultState::Running(_));

@@ -46,7 +46,10 @@ impl BoltSession {
     ) -> Result<Option<PullReply>, Failure> {
         let Relayed { relay, pending, came } = &mut *relayed;
         let pulling = Box::pin(relay.pull(0, n, discard, records, came, pending.seen));
-        let outcome = self.interrupt.guard(pulling).await?;
+        let Ok(outcome) = self.interrupt.guard(pulling).await else {
+            self.results.insert(qid, ResultState::Relayed(relayed));
+            return Err(self.interrupted());
+        };
         if !pending.is_many() && came.count > pending.seen.count {
             pending.seen = *came;
         }
@@ -66,7 +69,7 @@ impl BoltSession {
             error => self.undone(node, error),
         };
         let interrupt = Arc::clone(&self.interrupt);
-        interrupt.guard(self.again(&mut pending, Some(node), undone)).await??;
+        interrupt.guard_commit(self.again(&mut pending, Some(node), undone)).await??;
         self.results.insert(qid, ResultState::Pending(Box::new(pending)));
         Ok(None)
     }

@@ -4,14 +4,15 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use samyama_bolt::TransactionOptions;
-use samyama_exec::{CancelFlag, Counters, Parameters};
+use samyama_bolt::{Failure, TransactionOptions};
+use samyama_exec::{CancelFlag, Counters, ExecError, Parameters};
 use samyama_graph::{Digest, Map, Value};
 use samyama_raft::{Leadership, LogIndex};
 use tokio::sync::oneshot;
 
 use super::BoltSession;
 use super::admit::{Admitted, is_from_session};
+use super::batches::after_some;
 use super::composite::CompositeTransaction;
 use super::options::Terms;
 use super::relayed::Relayed;
@@ -19,6 +20,7 @@ use super::result::Rows;
 use super::summary::Summary;
 use crate::answer::Answered;
 use crate::engine::{Program, Ran, Statement};
+use crate::failures::of_execution;
 use crate::forward::Seen;
 use crate::keys::Keys;
 use crate::lane::Reply;
@@ -155,6 +157,13 @@ impl Pending {
 }
 
 impl Running {
+    /// Returns the failure for an error that comes while the rows are made.
+    pub fn failure(&self, error: &ExecError) -> Failure {
+        let failure = of_execution(error, self.terms.client_timeout);
+        let follows_batches = self.prepared.plan.batched().is_some() && self.counters != Counters::default();
+        if follows_batches { after_some(failure) } else { failure }
+    }
+
     pub fn summary(&self, auto_commit: bool) -> Map {
         let profile = self.rows.profile.clone().or_else(|| self.profile.clone());
         let summary = Summary {

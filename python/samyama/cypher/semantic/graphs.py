@@ -54,7 +54,10 @@ def find_graphs(analyser: Analyser, statement: ast.Statement, composite: str) ->
 def _on_one_graph(text: str, statement: ast.Statement) -> list[UsedGraph]:
     found = []
     if isinstance(statement.body, ast.Query):
-        first = statement.body.parts[0]
+        first: ast.SingleQuery | None = statement.body.parts[0]
+        if any(part.use is None for part in statement.body.parts):
+            # A part of a UNION without USE means the database of the session, so no other part can choose another one.
+            first = statement.database = None
         for part in _queries(statement.body):
             if part.use is not None and (part is not first or part.use.name is None):
                 found.append(_shown(text, part.use))

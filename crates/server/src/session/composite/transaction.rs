@@ -18,6 +18,7 @@ use super::graphs;
 use super::part::{Asked, Part};
 use super::place::{Place, Remote};
 use crate::databases::Named;
+use crate::failures;
 use crate::forward::Relays;
 use crate::procedures::chosen;
 use crate::process::Process;
@@ -37,6 +38,8 @@ pub(super) struct Client {
 struct Parts {
     reading: BTreeMap<Arc<str>, Part>,
     writing: Option<Writing>,
+    /// The database for which each graph stood when it was first used. ALTER ALIAS can change that at any time.
+    databases: BTreeMap<Arc<str>, Arc<str>>,
 }
 
 /// The part to which the transaction writes.
@@ -111,7 +114,12 @@ impl CompositeTransaction {
         let graph = graphs::find(&self.client.process, &self.name, &query)?;
         let asked = Asked { text: query.text, parameters: query.parameters, writes: query.writes };
         let mut parts = self.parts.lock();
-        let Parts { reading, writing } = &mut *parts;
+        let Parts { reading, writing, databases } = &mut *parts;
+        if *databases.entry(Arc::clone(&graph.name)).or_insert_with(|| Arc::clone(&graph.database))
+            != graph.database
+        {
+            return Err(failures::as_error(failures::graph_changed(&graph.name)));
+        }
         match writing {
             Some(one) if one.database == graph.database => return Ok(one.part.ask(asked)),
             Some(one) if query.writes => return Err(ExecError::second_write(&graph.name, &one.graph)),
@@ -134,7 +142,7 @@ impl CompositeTransaction {
     /// Commits. Returns a bookmark that covers all databases that the transaction has used, or None if it has used
     /// none.
     pub async fn commit(&self) -> Result<Option<Arc<str>>, Failure> {
-        let Parts { reading, writing } = std::mem::take(&mut *self.parts.lock());
+        let Parts { reading, writing, .. } = std::mem::take(&mut *self.parts.lock());
         let mut bookmarks = Vec::new();
         if let Some(one) = &writing {
             bookmarks.push(one.part.commit().await?);

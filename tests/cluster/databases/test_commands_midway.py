@@ -1,0 +1,184 @@
+"""An operator's command arrives while a client is in the middle of its work. The client is told the truth about what is committed."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from tests.cluster.steady import STEADY
+
+import samyama
+from samyama.backup.load import load_graph
+from samyama.testing import Cluster, wait_until
+from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt.connection import PULL, RUN
+
+pytestmark = pytest.mark.cluster
+
+TIMEOUT_S = 120
+COMMIT_FAILED = "Neo.DatabaseError.Transaction.TransactionCommitFailed"
+READ_ONLY = "Neo.ClientError.General.WriteOnReadOnlyAccessDatabase"
+#: With these options a statement needs no majority.
+STALE: dict[str, Any] = {"tx_metadata": {"samyama.read": "stale"}}
+#: It commits one node after the other, and does not end by itself.
+BATCHES = "UNWIND range(1, 100000000) AS i CALL () { CREATE () } IN TRANSACTIONS OF 1 ROW"
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    with Cluster(3, settings=STEADY) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def admin(cluster: Cluster) -> Iterator[BoltConnection]:
+    """A connection to the leader of `neo4j`. The database `one` is empty."""
+    with BoltConnection(cluster.leader().bolt, timeout_s=TIMEOUT_S) as admin:
+        admin.run("CREATE OR REPLACE DATABASE one WAIT")
+        yield admin
+
+
+@pytest.fixture
+def client(cluster: Cluster) -> Iterator[BoltConnection]:
+    with BoltConnection(cluster.leader().bolt, timeout_s=TIMEOUT_S) as client:
+        yield client
+
+
+def count(connection: BoltConnection, db: str) -> Any:
+    return connection.run("MATCH (n) RETURN count(n)", db=db).value
+
+
+def running(operator: BoltConnection, query: str) -> list[str]:
+    """Return the ids of the transactions that run a query."""
+    find = "SHOW TRANSACTIONS YIELD transactionId AS id, currentQuery WHERE currentQuery = $query RETURN id"
+    return [id for [id] in operator.run(find, {"query": query}, **STALE).rows]
+
+
+def terminate(address: str, query: str) -> None:
+    with BoltConnection(address, timeout_s=TIMEOUT_S) as operator:
+        ids = wait_until(query, lambda: running(operator, query), TIMEOUT_S)
+        operator.run("TERMINATE TRANSACTIONS $ids", {"ids": ids}, **STALE)
+
+
+def failure_of_pull(client: BoltConnection) -> BoltFailure:
+    with pytest.raises(BoltFailure) as caught:
+        client.summary([])
+    return caught.value
+
+
+@pytest.mark.parametrize("at", ["leader", "follower"])
+def test_a_write_that_is_terminated_while_its_rows_are_read_is_not_called_undone(
+    cluster: Cluster, at: str
+) -> None:
+    node = cluster.leader() if at == "leader" else cluster.followers()[0]
+    query = f"UNWIND range(1, 5000) AS i CREATE (:{at}) RETURN i"
+    with BoltConnection(node.bolt, timeout_s=TIMEOUT_S) as client:
+        client.send((RUN, query, {}, {}), (PULL, {"n": 1}))
+        client.summary()
+        client.summary([])
+        terminate(node.bolt, query)
+        with BoltConnection(node.bolt, timeout_s=TIMEOUT_S) as other:
+            wait_until("its end", lambda: not running(other, query), TIMEOUT_S)
+            client.send((PULL, {"n": -1}))
+            assert failure_of_pull(client).code == COMMIT_FAILED
+            assert other.run(f"MATCH (n:{at}) RETURN count(n)").value == 5000
+
+
+def test_a_write_that_is_terminated_while_it_is_replicated_is_not_called_undone(
+    cluster: Cluster, client: BoltConnection
+) -> None:
+    leader, followers, query = cluster.leader(), cluster.followers(), "CREATE (:Replicated)"
+    client.run(query)
+    before = leader.status().last_log_index
+    try:
+        for follower in followers:
+            follower.pause()
+        client.send((RUN, query, {}, {}), (PULL, {"n": -1}))
+        wait_until("its entry", lambda: leader.status().last_log_index > before, TIMEOUT_S)
+        terminate(leader.bolt, query)
+    finally:
+        for follower in followers:
+            follower.resume()
+    client.summary()
+    try:
+        client.summary([])
+    except BoltFailure as failure:
+        # On a slow machine the time for the commit may be over.
+        if failure.code != COMMIT_FAILED:
+            raise
+
+
+def test_batches_that_are_terminated_or_fail_at_the_end_say_that_some_are_committed(
+    cluster: Cluster, client: BoltConnection, admin: BoltConnection
+) -> None:
+    before = count(admin, "neo4j")
+    client.send((RUN, BATCHES, {}, {}), (PULL, {"n": -1}))
+    client.summary()
+    wait_until("a batch", lambda: count(admin, "neo4j") > before, TIMEOUT_S)
+    terminate(cluster.leader().bolt, BATCHES)
+    assert "are committed" in failure_of_pull(client).message
+    with pytest.raises(BoltFailure, match="are committed"):
+        admin.run("UNWIND [1, 0] AS i CALL () { CREATE () } IN TRANSACTIONS OF 1 ROW RETURN 1 / i")
+
+
+def test_nothing_is_committed_after_a_database_has_become_read_only(
+    cluster: Cluster, client: BoltConnection, admin: BoltConnection
+) -> None:
+    keyed = {"db": "one", "tx_metadata": {"samyama.idempotency_key": "first"}}
+    admin.run("CREATE ()", **keyed)
+    client.begin(db="one")
+    client.run("CREATE (:Open)")
+    with BoltConnection(cluster.leader().bolt, timeout_s=TIMEOUT_S) as batches:
+        batches.send((RUN, BATCHES, {}, {"db": "one"}), (PULL, {"n": -1}))
+        batches.summary()
+        wait_until("a batch", lambda: count(admin, "one") > 1, TIMEOUT_S)
+        admin.run("ALTER DATABASE one SET ACCESS READ ONLY WAIT")
+        assert failure_of_pull(batches).code == READ_ONLY
+    with pytest.raises(BoltFailure, match=READ_ONLY):
+        client.commit()
+    before = count(admin, "one")
+    admin.run("CREATE ()", **keyed)
+    assert count(admin, "one") == before, "a key that was committed is answered again"
+    with pytest.raises(BoltFailure, match=READ_ONLY):
+        admin.run("CREATE ()", db="one", tx_metadata={"samyama.idempotency_key": "second"})
+
+
+def test_a_transaction_on_a_composite_database_does_not_follow_a_changed_alias(
+    client: BoltConnection, admin: BoltConnection
+) -> None:
+    admin.run("CREATE COMPOSITE DATABASE whole WAIT")
+    admin.run("CREATE ALIAS whole.part FOR DATABASE one")
+    client.begin(db="whole")
+    client.run("USE whole.part MATCH (n) RETURN count(n)")
+    admin.run("ALTER ALIAS whole.part SET DATABASE TARGET neo4j")
+    with pytest.raises(BoltFailure, match="Outdated"):
+        client.run("USE whole.part CREATE (:Misplaced)")
+
+
+def test_use_is_obeyed_or_refused(admin: BoltConnection) -> None:
+    for query in (
+        "CALL apoc.cypher.run('USE one MATCH (n) RETURN count(n)', {})",
+        "USE one CREATE () RETURN 1 AS x UNION ALL CREATE () RETURN 1 AS x",
+    ):
+        with pytest.raises(BoltFailure, match=r"cannot have USE|Multiple graphs"):
+            admin.run(query)
+        admin.reset()
+    assert count(admin, "one") == 0
+
+
+def test_a_restore_fails_if_its_database_is_replaced() -> None:
+    with samyama.open() as db:
+        db.execute("CREATE DATABASE one WAIT").consume()
+        records = ({"n": id, "l": [], "p": {}} for id in range(5_000))
+        calls = itertools.count()
+
+        def replace(_: object) -> None:
+            if next(calls) == 0:
+                db.execute("CREATE OR REPLACE DATABASE one WAIT").consume()
+
+        with db.session(database="one") as session:
+            with pytest.raises(ValueError, match="stands for another one"):
+                load_graph(session, records, replace)
+            assert session.run("MATCH (n) RETURN count(n)").single(strict=True)[0] == 0
