@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from tests.campaign.drawing import draw_address, draw_write
+from contextlib import suppress
+
+from tests.campaign.drawing import draw_address, draw_batch, draw_write, new_batch
 from tests.campaign.registry import operation
 from tests.campaign.run import Run
 
-from samyama.testing.bolt import BoltConnection
+from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 from samyama.testing.bolt.connection import PULL, RUN
 
 #: Statements with their errors. Those that write fail after they have changed something.
@@ -77,19 +79,45 @@ def leave_a_large_result(run: Run) -> None:
     run.send(read_a_little)
 
 
+def _terminate(run: Run, mark: int) -> None:
+    """End the transaction with this mark in its metadata. Only the node that has it can do that, so all are asked."""
+    find = "SHOW TRANSACTIONS YIELD transactionId, metaData WHERE metaData.mark = $mark RETURN transactionId"
+    for node in run.cluster:
+        # These errors say nothing about the write, so they must not reach `Run.send`.
+        with suppress(BoltFailure, ConnectionLost), run.connect(node) as other:
+            for [id] in other.run(find, {"mark": mark}, db="system").rows:
+                other.run("TERMINATE TRANSACTIONS $id", {"id": id}, db="system")
+
+
+@operation()
+def terminate_a_write(run: Run) -> None:
+    """An administrator ends an auto-commit write while it runs, is replicated, or its rows wait to be read."""
+    database, mark = run.pick(run.model.writable()), run.model.number()
+    batch = draw_batch(run, database, is_large=run.pick([False, True]))
+    write = new_batch(run, database, batch, draw_address(run, database))
+    extra = {**write.extra, "tx_metadata": {"mark": mark}}
+
+    def send_and_terminate(connection: BoltConnection) -> None:
+        statement = (RUN, write.query + " RETURN i", write.parameters, extra)
+        connection.send(statement, (PULL, {"n": 1}))
+        _terminate(run, mark)
+        connection.summary()
+        if connection.summary([]).get("has_more"):
+            connection.send((PULL, {"n": -1}))
+            connection.summary([])
+
+    run.trace(f"{write.query} {write.batch} {extra}")
+    write.note(run.send(send_and_terminate, expected="Terminated").told)
+
+
 @operation()
 def terminate_a_transaction(run: Run) -> None:
-    """An administrator ends an open transaction. Only the node that has it can do that, so all are asked."""
     write, mark = draw_write(run), run.model.number()
-    find = "SHOW TRANSACTIONS YIELD transactionId, metaData WHERE metaData.mark = $mark RETURN transactionId"
 
     def transaction(connection: BoltConnection) -> None:
         connection.begin(**write.extra, tx_metadata={"mark": mark})
         run.statement(write.query, write.parameters)(connection)
-        for node in run.cluster:
-            with run.connect(node) as other:
-                for [id] in other.run(find, {"mark": mark}, db="system").rows:
-                    other.run("TERMINATE TRANSACTIONS $id", {"id": id}, db="system")
+        _terminate(run, mark)
         connection.commit()
 
     write.note(run.send(transaction, expected="Terminated").told)

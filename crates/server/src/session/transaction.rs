@@ -1,7 +1,7 @@
 //! Runs explicit transactions for a session.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use samyama_bolt::{Failure, TransactionOptions};
 use samyama_raft::{LogIndex, MemberId};
