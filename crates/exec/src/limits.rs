@@ -21,3 +21,7 @@ pub const VALUE_DEPTH_MAX: usize = 256;
 pub const CSV_RECORD_BYTES_MAX: usize = 16 << 20;
 /// Maximum size of a compiled regular expression in bytes.
 pub const REGEX_BYTES_MAX: usize = 10 << 20;
+/// Maximum length of the text of a regular expression in bytes. Nothing can interrupt its compilation.
+pub const REGEX_TEXT_BYTES_MAX: usize = 256 << 10;
+/// Maximum number of sets of Unicode characters in a regular expression. Folding the case of one takes up to 10 ms.
+pub const REGEX_UNICODE_SETS_MAX: usize = 64;

@@ -13,6 +13,7 @@ use std::iter::Peekable;
 use std::str::Chars;
 
 use super::pattern_class::{ClassItem, named, shorthand};
+use crate::limits::{REGEX_BYTES_MAX, REGEX_TEXT_BYTES_MAX, REGEX_UNICODE_SETS_MAX};
 
 /// The flags of Java that change the meaning of a pattern. `unicode_case` only matters
 /// together with `ignore_case`.
@@ -56,14 +57,22 @@ pub(super) fn literal(c: char) -> String {
 /// Compiles a pattern that must match a whole string, or returns a message that says what is wrong.
 pub(crate) fn compile(java: &str) -> Result<regex::Regex, String> {
     let whole = format!(r"\A(?:{})\z", translate(java)?);
-    let compiled = regex::RegexBuilder::new(&whole).size_limit(crate::limits::REGEX_BYTES_MAX).build();
+    let compiled = regex::RegexBuilder::new(&whole).size_limit(REGEX_BYTES_MAX).build();
     compiled.map_err(|error| error.to_string())
 }
 
 /// Returns the pattern in the syntax of `regex`, or a message that says what is wrong.
 fn translate(java: &str) -> Result<String, String> {
-    let mut translator =
-        Translator { rest: java.chars().peekable(), flags: Flags::default(), depth: 0, out: String::new() };
+    if java.len() > REGEX_TEXT_BYTES_MAX {
+        return Err(format!("it is longer than {REGEX_TEXT_BYTES_MAX} bytes"));
+    }
+    let mut translator = Translator {
+        rest: java.chars().peekable(),
+        flags: Flags::default(),
+        depth: 0,
+        unicode_sets: 0,
+        out: String::new(),
+    };
     // The flags that applied before each open group.
     let mut outer = Vec::new();
     // Whether a quantifier may follow.
@@ -107,6 +116,8 @@ pub(super) struct Translator<'p> {
     pub flags: Flags,
     /// The number of open character classes.
     pub depth: usize,
+    /// The number of parts so far that take long to compile.
+    unicode_sets: usize,
     out: String,
 }
 
@@ -114,6 +125,17 @@ impl Translator<'_> {
     /// Reads the next character if it is `wanted`. Returns whether it was.
     pub(super) fn take(&mut self, wanted: char) -> bool {
         self.rest.next_if_eq(&wanted).is_some()
+    }
+
+    /// Counts a part that takes long to compile, and fails if there are too many.
+    pub(super) fn count_unicode_set(&mut self) -> Result<(), String> {
+        self.unicode_sets += 1;
+        if self.unicode_sets > REGEX_UNICODE_SETS_MAX {
+            return Err(format!(
+                "it has more than {REGEX_UNICODE_SETS_MAX} Unicode properties and character classes under `(?iu)`: repeat one with `{{n}}`"
+            ));
+        }
+        Ok(())
     }
 
     /// Returns the next character. With the flag `x`, skips white space and comments.
@@ -282,10 +304,14 @@ impl Translator<'_> {
                 char::from_u32(u32::from(control) ^ 64).ok_or("illegal control escape sequence")?
             }
             'p' | 'P' => {
+                self.count_unicode_set()?;
                 let name = self.property_name()?;
                 return named(&name, c == 'P', self.flags).map(ClassItem::Set);
             }
             c if c.is_ascii_alphabetic() => {
+                if self.flags.unicode_classes {
+                    self.count_unicode_set()?;
+                }
                 let set = shorthand(c, self.flags);
                 let unknown = || format!(r"the escape sequence `\{c}` is not supported");
                 return set.map(ClassItem::Set).ok_or_else(unknown);
@@ -366,10 +392,24 @@ mod tests {
             ("aa", "(?<name>a)a", true),
             ("test@example.com", r"^[\w.+-]+@[\w-]+\.[\w.-]+$", true),
             ("}", "}", true),
+            ("B", "(?iu)[a[b]]", true),
+            ("?", "(?iu)[a[b]]", false),
         ];
         for (text, java, wanted) in table {
             assert_eq!(matches(text, java), Ok(wanted), "{text:?} =~ {java}");
         }
+    }
+
+    #[test]
+    fn patterns_that_would_take_seconds_to_compile_are_refused() {
+        for part in [r"[\x{0}-\x{10ffff}]", r"\p{L}", r"\w"] {
+            assert!(translate(&format!("(?iU){}", part.repeat(1_000))).unwrap_err().contains("more than 64"));
+        }
+        assert!(
+            translate(&format!("(?iu)[{}]", r"\W&&".repeat(1_000))).unwrap_err().contains("more than 64")
+        );
+        assert!(translate(&"a".repeat(1 << 20)).unwrap_err().contains("longer"));
+        assert_eq!(matches(&"a".repeat(1_000), &format!("(?i){}", r"[\w]".repeat(1_000))), Ok(true));
     }
 
     #[test]

@@ -23,6 +23,10 @@ impl Translator<'_> {
         if self.depth == DEPTH_MAX {
             return Err(format!("character classes nest more than {DEPTH_MAX} levels deep"));
         }
+        let folds_case = self.flags.ignore_case && self.flags.unicode_case;
+        if folds_case {
+            self.count_unicode_set()?;
+        }
         self.depth += 1;
         let mut class = if self.take('^') { "[^".to_owned() } else { "[".to_owned() };
         let mut is_first = true;
@@ -33,6 +37,9 @@ impl Translator<'_> {
                 '[' => class.push_str(&self.class()?),
                 '&' if self.take('&') => {
                     while self.take('&') {}
+                    if folds_case {
+                        self.count_unicode_set()?;
+                    }
                     // In Java, `&&` directly before the closing bracket has no effect.
                     if self.rest.peek() != Some(&']') {
                         class.push_str("&&");
@@ -44,7 +51,8 @@ impl Translator<'_> {
         }
         class.push(']');
         self.depth -= 1;
-        Ok(if self.flags.ignore_case && self.flags.unicode_case { format!("(?i:{class})") } else { class })
+        // Inside brackets `(?i:` would be four more members. The flag of the outermost class applies there too.
+        Ok(if folds_case && self.depth == 0 { format!("(?i:{class})") } else { class })
     }
 
     /// Translates one member of a class, which begins with `c`: a character, a range or a set.
