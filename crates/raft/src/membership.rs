@@ -430,6 +430,8 @@ async fn remove<T: Runtime>(
     if !roll.voters.contains(&id) {
         return match keep {
             Keep::AsLearner => Ok(()),
+            // A node can win an election while the loss of its vote is not committed yet, and then leads as a learner.
+            Keep::Nothing if id == inner.id => hand_over(inner).await,
             Keep::Nothing => {
                 submit(inner, &roll.metrics, ChangeMembers::RemoveNodes([id].into()), Keep::Nothing).await
             }

@@ -95,7 +95,9 @@ fn reason<C: RaftTypeConfig>(error: &Stopped<C>) -> Fatal {
 fn publish<T: Runtime>(inner: &Inner<T>, current: &Metrics<T>) -> Option<MemberId> {
     let mut voters = current.membership_config.membership().voter_ids();
     let is_sole_voter = voters.next() == Some(inner.id) && voters.next().is_none();
-    let is_deposed = !is_sole_voter && has_lost_quorum(inner, current);
+    // A leader that was removed from its group keeps its own vote, and hears of no successor.
+    let is_deposed =
+        !is_sole_voter && (current.state != ServerState::Leader || has_lost_quorum(inner, current));
     let leader = current.current_leader.filter(|leader| *leader != inner.id || !is_deposed);
     inner.watched.leader.send_if_modified(|before| std::mem::replace(before, leader) != leader);
     let ready = lane_opening(inner, current);
