@@ -161,6 +161,18 @@ def test_a_backup_that_would_lack_something_is_refused(tmp_path: Path) -> None:
         assert (refused.returncode, "no users" in refused.stderr) == (4, True)
 
 
+@pytest.mark.cluster
+def test_the_first_and_the_last_date_are_backed_up(tmp_path: Path) -> None:
+    create = (
+        "UNWIND ['-999999999-01-01T00:00Z', '+999999999-12-31T23:59Z'] AS text"
+        " WITH datetime(text) AS at CREATE ({at: at, day: date(at), local: localdatetime(at)})"
+    )
+    with Cluster(1) as cluster:
+        uri = cluster.nodes[0].bolt_uri
+        ok("shell", uri, "-c", create)
+        assert "2 nodes" in ok("backup", uri, "--to", str(tmp_path / "dates"))
+
+
 def test_a_script_makes_the_graph_again(tmp_path: Path) -> None:
     with samyama.open(tmp_path / "source") as db:
         fill(db)

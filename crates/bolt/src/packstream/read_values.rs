@@ -17,8 +17,8 @@ use super::marker::tag;
 const NANOSECONDS_PER_SECOND: i64 = 1_000_000_000;
 const NANOSECONDS_PER_DAY: i64 = 86_400 * NANOSECONDS_PER_SECOND;
 const OFFSET_SECONDS_MAX: i64 = 18 * 3600;
-/// The range of Cypher's dates, which is ±999,999,999 years.
-const DAYS_MAX: i64 = 365_242_500_000;
+/// Cypher's dates have the years ±999,999,999. The first of them is this many days before 1970.
+const DAYS_MAX: i64 = 365_243_219_162;
 
 impl Decoder<'_, '_> {
     pub(super) fn structure_value(&mut self, tag: u8, fields: usize) -> Result<Value, DecodeError> {
