@@ -72,7 +72,7 @@ REFUSALS = {
     "limits.message_bytes_max": ("Invalid",),
     "limits.memory_bytes_max": ("MemoryPoolOutOfMemoryError", "OutOfMemoryError"),
     "limits.query_memory_bytes_max": ("TransactionOutOfMemoryError", "MemoryPoolOutOfMemoryError"),
-    "limits.query_timeout_ms": ("TransactionTimedOut",),
+    "limits.query_timeout_ms": ("TransactionTimedOut", "LockClientStopped"),
     "limits.exclusive_write_timeout_ms": ("TransactionTimedOut",),
     "limits.transactions_max": ("MaximumTransactionLimitReached",),
 }

@@ -71,6 +71,12 @@ pub fn read_only_database(name: Option<&str>) -> Failure {
     failure("Neo.ClientError.General.WriteOnReadOnlyAccessDatabase", "08N08", message)
 }
 
+/// Returns the failure for a statement that names an alias, on a node that is behind with the list of databases.
+pub fn list_behind() -> Failure {
+    let message = "Nothing was done: this node is behind, and does not know for which database the alias stands. Use another node.";
+    failure(UNAVAILABLE, "08N09", message)
+}
+
 /// Returns the failure for a statement that belongs to another database than those before it in its transaction.
 pub fn another_database(open: &str, wanted: &str) -> Failure {
     let message = format!(

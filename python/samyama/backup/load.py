@@ -106,7 +106,7 @@ class _Loader:
         self._progress(self.loaded)
 
     def _check_database(self, runner: Session | Transaction) -> None:
-        """Each transaction looks its database up by name, and ``ALTER ALIAS`` or ``CREATE OR REPLACE`` can change that."""
+        """Each transaction looks its database up by name, which an administrator can give to another one."""
         if _database_id(runner) != self._database_id:
             raise ValueError(
                 "the name of the database stands for another one than at the beginning, so the rest is not loaded"

@@ -1,4 +1,4 @@
-"""An operator's command arrives while a client is in the middle of its work. The client is told the truth about what is committed."""
+"""An operator's command arrives in the middle of a client's work. The client is told truly what is committed."""
 
 from __future__ import annotations
 

@@ -246,6 +246,23 @@ def test_a_changed_alias_holds_on_every_node_when_the_command_returns() -> None:
             assert run(cluster, "MATCH (n:Meant) RETURN n.for", name) == [[name]]
 
 
+def test_a_node_that_has_missed_a_change_of_an_alias_does_not_write_to_the_old_database() -> None:
+    with Cluster(3, links=True, settings={**STEADY, "reads": {"timeout_ms": 1_000}}) as cluster:
+        run(cluster, "CREATE DATABASE old TOPOLOGY 1 PRIMARY WAIT")
+        run(cluster, "CREATE ALIAS current FOR DATABASE old")
+        [behind] = [cluster.node(int(id)) for id in shown(cluster, "old")]
+        wait_healthy(cluster)
+        cluster.isolate(behind.id)
+        with BoltConnection(cluster.wait_for_leader(other_than=behind.id).bolt) as admin:
+            admin.run("ALTER ALIAS current SET DATABASE TARGET neo4j")
+        with BoltConnection(behind.bolt, timeout_s=TIMEOUT_S) as client:
+            for query, db in (("CREATE ()", "current"), ("USE current CREATE ()", "old")):
+                with pytest.raises(BoltFailure, match="TransientError"):
+                    client.run(query, db=db)
+            stale = {"mode": "r", "tx_metadata": {"samyama.read": "stale"}}
+            assert client.run("MATCH (n) RETURN count(n)", db="current", **stale).value == 0
+
+
 def test_wait_fails_while_a_node_that_is_cut_off_can_still_accept_writes() -> None:
     with Cluster(3, links=True, settings=STEADY) as cluster:
         run(cluster, "CREATE DATABASE everywhere WAIT")

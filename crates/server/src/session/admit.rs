@@ -113,6 +113,9 @@ impl BoltSession {
             return Err(failures::not_logged_on());
         }
         let mut prepared = self.prepare(&terms.database, query, parameters).await?;
+        if prepared.plan.database().is_some_and(|name| self.is_alias(name)) && !terms.is_stale_read() {
+            Box::pin(self.catch_up_with_list()).await?;
+        }
         if let Some(name) = self.named_database(&prepared, &terms) {
             let (moved, with_name) = Box::pin(self.terms_in(name, &terms, options)).await?;
             (terms, options) = (moved, Some(with_name));

@@ -17,7 +17,7 @@ use super::routing::served_elsewhere;
 use super::{BoltSession, databases};
 use crate::databases::Named;
 use crate::databases::waiting::{self, Awaited};
-use crate::failures::{self, of_execution};
+use crate::failures::{self, of_execution, of_read};
 use crate::plan_cache::Prepared;
 use crate::principal::Principal;
 
@@ -36,6 +36,11 @@ impl BoltSession {
             options.database = self.home_of_user(options.impersonated_user.as_ref());
         }
         let check = || options::check(&options, &self.databases, &self.process.settings);
+        if options.database.as_deref().is_some_and(|name| self.is_alias(name))
+            && !check().is_ok_and(|terms| terms.is_stale_read())
+        {
+            Box::pin(self.catch_up_with_list()).await?;
+        }
         let mut terms = match check() {
             Err(failure) if is_about_database(&failure) => {
                 Box::pin(self.wait_for_database(options.database.as_deref())).await?;
@@ -48,6 +53,23 @@ impl BoltSession {
             options.database = Some(Arc::clone(&terms.database.name));
         }
         Ok((Arc::new(terms), options))
+    }
+
+    /// Returns whether a name is an alias, as far as this node knows.
+    pub(super) fn is_alias(&self, name: &str) -> bool {
+        self.process.home().shared.with_published(|published| {
+            let list = published.view.databases();
+            list.aliases().next().is_some() && list.target(&name.to_lowercase()).is_some()
+        })
+    }
+
+    /// Waits until this node has applied every change of the aliases that was acknowledged before this call. A node that was
+    /// down, paused or without disk space would otherwise write to the database for which an alias stood before.
+    pub(super) async fn catch_up_with_list(&self) -> Result<(), Failure> {
+        let (home, timeout) = (self.process.home(), self.process.settings.read_timeout);
+        let point = self.interrupt.guard(home.read_point()).await?.map_err(|error| of_read(&error))?;
+        let is_applied = self.interrupt.guard(home.shared.wait_for(point, timeout)).await?;
+        if is_applied { Ok(()) } else { Err(failures::list_behind()) }
     }
 
     /// Returns the home database of the client's user, or of the one as whom it acts. Returns None if that user

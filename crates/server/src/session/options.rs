@@ -57,6 +57,11 @@ pub struct Terms {
 }
 
 impl Terms {
+    /// Returns whether the transaction only reads, and accepts an older state than the newest.
+    pub fn is_stale_read(&self) -> bool {
+        self.read_only && !matches!(self.level, ReadLevel::Linearizable | ReadLevel::Lease)
+    }
+
     /// Returns the log index that a read of this transaction must see, and how old it is if the read is bounded.
     /// Returns None if the other members have to be asked first.
     ///

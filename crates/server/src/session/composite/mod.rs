@@ -21,7 +21,7 @@ use super::{BoltSession, result};
 use crate::clock::now_ns;
 use crate::config::ReadLevel;
 use crate::engine::Statement;
-use crate::failures::{invalid, of_execution, of_read};
+use crate::failures::{invalid, of_execution};
 
 pub use self::transaction::CompositeTransaction;
 
@@ -57,10 +57,10 @@ impl BoltSession {
             }
         };
         let is_alone = self.open.is_none();
-        if terms.level == ReadLevel::Linearizable {
+        let is_write = pending.admitted.prepared.plan.kind() != PlanKind::Read;
+        if is_write || terms.level == ReadLevel::Linearizable {
             // The list of graphs is in the log of the home database, and may have been changed through another member.
-            let asking = Box::pin(self.process.home().read_point());
-            self.interrupt.guard(asking).await?.map_err(|error| of_read(&error))?;
+            Box::pin(self.catch_up_with_list()).await?;
         }
         let services = CompositeServices {
             inner: Arc::clone(&terms.database.services),
@@ -68,7 +68,6 @@ impl BoltSession {
         };
         let statement = Statement { services: Arc::new(services), ..self.statement(&pending, began_ns) };
         let bytes_max = statement.memory_bytes_max;
-        let is_write = pending.admitted.prepared.plan.kind() != PlanKind::Read;
         let published = terms.database.published();
         let running = async {
             let view = published.view.clone();
