@@ -193,6 +193,7 @@ fn no_refusal_that_is_retried_leaves_a_doubt() {
         Refusal::NoTurn,
         Refusal::KeyStale,
         Refusal::KeysFull,
+        Refusal::ReadOnly,
         Refusal::TooLarge { what: "it".into() },
         Refusal::NoRoom("it".into()),
         Refusal::Behind,
@@ -219,6 +220,7 @@ fn no_refusal_that_is_retried_leaves_a_doubt() {
             | Refusal::Cancelled
             | Refusal::TooLarge { .. }
             | Refusal::KeyStale
+            | Refusal::ReadOnly
             | Refusal::Panicked(_) => (false, false),
         };
         let code = of_refusal(refusal).code;
