@@ -51,8 +51,21 @@ pub(crate) async fn first_state<T: Runtime>(
             _ => offloaded::<T, _>(move || file.decode(decode)).await??,
         };
         machine.install(staged, head.last.map(|id| id.index));
+        head.last.map_or(Ok(()), |last| remove_conflicting_entries(log, last))?;
     }
     Ok(machine)
+}
+
+/// Removes the uncommitted entries of a log that does not contain `last`, the last entry of the newest snapshot.
+///
+/// A snapshot from the leader is durable before the log is truncated for it, so a crash can leave both. Those entries are
+/// then covered by the snapshot, or conflict with it and can never be committed. openraft purges the rest of the log.
+fn remove_conflicting_entries(log: &Log, last: LogId) -> io::Result<()> {
+    let certain = [log.ends().0, log.committed()].into_iter().flatten().max_by_key(|id| id.index);
+    if log.id_at(last.index) == Some(last) || certain.is_some_and(|id| id.index >= last.index) {
+        return Ok(());
+    }
+    log.truncate_after(certain)
 }
 
 fn head_of_seed(config: &NodeConfig) -> io::Result<SnapshotHead> {
@@ -66,4 +79,38 @@ fn head_of_seed(config: &NodeConfig) -> io::Result<SnapshotHead> {
     // No leader has the term 0. In a status, the index 0 means that there is no snapshot.
     let last = Some(LogId { leader: Leadership { term: 0, node }, index: 1 });
     Ok(SnapshotHead { last, membership_id: last, membership: encode_membership(&membership), ids_max: node })
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::*;
+    use crate::log::{EntryKind, FlushCallback, LogEntry};
+
+    fn id(term: u64, index: u64) -> LogId {
+        LogId { leader: Leadership { term, node: 1 }, index }
+    }
+
+    /// Returns the last index that is left of a log with these terms, of which entry 1 is committed.
+    fn left(terms: &[u64], snapshot: LogId) -> Option<u64> {
+        let log = Log::in_memory();
+        let entry = |(index, term): (u64, &u64)| LogEntry {
+            id: id(*term, index),
+            kind: EntryKind::Blank,
+            payload: Bytes::new(),
+        };
+        log.append((0..).zip(terms).map(entry).collect(), FlushCallback::new(drop)).unwrap();
+        log.save_committed(id(1, 1));
+        remove_conflicting_entries(&log, snapshot).unwrap();
+        log.ends().1.map(|last| last.index)
+    }
+
+    #[test]
+    fn only_entries_that_do_not_fit_the_snapshot_are_removed() {
+        assert_eq!(left(&[1, 1, 2, 2, 2], id(2, 3)), Some(4), "the last entry may have been acknowledged");
+        assert_eq!(left(&[1, 1, 2, 2, 2], id(3, 3)), Some(1), "entries of an earlier term");
+        assert_eq!(left(&[1, 1, 4, 4, 4], id(3, 3)), Some(1), "entries of a later term");
+        assert_eq!(left(&[1, 1, 4], id(3, 3)), Some(1), "a shorter log of a later term");
+    }
 }
