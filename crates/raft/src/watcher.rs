@@ -332,7 +332,8 @@ impl Memory {
 
     /// Triggers a snapshot when the log since the last one is long enough, in entries or bytes, and is no
     /// longer small compared with that snapshot. So a large graph is not written again after every few
-    /// changes. Also triggers one if the group is idle and its old entries keep the log of the node long, or if the newest one is damaged.
+    /// changes. Also triggers one if the group is idle and its old entries keep the log of the node long, or if
+    /// the newest one is damaged.
     async fn trigger_snapshot<T: Runtime>(&mut self, inner: &Inner<T>, current: &Metrics<T>) {
         let applied = *inner.watched.applied.borrow();
         let newest = current.snapshot.as_ref().map_or(0, |id| id.index());
