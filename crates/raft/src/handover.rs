@@ -11,8 +11,10 @@
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
+use openraft::error::Fatal;
 use openraft::{AsyncRuntime, Instant as _, ServerState};
 
+use crate::consensus::types::Cfg;
 use crate::inner::{Inner, Metrics, metrics};
 use crate::limits::HANDOVER_LAG_ENTRIES_MAX;
 use crate::messages::{Answer, Request};
@@ -52,8 +54,9 @@ impl<T: Runtime> Inner<T> {
                 if !others(self.id, &now).any(|id| to.is_none_or(|to| to == id)) {
                     return Err(ReadError::NoLeader);
                 }
-                if let Some(heir) = self.heir(&now, to) {
-                    self.raft.trigger().transfer_leader(heir).await.map_err(|error| fatal(&error))?;
+                if let Some(heir) = self.heir(&now, to)
+                    && self.start_transfer(heir).await.map_err(|error| fatal(&error))?
+                {
                     given = Some(now.vote);
                 }
             }
@@ -61,6 +64,20 @@ impl<T: Runtime> Inner<T> {
                 return Err(fatal(&error));
             }
         }
+    }
+
+    /// Asks openraft to hand over, and returns true. Returns false if the voters are being changed, or `heir` is none.
+    ///
+    /// A sole voter that has handed over to a learner would refuse writes for ever, because nobody starts an election.
+    async fn start_transfer(&self, heir: MemberId) -> Result<bool, Fatal<Cfg<T>>> {
+        let Ok(_voters) = self.watched.voters_lock.try_lock() else { return Ok(false) };
+        let votes = self.raft.with_raft_state(move |state| {
+            state.membership_state.effective().voter_ids().any(|id| id == heir)
+        });
+        if !votes.await? {
+            return Ok(false);
+        }
+        self.raft.trigger().transfer_leader(heir).await.map(|()| true)
     }
 
     /// Returns the most advanced of the voters that could lead at once.
@@ -86,9 +103,10 @@ impl<T: Runtime> Inner<T> {
             if !matches!(asked.map(Answer::decode), Ok(Ok(Answer::Room { has_room: true }))) {
                 continue;
             }
-            tracing::warn!("no room for the log here: leadership goes to node {}", member.id);
-            if let Err(error) = self.raft.trigger().transfer_leader(member.id).await {
-                tracing::warn!("leadership could not be handed over: {error}");
+            match self.start_transfer(member.id).await {
+                Ok(true) => tracing::warn!("no room for the log here: leadership goes to node {}", member.id),
+                Ok(false) => {}
+                Err(error) => tracing::warn!("leadership could not be handed over: {error}"),
             }
             return;
         }

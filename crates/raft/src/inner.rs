@@ -179,6 +179,8 @@ pub(crate) struct Watched {
     pub(crate) is_snapshot_damaged: Arc<AtomicBool>,
     /// The membership change in progress, described for people.
     pub(crate) change: Mutex<Option<String>>,
+    /// Is held while the voters are changed, and while a handover of leadership is started.
+    pub(crate) voters_lock: tokio::sync::Mutex<()>,
     pub(crate) elections: Elections,
 }
 
@@ -199,6 +201,7 @@ impl Default for Watched {
             sending: Sending::default(),
             is_snapshot_damaged: Arc::default(),
             change: Mutex::default(),
+            voters_lock: tokio::sync::Mutex::default(),
             elections: Elections::default(),
         }
     }

@@ -478,6 +478,7 @@ async fn submit<T: Runtime>(
 ) -> ChangeOutcome {
     let still =
         Precondition::LastMembershipLogId { last_membership_log_id: *seen.membership_config.log_id() };
+    let _voters = inner.watched.voters_lock.lock().await;
     let changing = inner.raft.change_membership_if(change, keep == Keep::AsLearner, [still]);
     match T::Rt::timeout(COMMIT_TIMEOUT, changing).await {
         Ok(Ok(_)) => Ok(()),
