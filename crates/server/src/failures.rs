@@ -321,15 +321,14 @@ pub fn rows_lost(sent: u64) -> Failure {
 
 /// Returns the failure for a write that was committed before an operator terminated it.
 pub fn terminated_after_commit() -> Failure {
-    let message = "An operator has terminated the statement while its rows were sent. What it changed is committed: do not run \
-                   it again.";
+    let message = "The statement was ended while its rows were sent. What it changed is committed: do not run it again.";
     failure(COMMIT_FAILED, "08007", message)
 }
 
-/// Returns the failure for a write that an operator has terminated on the node that relayed it.
+/// Returns the failure for a write that was interrupted on the node that relayed it.
 pub fn terminated_in_relay() -> Failure {
-    let message = "An operator has terminated the statement while the leader ran it. Whether it was committed is not known. \
-                   Look before you run it again.";
+    let message = "The statement was ended while the leader ran it. Whether it was committed is not known. Look before you \
+                   run it again.";
     failure(COMMIT_FAILED, "08007", message)
 }
 

@@ -17,8 +17,6 @@ use crate::failures::terminated;
 #[derive(Default)]
 pub struct Interrupt {
     raised: AtomicBool,
-    /// Whether the client has asked for it, or is gone. Otherwise it still waits for the outcome of what it has sent.
-    is_by_client: AtomicBool,
     /// The task of the session, while it waits for something. A session does one thing at a time.
     waiting: AtomicWaker,
     /// The cancel flag of the statement that runs, if one does.
@@ -26,16 +24,12 @@ pub struct Interrupt {
 }
 
 impl Interrupt {
-    /// Interrupts the session because its client has sent RESET or is gone.
+    /// Interrupts the session.
     pub fn raise(&self) {
-        self.is_by_client.store(true, Ordering::Release);
-        self.terminate();
-    }
-
-    /// Interrupts the session because an operator has asked for it.
-    pub fn terminate(&self) {
-        self.cancel.lock().raise();
+        // A statement that starts at this moment installs its cancel flag first and reads `raised` second. With the opposite
+        // order here, it cannot miss both.
         self.raised.store(true, Ordering::Release);
+        self.cancel.lock().raise();
         self.waiting.wake();
     }
 
@@ -43,11 +37,6 @@ impl Interrupt {
     pub fn clear(&self) {
         *self.cancel.lock() = CancelFlag::default();
         self.raised.store(false, Ordering::Release);
-        self.is_by_client.store(false, Ordering::Release);
-    }
-
-    pub fn is_by_client(&self) -> bool {
-        self.is_by_client.load(Ordering::Acquire)
     }
 
     pub fn is_raised(&self) -> bool {
@@ -65,17 +54,10 @@ impl Interrupt {
 
     /// Returns the result of `work`, or a failure if the session is interrupted first. If `work` does not
     /// have to wait, this costs nothing extra.
+    ///
+    /// The failure promises that nothing was committed, so work that may commit is not guarded. An interrupt only cancels its
+    /// statement, and the session waits for the outcome, because the entry may be in the log already.
     pub async fn guard<T>(&self, work: impl Future<Output = T>) -> Result<T, Failure> {
-        self.unless(work, Self::is_raised).await
-    }
-
-    /// Like [`Interrupt::guard`], for work that may commit. An operator only cancels its statement, and the work goes on until
-    /// the outcome is known, because its entry may be in the log already.
-    pub async fn guard_commit<T>(&self, work: impl Future<Output = T>) -> Result<T, Failure> {
-        self.unless(work, Self::is_by_client).await
-    }
-
-    async fn unless<T>(&self, work: impl Future<Output = T>, ends: fn(&Self) -> bool) -> Result<T, Failure> {
         let mut work = pin!(work);
         poll_fn(|cx| {
             if let Poll::Ready(done) = work.as_mut().poll(cx) {
@@ -84,7 +66,7 @@ impl Interrupt {
             self.waiting.register(cx.waker());
             // The flag is checked after the waker is registered, so that an interrupt in between is not
             // missed.
-            if ends(self) { Poll::Ready(Err(terminated())) } else { Poll::Pending }
+            if self.is_raised() { Poll::Ready(Err(terminated())) } else { Poll::Pending }
         })
         .await
     }

@@ -254,7 +254,7 @@ impl Registry {
                 let mut current = doing.current.lock();
                 if let Some(current) = current.as_mut().filter(|current| current.id() == id.as_ref()) {
                     current.is_terminated = true;
-                    doing.interrupt.terminate();
+                    doing.interrupt.raise();
                     return (Value::String(Arc::clone(id)), "Transaction terminated.");
                 }
             }

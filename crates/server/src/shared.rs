@@ -252,11 +252,16 @@ impl Shared {
     }
 
     /// Drops the graph of a database that is closed. Idle sessions may keep the database for long, and must not keep its
-    /// graph in memory.
+    /// graph in memory. Those who wait for an index or an outcome give up at once, because nothing is applied here any more.
     pub fn close(&self) {
         let (index, leader) = self.with_published(|published| (published.index, published.leader));
         self.clear_prepared();
         self.published.store(Arc::new(Published { view: View::default(), index, leader, is_closed: true }));
+        self.changed.send_replace(index);
+    }
+
+    fn is_closed(&self) -> bool {
+        self.with_published(|published| published.is_closed)
     }
 
     /// Waits until a view of at least `index` is published. Returns false if that does not happen within
@@ -266,7 +271,8 @@ impl Shared {
             return true;
         }
         let mut changed = self.changed.subscribe();
-        matches!(within(&*self.host, timeout, changed.wait_for(|now| *now >= index)).await, Some(Ok(_)))
+        let ended = within(&*self.host, timeout, changed.wait_for(|now| *now >= index || self.is_closed()));
+        matches!(ended.await, Some(Ok(now)) if now >= index)
     }
 
     /// Waits until it is certain what became of a transaction. Returns `Open` if that is not known within
@@ -280,7 +286,7 @@ impl Shared {
                     Fate::Open => {}
                     fate => return fate,
                 }
-                if changed.changed().await.is_err() {
+                if self.is_closed() || changed.changed().await.is_err() {
                     return Fate::Open;
                 }
             }
@@ -349,6 +355,9 @@ impl Shared {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+    use futures_util::future::join;
+
     use super::*;
 
     fn opening(term: u64, opened_at: LogIndex) -> Opening {
@@ -374,6 +383,15 @@ mod tests {
             Fate::Never,
             "another opening under the same leader is another name"
         );
+    }
+
+    #[tokio::test]
+    async fn nobody_waits_for_a_database_that_is_closed() {
+        let (shared, hour) = (Shared::new(), Duration::from_secs(3600));
+        let mut waiting = Box::pin(join(shared.resolve(opening(1, 1), 1, hour), shared.wait_for(1, hour)));
+        assert_eq!((&mut waiting).now_or_never(), None);
+        shared.close();
+        assert_eq!(waiting.now_or_never(), Some((Fate::Open, false)));
     }
 
     #[test]

@@ -61,6 +61,11 @@ class _End(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
     sha256: str
 
 
+# These are made while the module is imported. If two threads decode a type for the first time at once, msgspec crashes.
+_HEAD = msgspec.json.Decoder(Head)
+_END = msgspec.json.Decoder(_End)
+
+
 class BackupFile:
     """The backup at ``path``, which exists or is still to be written."""
 
@@ -191,7 +196,7 @@ class _BackupReader:
     def _read_head(self) -> Head:
         line = self._next()
         try:
-            head = msgspec.json.decode(line, type=Head)
+            head = _HEAD.decode(line)
         except msgspec.DecodeError as error:
             raise self._fail(f"this is no backup: {error}") from None
         if head.samyama_backup != VERSION:
@@ -223,7 +228,7 @@ class _BackupReader:
 
     def _check_end(self, line: bytes) -> None:
         try:
-            end = msgspec.json.decode(line, type=_End)
+            end = _END.decode(line)
         except msgspec.DecodeError as error:
             raise self._fail(f"the end cannot be read: {error}") from None
         if end.sha256 != self._digest.hexdigest():

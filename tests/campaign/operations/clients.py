@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 
 from tests.campaign.drawing import draw_address, draw_batch, draw_write, new_batch
 from tests.campaign.registry import operation
 from tests.campaign.run import Run
 
-from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
+from samyama.testing.bolt import BoltConnection
 from samyama.testing.bolt.connection import PULL, RUN
 
 #: Statements with their errors. Those that write fail after they have changed something.
@@ -82,11 +81,13 @@ def leave_a_large_result(run: Run) -> None:
 def _terminate(run: Run, mark: int) -> None:
     """End the transaction with this mark in its metadata. Only the node that has it can do that, so all are asked."""
     find = "SHOW TRANSACTIONS YIELD transactionId, metaData WHERE metaData.mark = $mark RETURN transactionId"
+
+    def terminate(operator: BoltConnection) -> None:
+        for [id] in operator.run(find, {"mark": mark}, db="system").rows:
+            operator.run("TERMINATE TRANSACTIONS $id", {"id": id}, db="system")
+
     for node in run.cluster:
-        # These errors say nothing about the write, so they must not reach `Run.send`.
-        with suppress(BoltFailure, ConnectionLost), run.connect(node) as other:
-            for [id] in other.run(find, {"mark": mark}, db="system").rows:
-                other.run("TERMINATE TRANSACTIONS $id", {"id": id}, db="system")
+        run.send(terminate, nodes=[node])
 
 
 @operation()

@@ -13,7 +13,7 @@ import samyama
 from samyama.backup.load import load_graph
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
-from samyama.testing.bolt.connection import PULL, RUN
+from samyama.testing.bolt.connection import PULL, RESET, RUN
 
 pytestmark = pytest.mark.cluster
 
@@ -86,8 +86,9 @@ def test_a_write_that_is_terminated_while_its_rows_are_read_is_not_called_undone
             assert other.run(f"MATCH (n:{at}) RETURN count(n)").value == 5000
 
 
-def test_a_write_that_is_terminated_while_it_is_replicated_is_not_called_undone(
-    cluster: Cluster, client: BoltConnection
+@pytest.mark.parametrize("by", ["operator", "client"])
+def test_a_write_that_is_ended_while_it_is_replicated_is_not_called_undone(
+    cluster: Cluster, client: BoltConnection, by: str
 ) -> None:
     leader, followers, query = cluster.leader(), cluster.followers(), "CREATE (:Replicated)"
     client.run(query)
@@ -97,7 +98,13 @@ def test_a_write_that_is_terminated_while_it_is_replicated_is_not_called_undone(
             follower.pause()
         client.send((RUN, query, {}, {}), (PULL, {"n": -1}))
         wait_until("its entry", lambda: leader.status().last_log_index > before, TIMEOUT_S)
-        terminate(leader.bolt, query)
+        if by == "operator":
+            terminate(leader.bolt, query)
+        else:
+            client.send((RESET,))
+            with BoltConnection(leader.bolt, timeout_s=TIMEOUT_S) as other:
+                # This round trip lets the node read the RESET before the followers go on.
+                running(other, query)
     finally:
         for follower in followers:
             follower.resume()

@@ -186,10 +186,7 @@ impl BoltSession {
         }
         let statement =
             Arc::new(self.part(pending, Arc::clone(&batched.inner), Some(rows.clone()), &done.cancel));
-        let reply = self
-            .interrupt
-            .guard_commit(pending.admitted.terms.database.lane.run(Kind::Write { statement }))
-            .await?;
+        let reply = pending.admitted.terms.database.lane.run(Kind::Write { statement }).await;
         let outcome = match reply {
             Reply::Answer(answer) => match self.outcome(pending, *answer).await? {
                 Some(outcome) => outcome,

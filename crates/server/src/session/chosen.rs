@@ -41,6 +41,16 @@ impl BoltSession {
         {
             Box::pin(self.catch_up_with_list()).await?;
         }
+        self.terms_as_listed(options, is_unnamed).await
+    }
+
+    /// Like [`BoltSession::terms`], with the aliases as this node knows them now.
+    async fn terms_as_listed(
+        &self,
+        mut options: TransactionOptions,
+        is_unnamed: bool,
+    ) -> Result<(Arc<Terms>, TransactionOptions), Failure> {
+        let check = || options::check(&options, &self.databases, &self.process.settings);
         let mut terms = match check() {
             Err(failure) if is_about_database(&failure) => {
                 Box::pin(self.wait_for_database(options.database.as_deref())).await?;
@@ -150,7 +160,7 @@ impl BoltSession {
     }
 
     /// Returns the terms and the options of a transaction for another database than that of `terms`. `options` are
-    /// those of an auto-commit statement, and None inside a transaction.
+    /// those of an auto-commit statement, and None inside a transaction. If `name` is an alias, the caller has caught up.
     pub(super) async fn terms_in(
         &self,
         name: Arc<str>,
@@ -163,7 +173,8 @@ impl BoltSession {
             (None, Some(open)) if open.is_untouched() && self.results.len() == 0 => open.options.clone(),
             _ => return Err(failures::another_database(&terms.database.name, &name)),
         };
-        let (moved, options) = self.terms(TransactionOptions { database: Some(name), ..options }).await?;
+        let options = TransactionOptions { database: Some(name), ..options };
+        let (moved, options) = self.terms_as_listed(options, false).await?;
         Ok((Arc::new(Terms { deadline: terms.deadline, ..(*moved).clone() }), options))
     }
 

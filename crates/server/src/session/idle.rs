@@ -45,7 +45,7 @@ impl BoltSession {
     /// of an auto-commit write whose rows are being sent.
     pub(super) fn interrupted(&self) -> Failure {
         let failure = self.results.iter().find_map(|(_, result)| match result {
-            _ if self.open.is_some() || self.interrupt.is_by_client() => None,
+            _ if self.open.is_some() => None,
             ResultState::Running(running) if !running.read => Some(failures::terminated_after_commit()),
             ResultState::Relayed(_) => Some(failures::terminated_in_relay()),
             _ => None,

@@ -565,16 +565,10 @@ impl BoltSession {
                 Box::pin(self.start_on_composite(pending)).await.inspect_err(|_| self.open = None)?
             }
             Execution::InBatches if self.open.is_some() => return Err(batches::not_in_transaction()),
-            Execution::InBatches => {
-                let interrupt = Arc::clone(&self.interrupt);
-                interrupt.guard_commit(Box::pin(self.write_in_batches(*pending))).await??
-            }
+            Execution::InBatches => Box::pin(self.write_in_batches(*pending)).await?,
             _ if self.open.is_some() => Box::pin(self.start_in_transaction(pending)).await?,
             Execution::Read => ResultState::Running(self.read(pending).await?),
-            Execution::Write | Execution::Command => {
-                let interrupt = Arc::clone(&self.interrupt);
-                interrupt.guard_commit(Box::pin(self.write(*pending))).await??
-            }
+            Execution::Write | Execution::Command => Box::pin(self.write(*pending)).await?,
         };
         self.has_relayed_command |= changes_accounts && !matches!(state, ResultState::Running(_));
         // The node that runs a command announces it.

@@ -1,7 +1,5 @@
 //! Passes on the result of an auto-commit write that another member runs.
 
-use std::sync::Arc;
-
 use samyama_bolt::{Failure, PullReply, Records};
 
 use super::BoltSession;
@@ -68,8 +66,7 @@ impl BoltSession {
             RelayError::Differs => Undone::Told(failures::rows_lost(pending.seen.count)),
             error => self.undone(node, error),
         };
-        let interrupt = Arc::clone(&self.interrupt);
-        interrupt.guard_commit(self.again(&mut pending, Some(node), undone)).await??;
+        self.again(&mut pending, Some(node), undone).await?;
         self.results.insert(qid, ResultState::Pending(Box::new(pending)));
         Ok(None)
     }
