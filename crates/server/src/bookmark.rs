@@ -1,13 +1,17 @@
 //! Writes and reads bookmarks.
 //!
 //! A bookmark is the text `samyama:<database>:<index>`, where the database is named by [`Database::mark`](crate::database::Database::mark). A driver sends it back with its next transaction,
-//! which then sees at least that log index. An index means nothing in the log of another database, so a
-//! bookmark is valid for one database only. A transaction on a composite database has a bookmark for each database
-//! that it has used, with commas between them.
+//! which then sees at least that log index. An index means nothing in the log of another database. So a bookmark has one such
+//! text for each database that its transaction has used, with commas between them. Drivers replace the bookmarks that they have
+//! sent with the one that they get, so it also repeats what those said about other databases.
 
+use std::collections::HashMap;
 use std::fmt::Write;
+use std::sync::Arc;
 
 use samyama_raft::LogIndex;
+
+use crate::limits::BOOKMARK_DATABASES_MAX;
 
 /// Returns the bookmark of a log index of this database.
 pub fn write_bookmark(database: &str, index: LogIndex) -> String {
@@ -17,26 +21,64 @@ pub fn write_bookmark(database: &str, index: LogIndex) -> String {
     text
 }
 
+/// Returns the database and the log index of one part of a bookmark.
+fn parse_part(part: &str) -> Option<(&str, LogIndex)> {
+    let (database, index) = part.strip_prefix("samyama:")?.rsplit_once(':')?;
+    Some((database, index.parse().ok()?))
+}
+
 /// Returns the log index of a bookmark, or None if the text is not a bookmark of this database.
 pub fn parse_bookmark(database: &str, text: &str) -> Option<LogIndex> {
-    let parse = |one: &str| {
-        let (of, index) = one.strip_prefix("samyama:")?.rsplit_once(':')?;
-        index.parse().ok().filter(|_| of == database)
-    };
-    text.split(',').filter_map(parse).max()
+    text.split(',').filter_map(parse_part).filter(|(of, _)| *of == database).map(|(_, index)| index).max()
 }
 
 /// Returns whether the text is a bookmark of any database.
 pub fn is_bookmark(text: &str) -> bool {
-    text.split(',').all(|one| {
-        let parts = one.strip_prefix("samyama:").and_then(|rest| rest.rsplit_once(':'));
-        parts.is_some_and(|(_, index)| index.parse::<LogIndex>().is_ok())
-    })
+    text.split(',').all(|part| parse_part(part).is_some())
+}
+
+/// Returns one bookmark with the highest index that these bookmarks have for each database but `except`. Returns None if they
+/// name no such database.
+///
+/// The first part of each bookmark is about the database that its transaction has used, and the others follow by age. The
+/// result keeps that order, so the databases that are left out because of its limit are those that were used longest ago.
+pub fn merge_bookmarks(texts: &[Arc<str>], except: Option<&str>) -> Option<Arc<str>> {
+    let parts = texts.iter().flat_map(|text| text.split(',').filter_map(parse_part).enumerate());
+    let mut parts: Vec<_> = parts.filter(|(_, (database, _))| Some(*database) != except).collect();
+    if parts.is_empty() {
+        return None;
+    }
+    parts.sort_by_key(|(age, _)| *age);
+    let (mut order, mut highest) = (Vec::new(), HashMap::new());
+    for (_, (database, index)) in parts {
+        let known = highest.entry(database).or_insert_with(|| {
+            order.push(database);
+            index
+        });
+        *known = index.max(*known);
+    }
+    let kept = order.into_iter().take(BOOKMARK_DATABASES_MAX);
+    Some(
+        kept.map(|database| write_bookmark(database, highest[database])).collect::<Vec<_>>().join(",").into(),
+    )
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn merged_bookmarks_have_the_highest_indexes_and_forget_the_oldest_databases() {
+        let texts = ["samyama:a:1,samyama:b:9,samyama:c:3".into(), "samyama:d:4,samyama:b:2".into()];
+        assert_eq!(
+            merge_bookmarks(&texts, Some("c")).as_deref(),
+            Some("samyama:a:1,samyama:d:4,samyama:b:9")
+        );
+        assert_eq!(merge_bookmarks(&["samyama:a:1".into()], Some("a")), None);
+        let many: Vec<_> = (0..=BOOKMARK_DATABASES_MAX).map(|n| write_bookmark(&n.to_string(), 1)).collect();
+        let merged = merge_bookmarks(&[many.join(",").into()], None);
+        assert_eq!(merged.as_deref(), Some(&*many[..BOOKMARK_DATABASES_MAX].join(",")));
+    }
 
     #[test]
     fn a_bookmark_is_read_by_its_own_database_only() {

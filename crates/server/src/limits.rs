@@ -114,6 +114,8 @@ pub const STREAM_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// The largest number of statements on composite databases that run at the same time. Each has a thread, which mostly
 /// waits for the graphs that it has asked.
 pub const COMPOSITES_MAX: usize = 64;
+/// The largest number of databases that a bookmark carries on to the next one.
+pub const BOOKMARK_DATABASES_MAX: usize = 256;
 /// The number of rows that a graph of a composite database sends at a time.
 pub const GRAPH_PULL_ROWS: u64 = 1_000;
 /// The largest number of threads that wait until their clients read on. They use no core, but each keeps a

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-
 from tests.campaign.drawing import draw_address, draw_batch, draw_write, new_batch
 from tests.campaign.registry import operation
 from tests.campaign.run import Run

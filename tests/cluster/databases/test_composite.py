@@ -157,6 +157,39 @@ def test_a_write_fails_if_what_was_read_in_its_part_has_changed() -> None:
             assert session.run(read).single(strict=True)[0] == 0  # type: ignore[arg-type]
 
 
+def test_an_open_result_does_not_see_later_writes_and_a_bookmark_forgets_no_database() -> None:
+    with Cluster(1) as cluster, cluster.driver() as driver:
+        for text in (
+            "CREATE DATABASE one WAIT",
+            "CREATE COMPOSITE DATABASE whole WAIT",
+            "CREATE ALIAS whole.one FOR DATABASE one",
+            "CREATE ALIAS whole.two FOR DATABASE neo4j",
+        ):
+            driver.execute_query(text)  # type: ignore[arg-type]
+        with driver.session(database="whole") as session:
+            with session.begin_transaction() as transaction:
+                # The first branch has more rows than the node makes in advance, so the second has not begun.
+                result = transaction.run(
+                    "USE whole.two UNWIND range(1, 30000) AS i RETURN i"
+                    " UNION ALL USE whole.one MATCH (n) RETURN n.i AS i"
+                )
+                result.peek()
+                transaction.run("USE whole.one CREATE ({i: 0})").consume()
+                assert len(result.value()) == 30_000
+            written = session.last_bookmarks()
+        [part] = [one for text in written.raw_values for one in text.split(",") if ":one/" in one]
+        for name, text in (
+            ("whole", "USE whole.two RETURN 1"),
+            ("whole", "RETURN 1"),
+            ("neo4j", "CREATE ()"),
+        ):
+            with driver.session(database=name, bookmarks=written) as session:
+                session.run(text).consume()  # type: ignore[arg-type]
+                session.execute_read(lambda transaction: transaction.run("RETURN 1").consume())
+                [last] = session.last_bookmarks().raw_values
+                assert last.split(",").count(part) == 1, (text, last)
+
+
 def test_writes_to_a_part_fail_cleanly_and_are_seen_by_later_reads() -> None:
     with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt, timeout_s=30) as connection:
         connection.run("CREATE DATABASE part WAIT")

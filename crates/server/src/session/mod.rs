@@ -89,7 +89,6 @@ use self::results::Results;
 use self::statement::{Pending, ResultState};
 use self::transaction::{Mode, Open, Writing};
 use self::words::WORDS;
-use crate::bookmark::write_bookmark;
 use crate::failures::{self, failure, of_compilation};
 use crate::forward::Relays;
 use crate::interrupt::Interrupt;
@@ -278,10 +277,9 @@ impl Session for BoltSession {
         if let Mode::Composite(transaction) = &open.mode {
             let bookmark = Box::pin(transaction.commit()).await;
             self.presence.end(true);
-            let none = || write_bookmark(&open.terms.database.mark, open.terms.bookmark).into();
-            return Ok(CommitReply { bookmark: bookmark?.unwrap_or_else(none) });
+            return Ok(CommitReply { bookmark: bookmark?.unwrap_or_else(|| open.terms.bookmark_at(0)) });
         }
-        let database = Arc::clone(&open.terms.database);
+        let terms = Arc::clone(&open.terms);
         // If another member has relayed the transaction, that member waits.
         let awaited = if note.is_none() { std::mem::take(&mut open.awaited) } else { Vec::new() };
         let list_before = open.list_before;
@@ -292,7 +290,7 @@ impl Session for BoltSession {
         self.written_at = Instant::now();
         self.presence.end(true);
         self.follow_relayed_command().await;
-        let bookmark = write_bookmark(&database.mark, index?).into();
+        let bookmark = terms.bookmark_at(index?);
         for awaited in &awaited {
             Box::pin(self.wait_for_change(awaited)).await?;
         }

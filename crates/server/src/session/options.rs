@@ -9,7 +9,7 @@ use samyama_graph::{Map, Value};
 use samyama_raft::LogIndex;
 
 use super::databases::{Databases, SessionDatabase};
-use crate::bookmark::{is_bookmark, parse_bookmark};
+use crate::bookmark::{is_bookmark, merge_bookmarks, parse_bookmark, write_bookmark};
 use crate::config::ReadLevel;
 use crate::databases::is_system;
 use crate::failures::{failure, invalid};
@@ -33,6 +33,8 @@ pub struct Terms {
     pub staleness_max: Duration,
     /// The largest index among the bookmarks; 0 if there are none.
     pub bookmark: LogIndex,
+    /// What the bookmarks say about other databases.
+    pub other_bookmarks: Option<Arc<str>>,
     pub read_only: bool,
     /// The time limit of the whole transaction. None if there is none.
     pub timeout: Option<Duration>,
@@ -57,6 +59,15 @@ pub struct Terms {
 }
 
 impl Terms {
+    /// Returns the bookmark of the transaction, if it has read or written at this log index.
+    pub fn bookmark_at(&self, index: LogIndex) -> Arc<str> {
+        let own = write_bookmark(&self.database.mark, index.max(self.bookmark));
+        match &self.other_bookmarks {
+            Some(others) => format!("{own},{others}").into(),
+            None => own.into(),
+        }
+    }
+
     /// Returns whether the transaction only reads, and accepts an older state than the newest.
     pub fn is_stale_read(&self) -> bool {
         self.read_only && !matches!(self.level, ReadLevel::Linearizable | ReadLevel::Lease)
@@ -108,6 +119,7 @@ pub fn check(
         level,
         staleness_max: staleness_max(&options.metadata, level)?,
         bookmark: bookmark(&database.mark, &options.bookmarks)?,
+        other_bookmarks: merge_bookmarks(&options.bookmarks, Some(&database.mark)),
         read_only: options.read_only,
         timeout,
         deadline: from_now(timeout),

@@ -54,7 +54,10 @@ impl Summary<'_> {
         // The frequent keys are inserted in their order, so that the map never has to move an entry.
         let mut put = |key: &Arc<str>, value: Value| map.insert(Arc::clone(key), value);
         if self.auto_commit {
-            let own = || bookmark(&self.terms.database.mark, self.index.max(self.terms.bookmark));
+            let own = || match self.terms.other_bookmarks {
+                Some(_) => Value::String(self.terms.bookmark_at(self.index)),
+                None => bookmark(&self.terms.database.mark, self.index.max(self.terms.bookmark)),
+            };
             put(&words.bookmark, self.bookmark.map_or_else(own, value));
         }
         put(&words.db, value(if self.terms.system { &words.system } else { database }));

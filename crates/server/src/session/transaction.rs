@@ -139,7 +139,7 @@ impl BoltSession {
                 submit::commit(&mut transaction).await.map_err(lost)?
             }
         };
-        Ok(index.max(open.terms.bookmark))
+        Ok(index)
     }
 
     /// Settles a key for another member. Returns the log index at which its transaction was committed, and

@@ -106,7 +106,7 @@ class BoltConnection:
         self,
         address: str,
         *,
-        timeout_s: float = 10.0,
+        timeout_s: float = 60.0,
         version: tuple[int, int] = (5, 8),
         log_on: bool = True,
         auth: Mapping[str, str] | None = None,

@@ -70,6 +70,14 @@ impl BoltSession {
         let bytes_max = statement.memory_bytes_max;
         let published = terms.database.published();
         let running = async {
+            if is_write {
+                // An open result may ask a graph later on, and must not see there what this statement has written.
+                for result in self.results.values_mut() {
+                    if let ResultState::Running(earlier) = result {
+                        earlier.rows.gather(bytes_max).await?;
+                    }
+                }
+            }
             let view = published.view.clone();
             let mut rows = result::read(&self.process, &terms.database, Arc::new(statement), view).await?;
             if is_write {

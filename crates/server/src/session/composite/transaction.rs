@@ -17,6 +17,7 @@ use samyama_graph::Value;
 use super::graphs;
 use super::part::{Asked, Part};
 use super::place::{Place, Remote};
+use crate::bookmark::merge_bookmarks;
 use crate::databases::Named;
 use crate::failures;
 use crate::forward::Relays;
@@ -153,7 +154,7 @@ impl CompositeTransaction {
             Err(failure) if writing.is_some() => tracing::debug!("a part that was read: {}", failure.message),
             Err(failure) => return Err(failure),
         }
-        Ok((!bookmarks.is_empty()).then(|| bookmarks.join(",").into()))
+        Ok(merge_bookmarks(&bookmarks, None))
     }
 }
 
