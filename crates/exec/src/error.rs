@@ -256,9 +256,13 @@ impl ExecError {
     }
 
     /// The process has so little memory left that the graph may not grow.
-    pub fn graph_may_not_grow(bytes_max: u64) -> Self {
+    pub fn graph_may_not_grow(bytes_max: u64, bytes: usize) -> Self {
+        let used = match bytes >> 20 {
+            0 => "are used".into(),
+            mebibytes => format!("would be used with the {mebibytes} MiB that it needs next"),
+        };
         let message = format!(
-            "The graph may not grow: nine tenths of limits.memory_bytes_max ({bytes_max} bytes) are used, and the rest is \
+            "The graph may not grow: nine tenths of limits.memory_bytes_max ({bytes_max} bytes) {used}, and the rest is \
              kept for reads and deletes. Nothing of this statement was done. Delete what is not needed, or raise the limit \
              on a machine that has the memory."
         );

@@ -8,7 +8,7 @@ use std::cell::Cell;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use samyama_graph::{Effect, Value};
+use samyama_graph::{Effect, Graph, Value};
 
 use crate::expression::value_bytes;
 use crate::{ExecError, WaitLimits};
@@ -19,6 +19,8 @@ pub(crate) const BYTES_FREE: usize = 256 << 10;
 const STEP_BYTES: usize = 1 << 20;
 /// The server is asked again each time that the statement's changes have grown by this.
 const GROWTH_STEP_BYTES: usize = 4 << 20;
+/// It is also asked after this many effects, because a small one can add much to an index: a label, for example.
+const GROWTH_STEP_EFFECTS: usize = 1_024;
 /// How long the first statement that waits does so. Later ones wait shorter, because one of them has to give
 /// up first, so that the others can go on.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -46,15 +48,16 @@ pub struct Share<'a> {
     /// Whether the statement can run again on a thread that may wait.
     may_move: bool,
     taken: Cell<usize>,
-    /// An estimate of what the statement has added to the graph, and how much of it the server knows.
+    /// An estimate of what the statement has added to the graph.
     growth: Cell<usize>,
-    growth_told: Cell<usize>,
+    /// How much more it may add before the server is asked again.
+    growth_allowed: Cell<usize>,
 }
 
 impl<'a> Share<'a> {
     pub(crate) fn new(memory: &'a dyn SharedMemory, wait_limits: WaitLimits, may_move: bool) -> Self {
-        let (taken, growth, growth_told) = (Cell::new(0), Cell::new(0), Cell::new(0));
-        Self { memory, wait_limits, may_move, taken, growth, growth_told }
+        let (taken, growth, growth_allowed) = (Cell::new(0), Cell::new(0), Cell::new(0));
+        Self { memory, wait_limits, may_move, taken, growth, growth_allowed }
     }
 
     /// Makes sure that `bytes` in all are taken, apart from those that are free. Returns how much the
@@ -94,12 +97,13 @@ impl<'a> Share<'a> {
     /// Asks whether an effect may add `bytes` to the graph.
     pub(crate) fn grow(&self, bytes: usize) -> Result<(), ExecError> {
         let growth = self.growth.get() + bytes;
-        if self.growth.get() == 0 || growth - self.growth_told.get() >= GROWTH_STEP_BYTES {
-            if !self.memory.may_grow(growth) {
-                return Err(ExecError::graph_may_not_grow(self.memory.bytes_max()));
-            }
-            self.growth_told.set(growth);
-        }
+        let counted = bytes.max(GROWTH_STEP_BYTES / GROWTH_STEP_EFFECTS);
+        let allowed = match self.growth_allowed.get().checked_sub(counted) {
+            Some(left @ 1..) => left,
+            _ if self.memory.may_grow(growth) => GROWTH_STEP_BYTES,
+            _ => return Err(ExecError::graph_may_not_grow(self.memory.bytes_max(), bytes)),
+        };
+        self.growth_allowed.set(allowed);
         self.growth.set(growth);
         Ok(())
     }
@@ -115,7 +119,7 @@ impl Drop for Share<'_> {
 
 /// Estimates what an effect adds to the memory of the graph. It is 0 for effects that only remove something,
 /// and for names, users and roles, which are few. `docs/operations/memory.md` has the measured figures.
-pub(crate) fn growth_of(effect: &Effect) -> usize {
+pub(crate) fn growth_of(effect: &Effect, graph: &Graph) -> usize {
     let property = |value: &Value| 16 + value_bytes(value);
     match effect {
         Effect::CreateNode { properties, .. } => {
@@ -128,8 +132,9 @@ pub(crate) fn growth_of(effect: &Effect) -> usize {
             if value.is_null() { 0 } else { property(value) }
         }
         Effect::AddLabel { .. } => 2,
-        // How much an index needs depends on the graph. What it has taken is measured afterwards.
-        Effect::CreateIndex(_) | Effect::CreateConstraint { index: Some(_), .. } => GROWTH_STEP_BYTES,
+        Effect::CreateIndex(index) | Effect::CreateConstraint { index: Some(index), .. } => {
+            GROWTH_STEP_BYTES + graph.index_build_bytes(index)
+        }
         _ => 0,
     }
 }

@@ -136,7 +136,7 @@ impl Graph {
     }
 
     /// Returns the entities with any of the labels or types of an index, in ascending order.
-    fn covered_by(&self, definition: &IndexDefinition) -> Result<Vec<u64>, ApplyError> {
+    pub(crate) fn covered_by(&self, definition: &IndexDefinition) -> Result<Vec<u64>, ApplyError> {
         let mut ids = Vec::new();
         for entity in definition.entities() {
             let (sets, kind, token) = match entity {

@@ -29,6 +29,7 @@ mod id_set;
 mod ids;
 mod index;
 mod index_entries;
+mod index_size;
 mod indexing;
 pub mod limits;
 mod nodes;

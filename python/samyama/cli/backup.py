@@ -80,7 +80,11 @@ def backup(
     if rescue and path is None:
         raise click.UsageError("--rescue is about a directory: give --path")
     if rescue:
-        click.echo("this member alone does not know whether its newest writes are there", err=True)
+        click.echo(
+            "This member alone does not know whether its newest writes are committed, and leaves them out. To get"
+            " them too, or a stopped database, use `samyama log salvage --standalone` first.",
+            err=True,
+        )
     opened = _session(uri, path, database, read_only=True, rescue=rescue)
     with opened as session, _told(target):
         with export_graph(session, _program()) as export, _progress(export.contents) as note:

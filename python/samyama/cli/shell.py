@@ -125,10 +125,11 @@ def command(
                 return
             for text in commands:
                 shell.run_text(text, "-c")
+            # Line ends are not translated, because a name or a string may contain a carriage return.
             for file in files:
-                shell.run_text(file.read_text("utf-8"), str(file))
+                shell.run_text(file.read_bytes().decode(), str(file))
             if not commands and not files:
-                shell.run_text(sys.stdin.read(), "standard input")
+                shell.run_text(sys.stdin.buffer.read().decode(), "standard input")
         if not is_interactive:
             shell.end_script()
     except StatementFailed as failed:

@@ -32,6 +32,7 @@ from samyama.inspect import (
 )
 from samyama.inspect.directory import Progress, snapshots_of
 from samyama.inspect.entry import Member, read_membership
+from samyama.inspect.identity import read_replicas
 from samyama.inspect.log import segment_files
 from samyama.salvage import write
 from samyama.salvage.scan import GroupRecords, scan_log
@@ -101,7 +102,7 @@ def salvage(
     ``target`` appears only when it is complete.
 
     Args:
-        standalone: Allows to salvage a member of a cluster. The result is a new cluster of one node.
+        standalone: Allows to salvage a member of a cluster, damaged or not. The result is a new cluster of one node.
         progress: Called with the name of what is being read, how much of it was read, and the total.
 
     Raises:
@@ -122,7 +123,12 @@ def salvage(
         for group in sorted(groups):
             records = scanned.get(group, GroupRecords(is_last_certain=damage is None))
             kept[group] = _keep(snapshots_of(source, group), records, identity, damages, note)
-        if not damages:
+        try:
+            read_replicas(source)
+        except Damage as replicas:
+            # The new directory has no such file. A node then writes it from what its log contains.
+            damages.append(str(replicas))
+        if not damages and not is_member:
             raise Refused(f"{source}: nothing is damaged that a node needs; start the node on it")
         if kept[0].last is None:
             raise Refused(

@@ -132,7 +132,7 @@ def _source(shell: Shell, text: str) -> None:
     if len(words) != 1:
         raise CommandError("write :source FILE")
     try:
-        source = Path(words[0]).expanduser().read_text("utf-8")
+        source = Path(words[0]).expanduser().read_bytes().decode()
     except (OSError, UnicodeDecodeError) as error:
         raise CommandError(f"{words[0]}: {error}") from None
     shell.run_text(source, words[0])

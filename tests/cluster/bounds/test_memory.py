@@ -139,6 +139,26 @@ def test_deleting_every_second_node_makes_room() -> None:
         wait_until("room for most of what was deleted", lambda: fill() >= 1.4 * full, 30)
 
 
+def test_indexes_that_do_not_fit_are_refused() -> None:
+    text = "reduce(all = '', j IN range(1, 25) | all + ' ' + randomUUID())"
+    with Cluster(1, settings={"limits": {"memory_bytes_max": 300 * MIB}}) as cluster:
+        node = cluster.nodes[0]
+        for _ in range(6):
+            run(node, f"UNWIND range(1, 5000) AS i CREATE (:N {{s: {text}}}) RETURN count(*)")
+        with BoltConnection(node.bolt, timeout_s=120) as connection:
+            connection.run("CREATE INDEX FOR (n:N) ON (n.s)")
+            connection.run("CREATE FULLTEXT INDEX FOR (n:Later) ON EACH [n.s]")
+            # Each of these would take 350 MiB or more.
+            for query in (
+                "CREATE TEXT INDEX FOR (n:N) ON (n.s)",
+                "CREATE FULLTEXT INDEX FOR (n:N) ON EACH [n.s]",
+                "MATCH (n:N) SET n:Later",
+            ):
+                refused = failure_of(connection, query)
+                assert refused is not None, query
+                assert refused.code == GRAPH_IS_FULL, query
+
+
 def first_word(node: Node) -> str:
     """Return what `/health/ready` says while the node reads its files."""
 

@@ -14,6 +14,8 @@ from samyama.errors import SamyamaError
 TIMED_OUT = "Neo.ClientError.Transaction.TransactionTimedOut"
 #: Ends by itself after some seconds, so that a limit that does not hold fails the test and does not hang it.
 SLOW = "CALL apoc.util.sleep(5000)"
+#: To set so many properties of one node takes several seconds.
+NAMES = "[i IN range(1, 20000) | toString(i)]"
 
 
 @pytest.mark.parametrize(
@@ -23,6 +25,7 @@ SLOW = "CALL apoc.util.sleep(5000)"
         (SLOW, 600, TIMED_OUT),
         (SLOW, 0.05, f"{TIMED_OUT}ClientConfiguration"),
         (f"{SLOW} CALL () {{ CREATE () }} IN TRANSACTIONS", None, TIMED_OUT),
+        (f"CREATE (n) SET n += apoc.map.fromLists({NAMES}, {NAMES})", None, TIMED_OUT),
     ],
 )
 def test_a_client_can_only_lower_the_limit(text: str, timeout_s: float | None, code: str) -> None:

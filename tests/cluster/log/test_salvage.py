@@ -148,6 +148,11 @@ def test_a_damaged_snapshot_is_replaced_by_the_one_before_and_the_log(source: Pa
     assert found | {"busy": WRITES["busy"]} == WRITES
 
 
+def test_a_damaged_list_of_replicas_costs_nothing(source: Path) -> None:
+    flip(source / "REPLICAS", 12)
+    assert salvaged(source)[1] == WRITES
+
+
 def test_a_directory_that_is_whole_or_in_use_is_refused(source: Path) -> None:
     assert "nothing is damaged" in run(source).output
     with samyama.open(source):
@@ -158,6 +163,9 @@ def test_a_directory_that_is_whole_or_in_use_is_refused(source: Path) -> None:
 def test_a_member_of_a_cluster_is_only_salvaged_as_a_new_cluster(tmp_path: Path) -> None:
     with Cluster(3, settings=SETTINGS) as cluster:
         source = Path(shutil.copytree(fill(cluster), tmp_path / "source"))
+    # If the others are lost, this is also how the newest writes and stopped databases are read from a whole directory.
+    assert salvaged(source, "--standalone")[1] == WRITES
+    shutil.rmtree(tmp_path / "salvaged")
     file, record = place(source, "films 6")
     flip(file, record + 100)
     refused = run(source)

@@ -31,7 +31,7 @@ def fill(db: Any) -> None:
             lt: localtime('01:02'), dt: datetime('2026-07-01T12:00[Europe/Stockholm]'),
             ldt: localdatetime('-12345-01-01T00:00'), u: duration('P1M2DT3.5S'), p: point({x: 1, y: 2}),
             g: point({latitude: 1, longitude: 2, height: 3}), dl: [date('2026-01-02')]})""",
-        "CREATE ({only: 'properties'}), ()",
+        "CREATE ({only: 'properties', `line\r`: 1, `line\n`: 2}), ()",
         """MATCH (a:Person), (b:Person) WHERE a.id + 1 = b.id
            CREATE (a)-[:KNOWS {how: 'well', since: date('2020-01-01')}]->(b)""",
         "MATCH (a:Person {id: 1}) CREATE (a)-[:`odd type` {x: 0.1}]->(a)",

@@ -108,6 +108,8 @@ fn set_property(
     value: Value,
     context: &mut Context<'_>,
 ) -> Result<(), ExecError> {
+    // One row can set any number of properties.
+    context.step()?;
     check_storable(&value)?;
     let is_removal = value.is_null();
     let before = match context.graph().property_key(key) {
@@ -158,6 +160,7 @@ pub(super) fn set_all(
 
 pub(super) fn add_labels(id: NodeId, names: &[Arc<str>], context: &mut Context<'_>) -> Result<(), ExecError> {
     for name in names {
+        context.step()?;
         let label = context.label_or_new(name)?;
         if !context.graph().has_label(id, label) {
             context.statement.counters.labels_added += 1;
@@ -197,6 +200,7 @@ impl Item {
             Item::RemoveLabels { entity, labels } => {
                 let Some(id) = node_of(entity, row, context)? else { return Ok(()) };
                 for name in labels.of(row, context)?.iter() {
+                    context.step()?;
                     let label = context.graph().label(name);
                     if let Some(label) = label.filter(|label| context.graph().has_label(id, *label)) {
                         context.statement.counters.labels_removed += 1;

@@ -105,7 +105,7 @@ impl Context<'_> {
 
     /// Returns an error if the effect makes the graph grow while it may not.
     fn check_growth(&self, effect: &Effect) -> Result<(), ExecError> {
-        let growth = growth_of(effect);
+        let growth = growth_of(effect, self.graph());
         if growth == 0 {
             return Ok(());
         }
@@ -174,7 +174,7 @@ impl Context<'_> {
             return Ok(label);
         }
         let id = self.graph().token_counts().0;
-        self.apply(Effect::CreateToken { kind: TokenKind::Label, id, name: Arc::clone(name) })?;
+        self.create_token(TokenKind::Label, id, name)?;
         Ok(LabelId(id as u16))
     }
 
@@ -184,7 +184,7 @@ impl Context<'_> {
             return Ok(type_id);
         }
         let id = self.graph().token_counts().1;
-        self.apply(Effect::CreateToken { kind: TokenKind::RelationshipType, id, name: Arc::clone(name) })?;
+        self.create_token(TokenKind::RelationshipType, id, name)?;
         Ok(TypeId(id as u16))
     }
 
@@ -194,8 +194,17 @@ impl Context<'_> {
             return Ok(key);
         }
         let id = self.graph().token_counts().2;
-        self.apply(Effect::CreateToken { kind: TokenKind::PropertyKey, id, name: Arc::clone(name) })?;
+        self.create_token(TokenKind::PropertyKey, id, name)?;
         Ok(KeyId(id))
+    }
+
+    /// Creates a name. One with U+0000 is refused as in Neo4j. No statement can spell it, so no backup could restore it.
+    fn create_token(&mut self, kind: TokenKind, id: u32, name: &Arc<str>) -> Result<(), ExecError> {
+        if name.contains('\0') {
+            let message = "A name cannot contain the character U+0000";
+            return Err(ExecError::type_error("InvalidArgumentValue", message));
+        }
+        self.apply(Effect::CreateToken { kind, id, name: Arc::clone(name) })
     }
 
     /// Runs the checks that are only possible after all changes of the statement.

@@ -67,8 +67,8 @@ impl RecordFile {
         if disks.root.list()?.iter().any(|name| name == NAME) {
             file.at_start = decode(&read_whole(&*disks.root, NAME)?).ok_or_else(|| {
                 let why = format!(
-                    "{}: damaged, or of a later version. It has the votes of deleted replicas: restore it from a copy, or \
-                     replace the node",
+                    "{}: damaged, or of a later version. It has the votes of deleted replicas: replace the node, or use \
+                     `samyama log salvage` if it is the only one",
                     disks.root.describe(NAME)
                 );
                 io::Error::new(io::ErrorKind::InvalidData, why)
