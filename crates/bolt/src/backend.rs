@@ -253,6 +253,11 @@ pub trait Session: Send + 'static {
     fn looks_ahead(&self) -> bool {
         true
     }
+    /// Returns whether an auto-commit write has begun whose outcome the client does not have yet. Requests are then executed
+    /// even if a RESET waits behind them, because IGNORED would tell the client that the write has not run.
+    fn owes_outcome(&self) -> bool {
+        false
+    }
     /// Commits the transaction. `relay` is that of [`TransactionOptions::relay`].
     fn commit(&mut self, relay: Value) -> impl Future<Output = Result<CommitReply, Failure>> + Send;
     fn rollback(&mut self) -> impl Future<Output = Result<(), Failure>> + Send;

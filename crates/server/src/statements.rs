@@ -344,6 +344,10 @@ impl Session for Watched {
         self.session.looks_ahead()
     }
 
+    fn owes_outcome(&self) -> bool {
+        self.session.owes_outcome()
+    }
+
     async fn commit(&mut self, relay: Value) -> Result<CommitReply, Failure> {
         let reply = self.session.commit(relay).await;
         self.forget_all();

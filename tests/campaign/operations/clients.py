@@ -6,8 +6,8 @@ from tests.campaign.drawing import draw_address, draw_batch, draw_write, new_bat
 from tests.campaign.registry import operation
 from tests.campaign.run import Run
 
-from samyama.testing.bolt import BoltConnection
-from samyama.testing.bolt.connection import PULL, RUN
+from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt.connection import FAILURE, PULL, RECORD, RESET, RUN, SUCCESS
 
 #: Statements with their errors. Those that write fail after they have changed something.
 FAILING = {
@@ -75,6 +75,36 @@ def leave_a_large_result(run: Run) -> None:
 
     run.trace(f"{query} {extra}")
     run.send(read_a_little)
+
+
+def _is_executed(connection: BoltConnection) -> bool:
+    """Read the answer to one request. Return false if it is IGNORED. Raises: BoltFailure."""
+    while (message := connection.receive()).tag == RECORD:
+        pass
+    if message.tag == FAILURE:
+        raise BoltFailure(dict(message.fields[0]))
+    return message.tag == SUCCESS
+
+
+@operation()
+def reset_behind_pipelined_writes(run: Run) -> None:
+    """RESET arrives while the writes run. Those that are answered IGNORED must have done nothing."""
+    waiting = [draw_write(run) for _ in range(run.magnitude(2, 10))]
+
+    def send_and_reset(connection: BoltConnection) -> None:
+        run.trace(f"pipelined: {[(w.query[:24], w.batch, w.extra) for w in waiting]}")
+        pairs = [((RUN, w.query, w.parameters, w.extra), (PULL, {"n": -1})) for w in waiting]
+        connection.send(*(message for pair in pairs for message in pair))
+        connection.summary()
+        connection.send((RESET,))
+        while _is_executed(connection):
+            waiting.pop(0).note("acknowledged")
+            if not waiting or not _is_executed(connection):
+                break
+
+    told = run.send(send_and_reset).told
+    for write in waiting:
+        write.note("refused" if told == "acknowledged" else told)
 
 
 def _terminate(run: Run, mark: int) -> None:

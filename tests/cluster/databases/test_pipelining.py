@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Any
 
 import pytest
 
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection, BoltFailure
-from samyama.testing.bolt.connection import PULL, RUN
+from samyama.testing.bolt.connection import IGNORED, PULL, RESET, RUN, SUCCESS
 
 pytestmark = pytest.mark.cluster
 
@@ -62,3 +63,32 @@ def test_it_is_refused_after_a_command_before_it_has_taken_the_right(
     with pytest.raises(BoltFailure, match="Forbidden"):
         pipeline(connection, ("GRANT ROLE stopped TO tina", IN_DEFAULT), (create, as_tina))
     assert counts(connection, "Late") == {"neo4j": 1, "films": 0}
+
+
+def test_after_reset_exactly_the_writes_that_were_answered_are_committed(
+    connection: BoltConnection,
+) -> None:
+    write = "CREATE (:Reset {i: $i})"
+    connection.run(write, {"i": -1})
+    with BoltConnection(connection.address) as client:
+        for first in range(0, 400, 4):
+            numbers = range(first, first + 4)
+            pairs = [((RUN, write, {"i": i}, IN_DEFAULT), (PULL, {"n": -1})) for i in numbers]
+            client.send(*(message for pair in pairs for message in pair))
+            # The first RUN is answered just before the writes begin, so RESET mostly arrives while they are flushed.
+            tags = [client.receive().tag]
+            client.send((RESET,))
+            tags += [client.receive().tag for _ in range(8)]
+            assert set(tags) <= {SUCCESS, IGNORED}
+            answered = [i for i, tag in zip(numbers, tags[1::2], strict=True) if tag == SUCCESS]
+            find = "MATCH (n:Reset) WHERE n.i >= $first RETURN n.i ORDER BY n.i"
+            assert connection.run(find, {"first": first}).rows == [[i] for i in answered]
+
+
+def test_it_does_not_run_behind_a_write_whose_key_is_misused(connection: BoltConnection) -> None:
+    keyed: dict[str, Any] = {"db": "neo4j", "tx_metadata": {"samyama.idempotency_key": "once"}}
+    connection.run("CREATE (:Keyed)", **keyed)
+    connection.run("CREATE (:Behind)")
+    with pytest.raises(BoltFailure, match="once"):
+        pipeline(connection, ("CREATE (:Other)", keyed), ("CREATE (:Behind)", IN_DEFAULT))
+    assert counts(connection, "Behind") == {"neo4j": 1, "films": 0}

@@ -238,7 +238,10 @@ where
     async fn answer(&mut self, request: Request) -> Result<bool, ConnectionError> {
         let kind = request.kind();
         let decision = verdict(self.state, kind);
-        if decision == Verdict::Execute && kind.is_interrupted_by_reset() && self.input.reset_is_queued() {
+        let is_interrupted = kind.is_interrupted_by_reset()
+            && self.input.reset_is_queued()
+            && !self.attached.as_ref().is_some_and(|attached| attached.session.owes_outcome());
+        if decision == Verdict::Execute && is_interrupted {
             self.answer_ignored();
             self.fail_session().await;
             return Ok(true);

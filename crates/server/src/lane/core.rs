@@ -205,10 +205,9 @@ impl Core {
             return false;
         };
         let Some(statement) = job.statement().cloned() else { return false };
-        let job = match open.admit(job, &statement.keys, &self.shared) {
-            Ok(job) => job,
-            Err(is_done) => return is_done,
-        };
+        // The session may still fail a write that is repeated, for example because its key was used for another statement. So
+        // the jobs behind it do not run yet.
+        let Some(job) = open.admit(job, &statement.keys, &self.shared) else { return false };
         if self.shared.is_read_only() {
             refuse(job, Refusal::ReadOnly);
             return false;
@@ -254,7 +253,7 @@ impl Core {
     fn settle(&mut self, job: Job, key: RelayKey) {
         let Some(open) = &mut self.open else { return self.requeue(job) };
         let keys = Keys { relay: Some(key), client: None };
-        let Ok(job) = open.admit(job, &keys, &self.shared) else { return };
+        let Some(job) = open.admit(job, &keys, &self.shared) else { return };
         let keyed = Keyed { keys, is_abandoned: true, stamp_ms: 0, answers: Arc::from([]) };
         let effects: Arc<[Effect]> = Arc::from([]);
         match open.head.apply(Arc::clone(&effects), Some(&keyed)) {

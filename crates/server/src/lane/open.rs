@@ -184,23 +184,15 @@ impl Open {
     }
 
     /// Returns the job if it may take effect with these keys. Otherwise the job is answered, is refused, or
-    /// has to wait. The error is true if it was answered.
-    pub(super) fn admit(&mut self, job: Job, keys: &Keys, shared: &Shared) -> Result<Job, bool> {
+    /// has to wait.
+    pub(super) fn admit(&mut self, job: Job, keys: &Keys, shared: &Shared) -> Option<Job> {
         match self.keys.standing(keys, shared) {
-            Standing::New => Ok(job),
-            Standing::OnHead => {
-                self.answer(Waiter::again(job));
-                Err(false)
-            }
-            Standing::Applied(applied) => {
-                send(job.reply, Reply::Repeated(applied));
-                Err(true)
-            }
-            Standing::Refused(refusal) => {
-                refuse(job, refusal);
-                Err(false)
-            }
+            Standing::New => return Some(job),
+            Standing::OnHead => self.answer(Waiter::again(job)),
+            Standing::Applied(applied) => send(job.reply, Reply::Repeated(applied)),
+            Standing::Refused(refusal) => refuse(job, refusal),
         }
+        None
     }
 
     /// Makes the effects since `mark` a transaction. Returns false if they are too large, and refuses the

@@ -49,7 +49,7 @@ impl Core {
             (None, Some(_)) => {
                 let Some(open) = &mut self.open else { return self.requeue(job) };
                 let keys = Keys { relay: None, client: client.clone() };
-                let Ok(admitted) = open.admit(job, &keys, &self.shared) else { return };
+                let Some(admitted) = open.admit(job, &keys, &self.shared) else { return };
                 job = admitted;
                 self.new_transaction(client)
             }

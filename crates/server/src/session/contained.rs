@@ -115,6 +115,10 @@ impl Session for ContainedSession {
         self.0.looks_ahead()
     }
 
+    fn owes_outcome(&self) -> bool {
+        self.0.owes_outcome()
+    }
+
     async fn commit(&mut self, relay: Value) -> Result<CommitReply, Failure> {
         let done = contained_future(pin!(self.0.commit(relay))).await;
         self.outcome(done, true)

@@ -266,6 +266,18 @@ impl Session for BoltSession {
         self.admitted().is_none_or(|admitted| admitted.execution() == Execution::Write)
     }
 
+    fn owes_outcome(&self) -> bool {
+        let has_begun = |result: &ResultState| match result {
+            ResultState::Pending(pending) => pending.submitted.is_some(),
+            ResultState::Running(running) => !running.read,
+            ResultState::Relayed(_) | ResultState::Remote { .. } => true,
+        };
+        // What was ended between two requests has left its failure, which may say that it is committed.
+        self.ended.as_ref().is_some_and(|why| !why.is_terminated())
+            || self.open.is_none()
+                && (self.ahead.submitted() > 0 || self.results.iter().any(|(_, result)| has_begun(result)))
+    }
+
     async fn commit(&mut self, relay: Value) -> Result<CommitReply, Failure> {
         let note = options::relay_note(&relay)?;
         self.check_open()?;
