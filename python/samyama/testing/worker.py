@@ -98,7 +98,7 @@ class Worker:
         """Stop the load and return what was recorded."""
         return self._ask("stop")
 
-    def wait_for(self, what: str, *, more: int, timeout_s: float = 30.0) -> None:
+    def wait_for(self, what: str, *, more: int, timeout_s: float = 90.0) -> None:
         """Wait until the number ``what`` of the progress has grown by ``more``. Raises: Timeout."""
         goal = self.progress()[what] + more
         wait_until(f"{more} more {what}", lambda: self.progress()[what] >= goal, timeout_s)

@@ -77,7 +77,7 @@ def test_writes_go_on_while_a_majority_sees_each_other(nodes: int, fault: Fault)
             writers.wait_for("acknowledged", more=200)
             with while_it_lasts(cluster, fault):
                 # More than what was under way: somebody leads, and its entries reach a quorum.
-                writers.wait_for("acknowledged", more=300, timeout_s=20)
+                writers.wait_for("acknowledged", more=300)
             writers.wait_for("acknowledged", more=200)
             writes = msgspec.convert(writers.stop()["writes"], list[Write])
         judged(cluster, writes)

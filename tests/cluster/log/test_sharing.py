@@ -49,7 +49,13 @@ def test_a_stopped_database_does_not_keep_the_log_from_being_reclaimed() -> None
 def test_followers_that_index_a_long_text_go_on_with_their_other_databases() -> None:
     """The longest write is compared with the time of the indexing, so the speed of the machine does not matter."""
     text = " ".join(f"w{i * 7919 % 1_000_003:x}" for i in range(250_000))
-    with Cluster(3) as cluster, ExitStack() as stack, ThreadPoolExecutor(1) as pool:
+    # The readers wait for the indexing, which takes a slow machine longer than a read usually waits.
+    settings = {"reads": {"timeout_ms": 100_000}}
+    with (
+        Cluster(3, settings=settings) as cluster,
+        ExitStack() as stack,
+        ThreadPoolExecutor(1) as pool,
+    ):
         small, large, *readers = (
             stack.enter_context(BoltConnection(node.bolt, timeout_s=120))
             for node in (cluster.leader(), cluster.leader(), *cluster)
