@@ -8,7 +8,7 @@ use std::cell::Cell;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use samyama_graph::{Effect, Graph, Value};
+use samyama_graph::{Effect, Value};
 
 use crate::expression::value_bytes;
 use crate::{ExecError, WaitLimits};
@@ -19,8 +19,6 @@ pub(crate) const BYTES_FREE: usize = 256 << 10;
 const STEP_BYTES: usize = 1 << 20;
 /// The server is asked again each time that the statement's changes have grown by this.
 const GROWTH_STEP_BYTES: usize = 4 << 20;
-/// It is also asked after this many effects, because a small one can add much to an index: a label, for example.
-const GROWTH_STEP_EFFECTS: usize = 1_024;
 /// How long the first statement that waits does so. Later ones wait shorter, because one of them has to give
 /// up first, so that the others can go on.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -94,14 +92,17 @@ impl<'a> Share<'a> {
         ExecError::shared_memory_used(self.memory.bytes_max())
     }
 
-    /// Asks whether an effect may add `bytes` to the graph.
-    pub(crate) fn grow(&self, bytes: usize) -> Result<(), ExecError> {
+    /// Asks whether an effect may add `bytes` to the graph and `index_bytes` to its indexes. The latter do not add up, because they
+    /// are not written to the log, and the server measures them once they are in use.
+    pub(crate) fn grow(&self, bytes: usize, index_bytes: usize) -> Result<(), ExecError> {
         let growth = self.growth.get() + bytes;
-        let counted = bytes.max(GROWTH_STEP_BYTES / GROWTH_STEP_EFFECTS);
+        let (counted, is_first) = (bytes + index_bytes, self.growth.get() == 0);
+        // Later questions are about the whole next step, so the server measures for them.
+        let next = if is_first { index_bytes } else { index_bytes.max(GROWTH_STEP_BYTES) };
         let allowed = match self.growth_allowed.get().checked_sub(counted) {
             Some(left @ 1..) => left,
-            _ if self.memory.may_grow(growth) => GROWTH_STEP_BYTES,
-            _ => return Err(ExecError::graph_may_not_grow(self.memory.bytes_max(), bytes)),
+            _ if self.memory.may_grow(growth + next) => GROWTH_STEP_BYTES,
+            _ => return Err(ExecError::graph_may_not_grow(self.memory.bytes_max(), counted)),
         };
         self.growth_allowed.set(allowed);
         self.growth.set(growth);
@@ -117,9 +118,9 @@ impl Drop for Share<'_> {
     }
 }
 
-/// Estimates what an effect adds to the memory of the graph. It is 0 for effects that only remove something,
+/// Estimates what an effect adds to the memory of the graph, without its indexes. It is 0 for effects that only remove something,
 /// and for names, users and roles, which are few. `docs/operations/memory.md` has the measured figures.
-pub(crate) fn growth_of(effect: &Effect, graph: &Graph) -> usize {
+pub(crate) fn growth_of(effect: &Effect) -> usize {
     let property = |value: &Value| 16 + value_bytes(value);
     match effect {
         Effect::CreateNode { properties, .. } => {
@@ -132,9 +133,7 @@ pub(crate) fn growth_of(effect: &Effect, graph: &Graph) -> usize {
             if value.is_null() { 0 } else { property(value) }
         }
         Effect::AddLabel { .. } => 2,
-        Effect::CreateIndex(index) | Effect::CreateConstraint { index: Some(index), .. } => {
-            GROWTH_STEP_BYTES + graph.index_build_bytes(index)
-        }
+        Effect::CreateIndex(_) | Effect::CreateConstraint { index: Some(_), .. } => GROWTH_STEP_BYTES,
         _ => 0,
     }
 }

@@ -8,7 +8,7 @@ use crate::sorted_set::SortedSet;
 
 /// Each different trigram of a text costs eight bytes. A longer text is listed only under `LONG`, and is a candidate
 /// of every search.
-const TEXT_BYTES_MAX: usize = 1_024;
+pub(crate) const TEXT_BYTES_MAX: usize = 1_024;
 /// No trigram has this number.
 const LONG: u32 = 1 << 24;
 /// A search uses at most this many lists. More would exclude few further candidates.

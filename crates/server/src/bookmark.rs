@@ -9,8 +9,9 @@ use std::collections::HashMap;
 use std::fmt::Write;
 use std::sync::Arc;
 
-use samyama_raft::LogIndex;
+use samyama_raft::{GroupId, LogIndex};
 
+use crate::database::NO_GROUP;
 use crate::limits::BOOKMARK_DATABASES_MAX;
 
 /// Returns the bookmark of a log index of this database.
@@ -30,6 +31,14 @@ fn parse_part(part: &str) -> Option<(&str, LogIndex)> {
 /// Returns the log index of a bookmark, or None if the text is not a bookmark of this database.
 pub fn parse_bookmark(database: &str, text: &str) -> Option<LogIndex> {
     text.split(',').filter_map(parse_part).filter(|(of, _)| *of == database).map(|(_, index)| index).max()
+}
+
+/// Returns whether a bookmark is about a database with this name that was created after the one with this group.
+pub fn names_successor(text: &str, name: &str, group: GroupId) -> bool {
+    let groups = text
+        .split(',')
+        .filter_map(|part| parse_part(part)?.0.strip_prefix(name)?.strip_prefix('/')?.parse().ok());
+    groups.map(GroupId).any(|later| later > group && later != NO_GROUP)
 }
 
 /// Returns whether the text is a bookmark of any database.

@@ -133,6 +133,8 @@ class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
     quorum_acked_ms_ago: int | None = None
     #: Why the node accepts no writes at present, for example a full disk. It still serves reads.
     shortage: str | None = None
+    #: Whether the node is so near its limit of memory that it refuses writes that make a graph grow.
+    memory_is_full: bool = False
     #: How long the node's log has been waiting for its oldest unfinished sync, in milliseconds; 0 if there is none.
     sync_pending_ms: int = 0
     #: Why the node has failed and must be stopped.

@@ -167,6 +167,12 @@ def _failures(survey: Survey) -> Iterator[Finding]:
                 + status.shortage,
                 advice="free space on its disk or enlarge the volume; it goes on by itself",
             )
+        if status.memory_is_full:
+            yield Finding(
+                severity="warning",
+                text=f"node {status.id} is at its limit of memory, and refuses new data where it leads",
+                advice="delete what is not needed, or raise limits.memory_bytes_max on all nodes",
+            )
         if status.sync_pending_ms > SYNC_PENDING_MS_MAX:
             leads = "leader" in (status.role, *(database.role for database in status.databases))
             yield Finding(

@@ -10,6 +10,7 @@ from pathlib import Path
 import psutil
 import pytest
 from tests.cluster.bounds.groups import MemoryGroup, may_limit_memory
+from tests.command import samyama_command
 
 from samyama.cluster.client import NodeUnreachable, fetch_text
 from samyama.exits import Exit
@@ -143,20 +144,41 @@ def test_indexes_that_do_not_fit_are_refused() -> None:
     text = "reduce(all = '', j IN range(1, 25) | all + ' ' + randomUUID())"
     with Cluster(1, settings={"limits": {"memory_bytes_max": 300 * MIB}}) as cluster:
         node = cluster.nodes[0]
-        for _ in range(6):
+        for _ in range(5):
             run(node, f"UNWIND range(1, 5000) AS i CREATE (:N {{s: {text}}}) RETURN count(*)")
+        run(node, "UNWIND range(1, 10000) AS i CREATE (:Mixed {s: 'short'}) RETURN count(*)")
+        words = " ".join(f"w{i}" for i in range(1_500_000))
+        run(node, "CREATE (:Mixed:Long {s: $words}) RETURN 1", words=words)
         with BoltConnection(node.bolt, timeout_s=120) as connection:
             connection.run("CREATE INDEX FOR (n:N) ON (n.s)")
             connection.run("CREATE FULLTEXT INDEX FOR (n:Later) ON EACH [n.s]")
-            # Each of these would take 350 MiB or more.
+            # Each of these would take 300 MiB or more.
             for query in (
                 "CREATE TEXT INDEX FOR (n:N) ON (n.s)",
                 "CREATE FULLTEXT INDEX FOR (n:N) ON EACH [n.s]",
+                "CREATE FULLTEXT INDEX FOR (n:Mixed) ON EACH [n.s]",
+                "MATCH (n:Long) SET n:Later",
+                "MATCH (n:Long) CREATE (:Later {s: n.s})",
                 "MATCH (n:N) SET n:Later",
             ):
                 refused = failure_of(connection, query)
                 assert refused is not None, query
                 assert refused.code == GRAPH_IS_FULL, query
+
+
+def test_the_status_of_a_node_that_refuses_new_data_is_not_healthy() -> None:
+    with Cluster(1, settings={"limits": {"memory_bytes_max": 128 * MIB}}) as cluster:
+        node, text = cluster.nodes[0], "y" * 50_000
+
+        def is_reported() -> bool:
+            while run(node, "CREATE ({text: $text + rand()}) RETURN 1", text=text) != GRAPH_IS_FULL:
+                pass
+            return (
+                "at its limit of memory" in samyama_command("cluster", "status", node.http).stdout
+            )
+
+        # The node may return some memory between the refusal and the question.
+        wait_until("the warning", is_reported, 120)
 
 
 def first_word(node: Node) -> str:

@@ -126,6 +126,13 @@ def test_batches_that_are_terminated_or_fail_at_the_end_say_that_some_are_commit
     wait_until("a batch", lambda: count(admin, "neo4j") > before, TIMEOUT_S)
     terminate(cluster.leader().bolt, BATCHES)
     assert "are committed" in failure_of_pull(client).message
+    before = count(admin, "neo4j")
+    with BoltConnection(client.address, timeout_s=TIMEOUT_S) as other:
+        other.send((RUN, BATCHES, {}, {}), (PULL, {"n": -1}))
+        other.summary()
+        wait_until("a batch", lambda: count(admin, "neo4j") > before, TIMEOUT_S)
+        other.send((RESET,))
+        assert "are committed" in str(other.receive().fields), "it must not be IGNORED"
     with pytest.raises(BoltFailure, match="are committed"):
         admin.run("UNWIND [1, 0] AS i CALL () { CREATE () } IN TRANSACTIONS OF 1 ROW RETURN 1 / i")
 

@@ -263,6 +263,22 @@ def test_a_node_that_has_missed_a_change_of_an_alias_does_not_write_to_the_old_d
             assert client.run("MATCH (n) RETURN count(n)", db="current", **stale).value == 0
 
 
+def test_a_bookmark_of_a_new_database_is_not_answered_from_the_one_that_it_has_replaced() -> None:
+    with Cluster(3, links=True, settings=STEADY) as cluster:
+        run(cluster, "CREATE DATABASE films WAIT")
+        far = cluster.followers()[0]
+        cluster.isolate(far.id)
+        with BoltConnection(cluster.leader().bolt, timeout_s=TIMEOUT_S) as admin:
+            admin.run("CREATE OR REPLACE DATABASE films")
+            bookmark = admin.run("CREATE ()", db="films").summary["bookmark"]
+        metadata = {"samyama.read": "bookmark"}
+        with (
+            BoltConnection(far.bolt) as reader,
+            pytest.raises(BoltFailure, match="a later database"),
+        ):
+            reader.run("RETURN 1", db="films", mode="r", bookmarks=[bookmark], tx_metadata=metadata)
+
+
 def test_wait_fails_while_a_node_that_is_cut_off_can_still_accept_writes() -> None:
     with Cluster(3, links=True, settings=STEADY) as cluster:
         run(cluster, "CREATE DATABASE everywhere WAIT")

@@ -78,9 +78,9 @@ impl<'a> Memory<'a> {
         if self.covered_bytes.get() < self.used_bytes { self.cover(self.used_bytes) } else { Ok(()) }
     }
 
-    /// Returns an error if the graph may not grow by `bytes`.
-    pub(crate) fn ensure_growth(&self, bytes: usize) -> Result<(), ExecError> {
-        self.share.as_ref().map_or(Ok(()), |share| share.grow(bytes))
+    /// Returns an error if the graph may not grow by `bytes`, and its indexes by `index_bytes`.
+    pub(crate) fn ensure_growth(&self, bytes: usize, index_bytes: usize) -> Result<(), ExecError> {
+        self.share.as_ref().map_or(Ok(()), |share| share.grow(bytes, index_bytes))
     }
 
     /// Counts the next charges for `operator`. Returns the operator that was set before, so that

@@ -105,11 +105,12 @@ impl Context<'_> {
 
     /// Returns an error if the effect makes the graph grow while it may not.
     fn check_growth(&self, effect: &Effect) -> Result<(), ExecError> {
-        let growth = growth_of(effect, self.graph());
+        let growth = growth_of(effect);
         if growth == 0 {
             return Ok(());
         }
-        let Err(refusal) = self.memory.ensure_growth(growth) else { return Ok(()) };
+        let index_growth = self.graph().index_growth_bytes(effect);
+        let Err(refusal) = self.memory.ensure_growth(growth, index_growth) else { return Ok(()) };
         // A value that takes the place of one of the same size does not make the graph grow.
         let (before, value) = match effect {
             Effect::SetNodeProperty { id, key, value } => (self.graph().node_property(*id, *key), value),
@@ -118,7 +119,19 @@ impl Context<'_> {
             }
             _ => return Err(refusal),
         };
-        if !before.is_null() && value_bytes(value) <= value_bytes(&before) { Ok(()) } else { Err(refusal) }
+        let with_old_value = || match *effect {
+            Effect::SetNodeProperty { id, key, .. } => {
+                Effect::SetNodeProperty { id, key, value: before.clone() }
+            }
+            Effect::SetRelationshipProperty { id, key, .. } => {
+                Effect::SetRelationshipProperty { id, key, value: before.clone() }
+            }
+            _ => effect.clone(),
+        };
+        let fits = !before.is_null()
+            && value_bytes(value) <= value_bytes(&before)
+            && index_growth <= self.graph().index_growth_bytes(&with_old_value());
+        if fits { Ok(()) } else { Err(refusal) }
     }
 
     /// Changes the graph and keeps the effect.

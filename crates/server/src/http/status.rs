@@ -41,6 +41,7 @@ pub fn page(pages: &Pages) -> String {
         "quorum_acked_ms_ago": status.quorum_acked_ms_ago,
         // Why this node accepts no writes at present. It still serves reads.
         "shortage": status.shortage,
+        "memory_is_full": pages.process.memory.is_full(),
         "sync_pending_ms": status.sync_pending_ms,
         "fatal": progress.failure().map(|why| why.to_string()).or_else(|| status.fatal.clone()),
         "draining": progress.is_draining(),

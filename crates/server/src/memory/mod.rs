@@ -176,6 +176,11 @@ impl MemoryKeeper {
         self.figures.lock().give_back(bytes as u64);
     }
 
+    /// Returns whether writes that make the graph grow are refused, by the last measurement.
+    pub fn is_full(&self) -> bool {
+        self.is_tight.load(Ordering::Relaxed)
+    }
+
     pub fn figures(&self) -> MemoryFigures {
         let (used_bytes, taken_bytes) = self.measured(|figures| (figures.used(), figures.taken));
         MemoryFigures {

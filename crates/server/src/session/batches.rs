@@ -59,9 +59,11 @@ enum BatchOutcome {
 }
 
 /// Changes a failure that follows committed batches. Its code must not be one after which drivers send the
-/// query again, because then these batches would run twice.
+/// query again, because then these batches would run twice. Nor may it be `Terminated`, which says that nothing was done.
 pub(super) fn after_some(mut failure: Failure) -> Failure {
-    if failure.code.starts_with("Neo.TransientError.") || failure.code == failures::NOT_A_LEADER {
+    let is_retried =
+        failure.code.starts_with("Neo.TransientError.") || failure.code == failures::NOT_A_LEADER;
+    if is_retried || failure.is_terminated() {
         failure.code = "Neo.DatabaseError.Statement.ExecutionFailed".into();
     }
     failure.message = format!("{} (Batches before this one are committed.)", failure.message);

@@ -9,10 +9,10 @@ use samyama_graph::{Map, Value};
 use samyama_raft::LogIndex;
 
 use super::databases::{Databases, SessionDatabase};
-use crate::bookmark::{is_bookmark, merge_bookmarks, parse_bookmark, write_bookmark};
+use crate::bookmark::{is_bookmark, merge_bookmarks, names_successor, parse_bookmark, write_bookmark};
 use crate::config::ReadLevel;
 use crate::databases::is_system;
-use crate::failures::{failure, invalid};
+use crate::failures::{DATABASE_UNAVAILABLE, failure, invalid};
 use crate::forward::RelayNote;
 use crate::limits::CLIENT_KEY_BYTES_MAX;
 use crate::process::Settings;
@@ -105,6 +105,15 @@ pub fn check(
 ) -> Result<Terms, Failure> {
     let database = databases.find(options.database.as_deref())?;
     let level = read_level(&options.metadata, settings.level)?;
+    let is_replaced =
+        || options.bookmarks.iter().any(|text| names_successor(text, &database.name, database.group));
+    if level != ReadLevel::Stale && is_replaced() {
+        let message = format!(
+            "Nothing was done: a bookmark is of a later database `{}` than the one that this node knows. Use another node.",
+            database.name
+        );
+        return Err(failure(DATABASE_UNAVAILABLE, "08N09", message));
+    }
     // The operator's limit is a ceiling. A client can only lower it, and 0 means that the client sets none.
     let of_client = options.timeout_ms.filter(|ms| *ms > 0).map(Duration::from_millis);
     let of_client = of_client.filter(|own| settings.query_timeout.is_none_or(|ceiling| *own <= ceiling));
