@@ -10,6 +10,7 @@ import datetime as dt
 import gzip
 import hashlib
 import os
+import secrets
 import zlib
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
@@ -77,15 +78,16 @@ class BackupFile:
 
         Raises: FileExistsError: the file exists already; a backup never replaces a file.
         """
-        if self.path.exists():
-            raise FileExistsError(f"{self.path} exists; a backup does not replace a file")
-        temporary = self.path.with_name(self.path.name + ".part")
+        self._require_absent()
+        # Two backups to the same path must not write into one file.
+        temporary = self.path.with_name(f"{self.path.name}.{secrets.token_hex(4)}.part")
         try:
-            with temporary.open("wb") as raw:
+            with temporary.open("xb") as raw:
                 with gzip.GzipFile("", "wb", COMPRESSION_LEVEL, raw, mtime=0) as out:
                     contents = _write_lines(out.write, head, records)
                 raw.flush()
                 os.fsync(raw.fileno())
+            self._require_absent()
             temporary.rename(self.path)
             sync_directory(self.path.parent)
         except BaseException:
@@ -93,6 +95,10 @@ class BackupFile:
                 temporary.unlink()
             raise
         return contents
+
+    def _require_absent(self) -> None:
+        if self.path.exists():
+            raise FileExistsError(f"{self.path} exists; a backup does not replace a file")
 
     def check(self, progress: Callable[[int], None] = lambda _: None) -> tuple[Head, Contents]:
         """Read the whole file, and return its head and contents if it is undamaged.

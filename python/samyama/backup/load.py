@@ -55,12 +55,16 @@ def load_graph(
     return loader.loaded
 
 
-def _require_empty(session: Session) -> None:
-    count = session.run("MATCH (n) RETURN count(n) AS n")
+def _require_no_nodes(runner: Session | Transaction) -> None:
+    count = runner.run("MATCH (n) RETURN count(n) AS n")
     nodes = count.single(strict=True)[0]
     require_graph(count.consume())
     if nodes:
         raise NotEmpty(f"there are {nodes} nodes in it")
+
+
+def _require_empty(session: Session) -> None:
+    _require_no_nodes(session)
     rules = [
         *session.run("SHOW CONSTRAINTS YIELD name RETURN name").value(),
         *session.run("SHOW INDEXES YIELD name, type WHERE type <> 'LOOKUP' RETURN name").value(),
@@ -120,6 +124,9 @@ class _Loader:
     def _write(self, work: Callable[[Transaction], T]) -> T:
         def checked(transaction: Transaction) -> T:
             self._check_database(transaction)
+            if not self.loaded.nodes:
+                # Transactions are serializable, so only one of two restores commits its first nodes.
+                _require_no_nodes(transaction)
             return work(transaction)
 
         return self._session.execute_write(checked)

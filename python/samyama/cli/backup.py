@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import os
-import shutil
 import sys
+import tempfile
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -14,6 +13,7 @@ import click
 from rich.console import Console
 from rich.progress import Progress
 
+from samyama._directory import sync_directory
 from samyama.cli.addresses import URI_DEFAULT, URI_VARIABLE, ca_option, is_by_default
 from samyama.cli.credentials import credentials_options
 from samyama.exits import Exit
@@ -199,7 +199,12 @@ def _output(target: Path | None) -> Iterator[IO[bytes]]:
         yield sys.stdout.buffer
         return
     with target.open("xb") as out:
-        yield out
+        try:
+            yield out
+        except BaseException:
+            # A part of a script would load without an error.
+            target.unlink()
+            raise
 
 
 # ------------------------------------------------------------------------------------------------- loading
@@ -217,15 +222,14 @@ def _load_into_directory(source: Any, target: str, contents: Contents) -> Conten
     if directory.exists():
         click.echo(f"samyama restore: {directory} exists; give a directory to be made", err=True)
         sys.exit(Exit.WRONG_USE)
-    temporary = directory.with_name(directory.name + ".part")
-    if temporary.exists():
-        shutil.rmtree(temporary)  # It is left over from a restore that was interrupted.
-    try:
+    directory.parent.mkdir(parents=True, exist_ok=True)
+    # Each restore has its own temporary directory. Of two with the same target, the second fails to rename it.
+    with tempfile.TemporaryDirectory(".part", f"{directory.name}.", directory.parent) as parent:
+        temporary = Path(parent, "data")
         with _session(None, str(temporary), None, read_only=False) as session:
             loaded = _load(session, source, contents, target)
-        os.rename(temporary, directory)
-    finally:
-        shutil.rmtree(temporary, ignore_errors=True)
+        temporary.rename(directory)
+    sync_directory(directory.parent)
     return loaded
 
 

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import itertools
+import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
 from tests.cluster.steady import STEADY
 
 import samyama
-from samyama.backup.load import load_graph
+from samyama.backup.load import NotEmpty, load_graph
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import PULL, RESET, RUN
@@ -196,3 +198,31 @@ def test_a_restore_fails_if_its_database_is_replaced() -> None:
             with pytest.raises(ValueError, match="stands for another one"):
                 load_graph(session, records, replace)
             assert session.run("MATCH (n) RETURN count(n)").single(strict=True)[0] == 0
+
+
+def test_of_two_restores_that_have_both_found_the_database_empty_one_is_refused(
+    cluster: Cluster, admin: BoltConnection
+) -> None:
+    """Each is held up after it has found no nodes in the transaction that creates its first ones."""
+    both_have_looked = threading.Barrier(2, timeout=TIMEOUT_S)
+
+    class Labels(list[str]):
+        is_first = True
+
+        def __iter__(self) -> Iterator[str]:
+            if self.is_first:
+                self.is_first = False
+                both_have_looked.wait()
+            return super().__iter__()
+
+    def restore(_: int) -> bool:
+        with cluster.driver() as driver, driver.session(database="one") as session:
+            try:
+                load_graph(session, [{"n": 1, "l": Labels(), "p": {}}])  # type: ignore[arg-type]
+            except NotEmpty:
+                return False
+            return True
+
+    with ThreadPoolExecutor(2) as pool:
+        assert sorted(pool.map(restore, range(2))) == [False, True]
+    assert count(admin, "one") == 1

@@ -183,8 +183,9 @@ def test_a_script_makes_the_graph_again(tmp_path: Path) -> None:
     assert picture_of(copy) == before
 
 
-def test_bytes_have_no_literal_and_lines_can_be_read(source: Path) -> None:
-    refused = run("dump", "--path", str(source))
+def test_bytes_have_no_literal_and_lines_can_be_read(source: Path, tmp_path: Path) -> None:
+    refused = run("dump", "--path", str(source), "--to", str(tmp_path / "part"))
+    assert not (tmp_path / "part").exists()
     assert (refused.returncode, "no literal in Cypher" in refused.stderr) == (4, True)
     text = ok("dump", "--path", str(source), "--format", "jsonl")
     # Not splitlines: a property holds U+2028.

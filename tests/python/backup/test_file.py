@@ -5,6 +5,7 @@ from __future__ import annotations
 import gzip
 import io
 import json
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +15,7 @@ from hypothesis import strategies as st
 from tests.python.embedded.test_literals import PLAIN
 
 from samyama.backup import BackupDamaged, BackupFile, Contents
-from samyama.backup.file import new_head, write_plain
+from samyama.backup.file import Head, new_head, write_plain
 from samyama.backup.values import decode, encode
 
 RECORDS: list[dict[str, Any]] = [
@@ -160,3 +161,16 @@ def test_something_behind_the_end_is_refused(tmp_path: Path) -> None:
     file.path.write_bytes(gzip.compress(out.getvalue() + b"{}\n"))
     with pytest.raises(BackupDamaged, match="something follows the end"):
         file.check()
+
+
+def test_of_two_backups_to_one_path_the_one_that_ends_first_stays(tmp_path: Path) -> None:
+    file = BackupFile(tmp_path / "graph")
+
+    def records() -> Iterator[dict[str, Any]]:
+        yield RECORDS[1]
+        file.write(Head(created="", program="first"), RECORDS)
+
+    with pytest.raises(FileExistsError):
+        file.write(Head(created="", program="second"), records())
+    assert file.check()[0].program == "first"
+    assert list(tmp_path.iterdir()) == [file.path]
