@@ -41,8 +41,10 @@ def test_every_member_says_how_it_is_and_why_the_leader_changed() -> None:
         assert followers[first.id]["lagEntries"] is None
         assert call(cluster.followers()[0], "replication") == []
 
-        (slow,) = call(first, "slowStatements")
-        assert slow["query"] == "CALL apoc.util.sleep(80)"
+        # On a slow machine, other statements are slow too.
+        listed = call(first, "slowStatements")
+        assert all(one["elapsedMillis"] >= 50 for one in listed)
+        (slow,) = (one for one in listed if one["query"] == "CALL apoc.util.sleep(80)")
         assert slow["elapsedMillis"] >= 80
         assert (slow["database"], slow["rows"], slow["error"]) == ("neo4j", 0, None)
 

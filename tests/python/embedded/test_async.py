@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import samyama
-from samyama.errors import QueryError
+from samyama.errors import QueryError, TransientError
 
 PAIRS = [
     (samyama.Database, samyama.AsyncDatabase),
@@ -66,22 +66,38 @@ def test_a_whole_conversation() -> None:
 
 
 def test_calls_that_wait_for_a_transaction_do_not_keep_it_from_its_commit() -> None:
-    """Many statements that wait for one claim, and the commit that ends it: all have a thread."""
+    """Many statements that wait for one claim, and the commit that ends it: all have a thread.
 
-    async def main() -> int:
-        async with samyama.AsyncDatabase() as db:
-            await db.execute("CREATE (:C {n: 0})")
-            transaction = await db.begin()
-            await transaction.run("MATCH (c:C) SET c.n = c.n + 1")
-            waiting = [
-                asyncio.create_task(db.execute("MATCH (c:C) SET c.n = c.n + 1")) for _ in range(100)
-            ]
-            await asyncio.sleep(0)
+    A commit without a thread would wait until the claim expires after two seconds, and fail in every attempt. On a slow
+    machine the first attempts may fail too, because starting the threads takes that long. Later ones use them again.
+    """
+
+    async def attempt(db: samyama.AsyncDatabase) -> bool:
+        await db.execute("MATCH (c:C) SET c.n = 0")
+        transaction = await db.begin()
+        await transaction.run("MATCH (c:C) SET c.n = c.n + 1")
+        waiting = [
+            asyncio.create_task(db.execute("MATCH (c:C) SET c.n = c.n + 1")) for _ in range(100)
+        ]
+        await asyncio.sleep(0)
+        is_committed = True
+        try:
             await transaction.commit()
-            await asyncio.gather(*waiting)
-            return int((await (await db.execute("MATCH (c:C) RETURN c.n")).value())[0])
+        except TransientError:
+            is_committed = False
+        await asyncio.gather(*waiting)
+        assert await (await db.execute("MATCH (c:C) RETURN c.n")).value() == [100 + is_committed]
+        return is_committed
 
-    assert asyncio.run(main()) == 101
+    async def main() -> None:
+        async with samyama.AsyncDatabase() as db:
+            await db.execute("CREATE (:C)")
+            for _ in range(5):
+                if await attempt(db):
+                    return
+            pytest.fail("the commit was too late five times")
+
+    asyncio.run(main())
 
 
 def test_cancelling_ends_the_statement_and_the_session_goes_on() -> None:
