@@ -319,7 +319,7 @@ pub fn rows_lost(sent: u64) -> Failure {
     )
 }
 
-/// Returns the failure for a write that was committed before an operator terminated it.
+/// Returns the failure for a write that was committed before it was interrupted.
 pub fn terminated_after_commit() -> Failure {
     let message = "The statement was ended while its rows were sent. What it changed is committed: do not run it again.";
     failure(COMMIT_FAILED, "08007", message)

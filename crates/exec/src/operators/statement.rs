@@ -112,25 +112,20 @@ impl Context<'_> {
         let index_growth = self.graph().index_growth_bytes(effect);
         let Err(refusal) = self.memory.ensure_growth(growth, index_growth) else { return Ok(()) };
         // A value that takes the place of one of the same size does not make the graph grow.
-        let (before, value) = match effect {
-            Effect::SetNodeProperty { id, key, value } => (self.graph().node_property(*id, *key), value),
-            Effect::SetRelationshipProperty { id, key, value } => {
-                (self.graph().relationship_property(*id, *key), value)
+        let (before, value, undo) = match *effect {
+            Effect::SetNodeProperty { id, key, ref value } => {
+                let before = self.graph().node_property(id, key);
+                (before.clone(), value, Effect::SetNodeProperty { id, key, value: before })
+            }
+            Effect::SetRelationshipProperty { id, key, ref value } => {
+                let before = self.graph().relationship_property(id, key);
+                (before.clone(), value, Effect::SetRelationshipProperty { id, key, value: before })
             }
             _ => return Err(refusal),
         };
-        let with_old_value = || match *effect {
-            Effect::SetNodeProperty { id, key, .. } => {
-                Effect::SetNodeProperty { id, key, value: before.clone() }
-            }
-            Effect::SetRelationshipProperty { id, key, .. } => {
-                Effect::SetRelationshipProperty { id, key, value: before.clone() }
-            }
-            _ => effect.clone(),
-        };
         let fits = !before.is_null()
             && value_bytes(value) <= value_bytes(&before)
-            && index_growth <= self.graph().index_growth_bytes(&with_old_value());
+            && index_growth <= self.graph().index_growth_bytes(&undo);
         if fits { Ok(()) } else { Err(refusal) }
     }
 
