@@ -84,6 +84,12 @@ impl<T: Runtime> Inner<T> {
         self.server.snapshots.as_ref().map_or(0, SnapshotStore::newest_bytes)
     }
 
+    /// Returns whether this node is the only voter, and so a quorum by itself.
+    pub(crate) fn is_sole_voter(&self, current: &Metrics<T>) -> bool {
+        let mut voters = current.membership_config.membership().voter_ids();
+        voters.next() == Some(self.id) && voters.next().is_none()
+    }
+
     /// Returns the fingerprint of the state after an entry, if the state machine still knows it.
     pub(crate) fn fingerprint_at(&self, index: LogIndex) -> Option<u128> {
         self.fingerprints.as_ref()?(index)

@@ -14,6 +14,8 @@ pub(crate) fn collect<T: Runtime>(inner: &Inner<T>) -> RaftStatus {
     let applied_index = *watched.applied.borrow();
     let last_log_index = log.last.map_or(0, |id| id.index);
     let committed = metrics.cluster_committed.as_ref().or(metrics.local_committed.as_ref());
+    // The leader of an idle group wakes when no quorum answers its node.
+    let has_quorum_now = inner.idle.is_idle() || inner.is_sole_voter(&metrics);
     RaftStatus {
         id: inner.id,
         cluster_id: inner.roster.identity().cluster_text(),
@@ -44,11 +46,9 @@ pub(crate) fn collect<T: Runtime>(inner: &Inner<T>) -> RaftStatus {
         fsyncs: log.fsyncs,
         log_bytes: log.bytes,
         sync_pending_ms: log.sync_pending.as_millis() as u64,
-        // The leader of an idle group wakes when no quorum answers its node.
-        quorum_acked_ms_ago: metrics.last_quorum_acked.map(|at| match inner.idle.is_idle() {
-            true => 0,
-            false => at.elapsed().as_millis() as u64,
-        }),
+        quorum_acked_ms_ago: metrics
+            .last_quorum_acked
+            .map(|at| if has_quorum_now { 0 } else { at.elapsed().as_millis() as u64 }),
         shortage: inner.log.shortage().map(|why| why.to_string()),
         fatal: watched.fatal.borrow().as_ref().map(ToString::to_string),
     }

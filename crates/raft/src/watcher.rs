@@ -93,8 +93,7 @@ fn reason<C: RaftTypeConfig>(error: &Stopped<C>) -> Fatal {
 
 /// Publishes the leader and whether the lane may open. Returns the published leader.
 fn publish<T: Runtime>(inner: &Inner<T>, current: &Metrics<T>) -> Option<MemberId> {
-    let mut voters = current.membership_config.membership().voter_ids();
-    let is_sole_voter = voters.next() == Some(inner.id) && voters.next().is_none();
+    let is_sole_voter = inner.is_sole_voter(current);
     // A leader that was removed from its group keeps its own vote, and hears of no successor.
     let is_deposed =
         !is_sole_voter && (current.state != ServerState::Leader || has_lost_quorum(inner, current));
@@ -136,9 +135,9 @@ fn has_lost_quorum<T: Runtime>(inner: &Inner<T>, current: &Metrics<T>) -> bool {
 }
 
 /// Returns how long this leader has run since a quorum last answered it. An idle group asks for no answers, so its silence
-/// begins when it wakes.
+/// begins when it wakes. The only voter is its own quorum, although openraft's time stands still while no learner answers.
 fn quorum_silence<T: Runtime>(inner: &Inner<T>, current: &Metrics<T>) -> Option<Duration> {
-    if inner.idle.is_idle() || current.state != ServerState::Leader {
+    if inner.idle.is_idle() || current.state != ServerState::Leader || inner.is_sole_voter(current) {
         return None;
     }
     let now = T::now();

@@ -267,6 +267,10 @@ impl Cluster {
             life.adopt(Box::pin(write_on(other.clone(), Arc::clone(life))));
         }
         member.form_cluster().await?;
+        if self.setup.has_moves && self.world.chance(0.5) {
+            // A server answers its peers while it is still opening its replicas.
+            sleep(self.world.delay(Duration::from_millis(200))).await;
+        }
         let replica_host = self.setup.has_moves.then(|| moves::host::Host::start(life, &self.moves, &member));
         let replicas = replica_host.as_ref().map(|host| {
             Replicas::start(member.clone(), environment, groups, Arc::clone(host) as _, Arc::clone(host) as _)

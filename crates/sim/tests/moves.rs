@@ -9,7 +9,7 @@ use samyama_raft::{GroupId, MemberId};
 use samyama_sim::cluster::{Cluster, End, until};
 use samyama_sim::moves::{LARGE_BYTES, begin, conclude, operator, served, settles, write, write_bytes};
 use samyama_sim::run::run_story;
-use samyama_sim::runtime::sleep;
+use samyama_sim::runtime::{now, sleep};
 use samyama_sim::setup::Setup;
 
 const GROUP: GroupId = GroupId(1);
@@ -32,6 +32,15 @@ async fn place(cluster: &Cluster, primaries: &[MemberId]) {
         let database = list.databases.get_mut(&GROUP).unwrap();
         (database.preferred, database.primaries, database.secondaries) =
             (primaries.to_vec(), primaries.len(), 0);
+    })
+    .await;
+}
+
+/// Asks for node 1 as the only primary, and node 2 as a secondary.
+async fn place_primary_and_secondary(cluster: &Cluster) {
+    operator::change(cluster, |list| {
+        let database = list.databases.get_mut(&GROUP).unwrap();
+        (database.preferred, database.primaries, database.secondaries) = (vec![1, 2], 1, 1);
     })
     .await;
 }
@@ -115,5 +124,38 @@ fn a_replica_that_differs_is_quarantined_until_it_is_rebuilt() {
             cluster.running(victim).unwrap().replicas.unwrap().rebuild(GROUP).unwrap();
             settles(&cluster).await;
         }
+    });
+}
+
+/// A secondary asks for no votes, so nothing but the heartbeats between the nodes can wake its leader.
+#[test]
+fn a_secondary_that_restarts_catches_up_with_an_idle_leader() {
+    tell(3, |cluster| async move {
+        place_primary_and_secondary(&cluster).await;
+        for _ in 0..10 {
+            settles(&cluster).await;
+            // The secondary has flushed the last entry, but not its commit index.
+            cluster.crash(2, End::PowerLost);
+            let primary = served(&cluster.running(1).unwrap(), GROUP).unwrap();
+            sleep(Duration::from_millis(500)).await;
+            assert_eq!(primary.status().quorum_acked_ms_ago, Some(0), "the only primary is its own quorum");
+            assert!(until(TIMEOUT, || primary.status().is_idle).await);
+            cluster.start(2);
+        }
+    });
+}
+
+#[test]
+fn the_only_primary_of_an_idle_database_does_not_wait_for_a_dead_secondary() {
+    tell(3, |cluster| async move {
+        place_primary_and_secondary(&cluster).await;
+        settles(&cluster).await;
+        let primary = served(&cluster.running(1).unwrap(), GROUP).unwrap();
+        assert!(until(TIMEOUT, || primary.status().is_idle).await);
+        cluster.crash(2, End::Killed);
+        sleep(Duration::from_secs(1)).await;
+        let began = now();
+        assert!(write(&cluster, GROUP).await.is_some());
+        assert!(now() - began < Duration::from_millis(100), "{:?} of simulated time", now() - began);
     });
 }

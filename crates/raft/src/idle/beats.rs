@@ -99,8 +99,12 @@ impl State {
 }
 
 impl Beats {
+    /// Adds the member of a group, and lets the other nodes send their lists again. A list that arrived before the member
+    /// was not compared with its log, so its leader may be idle although this member is behind.
     pub(crate) fn add(&self, group: GroupId, member: Weak<dyn IdleMember>) {
-        self.state.lock().members.insert(group, member);
+        let mut state = self.state.lock();
+        state.members.insert(group, member);
+        state.leaders.values_mut().for_each(|leader| leader.version = 0);
     }
 
     /// Returns the members of all groups on this node.

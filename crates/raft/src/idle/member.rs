@@ -167,6 +167,9 @@ impl<T: Runtime> Inner<T> {
             return;
         }
         self.wake();
+        if self.is_sole_voter(&metrics(self)) {
+            return;
+        }
         let lease = Duration::from_millis(self.config.election_timeout_ms_max);
         let mut changes = self.raft.metrics();
         // The watcher finds out what has happened to the node.

@@ -7,6 +7,7 @@
 //! - A group is bootstrapped once: all nodes, in all their lives and replicas, apply the same entries.
 //! - Acknowledged writes survive every move: no linearizable read goes back behind one.
 //! - When the faults have ended, every database gets a leader again, and comes to the nodes that should have it.
+//!   Their replicas catch up without another write.
 //! - Disk space comes back: nothing is left of a replica that has moved away, or of a dropped database.
 
 pub mod checksum;
@@ -80,6 +81,10 @@ pub async fn begin(world: &Arc<World>, setup: Setup) -> Option<Arc<Cluster>> {
 
 /// Repairs everything and starts all databases, which must then come to their nodes. Then drops them.
 pub async fn conclude(cluster: &Arc<Cluster>) {
+    // The groups that still have a majority become idle before their other members return.
+    if cluster.world.chance(0.5) {
+        sleep(Duration::from_secs(3)).await;
+    }
     crate::run::revive(cluster, &cluster.ids()).await;
     let restarting = async {
         loop {
@@ -201,8 +206,21 @@ async fn check_settled(cluster: &Cluster) -> Result<(), String> {
 }
 
 async fn check_placed(cluster: &Cluster, group: GroupId, wanted: &WantedGroup) -> Result<(), String> {
+    // A write would wake an idle group, and so hide a replica that does not catch up by itself.
+    let acknowledged = cluster.moves.acknowledged.lock().get(&group).copied().unwrap_or(0);
+    check_replicas(cluster, group, wanted, acknowledged)?;
     let index = write(cluster, group).await.ok_or("takes no write")?;
     sleep(Duration::from_millis(200)).await;
+    check_replicas(cluster, group, wanted, index)
+}
+
+/// Checks that the wanted nodes serve a group, know each other as its members, and have applied the entry `index`.
+fn check_replicas(
+    cluster: &Cluster,
+    group: GroupId,
+    wanted: &WantedGroup,
+    index: LogIndex,
+) -> Result<(), String> {
     let voters = wanted.primaries.iter().map(|node| (*node, true));
     let mut expected: Vec<_> = voters.chain(wanted.secondaries.iter().map(|node| (*node, false))).collect();
     expected.sort_unstable();
