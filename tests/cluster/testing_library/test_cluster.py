@@ -93,7 +93,7 @@ def test_neighbouring_seeds_go_through_every_kind_of_fault() -> None:
 
 @pytest.mark.parametrize("fault", [Halves(), Bridge(), Ring()], ids=lambda fault: fault.name)
 def test_partitions_of_five_leave_somebody_a_majority(fault: Halves | Bridge | Ring) -> None:
-    with Cluster(5, links=True) as cluster:
+    with Cluster(5, spares=1, links=True) as cluster:
         cut = set(fault._choose(cluster, random.Random(3)))
         ids = {node.id for node in cluster}
         seen = {id: {other for other in ids if (id, other) not in cut} for id in ids}

@@ -154,7 +154,9 @@ class Ring(_OfWires):
         return [
             (source, target)
             for source, target in cluster.links.wires
-            if (place[source] - place[target]) % size not in (1, size - 1)
+            # Spares and removed nodes have wires too, and no place in the ring.
+            if {source, target} <= place.keys()
+            and (place[source] - place[target]) % size not in (1, size - 1)
         ]
 
 
