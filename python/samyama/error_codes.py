@@ -212,7 +212,7 @@ ERROR_CODES = (
     ),
     ErrorCode(
         "ClientError.Statement.SemanticError",
-        "42N51 42N05 42N72",
+        "42N51 42N05 42N17 42N72",
         "The query is well-formed and cannot be done with these values (MERGE on null, for example) or on this kind of database.",
         _QUERY,
     ),

@@ -86,6 +86,7 @@ const DESCRIPTIONS: &[(&str, &str)] = &[
     ("42N10", "error: syntax error or access rule violation - no such role"),
     ("42N12", "error: syntax error or access rule violation - user already exists"),
     ("42N13", "error: syntax error or access rule violation - role already exists"),
+    ("42N17", "error: syntax error or access rule violation - unsupported request"),
     ("42N22", "error: syntax error or access rule violation - single return column required"),
     ("42N23", "error: syntax error or access rule violation - missing reference to aggregation function"),
     ("42N25", "error: syntax error or access rule violation - missing YIELD"),

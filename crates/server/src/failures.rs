@@ -86,6 +86,13 @@ pub fn another_database(open: &str, wanted: &str) -> Failure {
     failure("Neo.ClientError.Statement.AccessMode", "42NA5", message)
 }
 
+/// Returns the failure for a statement that would change the graph or its schema in the database `system`.
+pub fn write_to_system() -> Failure {
+    let message = "Nodes, relationships, indexes and constraints cannot be changed in the database `system`. \
+                   Choose another database, for example with `USE neo4j`.";
+    failure("Neo.ClientError.Statement.SemanticError", "42N17", message)
+}
+
 /// Returns the failure for a statement that names several graphs, but is not on a composite database.
 pub fn several_graphs(name: &str, is_dynamic: bool) -> Failure {
     let (what, status) = if is_dynamic {

@@ -102,3 +102,10 @@ def write_where_it_is_refused(run: Run) -> None:
     error = "DatabaseUnavailable" if database.is_stopped else "WriteOnReadOnlyAccessDatabase"
     run.expect_failure(error, run.statement(write.query, write.parameters, **write.extra))
     write.note("refused")
+
+
+@operation()
+def delete_in_system(run: Run) -> None:
+    """The model expects that no database loses a node."""
+    run.recover()
+    run.expect_failure("SemanticError", run.statement("MATCH (n) DETACH DELETE n", db="system"))

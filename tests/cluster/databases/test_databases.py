@@ -248,6 +248,47 @@ def test_secondaries_serve_reads_and_no_write_waits_for_them() -> None:
             assert connection.run(count, db="wide").value == 2
 
 
+def test_a_secondary_that_restarts_learns_the_commit_index_of_an_idle_database() -> None:
+    with Cluster(3) as cluster, cluster.driver() as driver:
+        driver.execute_query("CREATE DATABASE wide TOPOLOGY 1 PRIMARY 2 SECONDARIES WAIT")
+        write(driver, "wide", 0)
+        primary = cluster.node(cluster.database_leaders()["wide"])
+        secondary = next(node for node in cluster if node is not primary)
+
+        def is_idle() -> bool:
+            return primary.metrics()['samyama_raft_is_idle{database="wide"}'] == 1
+
+        # Whether the restart shows the fault depends on which of two tasks of the secondary runs first.
+        for i in range(1, 4):
+            write(driver, "wide", i)
+            cluster.wait_equal()
+            secondary.kill()
+            wait_until("the database to be idle", is_idle, 60)
+            secondary.start()
+            secondary.wait_ready()
+            cluster.wait_equal()
+
+
+def test_statements_on_system_do_not_change_the_graph_of_neo4j() -> None:
+    delete = "MATCH (n) DETACH DELETE n"
+    with Cluster(1) as cluster, BoltConnection(cluster.node(1).bolt) as connection:
+        connection.run("CREATE (:Keep)")
+        connection.run("CREATE DATABASE other WAIT", db="system")
+        for database, statement in [
+            ("system", delete),
+            ("SYSTEM", "MATCH (n) CALL (n) { DELETE n } IN TRANSACTIONS"),
+            ("system", "CREATE INDEX FOR (n:Keep) ON (n.name)"),
+            ("system", "CALL apoc.periodic.iterate('MATCH (n) RETURN n', 'DELETE n', {})"),
+            ("neo4j", f"USE system {delete}"),
+            ("neo4j", f"CALL () {{ USE system {delete} }}"),
+            ("other", f"USE system {delete}"),
+        ]:
+            with pytest.raises(BoltFailure, match="cannot be changed in the database `system`"):
+                connection.run(statement, db=database)
+        connection.run("USE neo4j CREATE (:Keep)", db="system")
+        assert connection.run("MATCH (n:Keep) RETURN count(n)").value == 2
+
+
 def test_the_benchmark_of_databases_prints_all_figures() -> None:
     options = ["--count", "3", "--seconds", "0.5", "--rounds", "1"]
     done = CliRunner().invoke(bench.command, ["databases", *options], catch_exceptions=False)

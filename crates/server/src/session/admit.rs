@@ -14,6 +14,7 @@ use samyama_graph::Map;
 
 use super::BoltSession;
 use super::options::Terms;
+use crate::databases::is_system;
 use crate::failures;
 use crate::keys::owned_key;
 use crate::limits::QUERY_BYTES_MAX;
@@ -142,6 +143,9 @@ fn check(
     process: &Process,
 ) -> Result<Authority, Failure> {
     let plan = &prepared.plan;
+    if plan.kind() != PlanKind::Read && !changes_accounts(plan) && is_on_system(plan, terms) {
+        return Err(failures::write_to_system());
+    }
     // A write with a key may have been committed before. The lane answers it again, or refuses it.
     let has_key = terms.client_key.is_some() || terms.relay.is_some();
     if plan.kind() != PlanKind::Read && !has_key && terms.database.shared.is_read_only() {
@@ -167,6 +171,12 @@ fn check(
         return Err(failures::members_too_old());
     }
     Ok(authority)
+}
+
+/// Returns whether a statement names the database `system` with USE, or has it from its transaction.
+fn is_on_system(plan: &Plan, terms: &Terms) -> bool {
+    plan.database().map_or(terms.system, |name| is_system(name))
+        || plan.graphs().iter().any(|graph| is_system(&graph.name))
 }
 
 /// Returns whether a parameter was added by a session, and not by a client.
