@@ -231,7 +231,8 @@ def _request(
         if response.status == 400 and text.startswith("This port requires TLS"):
             raise NodeUnreachable(f"{address}: this node requires TLS: write https://{address}")
         return response.status, text
-    except (OSError, http.client.HTTPException) as error:
+    # A host name with an empty label raises UnicodeError.
+    except (OSError, UnicodeError, http.client.HTTPException) as error:
         text = getattr(error, "strerror", None) or str(error) or type(error).__name__
         raise NodeUnreachable(f"{address}: {text}") from None
     finally:
