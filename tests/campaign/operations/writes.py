@@ -58,6 +58,25 @@ def write_in_a_transaction(run: Run) -> None:
         one.note(outcome.told if commits else "refused")
 
 
+@operation(0.5)
+def write_after_a_statement_for_another_database(run: Run) -> None:
+    """A write without USE is refused, or it takes effect in the database that BEGIN has named."""
+    database, other = run.pick(run.model.writable()), run.pick(run.model.writable())
+    write = draw_write(run, database, ("", {"db": database.name}))
+    first = run.pick(
+        [f"USE {other.name} RETURN 1", "DROP ROLE nobody IF EXISTS", "USE system SHOW USERS"]
+    )
+    first = run.pick(["", "EXPLAIN "]) + first
+
+    def transaction(connection: BoltConnection) -> None:
+        connection.begin(**write.extra)
+        run.statement(first)(connection)
+        run.statement(write.query, write.parameters)(connection)
+        connection.commit()
+
+    write.note(run.send(transaction, expected="AccessMode").told)
+
+
 @operation()
 def write_in_batches(run: Run) -> None:
     """Each batch is a transaction of its own, so any of them may be there after an error."""

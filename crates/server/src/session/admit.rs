@@ -175,7 +175,7 @@ fn check(
 
 /// Returns whether a statement names the database `system` with USE, or has it from its transaction.
 fn is_on_system(plan: &Plan, terms: &Terms) -> bool {
-    plan.database().map_or(terms.system, |name| is_system(name))
+    is_system(plan.database().unwrap_or(&terms.default_database))
         || plan.graphs().iter().any(|graph| is_system(&graph.name))
 }
 

@@ -148,10 +148,16 @@ impl BoltSession {
         }
     }
 
-    /// Returns the database to which a statement belongs, if that is another one than its transaction's.
+    /// Returns the database to which a statement belongs, if that is another one than its transaction's. The answer never
+    /// depends on earlier statements: after `CREATE ROLE` in a session on `films`, a `DELETE` is still for `films`.
     pub(super) fn named_database(&self, prepared: &Prepared, terms: &Terms) -> Option<Arc<str>> {
         let home = &self.process.home().name;
-        let name = if changes_accounts(&prepared.plan) { home } else { prepared.plan.database()? };
+        let name = match prepared.plan.database() {
+            _ if changes_accounts(&prepared.plan) => home,
+            Some(name) => name,
+            None if terms.default_database == terms.database.name => return None,
+            None => &terms.default_database,
+        };
         let is_this = match self.process.database(name) {
             Named::Open(database) => terms.database.name == database.name,
             _ => false,
@@ -175,7 +181,8 @@ impl BoltSession {
         };
         let options = TransactionOptions { database: Some(name), ..options };
         let (moved, options) = self.terms_as_listed(options, false).await?;
-        Ok((Arc::new(Terms { deadline: terms.deadline, ..(*moved).clone() }), options))
+        let (deadline, default_database) = (terms.deadline, Arc::clone(&terms.default_database));
+        Ok((Arc::new(Terms { deadline, default_database, ..(*moved).clone() }), options))
     }
 
     /// Checks that a statement names no other graph, unless its database is a composite one.

@@ -27,6 +27,9 @@ const KNOWN_KEYS: [&str; 3] = [READ_KEY, STALENESS_KEY, IDEMPOTENCY_KEY];
 pub struct Terms {
     /// The database on which the transaction runs, to its end.
     pub database: Arc<SessionDatabase>,
+    /// The name of the database for statements without USE: the one with which the transaction began. It differs from
+    /// `database` if the first statement was for another database, and for `system`.
+    pub default_database: Arc<str>,
     /// The consistency level of reads.
     pub level: ReadLevel,
     /// How old a view may be at the level [`ReadLevel::Bounded`].
@@ -124,7 +127,9 @@ pub fn check(
             "{IDEMPOTENCY_KEY} is not supported on composite databases: write to the database itself."
         )));
     }
+    let system = options.database.as_ref().filter(|name| is_system(name));
     Ok(Terms {
+        default_database: Arc::clone(system.unwrap_or(&database.name)),
         level,
         staleness_max: staleness_max(&options.metadata, level)?,
         bookmark: bookmark(&database.mark, &options.bookmarks)?,
@@ -133,7 +138,7 @@ pub fn check(
         timeout,
         deadline: from_now(timeout),
         client_timeout: of_client.is_some(),
-        system: options.database.as_deref().is_some_and(is_system),
+        system: system.is_some(),
         unnamed: options.database.is_none(),
         severity: options.notifications_minimum_severity.clone(),
         disabled: options.notifications_disabled.clone(),
