@@ -86,6 +86,14 @@ pub fn another_database(open: &str, wanted: &str) -> Failure {
     failure("Neo.ClientError.Statement.AccessMode", "42NA5", message)
 }
 
+/// Returns the failure for a statement that uses an alias after its transaction has run an administration command.
+pub fn alias_after_command(alias: &str) -> Failure {
+    let message = format!(
+        "The alias `{alias}` cannot be used in a transaction that has run an administration command. Commit that first."
+    );
+    failure("Neo.ClientError.Statement.AccessMode", "42NA5", message)
+}
+
 /// Returns the failure for a statement that would change the graph or its schema in the database `system`.
 pub fn write_to_system() -> Failure {
     let message = "Nodes, relationships, indexes and constraints cannot be changed in the database `system`. \

@@ -8,6 +8,8 @@ from tests.campaign.model import CONTENT
 from tests.campaign.registry import operation
 from tests.campaign.run import Finding, Run, Skip
 
+from samyama.testing.bolt.connection import PULL, RUN, BoltConnection
+
 
 def _create_alias(run: Run, name: str) -> None:
     target = run.pick(run.model.databases)
@@ -33,6 +35,35 @@ def move_alias(run: Run) -> None:
     name, target = run.pick(run.model.aliases), run.pick(run.model.databases)
     run.administer("ALTER ALIAS $name SET DATABASE TARGET $to", name=name, to=target)
     run.model.aliases[name] = target
+    run.recover()
+
+
+@operation()
+def move_alias_during_a_write(run: Run) -> None:
+    """The write takes effect once, in the database for which the alias stood when the node admitted it."""
+    database, target = run.pick(run.model.writable()), run.pick(run.model.databases)
+    name, is_explicit = f"alias{run.model.number()}", run.random.random() < 0.7
+    write = draw_write(run, database, (f"USE {name} ", {}))
+
+    def point_to(to: str) -> None:
+        run.administer("CREATE OR REPLACE ALIAS $name FOR DATABASE $to", name=name, to=to)
+        run.model.aliases[name] = to
+
+    def action(connection: BoltConnection) -> None:
+        point_to(database.name)
+        if is_explicit:
+            connection.begin()
+        connection.send((RUN, write.query, write.parameters, {}))
+        connection.summary()
+        point_to(target)
+        connection.send((PULL, {"n": -1}))
+        connection.summary()
+        if is_explicit:
+            connection.commit()
+
+    # During a fault, nodes would miss the changes of the alias.
+    run.recover()
+    write.note(run.send(action).told)
     run.recover()
 
 

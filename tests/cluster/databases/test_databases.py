@@ -269,59 +269,6 @@ def test_a_secondary_that_restarts_learns_the_commit_index_of_an_idle_database()
             cluster.wait_equal()
 
 
-def test_statements_on_system_do_not_change_the_graph_of_neo4j() -> None:
-    delete = "MATCH (n) DETACH DELETE n"
-    with Cluster(1) as cluster, BoltConnection(cluster.node(1).bolt) as connection:
-        connection.run("CREATE (:Keep)")
-        connection.run("CREATE DATABASE other WAIT", db="system")
-        for database, statement in [
-            ("system", delete),
-            ("SYSTEM", "MATCH (n) CALL (n) { DELETE n } IN TRANSACTIONS"),
-            ("system", "CREATE INDEX FOR (n:Keep) ON (n.name)"),
-            ("system", "CALL apoc.periodic.iterate('MATCH (n) RETURN n', 'DELETE n', {})"),
-            ("neo4j", f"USE system {delete}"),
-            ("neo4j", f"CALL () {{ USE system {delete} }}"),
-            ("other", f"USE system {delete}"),
-        ]:
-            with pytest.raises(BoltFailure, match="cannot be changed in the database `system`"):
-                connection.run(statement, db=database)
-        connection.run("USE neo4j CREATE (:Keep)", db="system")
-        assert connection.run("MATCH (n:Keep) RETURN count(n)").value == 2
-
-
-def test_no_statement_follows_an_earlier_one_into_another_database() -> None:
-    delete, role = "MATCH (n) DETACH DELETE n", "CREATE ROLE reader2"
-    two, system = "more than one database", "cannot be changed in the database `system`"
-    with Cluster(3) as cluster, cluster.driver() as driver:
-        driver.execute_query("CREATE DATABASE films WAIT")
-        driver.execute_query("CREATE COMPOSITE DATABASE whole WAIT")
-        for name in ("neo4j", "films"):
-            write(driver, name, 0)
-        for node in cluster:
-            for database, earlier, error in [
-                ("films", [role], two),
-                ("films", ["USE neo4j MATCH (n) RETURN n"], two),
-                ("whole", [role], two),
-                ("neo4j", ["USE films MATCH (n) RETURN n"], two),
-                ("system", ["USE films MATCH (n) RETURN n"], two),
-                ("system", ["EXPLAIN USE films RETURN 1", role], system),
-            ]:
-                with BoltConnection(node.bolt) as connection:
-                    connection.begin(db=database)
-                    for statement in earlier:
-                        connection.run(statement)
-                    with pytest.raises(BoltFailure, match=error):
-                        connection.run(delete)
-            # EXPLAIN runs nothing, so it does not decide the database of the transaction.
-            with BoltConnection(node.bolt) as connection:
-                connection.begin(db="films")
-                connection.run(f"EXPLAIN {role}")
-                connection.run("CREATE (:Sale {i: $i, shop: 'films'})", {"i": node.id})
-                connection.commit()
-        assert sales(driver, "neo4j") == [("neo4j", 0)]
-        assert sales(driver, "films") == [("films", i) for i in range(4)]
-
-
 def test_the_benchmark_of_databases_prints_all_figures() -> None:
     options = ["--count", "3", "--seconds", "0.5", "--rounds", "1"]
     done = CliRunner().invoke(bench.command, ["databases", *options], catch_exceptions=False)

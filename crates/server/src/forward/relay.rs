@@ -13,7 +13,7 @@ use super::ring::RelayNote;
 use super::seen::{Passing, Seen};
 use super::{Client, PoolKey};
 use crate::bookmark::parse_bookmark;
-use crate::failures::{failure, terminated};
+use crate::failures::{failure, terminated, unknown};
 use crate::limits::RELAY_DEPOSED_GRACE;
 
 /// Why a relayed request failed.
@@ -27,6 +27,9 @@ pub enum RelayError {
     Invalid(Failure),
     /// The records differ from those that the client has already.
     Differs,
+    /// COMMIT has succeeded, but its bookmark is not of the database that was meant. The key of the transaction is not in
+    /// that database's log, so a lookup would wrongly say that it can run again.
+    CommittedElsewhere,
 }
 
 impl RelayError {
@@ -36,6 +39,7 @@ impl RelayError {
             RelayError::Answered(failure) | RelayError::Invalid(failure) => failure,
             RelayError::Lost(why) => unreachable(node, &why),
             RelayError::Differs => unreachable(node, "another run gives another answer"),
+            RelayError::CommittedElsewhere => unknown(),
         }
     }
 }
@@ -196,10 +200,6 @@ impl Relay {
     }
 
     /// Sends COMMIT. Returns the log index at which the transaction was committed in `database`.
-    ///
-    /// If the answer has no bookmark that can be read, the transaction is committed at an unknown index. That
-    /// is reported as a lost answer, so the caller looks up the key of the transaction, which tells the
-    /// index.
     pub async fn commit(&mut self, note: RelayNote, database: &str) -> Result<LogIndex, RelayError> {
         self.client.send_commit_relayed(&note.to_value());
         let summary = self.summary().await?;
@@ -255,14 +255,11 @@ fn invalid(error: ClientError) -> RelayError {
 
 /// Returns the log index in the answer to COMMIT.
 fn committed_at(summary: &Map, database: &str) -> Result<LogIndex, RelayError> {
-    let bookmark = summary.get("bookmark");
-    let index = match bookmark {
+    let index = match summary.get("bookmark") {
         Some(Value::String(text)) => parse_bookmark(database, text),
         _ => None,
     };
-    index.ok_or_else(|| {
-        RelayError::Lost(format!("it answered COMMIT with a bookmark that cannot be read: {bookmark:?}"))
-    })
+    index.ok_or(RelayError::CommittedElsewhere)
 }
 
 #[cfg(test)]
@@ -275,7 +272,7 @@ mod tests {
         assert!(matches!(committed_at(&answer("samyama:films:7".into()), "films"), Ok(7)));
         for other in [Value::Null, "samyama:books:7".into(), "FB:kcwQ".into()] {
             let read = committed_at(&answer(other), "films");
-            assert!(matches!(&read, Err(RelayError::Lost(_))), "{read:?}");
+            assert!(matches!(&read, Err(RelayError::CommittedElsewhere)), "{read:?}");
         }
         assert!(committed_at(&Map::new(), "films").is_err());
     }

@@ -114,15 +114,19 @@ impl BoltSession {
             return Err(failures::not_logged_on());
         }
         let mut prepared = self.prepare(&terms.database, query, parameters).await?;
-        if prepared.plan.database().is_some_and(|name| self.is_alias(name)) && !terms.is_stale_read() {
-            Box::pin(self.catch_up_with_list()).await?;
+        // The member that relays a statement has chosen its database, and looks for the outcome in that database's log. An
+        // alias after USE may have another target by now.
+        if !self.identity.is_relayed() {
+            if let Some(alias) = graph_names(&prepared.plan).find(|name| self.is_alias(name)) {
+                Box::pin(self.refresh_alias(alias, &terms)).await?;
+            }
+            if let Some(name) = self.named_database(&prepared, &terms) {
+                let (moved, with_name) = Box::pin(self.terms_in(name, &terms, options)).await?;
+                (terms, options) = (moved, Some(with_name));
+                prepared = Box::pin(self.prepare(&terms.database, query, parameters)).await?;
+            }
+            self.check_graphs(&prepared, &terms)?;
         }
-        if let Some(name) = self.named_database(&prepared, &terms) {
-            let (moved, with_name) = Box::pin(self.terms_in(name, &terms, options)).await?;
-            (terms, options) = (moved, Some(with_name));
-            prepared = Box::pin(self.prepare(&terms.database, query, parameters)).await?;
-        }
-        self.check_graphs(&prepared, &terms)?;
         let checked = self.authorize(|| check(&prepared, parameters, &terms, &self.identity, &self.process));
         let authority = checked.await?;
         let (query, parameters) = (Arc::clone(query), Arc::clone(parameters));
@@ -171,6 +175,11 @@ fn check(
         return Err(failures::members_too_old());
     }
     Ok(authority)
+}
+
+/// Returns every name that a statement has after USE.
+fn graph_names(plan: &Plan) -> impl Iterator<Item = &Arc<str>> {
+    plan.database().into_iter().chain(plan.graphs().iter().map(|graph| &graph.name))
 }
 
 /// Returns whether a statement names the database `system` with USE, or has it from its transaction.

@@ -73,6 +73,17 @@ impl BoltSession {
         })
     }
 
+    /// Makes sure that this node's list has the target of an alias that a statement must use.
+    ///
+    /// # Errors
+    /// The open transaction may have changed the alias, and the list has only committed changes.
+    pub(super) async fn refresh_alias(&self, alias: &str, terms: &Terms) -> Result<(), Failure> {
+        if self.open.as_ref().is_some_and(|open| open.changes_accounts) {
+            return Err(failures::alias_after_command(alias));
+        }
+        if terms.is_stale_read() { Ok(()) } else { self.catch_up_with_list().await }
+    }
+
     /// Waits until this node has applied every change of the aliases that was acknowledged before this call. A node that was
     /// down, paused or without disk space would otherwise write to the database for which an alias stood before.
     pub(super) async fn catch_up_with_list(&self) -> Result<(), Failure> {

@@ -116,6 +116,7 @@ impl BoltSession {
                 Undone::Unknown
             }
             RelayError::Invalid(failure) => Undone::Failed(failure),
+            RelayError::CommittedElsewhere => Undone::Told(failures::unknown()),
             RelayError::Differs => Undone::Told(failures::another_answer()),
         }
     }

@@ -227,6 +227,9 @@ impl Session for BoltSession {
         if let Some(options) = options.take_if(|_| self.open.is_some()) {
             self.move_transaction(&admitted.terms, options);
         }
+        if let Some(open) = &mut self.open {
+            open.changes_accounts |= admit::changes_accounts(&admitted.prepared.plan);
+        }
         Ok(self.open_result(Pending::new(admitted, options, started)))
     }
 

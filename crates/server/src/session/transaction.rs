@@ -37,6 +37,8 @@ pub struct Open {
     pub awaited: Vec<Awaited>,
     /// The version of the list of databases before the first command about users or databases, if one has run on this node.
     pub list_before: Option<u128>,
+    /// Whether a command about users or databases has been admitted.
+    pub changes_accounts: bool,
     _admission: Admission,
 }
 
@@ -73,6 +75,7 @@ impl Open {
             mode,
             awaited: Vec::new(),
             list_before: None,
+            changes_accounts: false,
             _admission: admission,
         }
     }

@@ -1,0 +1,104 @@
+"""The choice of a statement's database: by the session, by USE, by an alias, and after other statements."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+from tests.cluster.steady import STEADY
+
+from samyama.testing import Cluster
+from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt.connection import PULL, RUN
+
+pytestmark = pytest.mark.cluster
+
+DELETE = "MATCH (n) DETACH DELETE n"
+TWO_DATABASES = "more than one database"
+SYSTEM = "cannot be changed in the database `system`"
+
+
+@pytest.fixture
+def cluster() -> Iterator[Cluster]:
+    """Three nodes with the databases ``neo4j`` and ``films``, which have one node each."""
+    with Cluster(3, settings=STEADY) as cluster:
+        with cluster.driver() as driver:
+            driver.execute_query("CREATE DATABASE films WAIT")
+            driver.execute_query("CREATE COMPOSITE DATABASE whole WAIT")
+            driver.execute_query("CREATE ALIAS current FOR DATABASE neo4j")
+            for name in ("neo4j", "films"):
+                driver.execute_query("CREATE (:Keep)", database_=name)
+        yield cluster
+
+
+def counts(cluster: Cluster) -> list[int]:
+    """Return the numbers of nodes in ``neo4j`` and in ``films``."""
+    query = "MATCH (n) RETURN count(n)"
+    with cluster.driver() as driver:
+        return [
+            driver.execute_query(query, database_=name).records[0][0] for name in ("neo4j", "films")
+        ]
+
+
+def test_statements_on_system_do_not_change_the_graph_of_neo4j(cluster: Cluster) -> None:
+    for node in cluster:
+        with BoltConnection(node.bolt) as connection:
+            for database, statement in [
+                ("system", DELETE),
+                ("SYSTEM", "MATCH (n) CALL (n) { DELETE n } IN TRANSACTIONS"),
+                ("system", "CREATE INDEX FOR (n:Keep) ON (n.name)"),
+                ("system", "CALL apoc.periodic.iterate('MATCH (n) RETURN n', 'DELETE n', {})"),
+                ("neo4j", f"USE system {DELETE}"),
+                ("neo4j", f"CALL () {{ USE system {DELETE} }}"),
+                ("films", f"USE system {DELETE}"),
+            ]:
+                with pytest.raises(BoltFailure, match=SYSTEM):
+                    connection.run(statement, db=database)
+            connection.run("USE neo4j CREATE ()", db="system")
+    assert counts(cluster) == [4, 1]
+
+
+def test_no_statement_follows_an_earlier_one_into_another_database(cluster: Cluster) -> None:
+    role, move = "CREATE ROLE auditor", "ALTER ALIAS current SET DATABASE TARGET films"
+    for node in cluster:
+        for database, (*earlier, last), error in [
+            ("films", [role, DELETE], TWO_DATABASES),
+            ("films", ["USE neo4j MATCH (n) RETURN n", DELETE], TWO_DATABASES),
+            ("whole", [role, DELETE], TWO_DATABASES),
+            ("neo4j", ["USE films MATCH (n) RETURN n", DELETE], TWO_DATABASES),
+            ("system", ["USE films MATCH (n) RETURN n", DELETE], TWO_DATABASES),
+            ("system", ["EXPLAIN USE films RETURN 1", role, DELETE], SYSTEM),
+            ("neo4j", [move, f"USE current {DELETE}"], "Commit that first"),
+            ("neo4j", [move, f"CALL () {{ USE current {DELETE} }}"], "Commit that first"),
+        ]:
+            with BoltConnection(node.bolt) as connection:
+                connection.begin(db=database)
+                for statement in earlier:
+                    connection.run(statement)
+                with pytest.raises(BoltFailure, match=error):
+                    connection.run(last)
+        # EXPLAIN runs nothing, so it does not decide the database of the transaction.
+        with BoltConnection(node.bolt) as connection:
+            connection.begin(db="films")
+            connection.run(f"EXPLAIN {role}")
+            connection.run("CREATE ()")
+            connection.commit()
+    assert counts(cluster) == [1, 4]
+
+
+def test_a_write_takes_effect_once_although_its_alias_moves(cluster: Cluster) -> None:
+    """A follower resolves the alias when it gets RUN, and relays the statement when it gets PULL."""
+    for node in cluster:
+        with BoltConnection(node.bolt) as writer, BoltConnection(node.bolt) as operator:
+            for is_explicit in (True, False):
+                operator.run("ALTER ALIAS current SET DATABASE TARGET films")
+                if is_explicit:
+                    writer.begin()
+                writer.send((RUN, "USE current CREATE ()", {}, {}))
+                writer.summary()
+                operator.run("ALTER ALIAS current SET DATABASE TARGET neo4j")
+                writer.send((PULL, {"n": -1}))
+                writer.summary()
+                if is_explicit:
+                    writer.commit()
+    assert counts(cluster) == [1, 7]
