@@ -243,11 +243,12 @@ impl Session for BoltSession {
         self.check_open()?;
         let qid = qid.filter(|qid| *qid >= 0).unwrap_or(self.next_qid - 1);
         let before = self.sent(qid);
+        let mut retry_until = None;
         loop {
             self.start(qid).await?;
             // If a leader was lost during this call, the client has received some of the `n` rows already.
             let left = n.map(|n| n.saturating_sub(self.sent(qid).saturating_sub(before)));
-            if let Some(reply) = self.pull_once(qid, left, discard, records).await? {
+            if let Some(reply) = self.pull_once(qid, left, discard, records, &mut retry_until).await? {
                 if matches!(reply, PullReply::Done(_)) {
                     self.finish_result(qid);
                     if self.open.is_none() {
@@ -505,6 +506,7 @@ impl BoltSession {
         n: Option<u64>,
         discard: bool,
         records: &mut R,
+        retry_until: &mut Option<Instant>,
     ) -> Result<Option<PullReply>, Failure> {
         let interrupt = Arc::clone(&self.interrupt);
         let auto_commit = self.open.is_none();
@@ -532,7 +534,7 @@ impl BoltSession {
             }
             Some(ResultState::Remote { statement }) => {
                 let statement = *statement;
-                Box::pin(self.pull_remote(statement, n, discard, records)).await
+                Box::pin(self.pull_remote(statement, n, discard, records, retry_until)).await
             }
             Some(ResultState::Relayed(_)) => {
                 let Some(ResultState::Relayed(relayed)) = self.results.remove(&qid) else { return Ok(None) };

@@ -180,13 +180,14 @@ fn stats_of(stats: Option<&Value>) -> u128 {
 
 impl BoltSession {
     /// Sends rows of a statement to the client. Returns None if the leader was lost and the transaction has
-    /// run again on the next one. Then the pull has to be repeated.
+    /// run again on the next one. Then the pull has to be repeated, with the same `retry_until`.
     pub(super) async fn pull_remote<R: Records>(
         &mut self,
         statement: usize,
         n: Option<u64>,
         discard: bool,
         records: &mut R,
+        retry_until: &mut Option<Instant>,
     ) -> Result<Option<PullReply>, Failure> {
         let Some(Open { mode: Mode::Writing(Writing::There(remote)), .. }) = &mut self.open else {
             return Err(failures::invalid("The transaction has ended."));
@@ -204,7 +205,7 @@ impl BoltSession {
         let interrupt = Arc::clone(&self.interrupt);
         let Some(mut open) = self.open.take() else { return Ok(None) };
         let mut transaction = OpenTransaction { session: self, open: &mut open };
-        interrupt.guard(Box::pin(submit::run_again(&mut transaction))).await?.map_err(lost)?;
+        interrupt.guard(Box::pin(submit::resume(&mut transaction, retry_until))).await?.map_err(lost)?;
         self.open = Some(open);
         Ok(None)
     }

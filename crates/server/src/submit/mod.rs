@@ -30,7 +30,7 @@ use std::time::Instant;
 
 use samyama_raft::{LogIndex, MemberId};
 
-pub use self::transaction::{Transaction, commit, run_again};
+pub use self::transaction::{Transaction, commit, resume};
 use crate::forward::{DrawnKey, KeyRing, RelayNote};
 use crate::keys::{AppliedTransaction, RelayKey, RelayStanding};
 use crate::lane::{Kind, LaneHandle, Refusal, Reply};

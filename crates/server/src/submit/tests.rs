@@ -187,3 +187,14 @@ async fn a_transaction_runs_again_only_if_it_was_certainly_not_committed() {
     let mut refused = payment([Err(Undone::Failed("outdated"))], []);
     assert_eq!((commit(&mut refused).await, refused.runs), (Err(GivenUp::Failed("outdated")), 0));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_statement_that_the_leader_refuses_every_time_is_given_up() {
+    let (mut payment, mut until) = (payment([], []), None);
+    let began = payment.shared().host().now();
+    let attempts_max = 2 * RESOLVE_TIMEOUT.as_millis() / RELAY_RETRY_PAUSE.as_millis();
+    while resume(&mut payment, &mut until).await.is_ok() {
+        assert!(u128::from(payment.runs) < attempts_max, "the attempts have no pause or no end");
+    }
+    assert!(payment.shared().host().now() - began >= RESOLVE_TIMEOUT);
+}

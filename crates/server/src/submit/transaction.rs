@@ -5,6 +5,7 @@
 //! the next leader and compare. If the answers are the same, the client notices nothing.
 
 use std::future::Future;
+use std::time::Instant;
 
 use samyama_raft::LogIndex;
 
@@ -50,9 +51,26 @@ pub async fn commit<T: Transaction>(transaction: &mut T) -> Result<LogIndex, Giv
     }
 }
 
+/// Runs a transaction again after a statement of it got no answer, so that the caller can repeat that statement.
+///
+/// `until` is None before the first attempt of the statement. It ends the attempts on a node that seems to lead and
+/// accepts the transaction, but refuses this statement every time.
+pub async fn resume<T: Transaction>(
+    transaction: &mut T,
+    until: &mut Option<Instant>,
+) -> Result<(), GivenUp<T::Failure>> {
+    let now = transaction.shared().host().now();
+    match *until {
+        None => *until = Some(now + RESOLVE_TIMEOUT),
+        Some(until) if now >= until => return Err(GivenUp::NotDone),
+        Some(_) => transaction.leader_change().await,
+    }
+    run_again(transaction).await
+}
+
 /// Runs a transaction again after its leader was lost. The caller must be certain that nothing of it was
 /// committed.
-pub async fn run_again<T: Transaction>(transaction: &mut T) -> Result<(), GivenUp<T::Failure>> {
+async fn run_again<T: Transaction>(transaction: &mut T) -> Result<(), GivenUp<T::Failure>> {
     let mut submission = Submission::uncommitted();
     loop {
         let asked = transaction.leader();
