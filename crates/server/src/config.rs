@@ -180,6 +180,13 @@ pub enum ReadLevel {
     Stale,
 }
 
+impl ReadLevel {
+    /// Returns whether a read may miss a write that was acknowledged before it began.
+    pub fn allows_stale_data(self) -> bool {
+        !matches!(self, ReadLevel::Linearizable | ReadLevel::Lease)
+    }
+}
+
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Reads {

@@ -73,7 +73,7 @@ pub fn read_only_database(name: Option<&str>) -> Failure {
 
 /// Returns the failure for a statement that names an alias, on a node that is behind with the list of databases.
 pub fn list_behind() -> Failure {
-    let message = "Nothing was done: this node is behind, and does not know for which database the alias stands. Use another node.";
+    let message = "Nothing was done: this node is behind, and does not know the current alias or home database. Use another node.";
     failure(UNAVAILABLE, "08N09", message)
 }
 

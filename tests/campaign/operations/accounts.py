@@ -7,6 +7,8 @@ from tests.campaign.model import User
 from tests.campaign.registry import operation
 from tests.campaign.run import Run, Skip
 
+from samyama.testing.bolt import BoltConnection
+
 
 def _user(run: Run) -> User:
     """Return a user, who is created if there is none."""
@@ -59,14 +61,27 @@ def change_own_password(run: Run) -> None:
 
 @operation()
 def change_home(run: Run) -> None:
-    """A node that is behind may still use the old home, so all nodes catch up before the next step."""
+    """A write that follows the command at once, on another connection, goes to the new home."""
     user = _user(run)
     home = run.pick(
         [*run.model.databases, *(name for name in run.model.aliases if "." not in name)]
     )
-    run.administer("ALTER USER $name SET HOME DATABASE $home", name=user.name, home=home)
-    user.home = home
+    query, database = "ALTER USER $name SET HOME DATABASE $home", run.model.resolve(home)
+    # A node that is cut off may not know yet that there is more than one database.
     run.recover()
+    if user.may_write and database in run.model.writable():
+        write, node = draw_write(run, database, ("", {})), run.pick(run.cluster.nodes)
+
+        def action(connection: BoltConnection) -> None:
+            # `Run.administer` would wait until all nodes have applied the command.
+            with run.connect(node) as operator:
+                operator.run(query, {"name": user.name, "home": home}, db="system")
+                user.home = home
+                connection.run(write.query, write.parameters)
+
+        write.note(run.send(action, user=user).told)
+    run.administer(query, name=user.name, home=home)
+    user.home = home
 
 
 @operation()

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
+from typing import Any
 
 import pytest
 from tests.cluster.steady import STEADY
 
-from samyama.testing import Cluster
+from samyama.cluster.client import fetch_text
+from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import PULL, RUN
 
@@ -16,6 +19,8 @@ pytestmark = pytest.mark.cluster
 DELETE = "MATCH (n) DETACH DELETE n"
 TWO_DATABASES = "more than one database"
 SYSTEM = "cannot be changed in the database `system`"
+#: The Bolt message that asks for a routing table.
+ROUTE = 0x66
 
 
 @pytest.fixture
@@ -102,3 +107,59 @@ def test_a_write_takes_effect_once_although_its_alias_moves(cluster: Cluster) ->
                 if is_explicit:
                     writer.commit()
     assert counts(cluster) == [1, 7]
+
+
+def test_the_next_write_of_a_user_goes_to_the_new_home_database(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A follower learns of a commit a few milliseconds after the client that the leader has answered."""
+    leader, (follower, other) = cluster.leader(), cluster.followers()
+    with BoltConnection(leader.bolt) as connection:
+        connection.run("CREATE USER ada SET PASSWORD 'password1' CHANGE NOT REQUIRED")
+        # The first administrator switches authentication on.
+        connection.run("GRANT ROLE admin TO ada")
+    monkeypatch.setenv("SAMYAMA_USER", "ada")
+    monkeypatch.setenv("SAMYAMA_PASSWORD", "password1")
+    cluster.wait_equal()
+    auth = {"scheme": "basic", "principal": "ada", "credentials": "password1"}
+    stale = {"samyama.read": "stale"}
+    with (
+        BoltConnection(leader.bolt, auth=auth) as operator,
+        BoltConnection(follower.bolt, auth=auth) as ada,
+    ):
+
+        def auto_commit(**options: Any) -> None:
+            ada.run("CREATE ()", **options)
+
+        def explicit() -> None:
+            ada.begin()
+            ada.run("CREATE ()")
+            ada.commit()
+
+        def routed() -> None:
+            ada.send((ROUTE, {}, [], {}))
+            auto_commit(db=ada.summary()["rt"]["db"])
+
+        count, expected = "MATCH (n) RETURN count(n)", {"films": 1, "neo4j": 1}
+        for write in (auto_commit, explicit, routed, partial(auto_commit, tx_metadata=stale)):
+            for home in ("films", "neo4j") * 5:
+                operator.run(f"ALTER USER ada SET HOME DATABASE {home}")
+                write()
+                expected[home] += 1
+                assert operator.run(count, db=home).value == expected[home], write
+
+        # A stale read still needs no majority.
+        cluster.wait_equal()
+        leader.kill()
+        other.kill()
+        assert ada.run(count, tx_metadata=stale).value == expected["neo4j"]
+
+
+def test_a_composite_database_is_not_ready_while_a_part_is_stopped(cluster: Cluster) -> None:
+    node = cluster.leader()
+    with BoltConnection(node.bolt) as operator:
+        operator.run("CREATE ALIAS whole.films FOR DATABASE films")
+        ready = partial(fetch_text, node.http, "/health/ready?database=whole")
+        wait_until("the composite database to be ready", lambda: ready()[0] == 200, 60)
+        operator.run("STOP DATABASE films WAIT")
+        assert ready() == (503, "not ready: part whole.films: the database is stopped\n")

@@ -53,6 +53,11 @@ pub fn is_system(name: &str) -> bool {
     name.eq_ignore_ascii_case(SYSTEM)
 }
 
+/// Returns whether an alias names a part of a composite database, as `shop.europe` does for `shop`.
+pub fn is_part_of(alias: &str, composite: &str) -> bool {
+    alias.strip_prefix(composite).is_some_and(|rest| rest.starts_with('.'))
+}
+
 impl OpenDatabases {
     pub fn new(home: Arc<Database>) -> Self {
         let open = BTreeMap::from([(home.name.to_lowercase().into(), Arc::clone(&home))]);

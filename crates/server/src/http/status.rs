@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::Pages;
 use crate::consensus::role_name;
 use crate::database::Database;
-use crate::databases::{Named, placement};
+use crate::databases::{Named, is_part_of, placement};
 use crate::limits::READY_TIMEOUT;
 use crate::process::Process;
 
@@ -182,6 +182,7 @@ pub async fn not_ready(pages: &Pages, only: Option<&str>) -> Option<String> {
             Named::Missing => Some("there is no such database".into()),
             Named::Stopped => Some("the database is stopped".into()),
             Named::Elsewhere(_) => Some("other nodes keep the database".into()),
+            Named::Open(database) if database.is_composite() => unusable_part(process, &database.name).await,
             named => unusable(process, named).await,
         };
     }
@@ -197,6 +198,21 @@ pub async fn not_ready(pages: &Pages, only: Option<&str>) -> Option<String> {
     let mut reasons = reasons.into_iter().flatten();
     let (first, others) = (reasons.next()?, reasons.count());
     Some(if others == 0 { first } else { format!("{first}; and {others} more") })
+}
+
+/// Returns why a part of a composite database cannot be used. Parts that only other nodes keep are judged there.
+async fn unusable_part(process: &Process, composite: &str) -> Option<String> {
+    let view = process.home().published().view.clone();
+    for (part, _) in view.databases().aliases().filter(|(alias, _)| is_part_of(alias, composite)) {
+        let reason = match process.database(part) {
+            Named::Stopped => Some("the database is stopped".into()),
+            named => unusable(process, named).await,
+        };
+        if let Some(reason) = reason {
+            return Some(format!("part {part}: {reason}"));
+        }
+    }
+    None
 }
 
 /// Returns why this node cannot answer linearizable reads of a database that it has or should have.

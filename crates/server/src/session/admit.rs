@@ -101,11 +101,12 @@ impl BoltSession {
             let what = format!("The query has {} bytes; {QUERY_BYTES_MAX} are allowed.", query.len());
             return Err(failures::invalid(what));
         }
-        let (mut terms, mut options) = match (&self.open, options) {
+        let given = options.filter(|_| self.open.is_none());
+        let (mut terms, mut options) = match (&self.open, given) {
             (Some(open), _) => (Arc::clone(&open.terms), None),
             (None, Some(options)) => {
                 self.check_in()?;
-                let (terms, options) = self.terms(options.clone()).await?;
+                let (terms, options) = self.terms(options.clone(), false).await?;
                 (terms, Some(options))
             }
             (None, None) => return Err(failures::invalid("There is no open transaction.")),
@@ -114,6 +115,17 @@ impl BoltSession {
             return Err(failures::not_logged_on());
         }
         let mut prepared = self.prepare(&terms.database, query, parameters).await?;
+        // The home database of a stale read may be an old one. Only the plan tells that this statement is a write.
+        if let Some(given) = given
+            && terms.unnamed
+            && terms.level.allows_stale_data()
+            && prepared.plan.kind() != PlanKind::Read
+            && self.can_have_another_home(terms.impersonated.as_ref())
+        {
+            let (current, with_name) = Box::pin(self.terms(given.clone(), true)).await?;
+            (terms, options) = (current, Some(with_name));
+            prepared = Box::pin(self.prepare(&terms.database, query, parameters)).await?;
+        }
         // The member that relays a statement has chosen its database, and looks for the outcome in that database's log. An
         // alias after USE may have another target by now.
         if !self.identity.is_relayed() {

@@ -26,20 +26,28 @@ const MEMBERS_LOOK: Duration = Duration::from_millis(5);
 
 impl BoltSession {
     /// Checks the options of a transaction and finds its database. Returns the options with the name of that
-    /// database, because another member may know another home database of the user.
+    /// database, because another member may know another home database of the user. `may_write` says whether the
+    /// transaction is known to write, or is an explicit one in WRITE mode.
     pub(super) async fn terms(
         &self,
         mut options: TransactionOptions,
+        may_write: bool,
     ) -> Result<(Arc<Terms>, TransactionOptions), Failure> {
         let is_unnamed = options.database.is_none();
         if is_unnamed {
+            let level = || options::read_level(&options.metadata, self.process.settings.level);
+            if self.can_have_another_home(options.impersonated_user.as_ref())
+                && (may_write || !level()?.allows_stale_data())
+            {
+                Box::pin(self.catch_up_with_list(options.received)).await?;
+            }
             options.database = self.home_of_user(options.impersonated_user.as_ref());
         }
         let check = || options::check(&options, &self.databases, &self.process.settings);
         if options.database.as_deref().is_some_and(|name| self.is_alias(name))
             && !check().is_ok_and(|terms| terms.is_stale_read())
         {
-            Box::pin(self.catch_up_with_list()).await?;
+            Box::pin(self.catch_up_with_list(options.received)).await?;
         }
         self.terms_as_listed(options, is_unnamed).await
     }
@@ -81,27 +89,42 @@ impl BoltSession {
         if self.open.as_ref().is_some_and(|open| open.changes_accounts) {
             return Err(failures::alias_after_command(alias));
         }
-        if terms.is_stale_read() { Ok(()) } else { self.catch_up_with_list().await }
+        if terms.is_stale_read() { Ok(()) } else { self.catch_up_with_list(None).await }
     }
 
-    /// Waits until this node has applied every change of the aliases that was acknowledged before this call. A node that was
-    /// down, paused or without disk space would otherwise write to the database for which an alias stood before.
-    pub(super) async fn catch_up_with_list(&self) -> Result<(), Failure> {
+    /// Waits until this node has applied every change of aliases and home databases that was acknowledged before a request
+    /// was `received`, or before this call if that time is None. A node that is behind would otherwise write to the database
+    /// for which an alias stood before. Pipelined requests that arrived together share one read index.
+    pub(super) async fn catch_up_with_list(&self, received: Option<Instant>) -> Result<(), Failure> {
         let (home, timeout) = (self.process.home(), self.process.settings.read_timeout);
-        let point = self.interrupt.guard(home.read_point()).await?.map_err(|error| of_read(&error))?;
+        let point = match received.and_then(|received| home.point_since(received.max(self.written_at))) {
+            Some((point, _)) => point,
+            None => self.interrupt.guard(home.read_point()).await?.map_err(|error| of_read(&error))?,
+        };
         let is_applied = self.interrupt.guard(home.shared.wait_for(point, timeout)).await?;
         if is_applied { Ok(()) } else { Err(failures::list_behind()) }
+    }
+
+    /// Returns the name of the client's user, or of the one as whom it acts.
+    fn acting_user<'a>(&'a self, impersonated: Option<&'a Arc<str>>) -> Option<&'a Arc<str>> {
+        match (impersonated, self.identity.principal()) {
+            (Some(user), _) | (None, Principal::User(user)) => Some(user),
+            (None, Principal::External(user)) => Some(&user.name),
+            _ => None,
+        }
+    }
+
+    /// Returns whether there is a user, and a database besides the first that can have become that user's home.
+    pub(super) fn can_have_another_home(&self, impersonated: Option<&Arc<str>>) -> bool {
+        let home = &self.process.home().shared;
+        self.acting_user(impersonated).is_some()
+            && home.with_published(|published| published.view.databases().iter().next().is_some())
     }
 
     /// Returns the home database of the client's user, or of the one as whom it acts. Returns None if that user
     /// has none of its own.
     pub(super) fn home_of_user(&self, impersonated: Option<&Arc<str>>) -> Option<Arc<str>> {
-        let user = match (impersonated, self.identity.principal()) {
-            (Some(user), _) => user,
-            (None, Principal::User(name)) => name,
-            (None, Principal::External(user)) => &user.name,
-            _ => return None,
-        };
+        let user = self.acting_user(impersonated)?;
         self.process.home().shared.with_published(|published| {
             let home = published.view.accounts().user(user)?.home_database.clone()?;
             // A home database that was dropped is none.

@@ -148,6 +148,10 @@ impl Session for BoltSession {
 
     async fn route(&mut self, request: RouteRequest) -> Result<RoutingTable, Failure> {
         check_member(&self.process)?;
+        // A driver names the database of this answer in all transactions of its session.
+        if request.database.is_none() && self.can_have_another_home(request.impersonated_user.as_ref()) {
+            Box::pin(self.catch_up_with_list(None)).await?;
+        }
         let home = self.home_of_user(request.impersonated_user.as_ref());
         let name = request.database.or(home);
         self.wait_for_members(name.as_deref()).await?;
@@ -159,11 +163,12 @@ impl Session for BoltSession {
             return Err(failures::invalid("A transaction is open already on this connection."));
         }
         self.check_in()?;
-        let mut checked = self.terms(options.clone()).await?;
+        let may_write = !options.read_only;
+        let mut checked = self.terms(options.clone(), may_write).await?;
         if self.has_to_log_on(&checked.0) {
             self.log_on_late().await?;
             // The user may have another home database.
-            checked = Box::pin(self.terms(options)).await?;
+            checked = Box::pin(self.terms(options, may_write)).await?;
         }
         let (terms, options) = checked;
         if !self.identity.is_relayed() {

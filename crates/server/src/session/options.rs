@@ -73,7 +73,7 @@ impl Terms {
 
     /// Returns whether the transaction only reads, and accepts an older state than the newest.
     pub fn is_stale_read(&self) -> bool {
-        self.read_only && !matches!(self.level, ReadLevel::Linearizable | ReadLevel::Lease)
+        self.read_only && self.level.allows_stale_data()
     }
 
     /// Returns the log index that a read of this transaction must see, and how old it is if the read is bounded.
@@ -156,7 +156,7 @@ pub fn from_now(timeout: Option<Duration>) -> Option<Instant> {
 
 /// Returns the consistency level that the client asks for, or `usual` if it asks for none. An unknown key
 /// that begins with `samyama.` is an error, so that a typo never weakens a guarantee.
-fn read_level(metadata: &Map, usual: ReadLevel) -> Result<ReadLevel, Failure> {
+pub fn read_level(metadata: &Map, usual: ReadLevel) -> Result<ReadLevel, Failure> {
     let level = match metadata.get(READ_KEY) {
         None => usual,
         Some(Value::String(level)) => parse_level(level)?,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use samyama_exec::{ExecError, GraphQuery};
 use samyama_graph::{Map, Value, View};
 
+use crate::databases::is_part_of;
 use crate::procedures::Row;
 use crate::process::Process;
 use crate::security::Asker;
@@ -20,13 +21,12 @@ pub(super) struct Graph {
 
 fn all(view: &View, composite: &str) -> Vec<Graph> {
     let list = view.databases();
-    let is_inside = |alias: &str| alias.strip_prefix(composite).is_some_and(|rest| rest.starts_with('.'));
     let graph = |(alias, target): (&Arc<str>, &Arc<str>)| Graph {
         name: Arc::clone(alias),
         database: Arc::clone(target),
         properties: list.properties(alias).cloned().unwrap_or_default(),
     };
-    list.aliases().filter(|(alias, _)| is_inside(alias)).map(graph).collect()
+    list.aliases().filter(|(alias, _)| is_part_of(alias, composite)).map(graph).collect()
 }
 
 /// Returns the graph that a USE names.

@@ -60,7 +60,7 @@ impl BoltSession {
         let is_write = pending.admitted.prepared.plan.kind() != PlanKind::Read;
         if is_write || terms.level == ReadLevel::Linearizable {
             // The list of graphs is in the log of the home database, and may have been changed through another member.
-            Box::pin(self.catch_up_with_list()).await?;
+            Box::pin(self.catch_up_with_list(None)).await?;
         }
         let services = CompositeServices {
             inner: Arc::clone(&terms.database.services),
