@@ -32,7 +32,7 @@ pub struct Database {
     pub group: GroupId,
     /// The id of the database, which is part of every element id.
     pub uuid: Arc<str>,
-    /// The name of the database in bookmarks. A later database with the same name has another one.
+    /// The name of the database in bookmarks and relayed requests. A later database with the same name has another one.
     pub mark: Arc<str>,
     pub raft: Consensus,
     pub shared: Arc<Shared>,
@@ -47,6 +47,11 @@ pub struct Database {
     last_point: Mutex<Option<(LogIndex, Instant)>>,
     /// How long a read waits for a read point.
     read_timeout: Duration,
+}
+
+/// Returns the text that tells a database from earlier and later ones with the same name, such as `films/3`.
+pub fn mark(name: &str, group: GroupId) -> Arc<str> {
+    if group == GroupId::FIRST { name.into() } else { format!("{name}/{group}").into() }
 }
 
 impl Database {
@@ -72,7 +77,7 @@ impl Database {
             name: name.into(),
             group,
             uuid,
-            mark: if group == GroupId::FIRST { name.into() } else { format!("{name}/{group}").into() },
+            mark: mark(name, group),
             lane: LaneHandle::start(log, Arc::clone(&shared), bounds),
             plans,
             commits,

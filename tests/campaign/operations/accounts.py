@@ -67,7 +67,7 @@ def change_home(run: Run) -> None:
         [*run.model.databases, *(name for name in run.model.aliases if "." not in name)]
     )
     query, database = "ALTER USER $name SET HOME DATABASE $home", run.model.resolve(home)
-    # A node that is cut off may not know yet that there is more than one database.
+    # The operator's node must not be one that is down.
     run.recover()
     if user.may_write and database in run.model.writable():
         write, node = draw_write(run, database, ("", {})), run.pick(run.cluster.nodes)

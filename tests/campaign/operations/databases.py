@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from contextlib import suppress
 
 from tests.campaign.check import check_everything
-from tests.campaign.drawing import draw_write
+from tests.campaign.drawing import draw_batch, draw_write, new_batch
 from tests.campaign.model import Database
 from tests.campaign.registry import operation
 from tests.campaign.run import Run
+
+from samyama.testing import told_by
+from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 
 
 def _pick(run: Run, databases: Iterable[Database]) -> Database:
@@ -53,10 +57,56 @@ def replace_database(run: Run) -> None:
 
 @operation(0.5)
 def drop_database(run: Run) -> None:
-    name = run.pick(run.model.created()).name
-    run.administer("DROP DATABASE $name IF EXISTS CASCADE ALIASES" + _wait(run), name=name)
+    _drop(run, run.pick(run.model.created()).name, _wait(run))
+
+
+def _drop(run: Run, name: str, wait: str) -> None:
+    run.administer("DROP DATABASE $name IF EXISTS CASCADE ALIASES" + wait, name=name)
     del run.model.databases[name]
     run.model.aliases = {alias: to for alias, to in run.model.aliases.items() if to != name}
+
+
+@operation(0.5)
+def drop_database_during_a_write(run: Run) -> None:
+    """An alias gets the name of the dropped database. The model expects that the write is not in its target."""
+    database = run.pick(one for one in run.model.created() if one in run.model.writable())
+    name, write = database.name, new_batch(run, database, draw_batch(run, database), ("", {}))
+    target = run.pick(other for other in run.model.databases if other != name)
+
+    def action(connection: BoltConnection) -> None:
+        connection.begin(db=name)
+        connection.run(write.query, write.parameters)
+        _drop(run, name, " WAIT")
+        run.administer("CREATE OR REPLACE ALIAS $name FOR DATABASE $to", name=name, to=target)
+        run.model.aliases[name] = target
+        with suppress(BoltFailure, ConnectionLost):
+            connection.commit()
+
+    run.recover()
+    run.send(action)
+
+
+@operation()
+def stop_database_during_a_write(run: Run) -> None:
+    """The transaction is committed after the database has been started again."""
+    database = run.pick(one for one in run.model.created() if one in run.model.writable())
+    write = new_batch(run, database, draw_batch(run, database), ("", {}))
+
+    def action(connection: BoltConnection) -> str:
+        connection.begin(db=database.name)
+        connection.run(write.query, write.parameters)
+        run.administer("STOP DATABASE $name WAIT", name=database.name)
+        database.is_stopped = True
+        run.administer("START DATABASE $name WAIT", name=database.name)
+        database.is_stopped = False
+        try:
+            connection.commit()
+        except (BoltFailure, ConnectionLost) as error:
+            return told_by(error)[0]
+        return "acknowledged"
+
+    run.recover()
+    write.note(run.send(action).value or "refused")
 
 
 @operation(5)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.campaign.drawing import draw_address
 from tests.campaign.model import Database
 from tests.campaign.registry import operation
-from tests.campaign.run import Finding, Run
+from tests.campaign.run import LINEARIZABLE, Finding, Run
 
 INDEXES = {
     "by_batch": "CREATE INDEX by_batch IF NOT EXISTS FOR (n:Item) ON (n.batch)",
@@ -73,7 +73,7 @@ def search_anything(run: Run) -> None:
     name = _having(run, "words").name
     for piece in PIECES:
         text = (piece + run.pick(["", "", run.pick(PIECES)])) * run.pick([1, 30, 1_000, 20_000])
-        action = run.statement(WORDS, {"text": text + "a"}, db=name, mode="r")
+        action = run.statement(WORDS, {"text": text + "a"}, db=name, **LINEARIZABLE)
         if run.send(action, expected="ArgumentError").error in ("fault", "ConnectionLost"):
             return  # Each further search would wait for its timeout, too.
 

@@ -109,6 +109,47 @@ def test_a_write_takes_effect_once_although_its_alias_moves(cluster: Cluster) ->
     assert counts(cluster) == [1, 7]
 
 
+def test_an_open_transaction_does_not_follow_the_name_of_a_dropped_database(
+    cluster: Cluster,
+) -> None:
+    """A follower that has lost its leader runs the transaction again on the node that it knew as the leader."""
+    with BoltConnection(cluster.leader().bolt) as operator:
+        # Of four databases on three nodes, two have the same primary.
+        by_primary: dict[int, str] = {}
+        for old in ("shop1", "shop2", "shop3", "shop4"):
+            operator.run(f"CREATE DATABASE {old} TOPOLOGY 1 PRIMARY 2 SECONDARIES WAIT")
+            operator.run("CREATE (:Keep)", db=old)
+            primary = cluster.database_leaders()[old]
+            if (live := by_primary.setdefault(primary, old)) != old:
+                break
+        with BoltConnection(next(node for node in cluster if node.id != primary).bolt) as client:
+            client.begin(db=old)
+            client.run(DELETE)
+            operator.run(f"DROP DATABASE {old} WAIT")
+            operator.run(f"CREATE ALIAS {old} FOR DATABASE {live}")
+            with pytest.raises(BoltFailure) as failed:
+                client.commit()
+        assert operator.run("MATCH (n) RETURN count(n)", db=live).value == 1
+        assert "TransientError" in failed.value.code
+
+
+def test_a_follower_relays_writes_after_a_transaction_has_outlived_a_stop(cluster: Cluster) -> None:
+    """The late COMMIT draws a newer key than the follower's next write has, so the leader refuses that key."""
+    with BoltConnection(cluster.leader().bolt) as operator:
+        operator.run("CREATE DATABASE shop TOPOLOGY 1 PRIMARY 2 SECONDARIES WAIT")
+        primary = cluster.database_leaders()["shop"]
+        follower = next(node for node in cluster if node.id != primary)
+        with BoltConnection(follower.bolt) as late, BoltConnection(follower.bolt) as client:
+            late.begin(db="shop")
+            late.run("CREATE ()")
+            operator.run("STOP DATABASE shop WAIT")
+            operator.run("START DATABASE shop WAIT")
+            client.run("CREATE ()", db="shop")
+            late.commit()
+            client.run("CREATE ()", db="shop")
+        assert operator.run("MATCH (n) RETURN count(n)", db="shop").value == 3
+
+
 def test_the_next_write_of_a_user_goes_to_the_new_home_database(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -147,6 +188,11 @@ def test_the_next_write_of_a_user_goes_to_the_new_home_database(
                 write()
                 expected[home] += 1
                 assert operator.run(count, db=home).value == expected[home], write
+
+        operator.run("ALTER USER ada SET HOME DATABASE system")
+        with pytest.raises(BoltFailure, match=SYSTEM):
+            operator.run(DELETE)
+        ada.run("ALTER USER ada SET HOME DATABASE neo4j")
 
         # A stale read still needs no majority.
         cluster.wait_equal()

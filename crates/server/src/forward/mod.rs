@@ -70,12 +70,14 @@ impl Relays {
     }
 
     /// Returns a connection to a member, in the version that the client speaks. If it comes from the pool, it
-    /// may turn out to be dead. `leader` tells who leads the database for which the connection is used now.
+    /// may turn out to be dead. `mark` names the database for which the connection is used now, and `leader` tells who
+    /// leads it.
     pub async fn open(
         &self,
         node: MemberId,
         principal: &Principal,
         info: &ConnectionInfo,
+        mark: Arc<str>,
         leader: watch::Receiver<Option<MemberId>>,
     ) -> Result<Relay, RelayError> {
         failpoints::pass(Place::Relay);
@@ -84,7 +86,7 @@ impl Relays {
         let key = PoolKey { node, principal, version, utc_datetimes };
         let idle = self.pool.lock().get_mut(&key).and_then(Vec::pop);
         if let Some(client) = idle {
-            return Ok(Relay::new(client, key, leader));
+            return Ok(Relay::new(client, key, mark, leader));
         }
         let Some(raft) = &self.raft else {
             return Err(RelayError::Lost("a database in memory has no other members".into()));
@@ -102,7 +104,7 @@ impl Relays {
         match tokio::time::timeout(self.connect_timeout, connect).await {
             Ok(Ok(mut client)) => {
                 client.set_silence_max(RELAY_SILENCE_MAX);
-                Ok(Relay::new(client, key, leader))
+                Ok(Relay::new(client, key, mark, leader))
             }
             Ok(Err(error)) => Err(RelayError::Lost(error.to_string())),
             Err(_) => Err(RelayError::Lost("it does not answer".into())),

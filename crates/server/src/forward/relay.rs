@@ -13,6 +13,7 @@ use super::ring::RelayNote;
 use super::seen::{Passing, Seen};
 use super::{Client, PoolKey};
 use crate::bookmark::parse_bookmark;
+use crate::databases::is_system;
 use crate::failures::{failure, terminated, unknown};
 use crate::limits::RELAY_DEPOSED_GRACE;
 
@@ -63,6 +64,8 @@ pub struct Relay {
     client: Client,
     /// The place of the connection in the pool.
     key: PoolKey,
+    /// The database of all transactions, as [`crate::database::mark`] writes it.
+    mark: Arc<str>,
     leader: watch::Receiver<Option<MemberId>>,
     /// The requests that were written and are not answered yet, without the current one.
     owed: VecDeque<Owed>,
@@ -76,8 +79,13 @@ pub struct Relay {
 }
 
 impl Relay {
-    pub(super) fn new(client: Client, key: PoolKey, leader: watch::Receiver<Option<MemberId>>) -> Self {
-        Self { client, key, leader, owed: VecDeque::new(), qids: Vec::new(), ran: 0, is_clean: true }
+    pub(super) fn new(
+        client: Client,
+        key: PoolKey,
+        mark: Arc<str>,
+        leader: watch::Receiver<Option<MemberId>>,
+    ) -> Self {
+        Self { client, key, mark, leader, owed: VecDeque::new(), qids: Vec::new(), ran: 0, is_clean: true }
     }
 
     pub fn node(&self) -> MemberId {
@@ -89,9 +97,17 @@ impl Relay {
         (self.is_clean && self.owed.is_empty()).then_some((self.client, self.key))
     }
 
+    /// Returns the options with the mark of the database in place of its name. On the other member, the name may stand
+    /// for another database by now, and a transaction that runs again would be committed there.
+    fn addressed(&self, options: &TransactionOptions) -> TransactionOptions {
+        let system = options.database.clone().filter(|name| is_system(name));
+        let database = system.unwrap_or_else(|| Arc::clone(&self.mark));
+        TransactionOptions { database: Some(database), ..options.clone() }
+    }
+
     /// Writes BEGIN. It is sent together with the next request whose answer is awaited.
     pub fn begin(&mut self, options: &TransactionOptions) -> Result<(), RelayError> {
-        self.client.send_begin(options).map_err(invalid)?;
+        self.client.send_begin(&self.addressed(options)).map_err(invalid)?;
         self.owed.push_back(Owed::Begin);
         Ok(())
     }
@@ -104,7 +120,8 @@ impl Relay {
         parameters: &Map,
         options: Option<&TransactionOptions>,
     ) -> Result<(), RelayError> {
-        self.client.send_run(query, parameters, options).map_err(invalid)?;
+        let options = options.map(|options| self.addressed(options));
+        self.client.send_run(query, parameters, options.as_ref()).map_err(invalid)?;
         self.owed.push_back(Owed::Run);
         self.ran += 1;
         Ok(())
@@ -199,11 +216,11 @@ impl Relay {
         }
     }
 
-    /// Sends COMMIT. Returns the log index at which the transaction was committed in `database`.
-    pub async fn commit(&mut self, note: RelayNote, database: &str) -> Result<LogIndex, RelayError> {
+    /// Sends COMMIT. Returns the log index at which the transaction was committed.
+    pub async fn commit(&mut self, note: RelayNote) -> Result<LogIndex, RelayError> {
         self.client.send_commit_relayed(&note.to_value());
         let summary = self.summary().await?;
-        committed_at(&summary, database)
+        committed_at(&summary, &self.mark)
     }
 
     /// Commits a transaction that was opened without a key. Returns the bookmark.

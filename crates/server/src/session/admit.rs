@@ -120,7 +120,7 @@ impl BoltSession {
             && terms.unnamed
             && terms.level.allows_stale_data()
             && prepared.plan.kind() != PlanKind::Read
-            && self.can_have_another_home(terms.impersonated.as_ref())
+            && self.acting_user(terms.impersonated.as_ref()).is_some()
         {
             let (current, with_name) = Box::pin(self.terms(given.clone(), true)).await?;
             (terms, options) = (current, Some(with_name));

@@ -15,8 +15,8 @@ use super::admit::{Admitted, changes_accounts};
 use super::options::{self, Terms};
 use super::routing::served_elsewhere;
 use super::{BoltSession, databases};
-use crate::databases::Named;
 use crate::databases::waiting::{self, Awaited};
+use crate::databases::{Named, is_system};
 use crate::failures::{self, of_execution, of_read};
 use crate::plan_cache::Prepared;
 use crate::principal::Principal;
@@ -33,10 +33,15 @@ impl BoltSession {
         mut options: TransactionOptions,
         may_write: bool,
     ) -> Result<(Arc<Terms>, TransactionOptions), Failure> {
+        if self.identity.is_relayed()
+            && let Some(mark) = options.database.take_if(|name| name.contains('/'))
+        {
+            return Box::pin(self.terms_by_mark(&mark, options)).await;
+        }
         let is_unnamed = options.database.is_none();
         if is_unnamed {
             let level = || options::read_level(&options.metadata, self.process.settings.level);
-            if self.can_have_another_home(options.impersonated_user.as_ref())
+            if self.acting_user(options.impersonated_user.as_ref()).is_some()
                 && (may_write || !level()?.allows_stale_data())
             {
                 Box::pin(self.catch_up_with_list(options.received)).await?;
@@ -50,6 +55,19 @@ impl BoltSession {
             Box::pin(self.catch_up_with_list(options.received)).await?;
         }
         self.terms_as_listed(options, is_unnamed).await
+    }
+
+    /// Like [`BoltSession::terms`], for exactly the database that a relaying member means. Fails if that was dropped, even
+    /// if another database or an alias has its name now.
+    async fn terms_by_mark(
+        &self,
+        mark: &str,
+        options: TransactionOptions,
+    ) -> Result<(Arc<Terms>, TransactionOptions), Failure> {
+        let name = mark.split_once('/').map_or(mark, |(name, _)| name);
+        let options = TransactionOptions { database: Some(name.into()), ..options };
+        let (terms, options) = self.terms_as_listed(options, false).await?;
+        if *terms.database.mark == *mark { Ok((terms, options)) } else { Err(databases::closed(name)) }
     }
 
     /// Like [`BoltSession::terms`], with the aliases as this node knows them now.
@@ -106,19 +124,12 @@ impl BoltSession {
     }
 
     /// Returns the name of the client's user, or of the one as whom it acts.
-    fn acting_user<'a>(&'a self, impersonated: Option<&'a Arc<str>>) -> Option<&'a Arc<str>> {
+    pub(super) fn acting_user<'a>(&'a self, impersonated: Option<&'a Arc<str>>) -> Option<&'a Arc<str>> {
         match (impersonated, self.identity.principal()) {
             (Some(user), _) | (None, Principal::User(user)) => Some(user),
             (None, Principal::External(user)) => Some(&user.name),
             _ => None,
         }
-    }
-
-    /// Returns whether there is a user, and a database besides the first that can have become that user's home.
-    pub(super) fn can_have_another_home(&self, impersonated: Option<&Arc<str>>) -> bool {
-        let home = &self.process.home().shared;
-        self.acting_user(impersonated).is_some()
-            && home.with_published(|published| published.view.databases().iter().next().is_some())
     }
 
     /// Returns the home database of the client's user, or of the one as whom it acts. Returns None if that user
@@ -129,7 +140,8 @@ impl BoltSession {
             let home = published.view.accounts().user(user)?.home_database.clone()?;
             // A home database that was dropped is none.
             let databases = published.view.databases();
-            (databases.get(&home).is_some() || databases.target(&home).is_some()).then_some(home)
+            let is_listed = databases.get(&home).is_some() || databases.target(&home).is_some();
+            (is_listed || is_system(&home)).then_some(home)
         })
     }
 

@@ -78,19 +78,16 @@ impl BoltSession {
 
     /// Opens a connection to the member that leads a database.
     pub(super) async fn open_relay(&self, node: MemberId, database: &Database) -> Result<Relay, RelayError> {
-        self.relays.open(node, self.identity.principal(), &self.info, database.raft.leader()).await
+        let mark = Arc::clone(&database.mark);
+        self.relays.open(node, self.identity.principal(), &self.info, mark, database.raft.leader()).await
     }
 
     /// Asks another member to settle a key. Returns None if it does not lead or does not answer.
     async fn settle_at(&self, node: MemberId, database: &SessionDatabase, key: RelayKey) -> Option<Settled> {
         let mut relay = self.open_relay(node, database).await.ok()?;
         let note = RelayNote { key, is_again: false, settles: true };
-        let options = TransactionOptions {
-            database: Some(Arc::clone(&database.name)),
-            ..TransactionOptions::default()
-        };
-        relay.begin(&options).ok()?;
-        match relay.commit(note, &database.mark).await {
+        relay.begin(&TransactionOptions::default()).ok()?;
+        match relay.commit(note).await {
             Ok(index) => {
                 self.relays.give_back(relay);
                 Some(Settled::Applied(index))

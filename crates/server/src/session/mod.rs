@@ -149,7 +149,7 @@ impl Session for BoltSession {
     async fn route(&mut self, request: RouteRequest) -> Result<RoutingTable, Failure> {
         check_member(&self.process)?;
         // A driver names the database of this answer in all transactions of its session.
-        if request.database.is_none() && self.can_have_another_home(request.impersonated_user.as_ref()) {
+        if request.database.is_none() && self.acting_user(request.impersonated_user.as_ref()).is_some() {
             Box::pin(self.catch_up_with_list(None)).await?;
         }
         let home = self.home_of_user(request.impersonated_user.as_ref());

@@ -348,19 +348,17 @@ impl submit::Transaction for OpenTransaction<'_> {
     async fn commit(&mut self, note: RelayNote) -> Result<LogIndex, Undone<Failure>> {
         let nowhere = Mode::Writing(Writing::Nowhere);
         match std::mem::replace(&mut self.open.mode, nowhere) {
-            Mode::Writing(Writing::There(mut remote)) => {
-                match remote.relay.commit(note, &self.open.terms.database.mark).await {
-                    Ok(index) => {
-                        self.session.relays.give_back(remote.relay);
-                        Ok(index)
-                    }
-                    Err(error) => {
-                        let node = remote.relay.node();
-                        self.open.mode = Mode::Writing(Writing::Lost(Box::new(remote.transcript)));
-                        Err(self.session.undone(node, error))
-                    }
+            Mode::Writing(Writing::There(mut remote)) => match remote.relay.commit(note).await {
+                Ok(index) => {
+                    self.session.relays.give_back(remote.relay);
+                    Ok(index)
                 }
-            }
+                Err(error) => {
+                    let node = remote.relay.node();
+                    self.open.mode = Mode::Writing(Writing::Lost(Box::new(remote.transcript)));
+                    Err(self.session.undone(node, error))
+                }
+            },
             // The transaction has run again on this node, which leads now.
             Mode::Writing(Writing::Here(mut held)) => {
                 Ok(commit_here(&self.open.terms.database, held.take(), None).await?)

@@ -84,6 +84,10 @@ impl BoltSession {
             Reply::Answer(answer) => self.answered(pending, *answer).await?,
             Reply::Repeated(applied) => self.repeated(pending, &applied)?,
             Reply::Refused(Refusal::NotLeader) => return Err(Undone::NotDone),
+            // The key is that of the member that relays. Only that member can draw another one.
+            Reply::Refused(Refusal::KeyStale) if pending.admitted.terms.relay.is_some() => {
+                return Err(Undone::Told(of_refusal(&Refusal::KeyStale)));
+            }
             Reply::Refused(Refusal::KeyStale) => return Err(Undone::KeyStale),
             // The write has a key, and the log applies one transaction for each key. So it can be tried
             // again.

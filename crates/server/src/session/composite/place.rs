@@ -81,6 +81,7 @@ pub(super) struct Remote {
     pub info: Arc<ConnectionInfo>,
     pub principal: Principal,
     pub record: Arc<DatabaseRecord>,
+    pub mark: Arc<str>,
     pub open: Option<OpenRelay>,
 }
 
@@ -128,7 +129,8 @@ impl Remote {
         records: &mut R,
     ) -> Result<OpenRelay, RelayError> {
         let place = watch::Sender::new(Some(node));
-        let mut relay = self.relays.open(node, &self.principal, &self.info, place.subscribe()).await?;
+        let mark = Arc::clone(&self.mark);
+        let mut relay = self.relays.open(node, &self.principal, &self.info, mark, place.subscribe()).await?;
         relay.begin(options)?;
         // The member looks for the database, and whether it leads, with the first statement.
         relay.run("RETURN 1", &Map::new(), None)?;

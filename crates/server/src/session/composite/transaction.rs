@@ -13,11 +13,13 @@ use parking_lot::Mutex;
 use samyama_bolt::{ConnectionInfo, Failure, TransactionOptions};
 use samyama_exec::{Counters, ExecError, GraphQuery, GraphRows, ServerRows, ServerServices, WaitLimits};
 use samyama_graph::Value;
+use samyama_raft::GroupId;
 
 use super::graphs;
 use super::part::{Asked, Part};
 use super::place::{Place, Remote};
 use crate::bookmark::merge_bookmarks;
+use crate::database::mark;
 use crate::databases::Named;
 use crate::failures;
 use crate::forward::Relays;
@@ -91,7 +93,8 @@ impl CompositeTransaction {
         let place = match process.database(database) {
             Named::Elsewhere(record) | Named::Quarantined(record, _) => {
                 let principal = logged_on.principal.clone();
-                Place::There(Box::new(Remote { process, relays, info, principal, record, open: None }))
+                let mark = mark(database, GroupId(record.group));
+                Place::There(Box::new(Remote { process, relays, info, principal, record, mark, open: None }))
             }
             _ => {
                 let backend = BoltBackend { process, relays };
