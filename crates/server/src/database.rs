@@ -84,7 +84,7 @@ impl Database {
             services,
             relay_keys: KeyRing::new(config.node.id, Arc::clone(&shared)),
             last_point: Mutex::default(),
-            gate: ReadGate::start(Arc::clone(shared.host()), read_index(raft.clone())),
+            gate: ReadGate::start(Arc::clone(shared.host()), read_index(raft.clone(), Arc::clone(&shared))),
             read_timeout: Duration::from_millis(config.reads.timeout_ms),
             raft,
             shared,
@@ -179,6 +179,19 @@ impl Database {
     }
 }
 
-fn read_index(raft: Consensus) -> impl Fn(Duration) -> Boxed<Result<LogIndex, ReadError>> {
-    move |timeout| raft.read_index(timeout)
+/// Returns the function that asks for a read index. A closed database applies nothing more, so its reads time out at once.
+fn read_index(
+    raft: Consensus,
+    shared: Arc<Shared>,
+) -> impl Fn(Duration) -> Boxed<Result<LogIndex, ReadError>> {
+    move |timeout| {
+        let (asking, shared) = (raft.read_index(timeout), Arc::clone(&shared));
+        Box::pin(async move {
+            tokio::select! {
+                biased;
+                () = shared.closed() => Err(ReadError::Timeout),
+                answer = asking => answer,
+            }
+        })
+    }
 }

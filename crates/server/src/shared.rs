@@ -260,6 +260,12 @@ impl Shared {
         self.changed.send_replace(index);
     }
 
+    /// Waits until [`Shared::close`] has been called.
+    pub async fn closed(&self) {
+        // The sender is a field of `self`, so the wait cannot fail.
+        drop(self.changed.subscribe().wait_for(|_| self.is_closed()).await);
+    }
+
     fn is_closed(&self) -> bool {
         self.with_published(|published| published.is_closed)
     }

@@ -226,3 +226,19 @@ def test_of_two_restores_that_have_both_found_the_database_empty_one_is_refused(
     with ThreadPoolExecutor(2) as pool:
         assert sorted(pool.map(restore, range(2))) == [False, True]
     assert count(admin, "one") == 1
+
+
+def test_a_read_that_waits_for_a_majority_fails_when_its_database_is_closed() -> None:
+    with Cluster(3, settings={"reads": {"timeout_ms": 600_000}}) as cluster:
+        with cluster.driver() as driver:
+            driver.execute_query("CREATE DATABASE pair TOPOLOGY 2 PRIMARIES WAIT")
+            shown = driver.execute_query("SHOW DATABASE pair YIELD address").records
+        kept, lost = (node for node in cluster if node.bolt in {row[0] for row in shown})
+        lost.kill()
+        with BoltConnection(kept.bolt) as reader, cluster.driver(kept) as driver:
+            reader.send((RUN, "MATCH (n) RETURN count(n)", {}, {"db": "pair"}))
+            reader.summary()
+            reader.send((PULL, {"n": -1}))
+            driver.execute_query("STOP DATABASE pair")
+            with pytest.raises(BoltFailure, match="DatabaseUnavailable"):
+                reader.summary()
