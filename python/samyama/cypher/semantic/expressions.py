@@ -339,6 +339,9 @@ class Expressions:
         name = f"{node.kind.upper()} {{ }}"
         with self.analyser.aggregates("here"), self.analyser.writes(name):
             columns = self.queries.query(node.query, scope.enclosing())
+        for part in node.query.parts:
+            if part.use is not None:
+                self.queries.subqueries.import_visible(part, scope)
         if node.kind != "collect":
             return BOOLEAN if node.kind == "exists" else INTEGER
         if len(columns) != 1:

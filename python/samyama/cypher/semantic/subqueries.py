@@ -49,7 +49,6 @@ class Subqueries:
 
     def _brought(self, clause: ast.CallSubquery, part: ast.SingleQuery, scope: Scope) -> list[str]:
         """Returns the variables from outside that a query on another graph uses."""
-        assert part.use is not None, "the caller has looked"
         if clause.import_all:
             names = [symbol.name for symbol in scope.visible().values()]
         elif clause.imports is not None:
@@ -60,10 +59,26 @@ class Subqueries:
             items = first.items if isinstance(first, ast.Projection) else []
             found = [i.expression.name for i in items if isinstance(i.expression, ast.Variable)]
             names = [name for name in found if name in outside]
+        return self._mentioned(part, names)
+
+    def import_visible(self, part: ast.SingleQuery, scope: Scope) -> None:
+        """Imports the variables from outside into a query on another graph that stands in EXISTS, COUNT or COLLECT."""
+        part.imports = self._mentioned(part, [symbol.name for symbol in scope.visible().values()])
+        # Only CALL (name) { } keeps a variable behind a WITH, and that can only return what has a name.
+        last = part.clauses[-1]
+        part.keeps_imports = isinstance(last, ast.Projection) and all(i.aliased for i in last.items)
+
+    def _mentioned(self, part: ast.SingleQuery, names: list[str]) -> list[str]:
+        """Returns those of the names that occur behind the USE of a query."""
+        assert part.use is not None, "the caller has looked"
         # A name that only stands in a text or a label is taken for a use, which does no harm.
         text = self.analyser.text[part.use.end : part.end]
-        used = set(re.findall(r"\w+", text)) | set(re.findall(r"`([^`]+)`", text))
-        return [name for name in names if shown(name) in used]
+        words = set(re.findall(r"\w+", text))
+        return [
+            name
+            for name in names
+            if shown(name) in words or f"`{shown(name).replace('`', '``')}`" in text
+        ]
 
     def _check_aliases(self, part: ast.SingleQuery) -> None:
         last = part.clauses[-1]
