@@ -192,13 +192,42 @@ def test_the_next_write_of_a_user_goes_to_the_new_home_database(
         operator.run("ALTER USER ada SET HOME DATABASE system")
         with pytest.raises(BoltFailure, match=SYSTEM):
             operator.run(DELETE)
-        ada.run("ALTER USER ada SET HOME DATABASE neo4j")
+        operator.run("ALTER USER ada SET HOME DATABASE dropped")
+        with pytest.raises(BoltFailure, match="DatabaseNotFound"):
+            operator.run(DELETE)
+        ada.run("ALTER USER ada SET HOME DATABASE neo4j", db="system")
 
         # A stale read still needs no majority.
         cluster.wait_equal()
         leader.kill()
         other.kill()
         assert ada.run(count, tx_metadata=stale).value == expected["neo4j"]
+
+
+@pytest.mark.parametrize(
+    "commands",
+    [
+        ["CREATE OR REPLACE DATABASE films WAIT"],
+        [
+            "DROP COMPOSITE DATABASE whole CASCADE ALIASES WAIT",
+            "CREATE COMPOSITE DATABASE whole WAIT",
+            "CREATE ALIAS whole.films FOR DATABASE films",
+        ],
+    ],
+    ids=["part", "composite"],
+)
+def test_a_composite_transaction_does_not_follow_a_name(commands: list[str]) -> None:
+    with Cluster(1) as cluster, BoltConnection(cluster.node(1).bolt) as operator:
+        operator.run("CREATE DATABASE films WAIT")
+        operator.run("CREATE COMPOSITE DATABASE whole WAIT")
+        operator.run("CREATE ALIAS whole.films FOR DATABASE films")
+        with BoltConnection(cluster.node(1).bolt) as client:
+            client.begin(db="whole")
+            client.run("USE whole.films MATCH (n:Absent) RETURN count(n)")
+            for command in commands:
+                operator.run(command)
+            with pytest.raises(BoltFailure, match="TransientError"):
+                client.run(f"USE whole.films {DELETE}")
 
 
 def test_a_composite_database_is_not_ready_while_a_part_is_stopped(cluster: Cluster) -> None:

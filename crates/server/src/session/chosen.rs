@@ -15,8 +15,8 @@ use super::admit::{Admitted, changes_accounts};
 use super::options::{self, Terms};
 use super::routing::served_elsewhere;
 use super::{BoltSession, databases};
+use crate::databases::Named;
 use crate::databases::waiting::{self, Awaited};
-use crate::databases::{Named, is_system};
 use crate::failures::{self, of_execution, of_read};
 use crate::plan_cache::Prepared;
 use crate::principal::Principal;
@@ -133,16 +133,11 @@ impl BoltSession {
     }
 
     /// Returns the home database of the client's user, or of the one as whom it acts. Returns None if that user
-    /// has none of its own.
+    /// has none of its own. The database may not exist: no other one takes its place then.
     pub(super) fn home_of_user(&self, impersonated: Option<&Arc<str>>) -> Option<Arc<str>> {
         let user = self.acting_user(impersonated)?;
-        self.process.home().shared.with_published(|published| {
-            let home = published.view.accounts().user(user)?.home_database.clone()?;
-            // A home database that was dropped is none.
-            let databases = published.view.databases();
-            let is_listed = databases.get(&home).is_some() || databases.target(&home).is_some();
-            (is_listed || is_system(&home)).then_some(home)
-        })
+        let shared = &self.process.home().shared;
+        shared.with_published(|published| published.view.accounts().user(user)?.home_database.clone())
     }
 
     /// Waits until a database is open, if this node is opening it, or if it may have been created a moment ago by

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use samyama_exec::{ExecError, GraphQuery};
 use samyama_graph::{Map, Value, View};
+use samyama_raft::GroupId;
 
 use crate::databases::is_part_of;
 use crate::procedures::Row;
@@ -16,6 +17,8 @@ pub(super) struct Graph {
     pub name: Arc<str>,
     /// The name of its database.
     pub database: Arc<str>,
+    /// The Raft group of that database. A later database with the same name has another one.
+    pub group: GroupId,
     properties: Arc<Map>,
 }
 
@@ -24,6 +27,7 @@ fn all(view: &View, composite: &str) -> Vec<Graph> {
     let graph = |(alias, target): (&Arc<str>, &Arc<str>)| Graph {
         name: Arc::clone(alias),
         database: Arc::clone(target),
+        group: list.get(target).map_or(GroupId::FIRST, |record| GroupId(record.group)),
         properties: list.properties(alias).cloned().unwrap_or_default(),
     };
     list.aliases().filter(|(alias, _)| is_part_of(alias, composite)).map(graph).collect()

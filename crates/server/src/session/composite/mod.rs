@@ -14,12 +14,14 @@ use samyama_bolt::{ConnectionInfo, Failure, TransactionOptions};
 use samyama_exec::PlanKind;
 
 use self::transaction::{Client, CompositeServices};
+use super::databases::closed;
 use super::options::Terms;
 use super::statement::{Pending, ResultState};
 use super::transaction::Mode;
 use super::{BoltSession, result};
 use crate::clock::now_ns;
 use crate::config::ReadLevel;
+use crate::databases::Named;
 use crate::engine::Statement;
 use crate::failures::{invalid, of_execution};
 
@@ -61,6 +63,10 @@ impl BoltSession {
         if is_write || terms.level == ReadLevel::Linearizable {
             // The list of graphs is in the log of the home database, and may have been changed through another member.
             Box::pin(self.catch_up_with_list(None)).await?;
+        }
+        let (name, uuid) = (&terms.database.name, &terms.database.uuid);
+        if !matches!(self.process.database(name), Named::Open(now) if now.uuid == *uuid) {
+            return Err(closed(name));
         }
         let services = CompositeServices {
             inner: Arc::clone(&terms.database.services),

@@ -41,8 +41,9 @@ pub(super) struct Client {
 struct Parts {
     reading: BTreeMap<Arc<str>, Part>,
     writing: Option<Writing>,
-    /// The database for which each graph stood when it was first used. ALTER ALIAS can change that at any time.
-    databases: BTreeMap<Arc<str>, Arc<str>>,
+    /// The group for which each name of a graph or a database stood when it was first used. ALTER ALIAS and CREATE OR
+    /// REPLACE DATABASE can change that at any time.
+    groups: BTreeMap<Arc<str>, GroupId>,
 }
 
 /// The part to which the transaction writes.
@@ -118,11 +119,11 @@ impl CompositeTransaction {
         let graph = graphs::find(&self.client.process, &self.name, &query)?;
         let asked = Asked { text: query.text, parameters: query.parameters, writes: query.writes };
         let mut parts = self.parts.lock();
-        let Parts { reading, writing, databases } = &mut *parts;
-        if *databases.entry(Arc::clone(&graph.name)).or_insert_with(|| Arc::clone(&graph.database))
-            != graph.database
-        {
-            return Err(failures::as_error(failures::graph_changed(&graph.name)));
+        let Parts { reading, writing, groups } = &mut *parts;
+        for name in [&graph.name, &graph.database] {
+            if *groups.entry(Arc::clone(name)).or_insert(graph.group) != graph.group {
+                return Err(failures::as_error(failures::graph_changed(name)));
+            }
         }
         match writing {
             Some(one) if one.database == graph.database => return Ok(one.part.ask(asked)),
