@@ -263,7 +263,7 @@ impl Shared {
     /// Waits until [`Shared::close`] has been called.
     pub async fn closed(&self) {
         // The sender is a field of `self`, so the wait cannot fail.
-        drop(self.changed.subscribe().wait_for(|_| self.is_closed()).await);
+        let _ = self.changed.subscribe().wait_for(|_| self.is_closed()).await;
     }
 
     fn is_closed(&self) -> bool {
