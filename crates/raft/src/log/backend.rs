@@ -121,6 +121,8 @@ pub struct Gauges {
     fsyncs: AtomicU64,
     bytes: AtomicU64,
     is_short: AtomicBool,
+    /// Whether the log has failed for good.
+    has_failed: AtomicBool,
     shortage: Mutex<Option<Arc<str>>>,
     /// How much can still be written during a shortage.
     room_bytes: AtomicU64,
@@ -193,8 +195,15 @@ impl Gauges {
         *shortage = why.map(Arc::from);
     }
 
+    /// Notes that the log has failed for good. A shortage then ends, so that the next write meets the failure and stops the
+    /// node. Otherwise a failure for which no write was waiting would pass for a full disk for ever.
+    pub(super) fn note_failure(&self) {
+        self.has_failed.store(true, Ordering::Release);
+    }
+
     /// Returns the reason why no new writes should be accepted, or None if they may be accepted.
     pub fn shortage(&self) -> Option<Arc<str>> {
-        if self.is_short.load(Ordering::Acquire) { self.shortage.lock().clone() } else { None }
+        let is_short = self.is_short.load(Ordering::Acquire) && !self.has_failed.load(Ordering::Acquire);
+        if is_short { self.shortage.lock().clone() } else { None }
     }
 }

@@ -332,5 +332,6 @@ impl WriterLoop {
     fn fail(&mut self, why: &str) {
         tracing::error!("{why}");
         self.failed = Some(LogError(why.into()));
+        self.backend.gauges().note_failure();
     }
 }

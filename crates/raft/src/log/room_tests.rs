@@ -12,7 +12,7 @@ use bytes::Bytes;
 
 use super::*;
 use crate::Leadership;
-use crate::disk::world::World;
+use crate::disk::world::{Fault, World};
 use crate::disk::{Disk, DiskFile, RealDisk};
 
 const OWNER: [u8; 24] = [7; 24];
@@ -29,6 +29,28 @@ fn append(log: &Log, len: usize, acknowledged: &Arc<AtomicUsize>) {
         counter.fetch_add(1, Ordering::Relaxed);
     });
     log.append(vec![entry], callback).unwrap();
+}
+
+#[test]
+fn a_log_that_fails_while_its_disk_is_full_no_longer_reports_a_shortage() {
+    let world = World::default();
+    let (log, mut writer, _) = Log::open(world.disk("log"), OWNER, OPTIONS).unwrap();
+    world.set_capacity(Some(world.used()));
+    while log.shortage().is_none() {
+        append(&log, 500, &Arc::default());
+        while writer.step() == Step::Wrote {}
+    }
+    // The writer tries to make the spare file. No write waits for that, so none is told of the failure.
+    world.set_capacity(None);
+    world.set_fault(Some(Fault::Sync(0)));
+    writer.write_mark();
+    writer.write_mark();
+    assert_eq!(log.shortage(), None, "all writes would be refused before they reach the log");
+    let (sender, outcomes) = channel();
+    let callback = FlushCallback::new(move |outcome| sender.send(outcome.is_err()).unwrap());
+    log.save_vote(Vote { leader: LEADER, committed: false }, callback).unwrap();
+    writer.step();
+    assert_eq!(outcomes.try_recv(), Ok(true));
 }
 
 #[test]
