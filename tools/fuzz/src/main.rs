@@ -1,6 +1,6 @@
 //! One libFuzzer program for all parsers of foreign bytes. `tools/fuzz_parsers.py` builds and runs it.
 //!
-//! `SAMYAMA_FUZZ_TARGET` names the parser. Valid inputs for it are written into the directory
+//! `SAMYAMA_FUZZ_TARGET` names the parser. The first inputs for it are written into the directory
 //! `SAMYAMA_FUZZ_CORPUS` before the fuzzer reads that.
 #![no_main]
 
@@ -35,7 +35,7 @@ const fn target(
 }
 
 static TARGETS: [Target; 11] = [
-    target("search", 128, |bytes| exec::search_text(&text(bytes)), samples::search),
+    target("search", 256, |bytes| exec::search_text(&text(bytes)), samples::search),
     target("regex", 1_024, |bytes| exec::regular_expression(&text(bytes)), samples::regex),
     target("date", 1_024, |bytes| exec::date_pattern(&text(bytes)), samples::date),
     target("json", 512, |bytes| exec::json(&text(bytes)), samples::json),

@@ -1,4 +1,7 @@
-//! Valid inputs, from which the fuzzer starts.
+//! The inputs from which the fuzzer starts.
+//!
+//! Each recursive parser also gets an input that nests deeper than it allows. A stack in `TARGETS` that is too small
+//! for the allowed depth therefore fails at once, and not only when the fuzzer happens to get that deep.
 
 use std::sync::Arc;
 
@@ -16,12 +19,23 @@ fn texts(texts: &[&str]) -> Vec<Vec<u8>> {
     texts.iter().map(|text| text.as_bytes().to_vec()).collect()
 }
 
+/// More levels than any parser allows.
+const TOO_DEEP: usize = 300;
+
 pub fn search() -> Vec<Vec<u8>> {
-    texts(&[r#"+title:(quick OR "lazy dog")^2 -fo?x* AND NOT word~1"#, "year:[a TO *} *:*"])
+    texts(&[
+        r#"+title:(quick OR "lazy dog")^2 -fo?x* AND NOT word~1"#,
+        "year:[a TO *} *:*",
+        &"t:(".repeat(TOO_DEEP),
+    ])
 }
 
 pub fn regex() -> Vec<Vec<u8>> {
-    texts(&["(?i)[a-z&&[^aeiou]]+\\d{1,3}(?<n>x|y)*?\nbc12x", "(?xU)\\p{Lu}\\Q.\\E\\x{41}\\0101$ # c\nA.AA"])
+    texts(&[
+        "(?i)[a-z&&[^aeiou]]+\\d{1,3}(?<n>x|y)*?\nbc12x",
+        "(?xU)\\p{Lu}\\Q.\\E\\x{41}\\0101$ # c\nA.AA",
+        &"[a".repeat(TOO_DEEP),
+    ])
 }
 
 pub fn date() -> Vec<Vec<u8>> {
@@ -35,7 +49,7 @@ pub fn date() -> Vec<Vec<u8>> {
 }
 
 pub fn json() -> Vec<Vec<u8>> {
-    texts(&[r#"{"a": [1, -2.5e3, true, null, {"b": "\u00e9\n"}]}"#])
+    texts(&[r#"{"a": [1, -2.5e3, true, null, {"b": "\u00e9\n"}]}"#, &r#"{"":"#.repeat(TOO_DEEP)])
 }
 
 pub fn csv() -> Vec<Vec<u8>> {
@@ -44,7 +58,8 @@ pub fn csv() -> Vec<Vec<u8>> {
 
 /// HELLO, RUN, BEGIN, PULL and ROUTE, and a record with a node, a date and time, a duration and a point.
 pub fn packstream() -> Vec<Vec<u8>> {
-    let samples: [&[u8]; 6] = [
+    let samples: [&[u8]; 7] = [
+        &[b"\x91".as_slice(), &b"\xA1\x80".repeat(TOO_DEEP)].concat(),
         b"\xB1\x01\xA1\x8Auser_agent\x81x",
         b"\xB3\x10\x81q\xA2\x81a\x92\x01\xC1\0\0\0\0\0\0\0\0\x81b\xB3\x69\x01\x02\x8DEurope/Berlin\xA0",
         b"\xB1\x11\xA4\x82db\x81d\x84mode\x81r\x8Atx_timeout\x05\x89bookmarks\x91\x81b",
