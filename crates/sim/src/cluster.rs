@@ -115,7 +115,13 @@ impl Cluster {
         };
         let nodes = Mutex::new((1..=setup.nodes).map(node).collect());
         let (moves, links, id) = Default::default();
-        Arc::new(Cluster { world, setup, network, oracle, moves, links, id, nodes, addresses })
+        let cluster = Arc::new(Cluster { world, setup, network, oracle, moves, links, id, nodes, addresses });
+        let ending = Arc::clone(&cluster);
+        cluster.world.on_teardown(move || {
+            ending.ids().into_iter().for_each(|id| ending.crash(id, End::Killed));
+            ending.network.disconnect_all();
+        });
+        cluster
     }
 
     pub fn ids(&self) -> Vec<MemberId> {

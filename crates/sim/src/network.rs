@@ -100,6 +100,12 @@ impl Network {
         self.state.lock().stations.insert(life.node, Station { life: Arc::clone(life), answerer });
     }
 
+    /// Forgets all nodes and their connections.
+    pub fn disconnect_all(&self) {
+        // The nodes are dropped after the lock is released.
+        let _state = std::mem::take(&mut *self.state.lock());
+    }
+
     pub fn block(&self, from: MemberId, to: MemberId) {
         self.state.lock().blocked.insert((from, to));
     }

@@ -104,9 +104,11 @@ where
         world.find(format!("a node panicked and went on: {what}"));
     }
     keep(&mut trace, &world, &runtime);
+    let report = Report { seed, elapsed, counts: world.counts(), findings: world.findings(), trace };
     // Panics while the tasks are dropped do not count any more.
+    drop(std::panic::catch_unwind(AssertUnwindSafe(|| runtime.block_on(async { world.tear_down() }))));
     drop(std::panic::catch_unwind(AssertUnwindSafe(|| drop(runtime))));
-    Report { seed, elapsed, counts: world.counts(), findings: world.findings(), trace }
+    report
 }
 
 /// Adds the new lines of the world and of the runtime to the trace.

@@ -30,6 +30,7 @@ pub struct World {
     counts: Mutex<BTreeMap<&'static str, u64>>,
     /// The problems that were found.
     findings: Mutex<Vec<String>>,
+    teardowns: Mutex<Vec<Box<dyn FnOnce() + Send>>>,
 }
 
 impl World {
@@ -40,7 +41,18 @@ impl World {
             trace: is_traced.then(Mutex::default),
             counts: Mutex::default(),
             findings: Mutex::default(),
+            teardowns: Mutex::default(),
         })
+    }
+
+    /// Registers work for the end of the run. It breaks cycles of references, which would keep the run in memory.
+    pub fn on_teardown(&self, teardown: impl FnOnce() + Send + 'static) {
+        self.teardowns.lock().push(Box::new(teardown));
+    }
+
+    pub fn tear_down(&self) {
+        let teardowns = std::mem::take(&mut *self.teardowns.lock());
+        teardowns.into_iter().for_each(|teardown| teardown());
     }
 
     pub fn chance(&self, probability: f64) -> bool {

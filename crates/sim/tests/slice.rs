@@ -1,8 +1,11 @@
 //! A small part of `make sim` that runs with the other tests: some seeds, and one of them twice.
 #![allow(clippy::unwrap_used)]
 
+use std::sync::{Arc, Weak};
+
 use samyama_sim::report::Total;
-use samyama_sim::run::{Options, run_seed};
+use samyama_sim::run::{Options, begin, conclude, run_seed, run_story};
+use samyama_sim::setup::Setup;
 
 const SEEDS: std::ops::RangeInclusive<u64> = 9_001..=9_010;
 
@@ -38,4 +41,16 @@ fn tracing_changes_nothing() {
     let traced = run_seed(9_005, Options { is_traced: true, ..Options::default() });
     assert_eq!(plain.counts, traced.counts);
     assert_eq!(plain.elapsed, traced.elapsed);
+}
+
+/// Every node, disk and network refers to the world. If they stayed in memory, a few hundred seeds would fill it.
+#[test]
+fn a_run_is_freed_when_it_has_ended() {
+    let mut observed = Weak::new();
+    let report = run_story(1, false, |world| {
+        observed = Arc::downgrade(&world);
+        async move { conclude(&begin(&world, Setup::plain(3)).await.unwrap()).await }
+    });
+    assert!(report.findings.is_empty(), "{:#?}", report.findings);
+    assert_eq!(observed.strong_count(), 0, "references to the world are left");
 }
