@@ -36,9 +36,9 @@ export function Databases({ view }: { view: ClusterView }) {
             <tr>
               <th>Name</th>
               <th>Status</th>
-              <th>Led by</th>
+              <th>Leader</th>
               <th>Since</th>
-              <th>Because</th>
+              <th>Reason</th>
             </tr>
           </thead>
           <tbody>

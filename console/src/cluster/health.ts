@@ -140,7 +140,7 @@ function examineMember(member: Member): Finding[] {
   }
   if ((flushTime(member, 0.99) ?? 0) > FLUSH_WARNING_MICROS) {
     warn(
-      `The disk of node ${id} is slow: one flush in a hundred takes more than 100 ms.`,
+      `The disk of node ${id} is slow: its p99 flush latency is above 100 ms.`,
       "Each write waits for the disks of a majority. Look for other programs that use this disk.",
     );
   }

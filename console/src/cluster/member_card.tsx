@@ -44,16 +44,14 @@ function lag(member: Member, view: ClusterView): string {
   const behind = rows.toSorted((a, b) => Number(b.lagMillis ?? 0) - Number(a.lagMillis ?? 0))[0];
   if (!behind) return "–";
   const entries = Number(behind.lagEntries ?? 0);
-  return entries === 0
-    ? "nothing"
-    : `${entries.toLocaleString("en")} entries, ${duration(Number(behind.lagMillis ?? 0))}`;
+  return entries === 0 ? "none" : `${entries.toLocaleString("en")} entries, ${duration(Number(behind.lagMillis ?? 0))}`;
 }
 
 function flushes(member: Member): string {
-  const [half, most] = [flushTime(member, 0.5), flushTime(member, 0.99)];
-  if (half === undefined || most === undefined) return "none in 5 min";
-  const text = (micros: number) => (micros === Infinity ? "very long" : duration(micros / 1000));
-  return `half ≤ ${text(half)}, 99 % ≤ ${text(most)}`;
+  const [p50, p99] = [flushTime(member, 0.5), flushTime(member, 0.99)];
+  if (p50 === undefined || p99 === undefined) return "no flush in 5 min";
+  const text = (micros: number) => (micros === Infinity ? "∞" : duration(micros / 1000));
+  return `p50 ≤ ${text(p50)}, p99 ≤ ${text(p99)}`;
 }
 
 export function MemberCard({ member, view }: { member: Member; view: ClusterView }) {
@@ -70,9 +68,9 @@ export function MemberCard({ member, view }: { member: Member; view: ClusterView
       {member.refusal !== undefined && <p>{member.refusal}</p>}
       {node && (
         <dl>
-          <dt>Behind by</dt>
+          <dt>Replication lag</dt>
           <dd>{lag(member, view)}</dd>
-          <dt>Flushes</dt>
+          <dt>Flush latency</dt>
           <dd>{flushes(member)}</dd>
           <dt>Memory</dt>
           <dd>
@@ -94,7 +92,7 @@ export function MemberCard({ member, view }: { member: Member; view: ClusterView
           <dd>
             {String(node.connections)} of {Number(node.connectionsLimit).toLocaleString("en")}
           </dd>
-          <dt>Running</dt>
+          <dt>Uptime</dt>
           <dd>
             {duration(Date.now() - Number(node.startedMillis))}, version {node.version}
           </dd>

@@ -19,16 +19,33 @@ export interface GraphData {
   relationships: GraphRelationship[];
 }
 
-const CAPTION_KEYS = ["name", "title", "label", "caption", "id", "code", "key"];
+/** Keys in order of preference. They are compared in lower case and without separators, so `full_name` matches too. */
+const NAME_KEYS = [/^name$/, /^(?:full|display)name$/];
+const PERSON_KEYS = [/^(?:first|given|fore)name$/, /^(?:last|family|sur)name$/];
+const TITLE_KEYS = [/^title$/, /^label$/, /^caption$/, /name$/, /title$/, /^subject$/, /^email$/];
+const IDENTIFIER_KEYS = [/^code$/, /^key$/, /^id$/];
 
 /** The text under a node: the chosen property, or else the one that most likely names it. */
 export function captionOf(node: GraphNode, key: string | undefined): string {
-  const chosen = key ?? CAPTION_KEYS.find((name) => node.properties[name] !== undefined);
-  const value = chosen === undefined ? firstText(node) : node.properties[chosen];
-  const text = value === undefined || value === null ? (node.labels[0] ?? "") : String(value);
+  const value = key === undefined ? automaticCaption(node.properties) : node.properties[key];
+  const text = String(value ?? node.labels[0] ?? "");
   return text.length > 30 ? `${text.slice(0, 29)}…` : text;
 }
 
-function firstText(node: GraphNode): unknown {
-  return Object.values(node.properties).find((value) => typeof value === "string");
+/** Prefers a name to an identifier, and an identifier to other strings, which many nodes may have in common. */
+function automaticCaption(properties: Record<string, unknown>): unknown {
+  const candidates = Object.entries(properties)
+    .filter(([, value]) => value !== null && value !== "")
+    .map(([key, value]) => ({ key: key.toLowerCase().replaceAll(/[-_ ]/g, ""), value }));
+  const valuesOf = (patterns: RegExp[]) =>
+    patterns
+      .map((pattern) => candidates.find(({ key }) => pattern.test(key))?.value)
+      .filter((value) => value !== undefined);
+  return (
+    valuesOf(NAME_KEYS)[0] ??
+    (valuesOf(PERSON_KEYS).join(" ") || undefined) ??
+    valuesOf(TITLE_KEYS)[0] ??
+    valuesOf(IDENTIFIER_KEYS)[0] ??
+    candidates.find(({ value }) => typeof value === "string")?.value
+  );
 }
