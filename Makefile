@@ -30,11 +30,11 @@ help: ## this list
 demo: engine ## a real three-process cluster on this machine: writes, a killed leader, a partition; cleans up after itself
 	@$(BIN)/samyama demo
 
-test: build ## build everything and run every test that fits a coffee break
-	@$(SIDE_BY_SIDE) run-rust-tests run-python-tests
+test: build ## build everything and run every test except the long campaigns
+	@$(STEP) $(TESTS)
 
 verify: build ## the gate, read-only: lints, types, import arrows, tests; what CI runs
-	@$(SIDE_BY_SIDE) run-lints run-rust-tests run-python-tests
+	@$(STEP) --show "Lints" $(SUBMAKE) run-lints --and $(TESTS)
 
 rust-test: setup run-rust-tests
 
@@ -42,17 +42,16 @@ python-test: build run-python-tests
 
 lint: build run-lints
 
-# Each prints what it has to say when it is done. Cargo waits for its own lock, so lints and Rust tests take turns.
+# The steps run in parallel. Cargo waits for its own lock, so lints and Rust tests take turns.
 # Compilers run with `nice`, because they have no time limits and the tests of clusters do.
-SIDE_BY_SIDE := $(MAKE) --no-print-directory --jobs=3 --output-sync=target
+SUBMAKE := $(MAKE) --no-print-directory
+TESTS   := "Rust tests" $(SUBMAKE) run-rust-tests --and --show "Python tests" $(SUBMAKE) run-python-tests
 
 run-rust-tests:
-	@echo "== Rust tests (release profile: one build of the dependencies serves tests, demo and benchmarks)"
-	@nice cargo test --release --quiet --tests --no-run $(CRATES)
+	@nice cargo test --release --tests --no-run $(CRATES)
 	@cargo test --release --quiet --tests --no-fail-fast $(CRATES)
 
 run-python-tests:
-	@echo "== Python tests"
 	@$(BIN)/python -m pytest -m "not long" -n $(WORKERS) --dist loadfile --no-loadscope-reorder
 
 # Maturin's description of the Python interpreter. Without it, cargo would compile pyo3 anew after each change between
@@ -60,7 +59,6 @@ run-python-tests:
 PYO3 = $(addprefix PYO3_CONFIG_FILE=,$(firstword $(wildcard $(CURDIR)/target/maturin/pyo3-config-*.txt)))
 
 run-lints:
-	@echo "== Formats, lints, types, arrows"
 	@cargo fmt --all --check
 	@$(BIN)/ruff format --quiet --check python tests tools
 	@$(BIN)/ruff check --quiet python tests tools
@@ -204,11 +202,11 @@ test-rocksdb: $(VENV)/.dev ## long: the log in RocksDB: openraft's suite, torn t
 	@$(BIN)/python -m pytest tests/cluster/log/test_rocksdb.py tests/python/packages/test_wheel.py
 
 wheel-rocksdb: setup console ## the wheel with RocksDB, in dist/rocksdb; it uses the library of the system
-	@$(STEP) "Building the engine as one unit (5 to 20 minutes)" \
+	@$(STEP) "Building the engine as one unit" \
 		$(BIN)/maturin build --profile wheel --features pyo3/extension-module,rocksdb --auditwheel skip --out dist/rocksdb
 
 wheel: setup console ## the wheel that is shipped, in dist/
-	@$(STEP) "Building the engine as one unit (5 to 20 minutes)" $(BIN)/maturin build --profile wheel --out dist
+	@$(STEP) "Building the engine as one unit" $(BIN)/maturin build --profile wheel --out dist
 
 # Prints what is done and how far it is. Shows the output of pip, maturin and cargo only if they fail.
 STEP := $(PYTHON) tools/step.py
@@ -226,23 +224,25 @@ $(VENV)/.demo: pyproject.toml
 	@$(PYTHON) -c 'import sys; assert sys.version_info >= (3, 11), "Python 3.11 or newer is needed"'
 	@test -x $(BIN)/python || $(PYTHON) -m venv $(VENV)
 	@$(PACKAGES) demo > $(VENV)/demo.txt
-	@$(STEP) "Installing Python packages into $(VENV) (less than a minute)" $(PIP) -r $(VENV)/demo.txt
-	@$(STEP) "Checking the Rust toolchain (if rustup has to fetch it: a minute)" cargo --version
+	@$(STEP) "Installing Python packages into $(VENV)" $(PIP) -r $(VENV)/demo.txt
+	@$(STEP) "Checking the Rust toolchain" cargo --version
 	@touch $@
 
 $(VENV)/.dev: $(VENV)/.demo
 	@$(PACKAGES) dev > $(VENV)/dev.txt
-	@$(STEP) "Installing the packages of tests and lints (about a minute)" $(PIP) -r $(VENV)/demo.txt -r $(VENV)/dev.txt
+	@$(STEP) "Installing the packages of tests and lints" $(PIP) -r $(VENV)/demo.txt -r $(VENV)/dev.txt
 	@touch $@
 
 build: $(VENV)/.dev engine ## the engine, and the Python packages of tests and lints
 
 # Does nothing if its sources in console/ have not changed. Goes on without a console if npm cannot be reached.
-console: $(VENV)/.demo ## the page that every node serves at port 7474
-	@$(BIN)/python tools/console.py
+CONSOLE := --show "Building the console" $(BIN)/python tools/console.py
 
-engine: $(VENV)/.demo console
-	@$(STEP) "Building the engine (3 to 8 minutes the first time, seconds after that)" \
+console: $(VENV)/.demo ## the page that every node serves at port 7474
+	@$(STEP) $(CONSOLE)
+
+engine: $(VENV)/.demo ## the engine and the console, installed into .venv
+	@$(STEP) $(CONSOLE) --and --estimate "Building the engine" \
 		env VIRTUAL_ENV=$(CURDIR)/$(VENV) $(BIN)/maturin develop --release $(FEATURES)
 
 clean: ## remove everything that was built

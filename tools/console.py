@@ -21,8 +21,6 @@ import sys
 import tomllib
 from pathlib import Path
 
-import step
-
 ROOT = Path(__file__).resolve().parent.parent
 SOURCES = ROOT / "console"
 BUILT = ROOT / "python" / "samyama" / "console"
@@ -65,13 +63,22 @@ def npm() -> list[str]:
     return [str(program), str(program.parent.parent / "lib/node_modules/npm/bin/npm-cli.js")]
 
 
+def succeeds(title: str, command: list[str]) -> bool:
+    """Runs a command, and prints its output only if it fails."""
+    print(f"   {title}", flush=True)
+    done = subprocess.run(command, capture_output=True, text=True)
+    if done.returncode:
+        print(done.stdout + done.stderr)
+    return done.returncode == 0
+
+
 def install() -> bool:
     """Installs Node.js and the packages in the versions that the lock file names. Returns whether that succeeded."""
     if node() is None:
         project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
         wanted = project["optional-dependencies"]["console"]
         pip = [sys.executable, "-m", "pip", "install", "--disable-pip-version-check", *wanted]
-        if step.run("Installing Node.js, which builds the console (less than a minute)", pip):
+        if not succeeds("Installing Node.js", pip):
             return False
         importlib.invalidate_caches()
     lock = (SOURCES / "package-lock.json").read_text()
@@ -80,10 +87,7 @@ def install() -> bool:
     options = ["--prefix", str(SOURCES), "--ignore-scripts", "--no-audit", "--no-fund"]
     # Without a network, npm would otherwise try again for minutes.
     options += ["--fetch-retry-mintimeout=1000", "--fetch-retry-maxtimeout=5000"]
-    if step.run(
-        "Installing the packages of the console (about a minute)",
-        [*npm(), "ci", *options],
-    ):
+    if not succeeds("Installing the packages of the console", [*npm(), "ci", *options]):
         return False
     INSTALLED.write_text(lock)
     return True

@@ -1,95 +1,205 @@
-"""Runs one long step of the set-up and reports its progress in a few lines.
+"""Runs long steps of the Makefile in parallel, and reports their progress in a few lines.
 
-``python tools/step.py TITLE COMMAND...`` prints the title and, while the command runs, a line every half minute. In a
-terminal it rewrites one line instead. The output of the command is hidden, because pip, maturin and cargo print
-hundreds of lines; if the command fails, the whole output is printed.
+Usage: ``python tools/step.py STEP [--and STEP]...``, where a step is ``[--show] [--estimate] TITLE COMMAND...``.
+
+In a terminal, each running step has one line that is rewritten. Elsewhere, these lines are printed every half minute.
+The output of a command is printed in one piece when the command fails, and with ``--show`` also when it succeeds.
+``--estimate`` is for the build of the engine, and adds the time that is left.
+
+This program runs before any package is installed, so it uses the standard library only.
 """
 
 from __future__ import annotations
 
+import argparse
 import os
 import re
+import shutil
 import subprocess
 import sys
-import threading
+import tempfile
 import time
+import tomllib
+from contextlib import ExitStack
+from dataclasses import dataclass
+from itertools import groupby
+from pathlib import Path
 from typing import IO
 
-INTERVAL_S = 30
-#: Cargo's progress bar, for example ``Building [=====>  ] 61/290: serde, tokio``. It counts crates
-#: and build scripts.
-CARGO_COUNTER = re.compile(r"Building \[.*?\] (\d+)/(\d+)(?:: ([^\r\n]*))?")
-#: Cargo shows the bar in a terminal only, unless these variables are set.
-CARGO_SHOWS_COUNTER = {"CARGO_TERM_PROGRESS_WHEN": "always", "CARGO_TERM_PROGRESS_WIDTH": "120"}
-#: Moves to the beginning of the line in a terminal and deletes the line.
-CLEAR = "\r\x1b[K"
+ROOT = Path(__file__).resolve().parents[1]
+POLL_INTERVAL_S = 0.25
+LOG_INTERVAL_S = 30.0
+#: Cargo shows its progress bar in a terminal only, unless these variables are set.
+CARGO_SHOWS_BAR = {"CARGO_TERM_PROGRESS_WHEN": "always", "CARGO_TERM_PROGRESS_WIDTH": "400"}
+#: In a cold release build, this much of our source compiles as long as the average unit of a dependency.
+SOURCE_BYTES_PER_UNIT = 12_000
+#: Fewer crates say too little about the speed of the machine. A rebuild therefore gets no estimate.
+COMPILED_CRATES_MIN = 40
 
 
-def progress(output: str) -> str:
-    """Describes how far the command has come, from what it has printed so far.
+@dataclass(frozen=True)
+class CargoBar:
+    """Cargo's progress bar, such as ``Building [==>  ] 61/290: serde, tokio``. A unit is a crate or a build script."""
 
-    >>> progress("   Compiling serde\\n    Building [==>   ] 61/290: serde, tokio\\r")
-    '61 of 290 parts compiled, now serde, tokio'
-    >>> progress("Downloading crates ...\\n\\n")
-    'Downloading crates ...'
+    done: int
+    total: int
+    active: list[str]
+
+    @classmethod
+    def at_end_of(cls, output: str) -> CargoBar | None:
+        found = re.search(r"Building \[.*?\] (\d+)/(\d+):? ?(.*)", _last_line(output))
+        return cls(int(found[1]), int(found[2]), found[3].split(", ")) if found else None
+
+
+class Estimate:
+    """Extrapolates the rest of a cold build from the time that its finished units took on this machine.
+
+    Our own crates are a few of the units, come last, and take half of the time. So they are weighted by their size.
     """
-    counts = CARGO_COUNTER.findall(output)
-    if counts:
-        done, total, names = counts[-1]
-        return f"{done} of {total} parts compiled" + (f", now {names.strip()}" if names else "")
-    lines = [line.strip() for line in output.splitlines() if line.strip()]
-    return lines[-1] if lines else ""
+
+    def __init__(self, weights: dict[str, float]) -> None:
+        self._weights = weights
+        #: The elapsed time, divided among the units that were active.
+        self._spent_s: dict[str, float] = {}
+
+    def update(self, bar: CargoBar, interval_s: float) -> float | None:
+        """Accounts for the time since the last call. Returns the seconds left, or None if they are unknown."""
+        for name in bar.active:
+            self._spent_s[name] = self._spent_s.get(name, 0) + interval_s / len(bar.active)
+        finished = self._spent_s.keys() - bar.active
+        work_done = bar.done + sum(self._weights.get(name, 0) for name in finished)
+        work_left = bar.total + sum(self._weights.values()) - work_done
+        unit_s = sum(self._spent_s[name] for name in finished) / max(work_done, 1)
+        left_s = unit_s * work_left - sum(self._spent_s[name] for name in bar.active)
+        return left_s if left_s > 0 else None
 
 
-def without_counter(output: str) -> str:
-    """Returns the output as a terminal would leave it: without the lines that cargo has overwritten."""
-    return re.sub(r"[^\r\n]*\r(?!\n)|\x1b\[K", "", output)
+def engine_weights() -> dict[str, float]:
+    """Returns the work of compiling each of our crates that the engine contains, in average units."""
+    workspace = tomllib.loads((ROOT / "Cargo.toml").read_text("utf-8"))["workspace"]["dependencies"]
+    maturin = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["tool"]["maturin"]
+    folders = [(ROOT / maturin["manifest-path"]).parent]
+    weights = {}
+    for folder in folders:
+        crate = tomllib.loads((folder / "Cargo.toml").read_text("utf-8"))
+        size = sum(file.stat().st_size for file in folder.glob("src/**/*.rs"))
+        weights[crate["package"]["name"]] = size / SOURCE_BYTES_PER_UNIT
+        ours = [name for name in crate.get("dependencies", {}) if "path" in workspace.get(name, {})]
+        folders += {ROOT / workspace[name]["path"] for name in ours}.difference(folders)
+    return weights
 
 
-def clock(seconds: float) -> str:
-    return f"{int(seconds) // 60}:{int(seconds) % 60:02}"
+def progress(output: str, left_s: float | None = None) -> str:
+    """Describes how far a command has come, from what cargo, pytest or another program has printed so far."""
+    if bar := CargoBar.at_end_of(output):
+        left = f"about {max(1, round(left_s / 60))} min left, " if left_s else ""
+        return f"{left}{bar.done}/{bar.total} compiled, now {', '.join(bar.active)}"
+    return _test_counts(output) or _last_line(output)
 
 
-def run(title: str, command: list[str]) -> int:
-    """Runs ``command`` and returns its exit code."""
-    print(f"== {title}", flush=True)
-    in_terminal = sys.stdout.isatty()
-    begin = time.monotonic()
-    process = subprocess.Popen(
-        command,
-        env=CARGO_SHOWS_COUNTER | os.environ,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-    )
-    output = bytearray()
-    reader = threading.Thread(target=_read, args=[process.stdout, output])
-    reader.start()
-    while True:
-        reader.join(1 if in_terminal else INTERVAL_S)
-        if not reader.is_alive():
-            break
-        line = f"   {clock(time.monotonic() - begin)}  {progress(output.decode(errors='replace'))}"
-        print(
-            f"{CLEAR}{line[:79]}" if in_terminal else line,
-            end="" if in_terminal else "\n",
-            flush=True,
+def _test_counts(output: str) -> str | None:
+    """With ``--quiet``, both test runners print a character for each test. Cargo gives a failure a line of its own."""
+    marks = "".join(re.findall(r"(?m)^([.FEsxXi]+)(?: +\[ *\d+%\]| \d+/\d+)?$", output))
+    if not marks:
+        return None
+    failed = marks.count("F") + marks.count("E") + output.count(" --- FAILED\n")
+    percentages = re.findall(r"\[ *(\d+)%\]", output)
+    share = f" ({percentages[-1]} % of the tests)" if percentages else ""
+    return f"{marks.count('.')} passed, {failed} failed{share}"
+
+
+def _last_line(output: str) -> str:
+    return "".join(output.rstrip().splitlines()[-1:]).strip()
+
+
+class Step:
+    """A running command. It writes to a file, because a process that it leaves behind would keep a pipe open."""
+
+    def __init__(self, options: argparse.Namespace, log: IO[bytes]) -> None:
+        self._title: str = options.title
+        self._shows_output: bool = options.show
+        self._estimate = Estimate(engine_weights()) if options.estimate else None
+        self._log = log
+        self._started = self._observed = time.monotonic()
+        print(f"== {self._title}", flush=True)
+        self.process = subprocess.Popen(
+            options.command, env=CARGO_SHOWS_BAR | os.environ, stdout=log, stderr=log
         )
-    if in_terminal:
-        print(CLEAR, end="")
-    if code := process.wait():
-        print(without_counter(output.decode(errors="replace")), flush=True)
-    elif time.monotonic() - begin > INTERVAL_S:
-        print(f"   done after {clock(time.monotonic() - begin)}", flush=True)
-    return code
+
+    def observe(self) -> str:
+        """Updates the estimate, and returns the line that shows the progress."""
+        output, now, left_s = self._output(), time.monotonic(), None
+        if self._estimate and (bar := CargoBar.at_end_of(output)):
+            left_s = self._estimate.update(bar, now - self._observed)
+        self._observed = now
+        is_cold = output.count("Compiling ") >= COMPILED_CRATES_MIN
+        return self._line(progress(output, left_s if is_cold else None) or "running")
+
+    def report(self) -> None:
+        """Prints the result of a command that has ended."""
+        code = self.process.returncode
+        # What stands before a carriage return is a progress bar that a terminal would have overwritten.
+        lines = [line.rpartition("\r")[2] for line in re.split(r"\r?\n", self._output())]
+        if (code or self._shows_output) and (output := "\n".join(lines).rstrip()):
+            print(output)
+        result = f"FAILED with exit code {code}" if code else "done"
+        if not (code or self._shows_output) and (tests := _test_counts(self._output())):
+            result += f", {tests}"
+        print(self._line(result), flush=True)
+
+    def _line(self, text: str) -> str:
+        minutes, seconds = divmod(int(time.monotonic() - self._started), 60)
+        return f"{minutes:4}:{seconds:02}  {self._title}: {text}"
+
+    def _output(self) -> str:
+        file = self._log.fileno()
+        text = os.pread(file, os.fstat(file).st_size, 0).decode(errors="replace")
+        return re.sub(r"\x1b\[[0-9;]*[Km]", "", text)
 
 
-def _read(source: IO[bytes], output: bytearray) -> None:
-    while piece := os.read(source.fileno(), 65536):
-        output.extend(piece)
+def watch(running: list[Step]) -> None:
+    """Shows the progress until all steps have ended. A step that has ended is reported and leaves the list."""
+    in_terminal = sys.stdout.isatty() and os.environ.get("TERM") != "dumb"
+    logged = time.monotonic()
+    while running:
+        lines = [step.observe() for step in running]
+        if in_terminal:
+            width = shutil.get_terminal_size().columns - 1
+            print("\n".join(line[:width] for line in lines), flush=True)
+        elif time.monotonic() - logged >= LOG_INTERVAL_S:
+            print("\n".join(lines), flush=True)
+            logged = time.monotonic()
+        time.sleep(POLL_INTERVAL_S)
+        if in_terminal:
+            # The cursor moves up, and everything below it is erased.
+            print(f"\x1b[{len(lines)}F\x1b[J", end="")
+        for step in [step for step in running if step.process.poll() is not None]:
+            running.remove(step)
+            step.report()
+
+
+def main(arguments: list[str]) -> int:
+    """Runs all steps to their end, also after one has failed. Returns the exit code."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--show", action="store_true")
+    parser.add_argument("--estimate", action="store_true")
+    parser.add_argument("title")
+    parser.add_argument("command", nargs=argparse.PARSER)
+    groups = groupby(arguments, lambda word: word != "--and")
+    options = [parser.parse_args(list(words)) for is_step, words in groups if is_step]
+    with ExitStack() as logs:
+        steps = [Step(one, logs.enter_context(tempfile.TemporaryFile())) for one in options]
+        running = steps.copy()
+        try:
+            watch(running)
+        except KeyboardInterrupt:
+            # The terminal has interrupted the commands too. Pytest then prints the failures that it has seen.
+            for step in running:
+                step.process.wait()
+                step.report()
+            return 130
+    return 1 if any(step.process.returncode for step in steps) else 0
 
 
 if __name__ == "__main__":
-    try:
-        sys.exit(run(sys.argv[1], sys.argv[2:]))
-    except KeyboardInterrupt:
-        sys.exit(130)
+    sys.exit(main(sys.argv[1:]))
