@@ -31,8 +31,8 @@ POLL_INTERVAL_S = 0.25
 LOG_INTERVAL_S = 30.0
 #: Cargo shows its progress bar in a terminal only, unless these variables are set.
 CARGO_SHOWS_BAR = {"CARGO_TERM_PROGRESS_WHEN": "always", "CARGO_TERM_PROGRESS_WIDTH": "400"}
-#: In a cold release build, this much of our source compiles as long as the average unit of a dependency.
-SOURCE_BYTES_PER_UNIT = 12_000
+#: This much of our source takes as long as the average unit of a dependency. It was fitted to cold builds on two cores.
+SOURCE_BYTES_PER_UNIT = 7_000
 #: Fewer crates say too little about the speed of the machine. A rebuild therefore gets no estimate.
 COMPILED_CRATES_MIN = 40
 
