@@ -1,4 +1,4 @@
-"""Takes the pictures of ``docs/tutorial/console.md``, and of all pages in two widths, light and dark, into a folder.
+"""Takes the pictures of the README and the tutorial, and of all pages in two widths, light and dark, into a folder.
 
 ``python -m tests.cluster.console.pictures`` is what ``make pictures`` runs.
 """
@@ -18,6 +18,8 @@ TUTORIAL = ROOT / "docs/tutorial/pictures"
 IN_TUTORIAL = ("graph", "plan", "cluster")
 #: Narrower than a desk, so that the texts can be read in a document.
 DOCUMENT: ViewportSize = {"width": 1280, "height": 860}
+#: Low enough that the commands below the picture are on the first screen of the README.
+README: ViewportSize = {"width": 1400, "height": 640}
 PROFILE = """PROFILE MATCH (a:Person)-[:KNOWS]-(friend)-[:KNOWS]-(other)
 RETURN a.name AS name, count(DISTINCT other) AS others ORDER BY others DESC LIMIT 3"""
 AFTER_FRAMES = (
@@ -84,6 +86,10 @@ def take(page: Page, name: str) -> None:
         page.set_viewport_size(DOCUMENT)
         settle(page)
         page.screenshot(path=TUTORIAL / f"{name}.png")
+    if name == "graph":
+        page.set_viewport_size(README)
+        settle(page)
+        page.screenshot(path=ROOT / "docs/pictures/console.png")
     for size in (PHONE, DESK):
         page.set_viewport_size(size)
         for colours in ("dark", "light"):
