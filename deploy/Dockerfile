@@ -8,7 +8,7 @@ ARG DEBIAN=trixie
 # The package with the library of RocksDB. Empty: the image has no RocksDB.
 ARG ROCKSDB=""
 
-# Compiles the wheel. This takes several minutes.
+# Builds the console and compiles the wheel.
 FROM rust:1.95.0-slim-${DEBIAN} AS build
 ARG ROCKSDB
 RUN apt-get update \
@@ -17,6 +17,8 @@ RUN apt-get update \
 RUN python3 -m venv /tools && /tools/bin/pip install --no-cache-dir maturin==1.16.0
 WORKDIR /source
 COPY . .
+# Without the npm registry, tools/console.py only warns. An image must not lack the console.
+RUN /tools/bin/python tools/console.py && test -f python/samyama/console/index.html
 RUN ROCKSDB_LIB_DIR=/usr/lib /tools/bin/maturin build --profile wheel --out /dist \
     ${ROCKSDB:+--features pyo3/extension-module,rocksdb --auditwheel skip}
 
