@@ -95,6 +95,9 @@ bench-neo4j: shipped ## long: the same social network and queries in Samyama and
 	@for size in $(SIZES); do PYTHONPATH=$(SHIPPED) $(BIN)/python -m tools.bench_neo4j \
 		--size $$size --warm-up-s 3.5 --measure-s 0.9 --only '$(ONLY)' --report target/bench-neo4j/report-$$size || exit; done
 
+chart: ## draw the README's chart from docs/against_neo4j.md; REPORTS='target/bench-neo4j/report-*.json' puts a new run there first
+	@$(PYTHON) -m tools.bench_neo4j.chart $(REPORTS)
+
 bench-import: shipped ## long: 10 M relationships are imported into three nodes: time, memory, and the copies
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m tools.bench_neo4j.importing
 
@@ -184,6 +187,13 @@ sim: setup ## 200 whole clusters in virtual time, each under a seed, broken in e
 docs: build ## the documents for users: every block is run, every generated page is compared with its source
 	@$(BIN)/python -m pytest tests/house
 
+site: $(VENV)/.site ## the documentation site, in target/site/html; a dead link fails; needs no Rust
+	@$(BIN)/python tools/build_site.py
+	@echo "To read it: $(PYTHON) -m http.server --bind 127.0.0.1 --directory target/site/html"
+
+licences: ## check the licences and sources of all crates against deny.toml (needs cargo-deny)
+	@cargo deny --locked check licenses sources
+
 pictures: build ## the pictures of the console in docs/tutorial, and others to look at in target/pictures (needs Chromium)
 	@$(BIN)/python -m tests.cluster.console.pictures
 
@@ -231,6 +241,12 @@ $(VENV)/.demo: pyproject.toml
 $(VENV)/.dev: $(VENV)/.demo
 	@$(PACKAGES) dev > $(VENV)/dev.txt
 	@$(STEP) "Installing the packages of tests and lints" $(PIP) -r $(VENV)/demo.txt -r $(VENV)/dev.txt
+	@touch $@
+
+$(VENV)/.site: pyproject.toml
+	@test -x $(BIN)/python || $(PYTHON) -m venv $(VENV)
+	@$(PACKAGES) site > $(VENV)/site.txt
+	@$(STEP) "Installing the packages of the site" $(PIP) -r $(VENV)/site.txt
 	@touch $@
 
 build: $(VENV)/.dev engine ## the engine, and the Python packages of tests and lints

@@ -32,7 +32,7 @@ PATHS = [
     *sorted((ROOT / "docs").glob("*.md")),
     *(path for folder in FOLDERS for path in sorted((ROOT / "docs" / folder).rglob("*.md"))),
 ]
-LANGUAGES = {"python", "console", "cypher", "toml", "json", "sh", "text", "yaml", ""}
+LANGUAGES = {"python", "console", "cypher", "toml", "json", "sh", "text", "yaml", "mermaid", ""}
 COMMAND_TIMEOUT_S = 60
 
 
