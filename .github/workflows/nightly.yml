@@ -48,6 +48,8 @@ jobs:
             reports
             target/campaign
             target/chaos
+            target/fuzz/*-crash-*
+            target/fuzz/*.log
             target/log
 
   advisories:

@@ -83,7 +83,7 @@ export function MemberCard({ member, view }: { member: Member; view: ClusterView
               <dt>Disk</dt>
               <dd>
                 <Meter name="Disk" share={1 - Number(node.diskFree) / Number(node.diskTotal)}>
-                  {`${bytes(node.diskFree)} free; the log has ${bytes(node.logBytes)}`}
+                  {`${bytes(node.diskFree)} free, log ${bytes(node.logBytes)}`}
                 </Meter>
               </dd>
             </>

@@ -19,7 +19,7 @@ IN_TUTORIAL = ("graph", "plan", "cluster")
 #: Narrower than a desk, so that the texts can be read in a document.
 DOCUMENT: ViewportSize = {"width": 1280, "height": 860}
 #: Low enough that the commands below the picture are on the first screen of the README.
-README: ViewportSize = {"width": 1400, "height": 640}
+README: ViewportSize = {"width": 1400, "height": 680}
 PROFILE = """PROFILE MATCH (a:Person)-[:KNOWS]-(friend)-[:KNOWS]-(other)
 RETURN a.name AS name, count(DISTINCT other) AS others ORDER BY others DESC LIMIT 3"""
 AFTER_FRAMES = (
