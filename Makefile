@@ -62,8 +62,8 @@ PYO3 = $(addprefix PYO3_CONFIG_FILE=,$(firstword $(wildcard $(CURDIR)/target/mat
 run-lints:
 	@echo "== Formats, lints, types, arrows"
 	@cargo fmt --all --check
-	@$(BIN)/ruff format --quiet --check python tests tools
-	@$(BIN)/ruff check --quiet python tests tools
+	@$(BIN)/ruff format --quiet --check python tests tools examples
+	@$(BIN)/ruff check --quiet python tests tools examples
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports --no-cache >/dev/null || $(BIN)/lint-imports --no-cache
 	@$(BIN)/python tools/console.py check
@@ -75,8 +75,8 @@ GOLDEN := $(addprefix tests/language/,semantic features planner seam) tests/hous
 
 fix: $(VENV)/.dev ## rewrite what a tool can rewrite: formats, lints, golden files, generated references
 	@cargo fmt --all
-	@$(BIN)/ruff format --quiet python tests tools
-	@$(BIN)/ruff check --fix python tests tools
+	@$(BIN)/ruff format --quiet python tests tools examples
+	@$(BIN)/ruff check --fix python tests tools examples
 	@$(BIN)/python tools/console.py fix
 	@$(BIN)/python tools/reference_pages.py
 	@$(BIN)/python -m pytest $(GOLDEN) --update

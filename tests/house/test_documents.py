@@ -7,6 +7,7 @@ import json
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 import tomllib
@@ -31,9 +32,11 @@ PATHS = [
     ROOT / "README.md",
     *sorted((ROOT / "docs").glob("*.md")),
     *(path for folder in FOLDERS for path in sorted((ROOT / "docs" / folder).rglob("*.md"))),
+    *sorted((ROOT / "examples").glob("*/README.md")),
 ]
 LANGUAGES = {"python", "console", "cypher", "toml", "json", "sh", "text", "yaml", ""}
-COMMAND_TIMEOUT_S = 60
+#: One command downloads an embedding model.
+COMMAND_TIMEOUT_S = 400
 
 
 class Reader:
@@ -175,6 +178,10 @@ def environment() -> dict[str, str]:
 @pytest.fixture
 def reader(page: Page, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Reader]:
     monkeypatch.chdir(tmp_path)
+    if page.path.is_relative_to(ROOT / "examples"):
+        # The commands of an example run in a copy of its folder, without the output of earlier runs.
+        output = shutil.ignore_patterns("world", "__pycache__")
+        shutil.copytree(page.path.parent, tmp_path, ignore=output, dirs_exist_ok=True)
     addresses: dict[str, str] = {}
     if page.needs is None:
         found = Reader(page, tmp_path, addresses)
