@@ -3,7 +3,7 @@
 import numpy as np
 import onnxruntime  # type: ignore[import-untyped]
 from huggingface_hub import hf_hub_download
-from tokenizers import Tokenizer
+from tokenizers import Tokenizer, Truncation
 
 MODEL = "Xenova/all-MiniLM-L6-v2"
 TOKENS_MAX = 256
@@ -13,9 +13,10 @@ class Embedder:
     """The model. The first use downloads it into the cache of Hugging Face."""
 
     def __init__(self) -> None:
-        self._tokenizer = Tokenizer.from_file(hf_hub_download(MODEL, "tokenizer.json"))
-        self._tokenizer.enable_truncation(TOKENS_MAX)
-        self._tokenizer.no_padding()
+        tokenizer = Tokenizer.from_pretrained(MODEL)
+        tokenizer.truncation = Truncation(max_length=TOKENS_MAX)
+        tokenizer.padding = None
+        self._tokenizer = tokenizer.compile()
         self._model = onnxruntime.InferenceSession(hf_hub_download(MODEL, "onnx/model.onnx"))
 
     def embed(self, text: str) -> list[float]:
