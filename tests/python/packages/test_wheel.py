@@ -11,7 +11,9 @@ import shutil
 import signal
 import subprocess
 import sys
+import sysconfig
 from pathlib import Path
+from urllib.request import Request, urlopen
 
 import neo4j
 import pytest
@@ -25,6 +27,14 @@ from samyama.testing.ports import PortBlock
 
 pytestmark = pytest.mark.cluster
 SYSTEM_PYTHON = "/usr/bin/python3"
+#: NetworkX has no types. Reading the two large libraries would take most of the time of the check.
+MYPY_SETTINGS = """
+[mypy]
+[mypy-networkx.*,huggingface_hub.*,numpy.*]
+ignore_missing_imports = true
+follow_imports = skip
+follow_imports_for_stubs = true
+"""
 
 
 def run(*command: str | Path, cwd: Path) -> str:
@@ -56,9 +66,10 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def programs(wheel: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The commands of an environment in which only the wheel and its dependencies are installed."""
     environment = tmp_path_factory.mktemp("environment")
-    run(sys.executable, "-m", "venv", environment, cwd=environment)
+    run(sys.executable, "-m", "venv", "--without-pip", environment, cwd=environment)
     bin = environment / "bin"
-    run(bin / "pip", "install", "--quiet", "--disable-pip-version-check", wheel, cwd=environment)
+    pip = (sys.executable, "-m", "pip", "--python", bin / "python", "--disable-pip-version-check")
+    run(*pip, "install", "--quiet", "--no-compile", wheel, cwd=environment)
     return bin
 
 
@@ -84,6 +95,35 @@ print(json.dumps([samyama.__file__, [record["name"] for record in records]]))
     assert Path(file).is_relative_to(programs.parent), "another samyama was imported"
 
 
+def test_the_examples_have_correct_types_against_the_installed_wheel(
+    programs: Path, tmp_path: Path
+) -> None:
+    # This environment sees the installed wheel, and behind it the other libraries of the examples.
+    # Python does not read the .pth files of these two folders, so it does not see the repository.
+    run(sys.executable, "-m", "venv", "--without-pip", "both", cwd=tmp_path)
+    (installed,) = programs.parent.glob("lib/*/site-packages")
+    (packages,) = tmp_path.glob("both/lib/*/site-packages")
+    (packages / "both.pth").write_text(f"{installed}\n{sysconfig.get_path('purelib')}\n", "utf-8")
+    cells = json.loads((ROOT / "examples/notebook/florence.ipynb").read_text("utf-8"))["cells"]
+    code = ["".join(cell["source"]) for cell in cells if cell["cell_type"] == "code"]
+    (tmp_path / "florence.py").write_text("\n".join(code), "utf-8")
+    (tmp_path / "mypy.ini").write_text(MYPY_SETTINGS, "utf-8")
+    files = [*ROOT.glob("examples/*/*.py"), "florence.py"]
+    run(tmp_path / "both/bin/python", "-m", "mypy", "--strict", *files, cwd=tmp_path)
+
+
+def test_the_sdist_has_all_crates_the_lock_file_and_the_console(tmp_path: Path) -> None:
+    """A build takes minutes, so cargo only resolves the dependencies of the unpacked archive."""
+    run(Path(sys.executable).with_name("maturin"), "sdist", "--out", tmp_path, cwd=ROOT)
+    (archive,) = tmp_path.glob("*.tar.gz")
+    run("tar", "-xzf", archive, cwd=tmp_path)
+    source = tmp_path / archive.name.removesuffix(".tar.gz")
+    for file in ("Cargo.lock", "python/samyama/py.typed", "python/samyama/console/index.html"):
+        assert (source / file).is_file(), f"the sdist lacks {file}"
+    assert not list(source.rglob("*.so")), "the sdist contains a compiled engine"
+    run("cargo", "tree", "--offline", "--manifest-path", source / "Cargo.toml", cwd=ROOT)
+
+
 def test_the_installed_server_serves_a_driver_and_stops(programs: Path, tmp_path: Path) -> None:
     ports = PortBlock(3)
     bolt, peer, http = (f"127.0.0.1:{port}" for port in ports.ports)
@@ -102,6 +142,8 @@ def test_the_installed_server_serves_a_driver_and_stops(programs: Path, tmp_path
 
             wait_until("the server answers", answers)
             assert driver.execute_query("RETURN 6 * 7 AS n").records[0]["n"] == 42
+        with urlopen(Request(f"http://{http}/", headers={"Accept": "text/html"})) as page:
+            assert page.read() == (ROOT / "python/samyama/console/index.html").read_bytes()
         server.send_signal(signal.SIGTERM)
         assert server.wait(timeout=30) == 0
     finally:

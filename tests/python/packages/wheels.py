@@ -30,7 +30,7 @@ def make_wheel(target: Path) -> Path:
         content = {
             f"samyama/{path.relative_to(PACKAGE)}": path.read_bytes()
             for path in sorted(PACKAGE.rglob("*"))
-            if path.is_file() and path.suffix in (".py", ".pyi", ".so", ".typed")
+            if path.is_file() and "__pycache__" not in path.parts
         }
         metadata = {
             f"{about.name}/{path.relative_to(about)}": path.read_bytes()
