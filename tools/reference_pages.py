@@ -118,7 +118,7 @@ def _render_attribute(owner: str, name: str, value: Any) -> Iterator[str]:
 
 #: Types of parameters that users cannot construct. A class whose constructor takes one is made by a
 #: method of another class, so the constructor is not shown.
-MADE_BY_US = re.compile(r": (_Worker|Conversation|Statements|_core\.\w+)\b")
+MADE_BY_US = re.compile(r": (Worker|Conversation|Statements|_core\.\w+)\b")
 
 
 def _signature(value: Any) -> str:
@@ -199,10 +199,12 @@ def _as_markdown(text: str) -> str:
             is_literal = True
             line = line.rstrip()[:-1]
         heading = re.fullmatch(
-            r"(Args|Raises|Returns|Attributes|Example|Source):(.*)", line.strip()
+            r"(Args|Raises|Returns|Attributes|Examples|Source):(.*)", line.strip()
         )
         if heading:
-            lines += ["", f"**{heading[1]}:**{heading[2]}", ""] if heading[1] != "Example" else [""]
+            lines += (
+                ["", f"**{heading[1]}:**{heading[2]}", ""] if heading[1] != "Examples" else [""]
+            )
             continue
         argument = re.fullmatch(r"    ([\w, ]+): (.*)", line)
         if argument:

@@ -2,13 +2,18 @@
 
 Use :func:`open` for an embedded database in this process. For a server or a cluster, run ``samyama
 server`` and connect with any Neo4j driver.
+
+The examples assume ``import samyama`` and an empty database, ``db = samyama.open()``.
 """
 
 from typing import TYPE_CHECKING, Any
 
 from samyama._core import version as _version
-from samyama._database import Database, Query, Session, Transaction, open
-from samyama._results import Counters, EagerResult, Record, Result, Summary
+from samyama._database import Database, open
+from samyama._record import Record
+from samyama._results import EagerResult, Result
+from samyama._session import Query, Session, Transaction
+from samyama._summary import Counters, Summary
 from samyama.config.schema import Settings
 from samyama.errors import SamyamaError
 from samyama.types import Duration, Node, Path, Point, Relationship, Temporal

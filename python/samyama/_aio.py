@@ -10,29 +10,19 @@ used again.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Concatenate, Literal, ParamSpec, TypeVar, overload
+from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, overload
 
-from samyama._database import (
-    AccessMode,
-    Database,
-    LogLevel,
-    Query,
-    Session,
-    Transaction,
-    retries,
-)
-from samyama._results import FETCH_ROWS, EagerResult, Record, Result, Summary
+from samyama._aio_results import AsyncResult, Worker
+from samyama._database import Database, LogLevel
+from samyama._parameters import merge_parameters
+from samyama._results import FETCH_ROWS, EagerResult
+from samyama._session import AccessMode, Query, Session, Transaction, access_mode_of, retries
 from samyama.config.schema import Settings
 from samyama.errors import TransientError
-
-if TYPE_CHECKING:
-    import networkx
-    import pandas
-    import pyarrow
 
 __all__ = ["AsyncDatabase", "AsyncResult", "AsyncSession", "AsyncTransaction"]
 
@@ -44,40 +34,27 @@ T = TypeVar("T")
 _CALLS_MAX = 2_048
 
 
-class _Worker:
-    """Runs the calls of one session on threads of the database's pool."""
-
-    def __init__(self, threads: ThreadPoolExecutor, session: Session) -> None:
-        self._threads = threads
-        self._session = session
-
-    async def do(self, work: Callable[[], T]) -> T:
-        """Run ``work`` on a thread. If the waiting task is cancelled, tell the engine to stop and wait for it."""
-        loop = asyncio.get_running_loop()
-        future = loop.run_in_executor(self._threads, work)
-        try:
-            return await asyncio.shield(future)
-        except asyncio.CancelledError:
-            self._session._interrupt()
-            await asyncio.wait([future])
-            # A call that failed has reset the session already. If the call succeeded before the
-            # interruption reached it, every later call would fail instead: reset the session here.
-            if future.exception() is None:
-                await asyncio.wait([loop.run_in_executor(self._threads, self._session._reset)])
-            raise
-
-
 class AsyncDatabase:
     """:class:`Database` for ``asyncio``. Open it with ``async with`` or with :meth:`open`.
 
-    Example:
+    Args:
+        path: The directory of the database, or None for a database in memory.
+        settings: Settings that differ from the defaults, as in :func:`samyama.open`.
+        log_level: How much the engine logs to stderr.
+
+    Examples:
         >>> import asyncio
         >>> async def main():
-        ...     async with AsyncDatabase() as db:
-        ...         result = await db.execute("UNWIND [1, 2] AS x RETURN x")
-        ...         return [record["x"] async for record in result]
+        ...     async with samyama.AsyncDatabase() as db:
+        ...         await db.define_procedure("people() :: (n :: INTEGER)", "MATCH (p) RETURN count(p) AS n")
+        ...         await db.execute_query("CREATE (:Person {name: $name})", name="Ada")
+        ...         async with await db.begin() as tx:
+        ...             await tx.run("CREATE (:Person {name: 'Charles'})")
+        ...         async with db.session() as session:
+        ...             await session.run("CREATE (:Person {name: 'Mary'})")
+        ...         return [record["n"] async for record in await db.execute("CALL people()")]
         >>> asyncio.run(main())
-        [1, 2]
+        [3]
     """
 
     def __init__(
@@ -94,7 +71,18 @@ class AsyncDatabase:
     async def open(self) -> AsyncDatabase:
         """Open the database on a thread, because reading a long log takes time.
 
-        Raises: OSError: for the same reasons as :func:`samyama.open`.
+        Returns:
+            This database.
+
+        Raises:
+            OSError: The directory is in use, or cannot be read.
+
+        Examples:
+            >>> import asyncio
+            >>> async def main():
+            ...     db = await samyama.AsyncDatabase().open()
+            ...     await db.close()
+            >>> asyncio.run(main())
         """
         if self._database is None:
             loop = asyncio.get_running_loop()
@@ -113,7 +101,15 @@ class AsyncDatabase:
         await self.close()
 
     async def close(self) -> None:
-        """Stop the engine. Sessions that are still open end with an error. Closing twice is allowed."""
+        """Stop the engine. Sessions that are still open end with an error. Closing twice is allowed.
+
+        Examples:
+            >>> import asyncio
+            >>> async def main():
+            ...     db = await samyama.AsyncDatabase().open()
+            ...     await db.close()
+            >>> asyncio.run(main())
+        """
         if self._database is not None:
             # Not on the database's own threads: all of them may be busy with calls that this ends.
             await asyncio.to_thread(self._database.close)
@@ -128,7 +124,21 @@ class AsyncDatabase:
         mode: Literal["READ", "WRITE"] = "READ",
         description: str = "",
     ) -> None:
-        """Define a procedure that queries of this database may CALL; see :meth:`Database.define_procedure`."""
+        """Define a procedure that queries of this database may CALL; see :meth:`Database.define_procedure`.
+
+        Args:
+            signature: ``name(argument :: TYPE, ...) :: (column :: TYPE, ...)``.
+            body: A query that sees the arguments as variables and returns the columns.
+            rows: Constant rows instead of a body. Each row holds values for the arguments, then for the
+                columns. A call returns the columns of the rows whose argument values equal those of the
+                call.
+            mode: ``WRITE`` if the body may write.
+            description: The text that SHOW PROCEDURES shows.
+
+        Raises:
+            ValueError: The signature, the rows or the body is wrong. The message says where.
+            RuntimeError: The database has not been opened.
+        """
         database = self._opened()
         await asyncio.get_running_loop().run_in_executor(
             self._threads,
@@ -145,19 +155,50 @@ class AsyncDatabase:
         impersonated_user: str | None = None,
         fetch_size: int = FETCH_ROWS,
     ) -> AsyncSession:
-        """Open a session; see :meth:`Database.session`."""
+        """Open a session; see :meth:`Database.session`.
+
+        Args:
+            default_access_mode: ``READ`` forbids writes in this session.
+            database: The name or alias of a database: one that CREATE DATABASE has made, ``neo4j`` or
+                ``system``. None means the home database. An unknown name fails at the first statement.
+            impersonated_user: The user on whose behalf statements run. They see and change only what this
+                user may see and change. None means no restriction.
+            fetch_size: How many rows a result fetches at a time; -1 fetches all at once.
+
+        Returns:
+            The session, for one thread at a time. Close it, or use it as a context manager.
+
+        Raises:
+            ValueError: ``default_access_mode`` or ``fetch_size`` is invalid.
+            RuntimeError: The database has not been opened.
+        """
         session = self._opened().session(
             default_access_mode=default_access_mode,
             database=database,
             impersonated_user=impersonated_user,
             fetch_size=fetch_size,
         )
-        return AsyncSession(_Worker(self._threads, session), session)
+        return AsyncSession(Worker(self._threads, session), session)
 
     async def execute(
         self, query: str | Query, parameters: Mapping[str, Any] | None = None, /, **named: Any
     ) -> AsyncResult:
-        """Run one statement in a transaction of its own; its rows are fetched as they are read."""
+        """Run one statement in a transaction of its own; its rows are fetched as they are read.
+
+        Args:
+            query: The Cypher statement, as text or as a :class:`Query` with options.
+            parameters: Its parameters. Those whose names end in ``_`` must be passed here.
+            **named: Parameters by name, which take precedence.
+
+        Returns:
+            The result, whose rows are fetched as they are read.
+
+        Raises:
+            QueryError: The statement does not compile, or fails while it runs.
+            ConstraintError: The statement would violate a constraint.
+            TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
+            RuntimeError: The database has not been opened.
+        """
         return await self.session().run(query, parameters, **named)
 
     @overload
@@ -194,15 +235,29 @@ class AsyncDatabase:
     ) -> Any:
         """Run one statement, again if it conflicts with other transactions, and return all its rows at once.
 
-        See :meth:`Database.execute_query` for the arguments.
+        Args:
+            query_: The statement.
+            parameters_: Its parameters. Those passed by name take precedence. Parameters whose names end in
+                ``_`` must be passed here.
+            routing_: ``r`` forbids writes, and ``w`` allows them.
+            database_: As in :meth:`session`.
+            result_transformer_: A coroutine function that is called with the :class:`AsyncResult`.
+            **named: Parameters by name.
+
+        Returns:
+            The records, the summary and the column names, or the value of ``result_transformer_``.
+
+        Raises:
+            QueryError: The statement does not compile, or fails while it runs.
+            ConstraintError: The statement would violate a constraint.
+            TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
+            ValueError: ``routing_`` is neither ``r`` nor ``w``.
+            TransientError: The transaction still fails after 30 seconds of retries.
+            RuntimeError: The database has not been opened.
         """
         transform = result_transformer_ or AsyncResult.to_eager_result
-        parameters = {**(parameters_ or {}), **named}
-        if wrong := next((name for name in named if name.endswith("_")), None):
-            raise TypeError(
-                f"execute_query knows no option `{wrong}`; a parameter whose name ends in _ goes into parameters_"
-            )
-        mode: AccessMode = "READ" if routing_ == "r" else "WRITE"
+        parameters = merge_parameters(parameters_, named)
+        mode = access_mode_of(routing_)
         async with self.session(default_access_mode=mode, database=database_) as session:
 
             async def once() -> Any:
@@ -211,15 +266,42 @@ class AsyncDatabase:
             return await _retried(once)
 
     async def begin(self, *, read_only: bool = False) -> AsyncTransaction:
-        """Begin a transaction of several statements: ``async with await db.begin() as transaction``."""
+        """Begin a transaction of several statements: ``async with await db.begin() as transaction``.
+
+        Args:
+            read_only: True forbids writes.
+
+        Returns:
+            The transaction. As a context manager it commits, or rolls back on an exception.
+
+        Raises:
+            RuntimeError: The database has not been opened.
+        """
         session = self.session(default_access_mode="READ" if read_only else "WRITE")
         return await session.begin_transaction()
 
 
 class AsyncSession:
-    """Runs one statement or transaction at a time. Made by :meth:`AsyncDatabase.session`."""
+    """Runs one statement or transaction at a time. Made by :meth:`AsyncDatabase.session`.
 
-    def __init__(self, worker: _Worker, session: Session) -> None:
+    Examples:
+        >>> import asyncio
+        >>> async def column(tx, query):
+        ...     return await (await tx.run(query)).value()
+        >>> async def main():
+        ...     async with samyama.AsyncDatabase() as db:
+        ...         session = db.session()
+        ...         await session.run("CREATE (:Counter {n: 1})")
+        ...         async with await session.begin_transaction() as tx:
+        ...             await tx.run("MATCH (c:Counter) SET c.n = c.n + 1")
+        ...         await session.execute_write(column, "MATCH (c:Counter) SET c.n = c.n + 1")
+        ...         print(await session.execute_read(column, "MATCH (c:Counter) RETURN c.n"))
+        ...         await session.close()
+        >>> asyncio.run(main())
+        [3]
+    """
+
+    def __init__(self, worker: Worker, session: Session) -> None:
         self._worker = worker
         self._session = session
 
@@ -236,14 +318,41 @@ class AsyncSession:
     async def run(
         self, query: str | Query, parameters: Mapping[str, Any] | None = None, /, **named: Any
     ) -> AsyncResult:
-        """Run an auto-commit statement. A write is committed when this returns."""
+        """Run an auto-commit statement. A write is committed when this returns.
+
+        Args:
+            query: The Cypher statement, as text or as a :class:`Query` with options.
+            parameters: Its parameters. Those whose names end in ``_`` must be passed here.
+            **named: Parameters by name, which take precedence.
+
+        Returns:
+            The result, whose rows are fetched as they are read.
+
+        Raises:
+            QueryError: The statement does not compile, or fails while it runs.
+            ConstraintError: The statement would violate a constraint.
+            TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
+            RuntimeError: A transaction is open in this session.
+        """
         result = await self._worker.do(lambda: self._session.run(query, parameters, **named))
         return AsyncResult(self._worker, result)
 
     async def begin_transaction(
         self, metadata: Mapping[str, Any] | None = None, timeout: float | None = None
     ) -> AsyncTransaction:
-        """Begin a transaction of several statements; see :meth:`Session.begin_transaction`."""
+        """Begin a transaction of several statements; see :meth:`Session.begin_transaction`.
+
+        Args:
+            metadata: Shown by SHOW TRANSACTIONS, as in :class:`Query`.
+            timeout: Seconds after which the engine ends the transaction, as in :class:`Query`.
+
+        Returns:
+            The transaction. As a context manager it commits, or rolls back on an exception.
+
+        Raises:
+            RuntimeError: A transaction is open in this session.
+            ClientError: The database of the session does not exist.
+        """
         transaction = await self._worker.do(
             lambda: self._session.begin_transaction(metadata, timeout)
         )
@@ -255,7 +364,21 @@ class AsyncSession:
         *args: P.args,
         **kwargs: P.kwargs,
     ) -> T:
-        """Await ``work`` in a transaction that may only read."""
+        """Await ``work`` in a transaction that may only read.
+
+        Args:
+            work: A coroutine function that takes the transaction. It may be called more than once.
+            *args: Further positional arguments of ``work``.
+            **kwargs: Keyword arguments of ``work``.
+
+        Returns:
+            The value that ``work`` returns.
+
+        Raises:
+            TransientError: The transaction still fails after 30 seconds of retries.
+            RuntimeError: A transaction is open in this session.
+            ClientError: A statement is wrong, or tries to write.
+        """
         return await self._managed(True, work, *args, **kwargs)
 
     async def execute_write(
@@ -264,7 +387,21 @@ class AsyncSession:
         *args: P.args,
         **kwargs: P.kwargs,
     ) -> T:
-        """Await ``work`` in a transaction and commit it. On a conflict, run ``work`` again from the start."""
+        """Await ``work`` in a transaction and commit it. On a conflict, run ``work`` again from the start.
+
+        Args:
+            work: A coroutine function that takes the transaction. It may be called more than once.
+            *args: Further positional arguments of ``work``.
+            **kwargs: Keyword arguments of ``work``.
+
+        Returns:
+            The value that ``work`` returns.
+
+        Raises:
+            TransientError: The transaction still fails after 30 seconds of retries.
+            RuntimeError: A transaction is open in this session.
+            ClientError: A statement is wrong, or violates a constraint.
+        """
         return await self._managed(False, work, *args, **kwargs)
 
     async def _managed(
@@ -283,9 +420,27 @@ class AsyncSession:
 
 
 class AsyncTransaction:
-    """An open transaction. ``async with`` commits it at the end, or rolls it back if an exception is raised."""
+    """An open transaction. ``async with`` commits it at the end, or rolls it back if an exception is raised.
 
-    def __init__(self, worker: _Worker, transaction: Transaction) -> None:
+    Examples:
+        >>> import asyncio
+        >>> async def main():
+        ...     async with samyama.AsyncDatabase() as db:
+        ...         tx = await db.begin()
+        ...         try:
+        ...             result = await tx.run("CREATE (a:Account {balance: 10}) RETURN a.balance >= 0")
+        ...             if all(await result.value()):
+        ...                 await tx.commit()
+        ...             else:
+        ...                 await tx.rollback()
+        ...         finally:
+        ...             await tx.close()
+        ...         return tx.closed()
+        >>> asyncio.run(main())
+        True
+    """
+
+    def __init__(self, worker: Worker, transaction: Transaction) -> None:
         self._worker = worker
         self._transaction = transaction
 
@@ -303,7 +458,23 @@ class AsyncTransaction:
     async def run(
         self, query: str, parameters: Mapping[str, Any] | None = None, /, **named: Any
     ) -> AsyncResult:
-        """Run a statement, which sees the changes of earlier ones. If it fails, the transaction is rolled back."""
+        """Run a statement, which sees the changes of earlier ones. If it fails, the transaction is rolled back.
+
+        Args:
+            query: The Cypher statement.
+            parameters: Its parameters. Those whose names end in ``_`` must be passed here.
+            **named: Parameters by name, which take precedence.
+
+        Returns:
+            The result, whose rows are fetched as they are read.
+
+        Raises:
+            QueryError: The statement does not compile, or fails while it runs.
+            ConstraintError: The statement would violate a constraint.
+            TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
+            TransientError: The transaction conflicts with another one. Run it again from the start.
+            RuntimeError: The transaction has ended or failed.
+        """
         result = await self._worker.do(lambda: self._transaction.run(query, parameters, **named))
         return AsyncResult(self._worker, result)
 
@@ -312,7 +483,15 @@ class AsyncTransaction:
         return self._transaction.closed()
 
     async def commit(self) -> str:
-        """Commit the transaction and return its bookmark."""
+        """Commit the transaction and return its bookmark.
+
+        Returns:
+            The bookmark, which identifies the state of the database after the commit.
+
+        Raises:
+            TransientError: The transaction conflicts with another one. Run it again from the start.
+            RuntimeError: The transaction has ended or failed.
+        """
         return await self._worker.do(self._transaction.commit)
 
     async def rollback(self) -> None:
@@ -322,92 +501,6 @@ class AsyncTransaction:
     async def close(self) -> None:
         """Roll the transaction back, unless it has ended."""
         await self._worker.do(self._transaction.close)
-
-
-class AsyncResult:
-    """The rows of one statement. Read them with ``async for``, which fetches them in batches, or all at once."""
-
-    def __init__(self, worker: _Worker, result: Result) -> None:
-        self._worker = worker
-        self._result = result
-
-    async def __aiter__(self) -> AsyncIterator[Record]:
-        while True:
-            # Rows that are already fetched need no thread.
-            while (record := self._result._take_buffered()) is not None:
-                yield record
-            if not await self._worker.do(self._result._has_row):
-                return
-
-    async def __anext__(self) -> Record:
-        records = await self.fetch(1)
-        if not records:
-            raise StopAsyncIteration
-        return records[0]
-
-    def keys(self) -> list[str]:
-        """Return the names of the columns."""
-        return self._result.keys()
-
-    def closed(self) -> bool:
-        """Return True if no more rows can be read."""
-        return self._result.closed()
-
-    async def peek(self) -> Record | None:
-        """Return the next row without consuming it, or None if there is none."""
-        return await self._worker.do(self._result.peek)
-
-    async def fetch(self, n: int) -> list[Record]:
-        """Return the next ``n`` rows, or fewer if fewer remain."""
-        return await self._worker.do(lambda: self._result.fetch(n))
-
-    async def fetch_all(self) -> list[Record]:
-        """Return all remaining rows."""
-        return await self._worker.do(self._result.fetch_all)
-
-    @overload
-    async def single(self, strict: Literal[False] = False) -> Record | None: ...
-
-    @overload
-    async def single(self, strict: Literal[True]) -> Record: ...
-
-    async def single(self, strict: bool = False) -> Record | None:
-        """Return the only row, or None if there is none; see :meth:`Result.single`."""
-        if strict:
-            return await self._worker.do(lambda: self._result.single(strict=True))
-        return await self._worker.do(self._result.single)
-
-    async def value(self, key: int | str = 0, default: Any = None) -> list[Any]:
-        """Return one column of all remaining rows."""
-        return await self._worker.do(lambda: self._result.value(key, default))
-
-    async def values(self, *keys: int | str) -> list[list[Any]]:
-        """Return the values of all remaining rows, one list per row."""
-        return await self._worker.do(lambda: self._result.values(*keys))
-
-    async def data(self, *keys: int | str) -> list[dict[str, Any]]:
-        """Return all remaining rows as plain Python values; see :meth:`Record.data`."""
-        return await self._worker.do(lambda: self._result.data(*keys))
-
-    async def to_eager_result(self) -> EagerResult:
-        """Return all remaining rows, the summary and the names of the columns."""
-        return await self._worker.do(self._result.to_eager_result)
-
-    async def consume(self) -> Summary:
-        """Discard the remaining rows and return the summary."""
-        return await self._worker.do(self._result.consume)
-
-    async def to_df(self, expand: bool = False) -> pandas.DataFrame:
-        """Return all remaining rows as a pandas data frame; see :meth:`Result.to_df`."""
-        return await self._worker.do(lambda: self._result.to_df(expand))
-
-    async def to_arrow(self) -> pyarrow.Table:
-        """Return all remaining rows as an Arrow table; see :meth:`Result.to_arrow`."""
-        return await self._worker.do(self._result.to_arrow)
-
-    async def to_networkx(self) -> networkx.MultiDiGraph[str]:
-        """Return the nodes and relationships of all remaining rows as a graph; see :meth:`Result.to_networkx`."""
-        return await self._worker.do(self._result.to_networkx)
 
 
 async def _retried(work: Callable[[], Awaitable[T]]) -> T:

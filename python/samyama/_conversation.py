@@ -14,6 +14,7 @@ from __future__ import annotations
 import weakref
 from typing import Any, Protocol
 
+from samyama._parameters import refuse_driver_values
 from samyama._results import Result
 
 __all__ = ["Conversation", "Statements"]
@@ -75,6 +76,7 @@ class Conversation:
         if options is not None:
             self._make_room()
         try:
+            refuse_driver_values(parameters)
             keys, qid = self._statements.run(query, parameters, options)
         except BaseException as error:
             self._fail(error)

@@ -13,8 +13,8 @@ from urllib.parse import urlsplit
 
 from samyama import _core, _credentials
 from samyama._authority import authority_file
-from samyama._database import AccessMode, Query, Session
 from samyama._results import FETCH_ROWS
+from samyama._session import AccessMode, Query, Session
 from samyama.errors import SamyamaError
 
 __all__ = ["Address", "Remote", "Unreachable"]

@@ -1,12 +1,13 @@
-"""Results of the embedded API: records, which are fetched in batches, and summaries. Names as in Neo4j's driver."""
+"""Results of the embedded API: their records are fetched in batches. Names are those of Neo4j's driver."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, overload
 
+from samyama._record import Record
+from samyama._summary import Summary
 from samyama.errors import ResultError
-from samyama.types import Node, Path, Relationship
 
 if TYPE_CHECKING:
     import networkx
@@ -16,315 +17,25 @@ if TYPE_CHECKING:
     from samyama._conversation import Conversation
     from samyama.export.notebook import Plan
 
-__all__ = ["Counters", "EagerResult", "Record", "Result", "Summary"]
+__all__ = ["EagerResult", "Result"]
 
 #: Rows that are fetched at a time, as in Neo4j's driver.
 FETCH_ROWS = 1_000
 
 
-def _plain(value: Any) -> Any:
-    """Turn nodes into dictionaries of their properties, and relationships and paths into tuples and lists of those."""
-    match value:
-        case Node():
-            return dict(value)
-        case Relationship():
-            return (_plain(value.start_node), value.type, _plain(value.end_node))
-        case Path():
-            walk: list[Any] = [_plain(value.start_node)]
-            for relationship, node in zip(value.relationships, value.nodes[1:], strict=True):
-                walk += [relationship.type, _plain(node)]
-            return walk
-        case list():
-            return [_plain(item) for item in value]
-        case dict():
-            return {key: _plain(item) for key, item in value.items()}
-        case _:
-            return value
-
-
-class Record:
-    """One row. Read its values by position or by name, or unpack it like a tuple.
-
-    Example:
-        >>> import samyama
-        >>> with samyama.open() as db:
-        ...     record = db.execute("RETURN 1 AS one, 'b' AS two").single(strict=True)
-        >>> record["one"], record[1], record.data()
-        (1, 'b', {'one': 1, 'two': 'b'})
-    """
-
-    __slots__ = ("_keys", "_values")
-
-    def __init__(self, keys: dict[str, int], values: tuple[Any, ...]) -> None:
-        self._keys = keys
-        self._values = values
-
-    def __getitem__(self, key: int | str) -> Any:
-        return self._values[self._keys[key] if isinstance(key, str) else key]
-
-    def __iter__(self) -> Iterator[Any]:
-        return iter(self._values)
-
-    def __len__(self) -> int:
-        return len(self._values)
-
-    def __contains__(self, value: object) -> bool:
-        return value in self._values
-
-    def __eq__(self, other: object) -> bool:
-        if isinstance(other, Record):
-            return self._values == other._values and list(self._keys) == list(other._keys)
-        return self._values == other if isinstance(other, tuple) else NotImplemented
-
-    __hash__ = None  # type: ignore[assignment]
-
-    def __repr__(self) -> str:
-        return f"<Record {' '.join(f'{key}={self._values[i]!r}' for key, i in self._keys.items())}>"
-
-    def keys(self) -> list[str]:
-        """Return the names of the columns, in order."""
-        return list(self._keys)
-
-    def values(self, *keys: int | str) -> list[Any]:
-        """Return all values, or only those of the given keys."""
-        return [self[key] for key in keys] if keys else list(self._values)
-
-    def items(self, *keys: int | str) -> list[tuple[str, Any]]:
-        """Return pairs of name and value: all, or only those of the given keys."""
-        names = list(self._keys)
-        chosen = [self.index(key) for key in keys] if keys else range(len(names))
-        return [(names[i], self._values[i]) for i in chosen]
-
-    def index(self, key: int | str) -> int:
-        """Return the position of a key.
-
-        Raises: KeyError, IndexError: there is no such key.
-        """
-        if isinstance(key, str):
-            return self._keys[key]
-        return range(len(self._values))[key]
-
-    def get(self, key: str, default: Any = None) -> Any:
-        """Return the value of a key, or ``default`` if there is no such key."""
-        return self._values[self._keys[key]] if key in self._keys else default
-
-    def value(self, key: int | str = 0, default: Any = None) -> Any:
-        """Return the value of a key, by default the first one; ``default`` if there is no such key."""
-        try:
-            return self[key]
-        except (KeyError, IndexError):
-            return default
-
-    def data(self, *keys: int | str) -> dict[str, Any]:
-        """Return plain Python values by name: a node becomes its properties, a relationship ``(start, type, end)``."""
-        return {key: _plain(value) for key, value in self.items(*keys)}
-
-
-class Counters(Mapping[str, int]):
-    """Counts of what a statement changed, by Bolt's names or as attributes. Counters that are 0 are not among the keys.
-
-    Example:
-        >>> import samyama
-        >>> with samyama.open() as db:
-        ...     counters = db.execute("CREATE (:A)-[:R]->(:B)").consume().counters
-        >>> counters.nodes_created, counters["relationships-created"], counters.properties_set
-        (2, 1, 0)
-    """
-
-    __slots__ = ("_counts",)
-
-    def __init__(self, counts: Mapping[str, int] | None = None) -> None:
-        self._counts = dict(counts or {})
-
-    def __getitem__(self, name: str) -> int:
-        return self._counts[name]
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(self._counts)
-
-    def __len__(self) -> int:
-        return len(self._counts)
-
-    def __repr__(self) -> str:
-        return f"<Counters {self._counts}>"
-
-    @property
-    def contains_updates(self) -> bool:
-        """True if the statement changed anything."""
-        return bool(self._counts)
-
-    @property
-    def nodes_created(self) -> int:
-        return self._counts.get("nodes-created", 0)
-
-    @property
-    def nodes_deleted(self) -> int:
-        return self._counts.get("nodes-deleted", 0)
-
-    @property
-    def relationships_created(self) -> int:
-        return self._counts.get("relationships-created", 0)
-
-    @property
-    def relationships_deleted(self) -> int:
-        return self._counts.get("relationships-deleted", 0)
-
-    @property
-    def properties_set(self) -> int:
-        return self._counts.get("properties-set", 0)
-
-    @property
-    def labels_added(self) -> int:
-        return self._counts.get("labels-added", 0)
-
-    @property
-    def labels_removed(self) -> int:
-        return self._counts.get("labels-removed", 0)
-
-    @property
-    def indexes_added(self) -> int:
-        return self._counts.get("indexes-added", 0)
-
-    @property
-    def indexes_removed(self) -> int:
-        return self._counts.get("indexes-removed", 0)
-
-    @property
-    def constraints_added(self) -> int:
-        return self._counts.get("constraints-added", 0)
-
-    @property
-    def constraints_removed(self) -> int:
-        return self._counts.get("constraints-removed", 0)
-
-    @property
-    def system_updates(self) -> int:
-        """Changes of users, roles and privileges."""
-        return self._counts.get("system-updates", 0)
-
-
-def _as_notification(status: dict[str, Any]) -> dict[str, Any]:
-    record = status.get("diagnostic_record", {})
-    return {
-        "code": status["neo4j_code"],
-        "title": status.get("title", ""),
-        "description": status.get("status_description", ""),
-        "severity": record.get("_severity", ""),
-        "category": record.get("_classification", ""),
-        "position": record.get("_position"),
-    }
-
-
-class Summary:
-    """What a statement did, and which state of the graph its result was computed on.
-
-    ``metadata`` holds everything that the engine sent; the other attributes are read from it.
-    """
-
-    __slots__ = ("metadata", "query")
-
-    def __init__(self, query: str, metadata: Mapping[str, Any]) -> None:
-        self.query = query
-        self.metadata = metadata
-
-    def __eq__(self, other: object) -> bool:
-        if isinstance(other, Summary):
-            return self.query == other.query and self.metadata == other.metadata
-        return NotImplemented
-
-    __hash__ = None  # type: ignore[assignment]
-
-    def __repr__(self) -> str:
-        return f"<Summary {self.query!r} {self.metadata}>"
-
-    @property
-    def query_type(self) -> str:
-        """``r`` for a read, ``w`` for a write, ``rw`` for both, ``s`` for a change of the schema."""
-        return str(self.metadata.get("type", ""))
-
-    @property
-    def counters(self) -> Counters:
-        counts: Mapping[str, int] = self.metadata.get("stats", {})
-        return Counters(
-            {key: count for key, count in counts.items() if not key.startswith("contains-")}
-        )
-
-    @property
-    def bookmark(self) -> str | None:
-        return self.metadata.get("bookmark")
-
-    @property
-    def database(self) -> str | None:
-        return self.metadata.get("db")
-
-    @property
-    def notifications(self) -> list[dict[str, Any]]:
-        """Warnings of the compiler, in the form that Bolt used before version 5.6."""
-        found: list[dict[str, Any]] | None = self.metadata.get("notifications")
-        if found is not None:
-            return found
-        return [
-            _as_notification(status) for status in self.gql_status_objects if "neo4j_code" in status
-        ]
-
-    @property
-    def gql_status_objects(self) -> list[dict[str, Any]]:
-        found: list[dict[str, Any]] = self.metadata.get("statuses", [])
-        return found
-
-    @property
-    def plan(self) -> dict[str, Any] | None:
-        return self.metadata.get("plan")
-
-    @property
-    def profile(self) -> dict[str, Any] | None:
-        return self.metadata.get("profile")
-
-    @property
-    def result_consumed_after(self) -> int | None:
-        """Milliseconds from the start of the statement until its last row was read."""
-        return self.metadata.get("t_last")
-
-    @property
-    def index(self) -> int | None:
-        """The log index of the graph that was read, or of the entry that was written."""
-        return self._outcome.get("_samyama_index")
-
-    @property
-    def term(self) -> int | None:
-        """The Raft term in which the statement was run."""
-        return self._outcome.get("_samyama_term")
-
-    @property
-    def leader(self) -> int | None:
-        """The id of the node that led when the statement was run."""
-        return self._outcome.get("_samyama_leader")
-
-    @property
-    def read_level(self) -> str | None:
-        """What the read promised: ``linearizable``, ``lease``, ``bounded``, ``bookmark`` or ``stale``.
-
-        A read that wanted a lease is ``linearizable`` if the leader had none and asked a majority.
-        """
-        return self._outcome.get("_samyama_level")
-
-    @property
-    def staleness_ms(self) -> int | None:
-        """After a ``bounded`` read: every write that was acknowledged longer ago was seen."""
-        return self._outcome.get("_samyama_staleness_ms")
-
-    @property
-    def _outcome(self) -> dict[str, Any]:
-        """The diagnostic record of the status that describes the outcome."""
-        for status in self.gql_status_objects:
-            if status["gql_status"][:2] in ("00", "02"):
-                found: dict[str, Any] = status.get("diagnostic_record", {})
-                return found
-        return {}
-
-
 class EagerResult(NamedTuple):
-    """All rows of a result, with summary and keys: ``records, summary, keys = db.execute_query(...)``."""
+    """A result that has been read completely. It unpacks like a tuple.
+
+    Attributes:
+        records: All rows.
+        summary: What the statement did.
+        keys: The names of the columns.
+
+    Examples:
+        >>> records, summary, keys = db.execute_query("RETURN 1 AS x")
+        >>> records, keys
+        ([<Record x=1>], ['x'])
+    """
 
     records: list[Record]
     summary: Summary
@@ -344,11 +55,19 @@ class EagerResult(NamedTuple):
 class Result:
     """The rows of one statement, fetched in batches as they are read. Iterate once, or take all rows at once.
 
-    Example:
-        >>> import samyama
-        >>> with samyama.open() as db:
-        ...     [record["x"] for record in db.execute("UNWIND [1, 2, 3] AS x RETURN x")]
-        [1, 2, 3]
+    The engine computes rows on demand, so each method that reads rows can also raise an error of
+    the statement.
+
+    Examples:
+        >>> result = db.execute("UNWIND range(1, 4) AS x RETURN x")
+        >>> result.keys(), result.peek()
+        (['x'], <Record x=1>)
+        >>> result.fetch(2)
+        [<Record x=1>, <Record x=2>]
+        >>> [record["x"] for record in result]
+        [3, 4]
+        >>> result.closed()
+        True
     """
 
     def __init__(
@@ -395,18 +114,37 @@ class Result:
         return self._consumed or self._closed is not None or has_ended
 
     def peek(self) -> Record | None:
-        """Return the next row without consuming it, or None if there is none."""
+        """Return the next row without consuming it, or None if there is none.
+
+        Raises:
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+        """
         return Record(self._keys, self._rows[self._next]) if self._has_row() else None
 
     def fetch(self, n: int) -> list[Record]:
-        """Return the next ``n`` rows, or fewer if fewer remain."""
+        """Return the next ``n`` rows, or fewer if fewer remain.
+
+        Args:
+            n: The largest number of rows to return.
+
+        Raises:
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+        """
         rows: list[Record] = []
         while len(rows) < n and self._has_row():
             rows.append(self._take())
         return rows
 
     def fetch_all(self) -> list[Record]:
-        """Return all remaining rows."""
+        """Return all remaining rows.
+
+        Raises:
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+
+        Examples:
+            >>> db.execute("UNWIND [1, 2] AS x RETURN x").fetch_all()
+            [<Record x=1>, <Record x=2>]
+        """
         if self._is_streaming:
             self._fetch(None)
         return list(self)
@@ -420,7 +158,15 @@ class Result:
     def single(self, strict: bool = False) -> Record | None:
         """Return the only row, or None if there is none.
 
-        Raises: ResultError: there is more than one row, or there is none and ``strict`` is true.
+        Args:
+            strict: True makes a result without rows an error.
+
+        Raises:
+            ResultError: There is more than one row, or there is none and ``strict`` is true.
+
+        Examples:
+            >>> db.execute("RETURN 1 AS x").single()
+            <Record x=1>
         """
         rows = self.fetch(2)
         if len(rows) == 2 or (strict and not rows):
@@ -431,24 +177,81 @@ class Result:
         return rows[0] if rows else None
 
     def value(self, key: int | str = 0, default: Any = None) -> list[Any]:
-        """Return one column of all remaining rows: that of ``key``, by default the first."""
+        """Return one column of all remaining rows: that of ``key``, by default the first.
+
+        Args:
+            key: The name of a column, or its position from 0.
+            default: The value to use if the column does not exist.
+
+        Raises:
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+
+        Examples:
+            >>> db.execute("UNWIND [1, 2] AS x RETURN x, -x AS y").value("y")
+            [-1, -2]
+        """
         return [record.value(key, default) for record in self.fetch_all()]
 
     def values(self, *keys: int | str) -> list[list[Any]]:
-        """Return the values of all remaining rows, one list per row."""
+        """Return the values of all remaining rows, one list per row.
+
+        Args:
+            *keys: Names of columns, or their positions from 0. The default is all columns.
+
+        Raises:
+            KeyError: No column has such a name.
+            IndexError: No column has such a position.
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+
+        Examples:
+            >>> db.execute("UNWIND [1, 2] AS x RETURN x, -x AS y").values()
+            [[1, -1], [2, -2]]
+        """
         return [record.values(*keys) for record in self.fetch_all()]
 
     def data(self, *keys: int | str) -> list[dict[str, Any]]:
-        """Return all remaining rows as plain Python values; see :meth:`Record.data`."""
+        """Return all remaining rows as plain Python values; see :meth:`Record.data`.
+
+        Args:
+            *keys: Names of columns, or their positions from 0. The default is all columns.
+
+        Raises:
+            KeyError: No column has such a name.
+            IndexError: No column has such a position.
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+
+        Examples:
+            >>> db.execute("UNWIND [1, 2] AS x RETURN x").data()
+            [{'x': 1}, {'x': 2}]
+        """
         return [record.data(*keys) for record in self.fetch_all()]
 
     def to_eager_result(self) -> EagerResult:
-        """Return all remaining rows, the summary and the names of the columns."""
+        """Return all remaining rows, the summary and the names of the columns.
+
+        Raises:
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+
+        Examples:
+            >>> db.execute("RETURN 1 AS x").to_eager_result().records
+            [<Record x=1>]
+        """
         records = self.fetch_all()
         return EagerResult(records, self.consume(), self.keys())
 
     def consume(self) -> Summary:
-        """Discard the remaining rows and return the summary."""
+        """Discard the remaining rows.
+
+        Returns:
+            The summary of the statement.
+
+        Raises:
+            ResultError: The transaction ended before the rows were fetched.
+
+        Examples:
+            >>> db.execute("CREATE (p:Person) RETURN p").consume().counters.nodes_created
+            1
+        """
         if self._summary is None:
             self._require_open()
             self._fetch(None, discard=True)
@@ -475,8 +278,18 @@ class Result:
         """Return all remaining rows as a pandas data frame; needs ``pip install 'samyama-db[pandas]'``.
 
         Args:
-            expand: Spread nodes, relationships, lists and maps over several columns, with names
-                such as ``n().labels``, ``n().prop.x`` and ``r->.type``.
+            expand: Spread nodes, relationships, lists and maps over several columns, with names such as
+                ``n().labels``, ``n().prop.x`` and ``r->.type``.
+
+        Returns:
+            A frame of the shape (rows, columns).
+
+        Raises:
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+
+        Examples:
+            >>> db.execute("UNWIND [1, 2, 3] AS x RETURN x, -x AS y").to_df().shape
+            (3, 2)
         """
         from samyama.export.frames import to_pandas
 
@@ -485,7 +298,16 @@ class Result:
     def to_arrow(self) -> pyarrow.Table:
         """Return all remaining rows as an Arrow table; needs ``pip install 'samyama-db[arrow]'``.
 
-        Raises: TypeError: a column holds nodes, relationships or paths, or values of different types.
+        Returns:
+            A table of the shape (rows, columns).
+
+        Raises:
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+            TypeError: A column holds nodes, relationships or paths, or values of different types.
+
+        Examples:
+            >>> db.execute("UNWIND [1, 2] AS x RETURN x").to_arrow().to_pydict()
+            {'x': [1, 2]}
         """
         from samyama.export.arrow import to_arrow
 
@@ -500,6 +322,14 @@ class Result:
 
         The graph's keys are element ids. Its attributes are the properties, and also ``labels`` on
         nodes and ``type`` on edges.
+
+        Raises:
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+
+        Examples:
+            >>> graph = db.execute("CREATE p = (:A)-[:R]->(:B) RETURN p").to_networkx()
+            >>> graph.number_of_nodes(), graph.number_of_edges()
+            (2, 1)
         """
         from samyama.export.networks import to_networkx
 

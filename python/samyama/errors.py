@@ -38,7 +38,20 @@ OUTCOME_UNKNOWN_CODE = "Neo.DatabaseError.Transaction.TransactionCommitFailed"
 
 
 class Position(NamedTuple):
-    """A place in a query: offset in characters from 0, line and column from 1."""
+    """A place in the text of a query.
+
+    Attributes:
+        offset: The number of characters before the place.
+        line: The line, from 1.
+        column: The column, from 1.
+
+    Examples:
+        >>> try:
+        ...     db.execute("RETURN nobody")
+        ... except QueryError as error:
+        ...     print(error.position)
+        Position(offset=7, line=1, column=8)
+    """
 
     offset: int
     line: int
@@ -54,7 +67,7 @@ class SamyamaError(Exception):
         gql_status: The GQL status, ``42001``.
         diagnostics: The diagnostic record.
 
-    Example:
+    Examples:
         >>> import samyama
         >>> with samyama.open() as db:
         ...     try:
@@ -139,7 +152,21 @@ class ResultError(ValueError):
 def from_failure(
     code: str, gql_status: str, message: str, diagnostics: Mapping[str, Any]
 ) -> SamyamaError:
-    """Make the exception for a failure that the engine reports."""
+    """Make the exception for a failure that the engine reports.
+
+    Args:
+        code: Neo4j's code, which decides the class.
+        gql_status: The GQL status, of five characters.
+        message: What happened.
+        diagnostics: The diagnostic record.
+
+    Returns:
+        The exception, which the caller raises.
+
+    Examples:
+        >>> from_failure("Neo.ClientError.Statement.SyntaxError", "42001", "Invalid input", {})
+        QueryError('Invalid input')
+    """
     kind: type[SamyamaError] = DatabaseError
     if code == OUTCOME_UNKNOWN_CODE:
         kind = OutcomeUnknown

@@ -53,7 +53,19 @@ class _Entity(Mapping[str, Any]):
 
 
 class Node(_Entity):
-    """A node as it was when the result was computed."""
+    """A node as it was when the result was computed.
+
+    Args:
+        id: The number that Cypher's ``id()`` returns.
+        element_id: The text that Cypher's ``elementId()`` returns.
+        labels: The labels. The attribute is a frozenset.
+        properties: The values by property key. The object is a read-only mapping of them.
+
+    Examples:
+        >>> (ada,) = db.execute("CREATE (p:Person {name: 'Ada'}) RETURN p").value()
+        >>> ada.labels, ada["name"]
+        (frozenset({'Person'}), 'Ada')
+    """
 
     __slots__ = ("labels",)
 
@@ -74,6 +86,19 @@ class Relationship(_Entity):
     ``start_node`` and ``end_node`` always have their ids, but labels and properties only if the
     nodes are in the result too. Both are None if the transaction that returned the relationship has
     deleted it.
+
+    Args:
+        id: The number that Cypher's ``id()`` returns.
+        element_id: The text that Cypher's ``elementId()`` returns.
+        type: The relationship type.
+        properties: The values by property key. The object is a read-only mapping of them.
+        start_node: The node from which the relationship leads.
+        end_node: The node to which it leads.
+
+    Examples:
+        >>> (knows,) = db.execute("CREATE ()-[r:KNOWS {since: 1833}]->() RETURN r").value()
+        >>> knows.type, knows["since"]
+        ('KNOWS', 1833)
     """
 
     __slots__ = ("end_node", "start_node", "type")
@@ -98,17 +123,29 @@ class Relationship(_Entity):
 
 @dataclass(frozen=True, slots=True)
 class Path:
-    """A path through the graph. It has one node more than relationships, both in order."""
+    """A path through the graph. Its length n is the number of its relationships.
+
+    Attributes:
+        nodes: The n + 1 nodes, in order.
+        relationships: The n relationships, in order.
+
+    Examples:
+        >>> (path,) = db.execute("CREATE p = ({n: 1})-[:NEXT]->({n: 2}) RETURN p").value()
+        >>> len(path), path.start_node["n"], path.end_node["n"]
+        (1, 1, 2)
+    """
 
     nodes: list[Node]
     relationships: list[Relationship]
 
     @property
     def start_node(self) -> Node:
+        """The first node."""
         return self.nodes[0]
 
     @property
     def end_node(self) -> Node:
+        """The last node."""
         return self.nodes[-1]
 
     def __len__(self) -> int:
@@ -117,7 +154,18 @@ class Path:
 
 @dataclass(frozen=True, slots=True)
 class Duration:
-    """A duration. Its parts are not converted into each other: 24 hours stay 86,400 seconds."""
+    """A duration. Its parts are not converted into each other: 24 hours stay 86,400 seconds.
+
+    Attributes:
+        months: Calendar months. A year counts as 12.
+        days: Calendar days. A week counts as 7.
+        seconds: Whole seconds, including the hours and minutes.
+        nanoseconds: The fraction of a second.
+
+    Examples:
+        >>> db.execute("RETURN $d + duration('PT1H')", d=samyama.Duration(days=2)).value()
+        [Duration(months=0, days=2, seconds=3600, nanoseconds=0)]
+    """
 
     months: int = 0
     days: int = 0
@@ -127,7 +175,18 @@ class Duration:
 
 @dataclass(frozen=True, slots=True)
 class Point:
-    """A point. ``srid`` is 7203 for cartesian coordinates and 4326 for WGS 84; with ``z``, 9157 and 4979."""
+    """A point in two or three dimensions.
+
+    Attributes:
+        srid: 7203 for cartesian coordinates and 4326 for WGS 84; with ``z``, 9157 and 4979.
+        x: The first coordinate. In WGS 84, it is the longitude in degrees.
+        y: The second coordinate. In WGS 84, it is the latitude in degrees.
+        z: The third coordinate, if any. In WGS 84, it is the height in metres.
+
+    Examples:
+        >>> db.execute("RETURN $p.latitude", p=samyama.Point(4326, 13.4, 52.5)).value()
+        [52.5]
+    """
 
     srid: int
     x: float
@@ -139,9 +198,19 @@ class Point:
 class Temporal:
     """A date or time that ``datetime`` cannot hold exactly.
 
-    A date has ``days`` since 1970-01-01. Everything else has ``seconds`` and ``nanoseconds``: a
-    time counts from midnight, a local date and time from 1970-01-01T00:00, and a date and time with
-    a zone from that moment in UTC.
+    Attributes:
+        kind: The Cypher type.
+        days: For a date, the days since 1970-01-01.
+        seconds: For a time, the seconds since midnight. For a date and time, the seconds since
+            1970-01-01T00:00, in UTC unless it is local.
+        nanoseconds: The fraction of a second.
+        offset_seconds: The offset east of UTC, or None for dates and local values.
+        zone: The IANA name of the time zone, if the value has one.
+
+    Examples:
+        >>> (time,) = db.execute("RETURN localtime('00:01:00.000000007')").value()
+        >>> time.kind, time.seconds, time.nanoseconds
+        ('local_time', 60, 7)
     """
 
     kind: Literal["date", "local_time", "time", "local_datetime", "datetime"]

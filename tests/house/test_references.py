@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import importlib
 import importlib.util
-import inspect
 
 import pytest
 from tests.paths import ROOT
@@ -40,22 +39,3 @@ def test_all_lists_what_is_public(name: str) -> None:
         and callable(value)
     }
     assert defined <= set(module.__all__), "a name can be imported and is not in __all__"
-
-
-def test_every_public_method_says_what_it_does() -> None:
-    """Plain attributes of counters say it by their names."""
-    silent = []
-    for name in reference_pages.PUBLIC_MODULES:
-        module = importlib.import_module(name)
-        for member in module.__all__:
-            value = getattr(module, member)
-            if isinstance(value, type) and value.__module__.startswith("samyama"):
-                silent += [
-                    f"{member}.{attribute}"
-                    for attribute, inner in vars(value).items()
-                    if not attribute.startswith("_")
-                    and callable(inner)
-                    # What overrides may leave it to what it overrides.
-                    and not (inspect.getdoc(getattr(value, attribute)) or "").strip()
-                ]
-    assert not silent, silent

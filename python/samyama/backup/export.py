@@ -11,8 +11,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from samyama._database import Session, Transaction
-from samyama._results import Summary
+from samyama._session import Session, Transaction
+from samyama._summary import Summary
 from samyama.backup.file import Contents, Head, new_head
 from samyama.backup.values import encode
 

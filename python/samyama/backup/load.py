@@ -14,7 +14,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, TypeVar
 
-from samyama._database import Session, Transaction
+from samyama._session import Session, Transaction
 from samyama.backup.export import require_graph
 from samyama.backup.file import Contents
 from samyama.backup.values import decode

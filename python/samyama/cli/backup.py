@@ -19,7 +19,7 @@ from samyama.cli.credentials import credentials_options
 from samyama.exits import Exit
 
 if TYPE_CHECKING:
-    from samyama._database import Session
+    from samyama._session import Session
     from samyama.backup import Contents
 
 __all__ = ["backup", "dump", "restore"]

@@ -462,7 +462,18 @@ class Oidc(_Section, frozen=True):
 
 
 class Settings(_Section, frozen=True):
-    """The whole configuration, section by section."""
+    """The whole configuration, section by section.
+
+    The sections are classes of ``samyama.config.schema``. The reference of the configuration gives
+    the meaning, the unit and the default of each key.
+
+    Examples:
+        >>> from samyama.config.schema import Limits
+        >>> settings = samyama.Settings(limits=Limits(query_timeout_ms=120_000))
+        >>> with samyama.open(settings=settings) as db:
+        ...     db.execute("RETURN 1").value()
+        [1]
+    """
 
     node: Annotated[Node, Meta(description="Who this node is.")] = Node()
     listen: Annotated[Listen, Meta(description="Where it listens.")] = Listen()

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from samyama._results import Record
+from samyama._record import Record
 from samyama.export import require
 from samyama.types import Node, Relationship
 

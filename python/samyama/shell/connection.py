@@ -7,8 +7,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from samyama._core import version
-from samyama._database import Session, open
+from samyama._database import open
 from samyama._remote import Remote
+from samyama._session import Session
 
 __all__ = ["Connection", "connect_embedded", "connect_remote"]
 

@@ -14,7 +14,9 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from samyama._results import Counters, Record, Result, Summary
+from samyama._record import Record
+from samyama._results import Result
+from samyama._summary import Counters, Summary
 from samyama.export.literals import display, iso
 from samyama.types import Duration, Node, Path, Point, Relationship, Temporal
 

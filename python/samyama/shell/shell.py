@@ -13,8 +13,9 @@ from typing import IO, Any, Protocol, cast
 from rich.console import Console
 from rich.text import Text
 
-from samyama._database import Session, Transaction
-from samyama._results import Result, Summary
+from samyama._results import Result
+from samyama._session import Session, Transaction
+from samyama._summary import Summary
 from samyama.errors import OutcomeUnknown, SamyamaError, TransientError
 from samyama.exits import Exit
 from samyama.shell.commands import CommandError, Leave, run_command

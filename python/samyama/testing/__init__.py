@@ -26,6 +26,9 @@ operating-system processes with their own directories, sockets and fsyncs. Examp
   transaction, memory.
 - :class:`Worker` runs load in a process of its own, so that it does not disturb time measurements.
 
+The examples in this package assume that they run inside ``with Cluster(3, links=True) as cluster``,
+and that the public names of their module are imported.
+
 For simulated clusters in virtual time see ``crates/sim``.
 """
 

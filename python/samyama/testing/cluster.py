@@ -32,17 +32,6 @@ CLUSTER_NAME = "samyama.cluster"
 class Cluster:
     """A cluster of 1, 3, 5 or 7 nodes, to which more can be added.
 
-    Args:
-        size: The number of nodes.
-        spares: The number of further nodes, which do not run and belong to no cluster yet.
-            :meth:`join` adds one of them.
-        links: Run every connection between nodes through a proxy that can cut, delay or break it
-            (:attr:`links`).
-        settings: Configuration for every node, such as ``{"raft": {"snapshot_log_entries": 100}}``.
-        directory: Holds the files of the nodes, and is kept. None means a temporary directory that
-            is removed at the end.
-        seed: For the random choices of the links.
-
     The nodes recognise each other by a secret that the cluster makes. ``{"cluster": {"secret_file": ""}}`` in
     ``settings`` makes a cluster without one.
 
@@ -51,6 +40,26 @@ class Cluster:
 
     If ``SAMYAMA_TESTING_KEEP`` is set in the environment, the directory is kept when an exception
     leaves the block.
+
+    Args:
+        size: The number of nodes.
+        spares: The number of further nodes, which do not run and belong to no cluster yet. :meth:`join`
+            adds one of them.
+        links: Run every connection between nodes through a proxy that can cut, delay or break it
+            (:attr:`links`).
+        settings: Configuration for every node, such as ``{"raft": {"snapshot_log_entries": 100}}``.
+        directory: Holds the files of the nodes, and is kept. None means a temporary directory that is
+            removed at the end.
+        seed: For the random choices of the links.
+
+    Examples:
+        >>> with Cluster(1, spares=2) as growing:
+        ...     growing.join().id, growing.voters_needed()
+        ...     growing.remove(2).id, growing.voters_needed()
+        ...     growing.start_spare().id
+        (2, 2)
+        (2, 1)
+        3
     """
 
     def __init__(
@@ -121,7 +130,21 @@ class Cluster:
         self.close()
 
     def start(self, timeout_s: float = 60.0) -> None:
-        """Start every node that is not running, and wait until all are ready."""
+        """Start every node that is not running, and wait until all are ready.
+
+        Args:
+            timeout_s: The longest wait for each step, in seconds.
+
+        Raises:
+            StartFailed: A process ended before it was ready.
+            Timeout: A node was not ready in time.
+
+        Examples:
+            >>> cluster.followers()[0].kill()
+            >>> cluster.start()
+            >>> [node.alive for node in cluster]
+            [True, True, True]
+        """
         for node in self.nodes:
             if not node.alive:
                 node.start()
@@ -129,7 +152,14 @@ class Cluster:
             node.wait_ready(timeout_s)
 
     def close(self) -> None:
-        """Kill the processes that still run, and remove the directory if it is temporary."""
+        """Kill the processes that still run, and remove the directory if it is temporary.
+
+        Examples:
+            >>> unused = Cluster(3)
+            >>> unused.close()
+            >>> unused.directory.exists()
+            False
+        """
         with ExitStack() as stack:
             if self._owns_directory:
                 stack.callback(shutil.rmtree, self.directory, ignore_errors=True)
@@ -141,11 +171,26 @@ class Cluster:
                 stack.callback(node.kill)
 
     def panics(self) -> list[str]:
-        """Return the lines about panics in the logs of all nodes."""
+        """Return the lines about panics in the logs of all nodes.
+
+        Examples:
+            >>> cluster.panics()
+            []
+        """
         return [line for node in self.all_nodes for line in node.panics()]
 
     def start_spare(self, timeout_s: float = 60.0) -> Node:
-        """Start the next spare node, which then waits to be added, and return it."""
+        """Start the next spare node, which then waits to be added.
+
+        Args:
+            timeout_s: The longest wait, in seconds.
+
+        Returns:
+            The node.
+
+        Raises:
+            IndexError: No spare node is left.
+        """
         node = self.spares[0]
         self.write_config(node)
         node.start()
@@ -158,7 +203,18 @@ class Cluster:
         return node
 
     def join(self, *, instead_of: int | None = None, timeout_s: float = 60.0) -> Node:
-        """Start the next spare node and make it a member. It replaces member ``instead_of``, if that is given."""
+        """Start the next spare node and make it a member.
+
+        Args:
+            instead_of: The id of the member that it replaces, if any.
+            timeout_s: The longest wait for each step, in seconds.
+
+        Returns:
+            The new member.
+
+        Raises:
+            IndexError: No spare node is left.
+        """
         node = self.start_spare(timeout_s)
         members = [member.http_url for member in self.nodes if member.alive and not member.paused]
         add_member(Members(members, timeout_s), node.http_url, lambda _: None, instead_of)
@@ -166,7 +222,18 @@ class Cluster:
         return node
 
     def remove(self, id: int, timeout_s: float = 60.0) -> Node:
-        """Remove a member. Its process goes on running, but serves no clients."""
+        """Remove a member. Its process goes on running, but serves no clients.
+
+        Args:
+            id: The id of the member, from 1.
+            timeout_s: The longest wait for each step, in seconds.
+
+        Returns:
+            The former member.
+
+        Raises:
+            KeyError: No member has this id.
+        """
         node = self.node(id)
         members = [member.http_url for member in self.nodes if member.alive and not member.paused]
         remove_member(Members(members, timeout_s), id)
@@ -174,7 +241,13 @@ class Cluster:
         return node
 
     def note_members(self) -> None:
-        """Update :attr:`nodes` from the leader, after a change of members that was not made through this object."""
+        """Update :attr:`nodes` from the leader, after a change of members that was not made through this object.
+
+        Examples:
+            >>> cluster.note_members()
+            >>> [node.id for node in cluster.nodes]
+            [1, 2, 3]
+        """
         by_id = {node.id: node for node in self.all_nodes}
 
         def named() -> set[int] | None:
@@ -192,7 +265,16 @@ class Cluster:
         return [s for node in self.all_nodes if (s := node.try_status()) is not None]
 
     def write_config(self, node: Node) -> None:
-        """Write the file ``samyama.toml`` of one node."""
+        """Write the file ``samyama.toml`` of one node.
+
+        Args:
+            node: The node, which reads the file at its next start.
+
+        Examples:
+            >>> cluster.write_config(cluster.node(1))
+            >>> cluster.node(1).config_file.read_text().splitlines()[:2]
+            ['[node]', 'id = 1']
+        """
         layers: dict[str, dict[str, Any]] = {
             "node": {"id": node.id, "data_directory": str(node.directory / "data")},
             "listen": {"bolt": node.bolt, "peer": node.peer, "http": node.http},
@@ -221,7 +303,15 @@ class Cluster:
     def node(self, id: int) -> Node:
         """Return the node with this id.
 
-        Raises: KeyError: there is no such node.
+        Args:
+            id: The id of the member, from 1.
+
+        Raises:
+            KeyError: No member has this id.
+
+        Examples:
+            >>> cluster.node(2).id
+            2
         """
         for node in self.nodes:
             if node.id == id:
@@ -239,6 +329,15 @@ class Cluster:
         A routed driver gets a single host name that resolves to all nodes, as an application would
         have it from DNS or from its own resolver. It uses the addresses in routing tables
         unchanged.
+
+        Args:
+            node: The only node to connect to, if any.
+            **options: Options of ``neo4j.GraphDatabase.driver``, such as ``auth``.
+
+        Examples:
+            >>> with cluster.driver() as driver:
+            ...     driver.execute_query("RETURN 1 AS x").records
+            [<Record x=1>]
         """
         import neo4j
 
@@ -257,15 +356,48 @@ class Cluster:
         )
 
     def statuses(self) -> dict[int, NodeStatus]:
-        """Return the status of every node that answers, by id."""
+        """Return the status of every node that answers, by id.
+
+        Examples:
+            >>> wait_until("all nodes to answer", lambda: sorted(cluster.statuses()) == [1, 2, 3])
+            True
+        """
         return {node.id: status for node in self.nodes if (status := node.try_status()) is not None}
 
     def leader(self, timeout_s: float = 60.0) -> Node:
-        """Return the leader that a majority follows. Raises: Timeout: there was none in time."""
+        """Return the leader that a majority follows.
+
+        Args:
+            timeout_s: The longest wait, in seconds.
+
+        Raises:
+            Timeout: No such leader was elected in time.
+
+        Examples:
+            >>> cluster.leader()
+            <Node ... bolt=127.0.0.1:...>
+        """
         return wait_until("a leader", self._find_leader, timeout_s)
 
     def wait_for_leader(self, other_than: int | None = None, timeout_s: float = 60.0) -> Node:
-        """Wait for a leader, other than the node with id ``other_than`` if that is given, and return it."""
+        """Wait for a leader that a majority follows.
+
+        Args:
+            other_than: The id of a node that does not count, such as the former leader.
+            timeout_s: The longest wait, in seconds.
+
+        Returns:
+            The leader.
+
+        Raises:
+            Timeout: No such leader was elected in time.
+
+        Examples:
+            >>> old = cluster.leader()
+            >>> cluster.isolate(old.id)
+            >>> cluster.wait_for_leader(other_than=old.id) is old
+            False
+        """
 
         def found() -> Node | None:
             leader = self._find_leader()
@@ -286,7 +418,16 @@ class Cluster:
         return None
 
     def database_leaders(self) -> dict[str, int]:
-        """Return the id of the node that leads each database, except the home database and those without a leader."""
+        """Return the id of the node that leads each database, except the home database and those without a leader.
+
+        Examples:
+            >>> with cluster.driver() as driver:
+            ...     _ = driver.execute_query("CREATE DATABASE films WAIT")
+            ...     leader = wait_until("a leader", lambda: cluster.database_leaders().get("films"))
+            ...     _ = driver.execute_query("DROP DATABASE films WAIT")
+            >>> leader in (1, 2, 3)
+            True
+        """
         return {
             database.name: status.id
             for status in self.statuses().values()
@@ -299,14 +440,31 @@ class Cluster:
         return len(self.nodes) // 2 + 1
 
     def followers(self) -> list[Node]:
-        """Return the running nodes that do not lead."""
+        """Return the running nodes that do not lead.
+
+        Examples:
+            >>> len(cluster.followers())
+            2
+        """
         leader = self.leader()
         return [node for node in self.nodes if node.alive and node.id != leader.id]
 
     def wait_equal(self, timeout_s: float = 60.0) -> dict[int, NodeStatus]:
         """Wait until all running nodes have applied the same log index and have the same graph, for each database.
 
-        Raises: AssertionError: the graphs at the same index differ. Timeout: a node stays behind.
+        Args:
+            timeout_s: The longest wait, in seconds.
+
+        Returns:
+            The status of each running node, by id.
+
+        Raises:
+            AssertionError: Two graphs differ at the same log index.
+            Timeout: A node stays behind.
+
+        Examples:
+            >>> len({status.fingerprint for status in cluster.wait_equal().values()})
+            1
         """
 
         def equal() -> dict[int, NodeStatus] | None:
@@ -341,18 +499,49 @@ class Cluster:
         return self._links
 
     def partition(self, *groups: Sequence[int]) -> None:
-        """Cut the connections between different groups, in both directions. Nodes in no group are cut off from all."""
+        """Cut the connections between different groups, in both directions. Nodes in no group are cut off from all.
+
+        Args:
+            *groups: The ids of the nodes in each group.
+
+        Raises:
+            AssertionError: The cluster was made without ``links=True``.
+
+        Examples:
+            >>> cluster.partition([1], [2, 3])
+            >>> new_leader = cluster.wait_for_leader(other_than=1)
+            >>> cluster.heal()
+        """
         group_of = {id: number for number, group in enumerate(groups) for id in group}
         for source, target in self.links.wires:
             if source not in group_of or group_of.get(source) != group_of.get(target):
                 self.links.cut(source, target)
 
     def isolate(self, id: int) -> None:
-        """Cut one node off from all others, in both directions."""
+        """Cut one node off from all others, in both directions.
+
+        Args:
+            id: The id of the node.
+
+        Raises:
+            AssertionError: The cluster was made without ``links=True``.
+
+        Examples:
+            >>> old = cluster.leader()
+            >>> cluster.isolate(old.id)
+            >>> cluster.wait_for_leader(other_than=old.id) is old
+            False
+        """
         self.partition([id], [node.id for node in self.all_nodes if node.id != id])
 
     def heal(self) -> None:
-        """Undo all faults of the links."""
+        """Undo all faults of the links.
+
+        Examples:
+            >>> cluster.partition([1], [2, 3])
+            >>> new_leader = cluster.wait_for_leader(other_than=1)
+            >>> cluster.heal()
+        """
         if self._links is not None:
             self._links.heal_all()
 

@@ -34,16 +34,24 @@ CHUNK_BYTES = 64 * 1024
 
 @dataclass(frozen=True, slots=True)
 class WireCounts:
-    """What a wire has carried, and how often faults had an effect on it."""
+    """What a wire has carried, and how often faults had an effect on it.
+
+    Attributes:
+        bytes_carried: The bytes that the wire has passed on.
+        held: Chunks and connection attempts that had to wait because the wire was cut.
+        delayed: Chunks that arrived later because of a delay.
+        dropped: Chunks that were lost, each together with its connection.
+        reset: Connections that :meth:`Links.reset` closed.
+
+    Examples:
+        >>> sum(wire.bytes_carried for wire in cluster.links.counts().values()) > 0
+        True
+    """
 
     bytes_carried: int
-    #: Chunks and connection attempts that had to wait because the wire was cut.
     held: int
-    #: Chunks that arrived later because of a delay.
     delayed: int
-    #: Chunks that were lost, each together with its connection.
     dropped: int
-    #: Connections that :meth:`Links.reset` closed.
     reset: int
 
 
@@ -186,7 +194,25 @@ class _Proxy:
 
 
 class Links:
-    """All links of one cluster. Methods can be called from any thread, and have taken effect when they return."""
+    """All links of one cluster. Methods can be called from any thread, and have taken effect when they return.
+
+    A wire is one direction of a link.
+
+    Args:
+        addresses: The peer address of each node as ``host:port``, by id.
+        seed: The seed for jitter and loss.
+
+    Examples:
+        >>> links = cluster.links
+        >>> links.cut(1, 2)
+        >>> links.heal(1, 2)
+        >>> links.delay(1, 3, delay_ms=20, jitter_ms=5)
+        >>> links.drop(3, 1, probability=0.01)
+        >>> links.reset(2, 3)
+        >>> links.heal_all()
+        >>> sorted(links.counts())
+        [(1, 2), (1, 3), (2, 1), (2, 3), (3, 1), (3, 2)]
+    """
 
     def __init__(self, addresses: dict[int, str], seed: int = 0) -> None:
         """``addresses`` maps node ids to the peer addresses (host:port) of the nodes."""
@@ -217,15 +243,41 @@ class Links:
         return asyncio.run_coroutine_threadsafe(work, self._loop).result(120)
 
     def dial_addresses(self, source: int) -> dict[int, str]:
-        """Return the address that node ``source`` must dial for each other node, by id."""
+        """Return the address that node ``source`` must dial for each other node, by id.
+
+        Args:
+            source: The id of the node that connects.
+
+        Examples:
+            >>> links = Links({1: "127.0.0.1:7688", 2: "127.0.0.1:7698"})
+            >>> links.dial_addresses(1)
+            {2: '127.0.0.1:...'}
+            >>> links.close()
+        """
         return {t: f"127.0.0.1:{p.port}" for (s, t), p in self._proxies.items() if s == source}
 
     def cut(self, source: int, target: int) -> None:
-        """Let nothing pass from ``source`` to ``target``. The other direction is not affected."""
+        """Let nothing pass from ``source`` to ``target``. The other direction is not affected.
+
+        Args:
+            source: The id of the sending node.
+            target: The id of the receiving node.
+
+        Raises:
+            KeyError: There is no such wire.
+        """
         self._run(self._set_open(source, target, False))
 
     def heal(self, source: int, target: int) -> None:
-        """Undo the cut of one wire. Delay and loss stay."""
+        """Undo the cut of one wire. Delay and loss stay.
+
+        Args:
+            source: The id of the sending node.
+            target: The id of the receiving node.
+
+        Raises:
+            KeyError: There is no such wire.
+        """
         self._run(self._set_open(source, target, True))
 
     async def _set_open(self, source: int, target: int, is_open: bool) -> None:
@@ -233,7 +285,17 @@ class Links:
         (event.set if is_open else event.clear)()
 
     def delay(self, source: int, target: int, delay_ms: float, jitter_ms: float = 0.0) -> None:
-        """Delay everything on one wire by ``delay_ms`` plus a random time up to ``jitter_ms``. The order is kept."""
+        """Delay everything on one wire by ``delay_ms`` plus a random time up to ``jitter_ms``. The order is kept.
+
+        Args:
+            source: The id of the sending node.
+            target: The id of the receiving node.
+            delay_ms: The fixed delay, in milliseconds.
+            jitter_ms: The largest additional delay, in milliseconds.
+
+        Raises:
+            KeyError: There is no such wire.
+        """
 
         async def work() -> None:
             wire = self.wires[source, target]
@@ -242,7 +304,16 @@ class Links:
         self._run(work())
 
     def drop(self, source: int, target: int, probability: float) -> None:
-        """Lose each chunk on one wire with this probability, which also breaks the connection that carried it."""
+        """Lose each chunk on one wire with this probability, which also breaks the connection that carried it.
+
+        Args:
+            source: The id of the sending node.
+            target: The id of the receiving node.
+            probability: A number from 0 to 1.
+
+        Raises:
+            KeyError: There is no such wire.
+        """
 
         async def work() -> None:
             self.wires[source, target].drop_probability = probability
@@ -250,7 +321,12 @@ class Links:
         self._run(work())
 
     def reset(self, one: int, other: int) -> None:
-        """Close all connections between two nodes, whichever of them opened them."""
+        """Close all connections between two nodes, whichever of them opened them.
+
+        Args:
+            one: The id of one node.
+            other: The id of the other node.
+        """
 
         async def work() -> None:
             self._proxies[one, other].break_all()
@@ -277,7 +353,14 @@ class Links:
         return self._run(work())
 
     def close(self) -> None:
-        """Stop all proxies."""
+        """Stop all proxies.
+
+        Examples:
+            >>> links = Links({1: "127.0.0.1:7688", 2: "127.0.0.1:7698"})
+            >>> links.dial_addresses(1)
+            {2: '127.0.0.1:...'}
+            >>> links.close()
+        """
 
         async def work() -> None:
             tasks: list[asyncio.Task[None]] = []

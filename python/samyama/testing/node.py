@@ -30,9 +30,23 @@ class StartFailed(RuntimeError):
 def wait_until(
     what: str, condition: Callable[[], T | None], timeout_s: float = 30.0, every_s: float = 0.02
 ) -> T:
-    """Call ``condition`` until its result is true, and return that result.
+    """Call ``condition`` until its result is true.
 
-    Raises: Timeout: this took longer than ``timeout_s``; the message says what was waited for.
+    Args:
+        what: What is waited for, in words for the error message.
+        condition: A function without arguments.
+        timeout_s: The longest wait, in seconds.
+        every_s: The pause between two calls, in seconds.
+
+    Returns:
+        The first true result.
+
+    Raises:
+        Timeout: The condition was still false after ``timeout_s``.
+
+    Examples:
+        >>> wait_until("node 1 to answer", cluster.node(1).try_status).id
+        1
     """
     deadline = time.monotonic() + timeout_s
     while True:
@@ -44,7 +58,28 @@ def wait_until(
 
 
 class Node:
-    """Starts, stops, kills, pauses and queries one node. Made by :class:`samyama.testing.Cluster`."""
+    """Starts, stops, kills, pauses and queries one node. Made by :class:`samyama.testing.Cluster`.
+
+    Examples:
+        >>> node = cluster.followers()[0]
+        >>> node.pause()
+        >>> node.stands_still(), node.try_status()
+        (True, None)
+        >>> node.resume()
+        >>> node.kill()
+        >>> node.alive, node.exit_code
+        (False, -9)
+        >>> node.start()
+        >>> node.wait_ready()
+        >>> node.check_alive()
+        >>> node.status().id == node.id, node.metrics()["samyama_raft_term"] >= 1
+        (True, True)
+        >>> node.stop()
+        0
+        >>> node.panics(), node.log_tail(1) in node.log_text()
+        ([], True)
+        >>> node.restart()
+    """
 
     def __init__(
         self,
@@ -77,6 +112,7 @@ class Node:
 
     @property
     def pid(self) -> int | None:
+        """The id of the process, or None if it does not run."""
         return (
             self._process.pid
             if self._process is not None and self._process.poll() is None
@@ -85,10 +121,12 @@ class Node:
 
     @property
     def alive(self) -> bool:
+        """True if the process runs or is paused."""
         return self.pid is not None
 
     @property
     def exit_code(self) -> int | None:
+        """The exit code, or the negated number of the fatal signal. It is None until the process has ended."""
         return self._process.poll() if self._process is not None else None
 
     @property
@@ -107,7 +145,11 @@ class Node:
         return f"{'https://' * self.requires_tls}{self.http}"
 
     def start(self) -> None:
-        """Start the process and return at once; :meth:`wait_ready` waits for it."""
+        """Start the process and return at once; :meth:`wait_ready` waits for it.
+
+        Raises:
+            AssertionError: The node runs already.
+        """
         assert not self.alive, f"node {self.id} runs already"
         environment = {
             k: v
@@ -131,7 +173,12 @@ class Node:
     def wait_ready(self, timeout_s: float = 30.0) -> None:
         """Wait until ``/health/ready`` says that the node knows a leader and has applied all committed entries.
 
-        Raises: StartFailed: the process ended. Timeout: the node was not ready in time.
+        Args:
+            timeout_s: The longest wait, in seconds.
+
+        Raises:
+            StartFailed: A process ended before it was ready.
+            Timeout: A node was not ready in time.
         """
 
         def ready() -> bool:
@@ -144,7 +191,11 @@ class Node:
         wait_until(f"node {self.id} to be ready", ready, timeout_s)
 
     def check_alive(self) -> None:
-        """Check that the process runs. Raises: StartFailed: it has ended."""
+        """Check that the process runs.
+
+        Raises:
+            StartFailed: The process has ended.
+        """
         if not self.alive:
             raise StartFailed(
                 f"node {self.id} ended with code {self.exit_code}:\n{self.log_tail()}"
@@ -156,7 +207,17 @@ class Node:
         self._reap()
 
     def stop(self, timeout_s: float = 20.0) -> int:
-        """Stop the process with SIGTERM, so that it ends in order and hands leadership over. Returns the exit code."""
+        """Stop the process with SIGTERM, so that it ends in order and hands leadership over.
+
+        Args:
+            timeout_s: The longest wait, in seconds.
+
+        Returns:
+            The exit code.
+
+        Raises:
+            Timeout: The process did not end in time, and was killed.
+        """
         if self.paused:
             self.resume()
         self._signal(signal.SIGTERM)
@@ -184,7 +245,15 @@ class Node:
         self.paused = False
 
     def restart(self, timeout_s: float = 30.0) -> None:
-        """Stop the process if it runs, start it, and wait until it is ready."""
+        """Stop the process if it runs, start it, and wait until it is ready.
+
+        Args:
+            timeout_s: The longest wait after the start, in seconds.
+
+        Raises:
+            StartFailed: A process ended before it was ready.
+            Timeout: A node was not ready in time.
+        """
         if self.alive:
             self.stop()
         self.start()
@@ -193,7 +262,8 @@ class Node:
     def status(self) -> NodeStatus:
         """Return the answer of ``/status``.
 
-        Raises: NodeUnreachable: the node does not answer.
+        Raises:
+            NodeUnreachable: The node does not answer.
         """
         return fetch_status(self.http_url)
 
@@ -205,7 +275,11 @@ class Node:
             return None
 
     def metrics(self) -> dict[str, float]:
-        """Return the numbers of ``/metrics`` by their names, which include the labels as they are printed."""
+        """Return the numbers of ``/metrics`` by their names, which include the labels as they are printed.
+
+        Raises:
+            NodeUnreachable: The node does not answer.
+        """
         _, text = fetch_text(self.http_url, "/metrics")
         table: dict[str, float] = {}
         for line in text.splitlines():
@@ -225,7 +299,11 @@ class Node:
         return self.log_file.read_text("utf-8", "replace")
 
     def log_tail(self, lines: int = 30) -> str:
-        """Return the last lines of the node's log."""
+        """Return the last lines of the node's log.
+
+        Args:
+            lines: The largest number of lines.
+        """
         if not self.log_file.exists():
             return "(no log)"
         return "\n".join(self.log_text().splitlines()[-lines:])

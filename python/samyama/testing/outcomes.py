@@ -22,10 +22,19 @@ CERTAIN = ("Neo.TransientError.", "Neo.ClientError.")
 
 
 def told_by(error: Exception) -> tuple[Told, str]:
-    """Return what an error says about the write that failed, and the code or name of the error.
+    """Return what an error says about the write that failed.
 
-    Accepts the errors of :mod:`samyama.testing.bolt` and of Neo4j's driver. Any other error is a
-    bug of the test, and is raised again.
+    Args:
+        error: An error of :mod:`samyama.testing.bolt` or of Neo4j's driver. Any other error is a bug of the
+            test, and is raised again.
+
+    Returns:
+        The word ``refused`` or ``unknown``, and the code or name of the error.
+
+    Examples:
+        >>> from samyama.testing.bolt import ConnectionLost
+        >>> told_by(ConnectionLost("reset", asked=True))
+        ('unknown', 'ConnectionLost')
     """
     if isinstance(error, ConnectionLost):
         return ("unknown" if error.asked else "refused"), "ConnectionLost"

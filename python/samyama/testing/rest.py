@@ -36,7 +36,17 @@ def wait_for_rest(
 ) -> list[str]:
     """Wait until the node is at rest. Of a node that is paused or does not run, only the log is checked.
 
-    Returns: an empty list, or one sentence for each thing that was still wrong after ``timeout_s``.
+    Args:
+        node: The node, whose clients have disconnected.
+        timeout_s: The longest wait, in seconds.
+        may_have_panicked: True accepts panics in the log.
+
+    Returns:
+        An empty list, or one sentence for each thing that was still wrong after ``timeout_s``.
+
+    Examples:
+        >>> wait_for_rest(cluster.node(1))
+        []
     """
     deadline = time.monotonic() + timeout_s
     while True:

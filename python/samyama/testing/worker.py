@@ -57,7 +57,32 @@ class Work(Protocol):
 
 
 class Worker:
-    """The parent's side of a worker: starts ``python -m module`` with the same search path for modules."""
+    """The parent's side of a worker: starts ``python -m module`` with the same search path for modules.
+
+    Args:
+        module: The name of a module that calls :func:`serve`.
+        specification: Data for the worker, which must be encodable as JSON.
+
+    Raises:
+        WorkerFailed: The process ended without an answer.
+
+    Examples:
+        >>> from pathlib import Path
+        >>> _ = Path("stopwatch.py").write_text('''
+        ... import time
+        ... from samyama.testing import serve
+        ... class Stopwatch:
+        ...     def start(self): self.began = time.monotonic()
+        ...     def progress(self): return {"ms": (time.monotonic() - self.began) * 1000}
+        ...     def stop(self): return "stopped"
+        ... serve(lambda specification: Stopwatch())
+        ... ''')
+        >>> worker = Worker("stopwatch", {})
+        >>> worker.wait_for("ms", more=10)
+        >>> worker.progress()["ms"] >= 10, worker.stop()
+        (True, 'stopped')
+        >>> worker.close()
+    """
 
     def __init__(self, module: str, specification: dict[str, Any]) -> None:
         environment = {
@@ -89,17 +114,38 @@ class Worker:
         self._process.wait(10)
 
     def progress(self) -> dict[str, Any]:
-        """Return the progress that the worker reports."""
+        """Return the progress that the worker reports.
+
+        Raises:
+            WorkerFailed: The process ended without an answer.
+        """
         answer = self._ask("progress")
         assert isinstance(answer, dict), "progress is a table"
         return answer
 
     def stop(self) -> Any:
-        """Stop the load and return what was recorded."""
+        """Stop the load.
+
+        Returns:
+            What the load has recorded, decoded from JSON.
+
+        Raises:
+            WorkerFailed: The process ended without an answer.
+        """
         return self._ask("stop")
 
     def wait_for(self, what: str, *, more: int, timeout_s: float = 90.0) -> None:
-        """Wait until the number ``what`` of the progress has grown by ``more``. Raises: Timeout."""
+        """Wait until the number ``what`` of the progress has grown by ``more``.
+
+        Args:
+            what: A key of :meth:`progress`.
+            more: The increase to wait for.
+            timeout_s: The longest wait, in seconds.
+
+        Raises:
+            WorkerFailed: The process ended without an answer.
+            Timeout: The number did not grow so much in time.
+        """
         goal = self.progress()[what] + more
         wait_until(f"{more} more {what}", lambda: self.progress()[what] >= goal, timeout_s)
 
@@ -118,7 +164,29 @@ class Worker:
 
 
 def serve(make: Callable[[dict[str, Any]], Work]) -> None:
-    """Run a worker's process from start to end: the child's side."""
+    """Run a worker's process from start to end: the child's side.
+
+    Args:
+        make: A function that takes the specification and returns the load: an object with the methods
+            ``start()``, ``progress()`` and ``stop()``.
+
+    Examples:
+        >>> from pathlib import Path
+        >>> _ = Path("stopwatch.py").write_text('''
+        ... import time
+        ... from samyama.testing import serve
+        ... class Stopwatch:
+        ...     def start(self): self.began = time.monotonic()
+        ...     def progress(self): return {"ms": (time.monotonic() - self.began) * 1000}
+        ...     def stop(self): return "stopped"
+        ... serve(lambda specification: Stopwatch())
+        ... ''')
+        >>> worker = Worker("stopwatch", {})
+        >>> worker.wait_for("ms", more=10)
+        >>> worker.progress()["ms"] >= 10, worker.stop()
+        (True, 'stopped')
+        >>> worker.close()
+    """
     sys.setswitchinterval(
         0.0005
     )  # Switch threads often, so that an answer gets its time stamp as soon as it arrives.

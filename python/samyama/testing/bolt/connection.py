@@ -31,7 +31,11 @@ CHUNK_BYTES_MAX = 0xFFFF
 
 
 class BoltFailure(Exception):
-    """The server answered FAILURE."""
+    """The server answered FAILURE.
+
+    Args:
+        metadata: The content of the message.
+    """
 
     def __init__(self, metadata: dict[str, Any]) -> None:
         #: The metadata of the message. From Bolt 5.7 on: ``neo4j_code``, ``gql_status``,
@@ -45,7 +49,9 @@ class BoltFailure(Exception):
 class ConnectionLost(Exception):
     """The connection was refused, reset, closed, or silent for too long.
 
-    ``asked`` is true if a request was sent and not answered, so that its outcome is unknown.
+    Args:
+        why: The cause, in words.
+        asked: True if a request was sent and not answered, so that its outcome is unknown.
     """
 
     def __init__(self, why: str, *, asked: bool) -> None:
@@ -55,7 +61,19 @@ class ConnectionLost(Exception):
 
 @dataclass(slots=True)
 class Reply:
-    """The complete result of a statement."""
+    """The complete result of a statement.
+
+    Attributes:
+        fields: The names of the columns.
+        rows: One list for each row, with one value for each column.
+        summary: The metadata of the last SUCCESS.
+
+    Examples:
+        >>> with BoltConnection(cluster.leader().bolt) as connection:
+        ...     reply = connection.run("UNWIND [1, 2] AS x RETURN x")
+        >>> reply.fields, reply.rows
+        (['x'], [[1], [2]])
+    """
 
     fields: list[str]
     rows: list[list[Any]]
@@ -69,6 +87,7 @@ class Reply:
 
     @property
     def bookmark(self) -> str | None:
+        """The bookmark after an auto-commit statement. It is None inside a transaction."""
         return self.summary.get("bookmark")
 
     @property
@@ -85,21 +104,36 @@ class BoltConnection:
 
     Args:
         address: host:port.
-        timeout_s: Longest wait for data while an answer is due. After that the connection counts as
-            lost.
+        timeout_s: The longest wait for data, in seconds. After that the connection counts as lost.
         version: The only version that is offered to the server.
         log_on: False connects the socket and does nothing else.
         auth: What LOGON sends, such as ``{"scheme": "basic", "principal": .., "credentials": ..}``.
         source: The IP address of this machine from which to connect. Empty: the system chooses.
 
     Raises:
-        ConnectionLost: no server answers, or it does not support the version.
-        BoltFailure: the server refuses the credentials.
+        ConnectionLost: No server answers, or it does not support the version.
+        BoltFailure: The server refuses the credentials.
 
-    Example::
+    Examples:
+        >>> connection = BoltConnection(cluster.leader().bolt)
+        >>> connection.begin(mode="r")
+        >>> connection.run("RETURN $x + 1", {"x": 1}).value
+        2
+        >>> bookmark = connection.commit()
+        >>> connection.begin(mode="r", bookmarks=[bookmark])
+        >>> connection.rollback()
+        >>> connection.reset()
 
-        with BoltConnection(cluster.leader().bolt) as connection:
-            assert connection.run("RETURN 1 + 1 AS two").value == 2
+        A test can also send single messages or bytes. The tag 0x0F is RESET, and 0x70 is SUCCESS.
+
+        >>> connection.send((0x0F,), (0x0F,))
+        >>> connection.summary(), hex(connection.receive().tag)
+        ({}, '0x70')
+        >>> connection.send_raw(chunked(pack(Structure(0x0F))))
+        >>> connection.receive_raw(7).hex(" "), connection.waiting_bytes()
+        ('00 03 b1 70 a0 00 00', 0)
+        >>> connection.finish_sending()
+        >>> connection.close()
     """
 
     def __init__(
@@ -147,7 +181,15 @@ class BoltConnection:
         self._socket.close()
 
     def abort(self) -> None:
-        """Break the connection from another thread. The thread that waits for an answer gets ConnectionLost."""
+        """Break the connection from another thread. The thread that waits for an answer gets ConnectionLost.
+
+        Examples:
+            >>> with BoltConnection(cluster.leader().bolt) as connection:
+            ...     connection.abort()
+            ...     connection.receive()
+            Traceback (most recent call last):
+            samyama.testing.bolt.connection.ConnectionLost: ...
+        """
         with suppress(OSError):
             self._socket.shutdown(socket.SHUT_RDWR)
 
@@ -165,14 +207,20 @@ class BoltConnection:
     # --------------------------------------------------------------------------------------------- requests
 
     def run(self, query: str, parameters: dict[str, Any] | None = None, **extra: Any) -> Reply:
-        """Send RUN and a PULL of all rows together, and return the complete result.
+        """Send RUN and a PULL of all rows together.
 
         Args:
-            extra: The options of the protocol, such as ``mode="r"``, ``tx_timeout=500``,
-                ``bookmarks=[...]`` or ``tx_metadata={...}``. Inside a transaction there must be
-                none.
+            query: The Cypher statement.
+            parameters: Its parameters by name.
+            **extra: The options of the protocol, such as ``mode="r"``, ``tx_timeout=500`` (milliseconds) or
+                ``bookmarks=[...]``. Inside a transaction there must be none.
 
-        Raises: BoltFailure: the server refused; the connection was reset and can be used again. ConnectionLost.
+        Returns:
+            The complete result.
+
+        Raises:
+            BoltFailure: The server answered FAILURE. The connection was reset, unless the server ended it.
+            ConnectionLost: The connection broke or timed out.
         """
         self.send((RUN, query, parameters or {}, extra), (PULL, {"n": -1}))
         fields = list(self.summary()["fields"])
@@ -181,48 +229,92 @@ class BoltConnection:
         return Reply(fields, rows, summary)
 
     def begin(self, **extra: Any) -> None:
-        """Send BEGIN. Raises: BoltFailure, ConnectionLost."""
+        """Send BEGIN.
+
+        Args:
+            **extra: The options of the protocol, as in :meth:`run`.
+
+        Raises:
+            BoltFailure: The server answered FAILURE. The connection was reset, unless the server ended it.
+            ConnectionLost: The connection broke or timed out.
+        """
         self.send((BEGIN, extra))
         self.summary()
 
     def commit(self) -> str | None:
-        """Send COMMIT and return the bookmark.
+        """Send COMMIT. After an error, :func:`samyama.testing.told_by` says whether the outcome is known.
 
-        Raises: BoltFailure, ConnectionLost: :func:`samyama.testing.told_by` says whether the outcome is known.
+        Returns:
+            The bookmark, if the server sent one.
+
+        Raises:
+            BoltFailure: The server answered FAILURE. The connection was reset, unless the server ended it.
+            ConnectionLost: The connection broke or timed out.
         """
         self.send((COMMIT,))
         return self.summary().get("bookmark")
 
     def rollback(self) -> None:
-        """Send ROLLBACK. Raises: BoltFailure, ConnectionLost."""
+        """Send ROLLBACK.
+
+        Raises:
+            BoltFailure: The server answered FAILURE. The connection was reset, unless the server ended it.
+            ConnectionLost: The connection broke or timed out.
+        """
         self.send((ROLLBACK,))
         self.summary()
 
     def reset(self) -> None:
-        """Send RESET, which ends whatever is under way. Raises: ConnectionLost."""
+        """Send RESET, which ends whatever is under way.
+
+        Raises:
+            ConnectionLost: The connection broke or timed out.
+        """
         self.send((RESET,))
         self._expect_reset()
 
     # ---------------------------------------------------------------------------------------------- messages
 
     def send(self, *messages: tuple[Any, ...]) -> None:
-        """Send messages, each as (tag, fields...), in a single write."""
+        """Send messages in a single write.
+
+        Args:
+            *messages: Each is a tuple of the tag and the fields.
+
+        Raises:
+            ConnectionLost: The connection broke or timed out.
+        """
         self._unanswered += len(messages)
         self.send_raw(
             b"".join(chunked(pack(Structure(tag, list(fields)))) for tag, *fields in messages)
         )
 
     def send_raw(self, data: bytes) -> None:
-        """Send any bytes. Raises: ConnectionLost."""
+        """Send any bytes.
+
+        Args:
+            data: The bytes, which are sent without framing.
+
+        Raises:
+            ConnectionLost: The connection broke or timed out.
+        """
         try:
             self._socket.sendall(data)
         except OSError as error:
             raise self._lost(str(error)) from None
 
     def summary(self, rows: list[list[Any]] | None = None) -> dict[str, Any]:
-        """Read up to the next SUCCESS and return its metadata. Records before it are added to ``rows``.
+        """Read up to the next SUCCESS.
 
-        Raises: BoltFailure: a FAILURE came instead. The connection was reset, unless the server ended it.
+        Args:
+            rows: The list to which records are appended. None means that no records are expected.
+
+        Returns:
+            The metadata of the SUCCESS.
+
+        Raises:
+            BoltFailure: The server answered FAILURE. The connection was reset, unless the server ended it.
+            ConnectionLost: The connection broke or timed out.
         """
         while True:
             message = self.receive()
@@ -246,7 +338,11 @@ class BoltConnection:
         self._unanswered = 0
 
     def receive(self) -> Structure:
-        """Return the next message; NOOPs are skipped. Raises: ConnectionLost."""
+        """Return the next message; NOOPs are skipped.
+
+        Raises:
+            ConnectionLost: The connection broke or timed out.
+        """
         body = bytearray()
         while True:
             size = struct.unpack(">H", self.receive_raw(2))[0]
@@ -258,7 +354,14 @@ class BoltConnection:
                 return message
 
     def receive_raw(self, size: int) -> bytes:
-        """Return exactly ``size`` bytes. Raises: ConnectionLost."""
+        """Return exactly ``size`` bytes.
+
+        Args:
+            size: The number of bytes to wait for.
+
+        Raises:
+            ConnectionLost: The connection broke or timed out.
+        """
         try:
             while len(self._incoming) < size:
                 piece = self._socket.recv(65536)
@@ -294,7 +397,15 @@ class BoltConnection:
 
 
 def chunked(message: bytes) -> bytes:
-    """Return a message in the chunks of Bolt, with its end marker."""
+    """Return a message in the chunks of Bolt, with its end marker.
+
+    Args:
+        message: One encoded message, of any length.
+
+    Examples:
+        >>> chunked(b"ab").hex(" ")
+        '00 02 61 62 00 00'
+    """
     out = bytearray()
     for start in range(0, len(message), CHUNK_BYTES_MAX):
         piece = message[start : start + CHUNK_BYTES_MAX]

@@ -19,14 +19,39 @@ class Malformed(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Structure:
-    """A tagged structure. For example, ``Structure(0x4E, [1, ["Person"], {}, "4:..."])`` is a node."""
+    """A tagged structure. For example, ``Structure(0x4E, [1, ["Person"], {}, "4:..."])`` is a node.
+
+    Attributes:
+        tag: The byte that names the type.
+        fields: At most 15 values.
+
+    Examples:
+        >>> pack(Structure(0x44, [1])).hex(" ")  # The date 1970-01-02.
+        'b1 44 01'
+    """
 
     tag: int
     fields: list[Any] = field(default_factory=list)
 
 
 def pack(value: Any) -> bytes:
-    """Encode a value. Integers and lengths take the shortest form."""
+    """Encode a value. Integers and lengths take the shortest form.
+
+    Args:
+        value: None, a boolean, a number, a string, bytes, or a list, dictionary or structure of such
+            values.
+
+    Returns:
+        The value in PackStream.
+
+    Raises:
+        TypeError: PackStream has no form for the type.
+        OverflowError: An integer does not fit into 64 bits.
+
+    Examples:
+        >>> pack([1, "a"]).hex(" ")
+        '92 01 81 61'
+    """
     out = bytearray()
     _pack(out, value)
     return bytes(out)
@@ -92,9 +117,20 @@ def _header(size: int, tiny: int | None, marker: int) -> bytes:
 
 
 def unpack(data: bytes | bytearray) -> Any:
-    """Decode ``data``, which must hold exactly one value.
+    """Decode a value.
 
-    Raises: Malformed: the data are cut off, have extra bytes at the end, or contain an unknown marker.
+    Args:
+        data: Exactly one value in PackStream.
+
+    Returns:
+        The value. Nodes, dates and the like are returned as :class:`Structure`.
+
+    Raises:
+        Malformed: The data are cut off, have extra bytes at the end, or contain an unknown marker.
+
+    Examples:
+        >>> unpack(bytes.fromhex("92 01 81 61"))
+        [1, 'a']
     """
     reader = _PackStreamReader(data)
     try:

@@ -30,7 +30,20 @@ __all__ = ["Anomaly", "Graph", "find_cycles"]
 
 @dataclass(frozen=True, slots=True)
 class Anomaly:
-    """One anomaly. ``kind`` is a class of cycles or a simpler anomaly; ``transactions`` holds their numbers."""
+    """One anomaly that :func:`check_list_append` has found.
+
+    Attributes:
+        kind: A class of cycles, or the name of a simpler anomaly.
+        description: What happened, in words.
+        transactions: The numbers of the transactions involved.
+
+    Examples:
+        >>> write = Transaction(1, (("append", "x", 1),), 0.0, 1.0, "committed")
+        >>> stale = Transaction(2, (("read", "x", []),), 2.0, 3.0, "committed")
+        >>> (anomaly,) = check_list_append([write, stale], {"x": [1]})
+        >>> anomaly.kind
+        'G-single-realtime'
+    """
 
     kind: str
     description: str

@@ -41,10 +41,17 @@ STEPS_MAX = 2_000_000
 
 @dataclass(frozen=True, slots=True)
 class Violation:
-    """No order of the operations on ``key`` explains what was seen.
+    """No order of the operations on one key explains what was seen.
 
-    ``prefix`` is the longest order that was found, and ``stuck`` is the operation that had to come
-    next and does not fit.
+    Attributes:
+        key: The key.
+        stuck: The operation that had to come next and does not fit.
+        prefix: The longest valid order that was found.
+
+    Examples:
+        >>> (violation,) = check_linearizable([Operation("k", "read", 5, 0.0, 1.0)], Register(0))
+        >>> violation.key, violation.stuck.value
+        ('k', 5)
     """
 
     key: object
@@ -71,8 +78,20 @@ class Undecided(Exception):
 def check_linearizable(history: Iterable[Operation], model: Model) -> list[Violation]:
     """Check every key of a history against one model.
 
-    Returns: one violation per key that has one.
-    Raises: Undecided: a key's search took more than ``STEPS_MAX`` steps.
+    Args:
+        history: The operations of all clients, without those that were certainly not done.
+        model: The sequential behaviour of one key.
+
+    Returns:
+        One violation for each key whose history is not linearizable.
+
+    Raises:
+        Undecided: The search for one key took too many steps.
+
+    Examples:
+        >>> (violation,) = check_linearizable([Operation("k", "read", 5, 0.0, 1.0)], Register(0))
+        >>> violation.key, violation.stuck.value
+        ('k', 5)
     """
     by_key: dict[object, list[Operation]] = defaultdict(list)
     for operation in history:
@@ -84,7 +103,17 @@ def check_linearizable(history: Iterable[Operation], model: Model) -> list[Viola
 def check_register(history: Iterable[Operation], initial: Hashable = None) -> list[Violation]:
     """Check registers, which support *read*, *write* and *cas*. Every value written to a key must be unique.
 
-    Example:
+    Args:
+        history: The operations of all clients, without those that were certainly not done.
+        initial: The value of each key before the first operation.
+
+    Returns:
+        One violation for each key whose history is not linearizable.
+
+    Raises:
+        Undecided: The search for one key took too many steps.
+
+    Examples:
         >>> w = Operation("k", "write", 1, 0.0, 1.0)
         >>> check_register([w, Operation("k", "read", 1, 2.0, 3.0)])
         []
@@ -98,7 +127,17 @@ def check_register(history: Iterable[Operation], initial: Hashable = None) -> li
 def check_counter(history: Iterable[Operation], initial: int = 0) -> list[Violation]:
     """Check counters, which support *add* and *read*.
 
-    Example:
+    Args:
+        history: The operations of all clients, without those that were certainly not done.
+        initial: The value of each key before the first operation.
+
+    Returns:
+        One violation for each key whose history is not linearizable.
+
+    Raises:
+        Undecided: The search for one key took too many steps.
+
+    Examples:
         >>> both_saw_one = [Operation("n", "add", (1, 1), t, t + 0.5) for t in (0.0, 1.0)]
         >>> len(check_counter(both_saw_one))
         1

@@ -42,9 +42,21 @@ FINAL = 0
 
 @dataclass(frozen=True, slots=True)
 class Transaction:
-    """One transaction. Times are of one monotonic clock, and numbers begin with 1.
+    """One transaction of a history. All times are seconds of one monotonic clock.
 
-    ``operations`` are ("append", key, value) or ("read", key, [values]).
+    Attributes:
+        number: A unique number, from 1.
+        operations: Each is ``("append", key, value)`` or ``("read", key, [values])``.
+        began: When the client began the transaction.
+        ended: When the client got the last answer.
+        outcome: What the client was told.
+
+    Examples:
+        >>> write = Transaction(1, (("append", "x", 1),), 0.0, 1.0, "committed")
+        >>> stale = Transaction(2, (("read", "x", []),), 2.0, 3.0, "committed")
+        >>> (anomaly,) = check_list_append([write, stale], {"x": [1]})
+        >>> anomaly.kind
+        'G-single-realtime'
     """
 
     number: int
@@ -57,14 +69,17 @@ class Transaction:
 def check_list_append(
     history: Iterable[Transaction], final: Mapping[Any, Sequence[Any]] | None = None
 ) -> list[Anomaly]:
-    """Check a history and return its anomalies.
+    """Check a history of transactions that append to lists and read them.
 
     Args:
         history: All transactions, including those that failed.
         final: The content of every key at the end, if it was read. It reveals lost appends that no
             transaction noticed.
 
-    Example:
+    Returns:
+        The anomalies that were found.
+
+    Examples:
         >>> a = Transaction(1, (("append", "x", 1),), 0, 1, "committed")
         >>> b = Transaction(2, (("read", "x", []),), 2, 3, "committed")
         >>> [anomaly.kind for anomaly in check_list_append([a, b], {"x": [1]})]

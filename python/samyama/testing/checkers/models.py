@@ -20,6 +20,17 @@ class Operation:
     - *cas* (compare and set): a tuple of the expected value, the new value, and whether it was set
       (None if unknown).
     - *add*: a tuple of the amount and the resulting number (None if unknown).
+
+    Attributes:
+        key: The object on which the operation acts.
+        kind: ``read``, ``write``, ``cas`` or ``add``.
+        value: The argument and the result, as described above.
+        called: When the client sent the request, in seconds.
+        returned: When the client got the answer, in seconds.
+
+    Examples:
+        >>> check_register([Operation("k", "cas", (None, 1, True), called=0.0, returned=0.2)])
+        []
     """
 
     key: object
@@ -39,28 +50,62 @@ IMPOSSIBLE = _Impossible()
 
 
 class Model(Protocol):
-    """A deterministic object: the same operation on the same state always gives the same new state."""
+    """A deterministic object: the same operation on the same state always gives the same new state.
+
+    Examples:
+        >>> unanswered = Operation("k", "write", "new", 0.0, None)
+        >>> Register().step("old", unanswered), Register().relevant([unanswered])
+        ('new', [])
+    """
 
     @property
-    def initial(self) -> Hashable: ...
+    def initial(self) -> Hashable:
+        """The state before the first operation."""
+        ...
 
     def step(self, state: Any, operation: Operation) -> Any:
-        """Return the state after the operation, or ``IMPOSSIBLE`` if it cannot have seen what it saw in this state."""
+        """Return the state after the operation, or ``IMPOSSIBLE`` if it cannot have seen what it saw in this state.
+
+        Args:
+            state: The value before the operation.
+            operation: The operation to apply.
+        """
         ...
 
     def relevant(self, operations: Sequence[Operation]) -> Sequence[Operation]:
-        """Return the operations that can affect the result. Leaving the others out makes the search faster."""
+        """Return the operations that can affect the result. Leaving the others out makes the search faster.
+
+        Args:
+            operations: All operations on one key.
+        """
         ...
 
 
 @dataclass(frozen=True)
 class Register:
-    """Holds the last value written. Each value may be written to a key only once, which keeps the search fast."""
+    """Holds the last value written. Each value may be written to a key only once, which keeps the search fast.
+
+    Args:
+        initial: The value of each key before the first operation.
+
+    Examples:
+        >>> unanswered = Operation("k", "write", "new", 0.0, None)
+        >>> Register().step("old", unanswered), Register().relevant([unanswered])
+        ('new', [])
+    """
 
     initial: Hashable = None
 
     def step(self, state: Any, operation: Operation) -> Any:
-        """See :meth:`Model.step`."""
+        """Return the state after the operation, as :meth:`Model.step` describes.
+
+        Args:
+            state: The value before the operation.
+            operation: The operation to apply.
+
+        Raises:
+            ValueError: The model does not support this kind of operation.
+        """
         match operation.kind:
             case "read":
                 return state if operation.value == state else IMPOSSIBLE
@@ -82,6 +127,9 @@ class Register:
         If an order with such a write explains the history, so does the same order without it. This
         is not true if there are *cas* operations, because one of them may have failed due to that
         write. Then all operations are returned.
+
+        Args:
+            operations: All operations on one key.
         """
         if any(op.kind == "cas" for op in operations):
             return operations
@@ -95,12 +143,29 @@ class Register:
 
 @dataclass(frozen=True)
 class Counter:
-    """A number to which operations add. An addition also returns the result."""
+    """A number to which operations add. An addition also returns the result.
+
+    Args:
+        initial: The value of each key before the first operation.
+
+    Examples:
+        >>> add = Operation("n", "add", (2, 7), 0.0, 1.0)
+        >>> Counter().step(5, add), list(Counter().relevant([add])) == [add]
+        (7, True)
+    """
 
     initial: int = 0
 
     def step(self, state: Any, operation: Operation) -> Any:
-        """See :meth:`Model.step`."""
+        """Return the state after the operation, as :meth:`Model.step` describes.
+
+        Args:
+            state: The value before the operation.
+            operation: The operation to apply.
+
+        Raises:
+            ValueError: The model does not support this kind of operation.
+        """
         match operation.kind:
             case "read":
                 return state if operation.value == state else IMPOSSIBLE
@@ -111,5 +176,9 @@ class Counter:
                 raise ValueError(f"a counter knows no `{operation.kind}`")
 
     def relevant(self, operations: Sequence[Operation]) -> Sequence[Operation]:
-        """Return all operations: an addition counts even if nobody saw its result."""
+        """Return all operations: an addition counts even if nobody saw its result.
+
+        Args:
+            operations: All operations on one key.
+        """
         return operations

@@ -16,19 +16,28 @@ __all__ = ["SerialsReport", "check_serials"]
 
 @dataclass(frozen=True, slots=True)
 class SerialsReport:
-    """The result of :func:`check_serials`. The first four lists are empty if the database made no error."""
+    """The result of :func:`check_serials`. The first four lists are empty if the database made no error.
 
-    #: Acknowledged, but missing.
+    Attributes:
+        lost: Numbers that were acknowledged, but are missing.
+        doubled: Numbers that are present more than once.
+        undead: Numbers that were refused, but are present.
+        phantom: Numbers that are present, but that no client wrote.
+        acknowledged: How many writes were acknowledged.
+        unknown: How many writes had an unknown outcome.
+        unknown_done: How many of those are present.
+
+    Examples:
+        >>> check_serials([1], acknowledged=[1, 2], unknown=[], refused=[]).lost
+        [2]
+    """
+
     lost: list[int]
-    #: Present more than once.
     doubled: list[int]
-    #: Refused as certainly not done, but present.
     undead: list[int]
-    #: Present, but never written by a client.
     phantom: list[int]
     acknowledged: int
     unknown: int
-    #: How many of the unknown ones are present.
     unknown_done: int
 
     @property
@@ -46,7 +55,19 @@ def check_serials(
 ) -> SerialsReport:
     """Compare the numbers that were found with what the clients were told.
 
-    Example:
+    Args:
+        found: The numbers in the database at the end, including repetitions.
+        acknowledged: The numbers whose writes were acknowledged.
+        unknown: The numbers whose writes had an unknown outcome.
+        refused: The numbers whose writes were certainly not done.
+
+    Returns:
+        The numbers that are wrongly missing or present.
+
+    Raises:
+        AssertionError: A number has more than one outcome.
+
+    Examples:
         >>> report = check_serials([1, 2, 2, 4], acknowledged=[1, 2, 3], unknown=[4], refused=[5])
         >>> report.lost, report.doubled, report.unknown_done, report.kept
         ([3], [2], 1, False)

@@ -16,6 +16,15 @@ class Sight:
     """The value that an observer, for example one connection to one node, read at one time.
 
     The reads of one observer must not overlap, so that ``called`` gives their order.
+
+    Attributes:
+        observer: The name of the observer.
+        value: The number that was read.
+        called: The start of the read, in seconds on the monotonic clock.
+
+    Examples:
+        >>> check_never_back([Sight("a", value=1, called=0.0), Sight("a", value=2, called=1.0)])
+        []
     """
 
     observer: Hashable
@@ -25,7 +34,18 @@ class Sight:
 
 @dataclass(frozen=True, slots=True)
 class BookmarkRead:
-    """A read with the bookmark of an earlier write or read, at which the number was ``at_least``."""
+    """A read of a growing number, with the bookmark of an earlier write or read.
+
+    Attributes:
+        at_least: The number at the bookmark.
+        value: The number that was read.
+        node: The id of the node that answered.
+        called: The start of the read, in seconds on the monotonic clock.
+
+    Examples:
+        >>> check_bookmarks([BookmarkRead(at_least=7, value=8, node=1, called=0.0)])
+        []
+    """
 
     at_least: int
     value: int
@@ -36,7 +56,10 @@ class BookmarkRead:
 def check_never_back(sights: Iterable[Sight]) -> list[tuple[Sight, Sight]]:
     """Return pairs of successive reads of one observer of which the later one saw a smaller value.
 
-    Example:
+    Args:
+        sights: The reads of all observers, in any order.
+
+    Examples:
         >>> back = check_never_back([Sight("a", 5, 0.0), Sight("b", 3, 1.0), Sight("a", 4, 2.0)])
         >>> [(earlier.value, later.value) for earlier, later in back]
         [(5, 4)]
@@ -55,7 +78,10 @@ def check_never_back(sights: Iterable[Sight]) -> list[tuple[Sight, Sight]]:
 def check_bookmarks(reads: Iterable[BookmarkRead]) -> list[BookmarkRead]:
     """Return the reads that are older than their bookmark.
 
-    Example:
+    Args:
+        reads: The reads, in any order.
+
+    Examples:
         >>> [read.value for read in check_bookmarks([BookmarkRead(7, 7, 1, 0.0), BookmarkRead(7, 6, 2, 1.0)])]
         [6]
     """

@@ -16,6 +16,14 @@ class Fault(ABC):
 
     Call :meth:`begin`, wait, and call :meth:`end`; then :meth:`evidence` tells whether it had an
     effect. All choices are made by ``random``, so the same seed does the same to the same cluster.
+
+    Examples:
+        >>> from random import Random
+        >>> fault = Kill(a_follower)
+        >>> fault.begin(cluster, Random(1))
+        >>> fault.end()
+        >>> bool(fault.evidence())
+        True
     """
 
     #: The name that reports show.
@@ -25,7 +33,12 @@ class Fault(ABC):
 
     @abstractmethod
     def begin(self, cluster: Cluster, random: random.Random) -> None:
-        """Start the fault. It lasts until :meth:`end`."""
+        """Start the fault. It lasts until :meth:`end`.
+
+        Args:
+            cluster: The running cluster. Network faults need ``links=True``.
+            random: The source of all choices.
+        """
 
     @abstractmethod
     def end(self) -> None:
@@ -37,7 +50,18 @@ class Fault(ABC):
 
 
 class Together(Fault):
-    """Several faults at the same time."""
+    """Several faults at the same time.
+
+    Args:
+        *faults: The faults. They begin in this order, and end in the reverse order.
+        spares_majority: True if a majority of the nodes can still work together.
+
+    Examples:
+        >>> from random import Random
+        >>> fault = Together(Slow(), Lossy())
+        >>> fault.begin(cluster, Random(1))
+        >>> fault.end()
+    """
 
     def __init__(self, *faults: Fault, spares_majority: bool = False) -> None:
         self.faults: Sequence[Fault] = faults

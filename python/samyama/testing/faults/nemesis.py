@@ -63,7 +63,19 @@ class Void(AssertionError):
 
 @dataclass(frozen=True, slots=True)
 class Done:
-    """One fault that was applied: its times on the monotonic clock, and the evidence of its effect."""
+    """One fault that was applied: its times on the monotonic clock, and the evidence of its effect.
+
+    Attributes:
+        name: The name of the fault.
+        began: Its start, in seconds.
+        ended: Its end, in seconds.
+        evidence: What shows that it had an effect.
+
+    Examples:
+        >>> done = Nemesis(cluster, seed=1).do(Pause(a_follower), duration_s=0.1)
+        >>> done.ended - done.began >= 0.1
+        True
+    """
 
     name: str
     began: float
@@ -76,11 +88,16 @@ class Nemesis:
 
     Runs with successive seeds go through all kinds of faults, so that none is left out by chance.
 
-    Example::
+    Args:
+        cluster: The running cluster.
+        seed: The seed of all choices.
 
-        nemesis = Nemesis(cluster, seed=7)
-        nemesis.disturb(["kills", "partitions"], count=3)
-        nemesis.settle()
+    Examples:
+        >>> nemesis = Nemesis(cluster, seed=7)
+        >>> nemesis.disturb(["pauses"], count=1)
+        >>> nemesis.settle()
+        >>> len(nemesis.done)
+        1
     """
 
     def __init__(self, cluster: Cluster, seed: int) -> None:
@@ -98,7 +115,15 @@ class Nemesis:
     ) -> None:
         """Draw ``count`` faults of these classes and apply them one after another, with pauses between them.
 
-        Raises: Void: a fault had no effect.
+        Args:
+            classes: Any of ``kills``, ``pauses``, ``partitions`` and ``links``.
+            count: The number of faults.
+            pause_s: The shortest and the longest pause before a fault, in seconds.
+            duration_s: The shortest and the longest duration of a fault, in seconds.
+
+        Raises:
+            KeyError: A class is unknown.
+            Void: A fault had no effect.
         """
         for fault in self.draw(classes, count):
             time.sleep(self._random.uniform(*pause_s))
@@ -108,6 +133,17 @@ class Nemesis:
         """Return the next ``count`` faults. Their order is the same for every seed; the seed decides where to begin.
 
         :class:`Ring` is left out with three nodes, because it would change nothing.
+
+        Args:
+            classes: Any of ``kills``, ``pauses``, ``partitions`` and ``links``.
+            count: The number of faults.
+
+        Raises:
+            KeyError: A class is unknown.
+
+        Examples:
+            >>> len(Nemesis(cluster, seed=7).draw(["kills", "partitions"], 3))
+            3
         """
         makers = [
             maker
@@ -120,7 +156,23 @@ class Nemesis:
         return [makers[(first + place) % len(makers)]() for place in range(count)]
 
     def do(self, fault: Fault, duration_s: float) -> Done:
-        """Apply one fault for this time. Raises: Void: it had no effect."""
+        """Apply one fault, wait, and undo it.
+
+        Args:
+            fault: A fault that has not been used.
+            duration_s: How long it lasts, in seconds.
+
+        Returns:
+            The times of the fault, and the evidence of its effect.
+
+        Raises:
+            Void: A fault had no effect.
+
+        Examples:
+            >>> done = Nemesis(cluster, seed=1).do(Pause(a_follower), duration_s=0.1)
+            >>> done.ended - done.began >= 0.1
+            True
+        """
         self._cluster.wait_for_leader(timeout_s=30.0)
         began = time.monotonic()
         fault.begin(self._cluster, self._random)
@@ -139,7 +191,12 @@ class Nemesis:
     def settle(self, timeout_s: float = 60.0) -> None:
         """Undo all faults, and wait until every node is ready and all graphs are equal.
 
-        Raises: Timeout: the cluster did not recover. AssertionError: graphs differ, or a node panicked.
+        Args:
+            timeout_s: The longest wait for each step, in seconds.
+
+        Raises:
+            Timeout: The cluster did not recover.
+            AssertionError: Graphs differ, or a node panicked.
         """
         self._cluster.heal()
         for node in self._cluster:

@@ -85,14 +85,35 @@ class _OfOneNode(_OfWires):
 
 
 class Isolate(_OfOneNode):
-    """Cuts one node off from all others, in both directions."""
+    """Cuts one node off from all others, in both directions.
+
+    Args:
+        choice: The function that selects the nodes, such as :func:`the_leader` or :func:`a_follower`.
+
+    Examples:
+        >>> from random import Random
+        >>> fault = Isolate(a_follower)
+        >>> fault.begin(cluster, Random(1))
+        >>> fault.end()
+    """
 
     def __init__(self, choice: Choice = the_leader) -> None:
         super().__init__("isolate", choice)
 
 
 class CutOneWay(_OfOneNode):
-    """Cuts one direction of one node: the others do not hear it (``mute``), or it does not hear them (``deaf``)."""
+    """Cuts one direction of one node: the others do not hear it (``mute``), or it does not hear them (``deaf``).
+
+    Args:
+        way: ``mute`` cuts what the node sends, and ``deaf`` what it receives.
+        choice: The function that selects the nodes, such as :func:`the_leader` or :func:`a_follower`.
+
+    Examples:
+        >>> from random import Random
+        >>> fault = CutOneWay("deaf", a_follower)
+        >>> fault.begin(cluster, Random(1))
+        >>> fault.end()
+    """
 
     def __init__(self, way: Literal["mute", "deaf"], choice: Choice = the_leader) -> None:
         super().__init__(way, choice)
@@ -104,7 +125,14 @@ class CutOneWay(_OfOneNode):
 
 
 class Halves(_OfWires):
-    """Divides the nodes into a majority and a minority that cannot reach each other. The leader may be in either."""
+    """Divides the nodes into a majority and a minority that cannot reach each other. The leader may be in either.
+
+    Examples:
+        >>> from random import Random
+        >>> fault = Halves()
+        >>> fault.begin(cluster, Random(1))
+        >>> fault.end()
+    """
 
     name = "halves"
 
@@ -123,6 +151,12 @@ class Bridge(_OfWires):
     With five nodes, the old leader can be in a half without a majority while the node between the
     halves still hears it. Its heartbeats must not prevent the others from electing a new leader.
     With three nodes the result is a chain.
+
+    Examples:
+        >>> from random import Random
+        >>> fault = Bridge()
+        >>> fault.begin(cluster, Random(1))
+        >>> fault.end()
     """
 
     name = "bridge"
@@ -142,7 +176,16 @@ class Bridge(_OfWires):
 
 
 class Ring(_OfWires):
-    """Lets every node reach only two neighbours. With five nodes, each sees a different majority."""
+    """Lets every node reach only two neighbours. With five nodes, each sees a different majority.
+
+    Examples:
+        >>> from random import Random
+        >>> from samyama.testing import Cluster
+        >>> with Cluster(5, links=True) as five:  # In a ring of three nodes, no link would be cut.
+        ...     fault = Ring()
+        ...     fault.begin(five, Random(1))
+        ...     fault.end()
+    """
 
     name = "ring"
 
@@ -161,7 +204,19 @@ class Ring(_OfWires):
 
 
 class Slow(_OfOneNode):
-    """Delays everything that one node sends and receives."""
+    """Delays everything that one node sends and receives.
+
+    Args:
+        delay_ms: The fixed delay in each direction, in milliseconds.
+        jitter_ms: The largest additional delay, in milliseconds.
+        choice: The function that selects the nodes, such as :func:`the_leader` or :func:`a_follower`.
+
+    Examples:
+        >>> from random import Random
+        >>> fault = Slow(delay_ms=100.0)
+        >>> fault.begin(cluster, Random(1))
+        >>> fault.end()
+    """
 
     counter = "delayed"
 
@@ -179,7 +234,17 @@ class Slow(_OfOneNode):
 
 
 class Lossy(_OfWires):
-    """Loses each piece of data on any wire with some probability, which also breaks its connection."""
+    """Loses each piece of data on any wire with some probability, which also breaks its connection.
+
+    Args:
+        probability: The probability for each piece, from 0 to 1.
+
+    Examples:
+        >>> from random import Random
+        >>> fault = Lossy(0.05)
+        >>> fault.begin(cluster, Random(1))
+        >>> fault.end()
+    """
 
     counter = "dropped"
 
@@ -198,7 +263,17 @@ class Lossy(_OfWires):
 
 
 class Reset(_OfOneNode):
-    """Closes all connections of one node, once at the beginning and once at the end."""
+    """Closes all connections of one node, once at the beginning and once at the end.
+
+    Args:
+        choice: The function that selects the nodes, such as :func:`the_leader` or :func:`a_follower`.
+
+    Examples:
+        >>> from random import Random
+        >>> fault = Reset(a_follower)
+        >>> fault.begin(cluster, Random(1))
+        >>> fault.end()
+    """
 
     counter = "reset"
 

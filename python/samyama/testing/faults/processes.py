@@ -17,18 +17,55 @@ Choice = Callable[[Cluster, random.Random], list[Node]]
 
 
 def the_leader(cluster: Cluster, _: random.Random) -> list[Node]:
-    """Select the current leader."""
+    """Select the current leader.
+
+    Args:
+        cluster: The running cluster.
+
+    Returns:
+        A list of one node.
+
+    Examples:
+        >>> from random import Random
+        >>> the_leader(cluster, Random(1))
+        [<Node ...>]
+    """
     return [cluster.leader()]
 
 
 def a_follower(cluster: Cluster, random: random.Random) -> list[Node]:
-    """Select a random running node that does not lead."""
+    """Select a random running node that does not lead.
+
+    Args:
+        cluster: The running cluster.
+        random: The source of the choice.
+
+    Returns:
+        A list of one node.
+
+    Examples:
+        >>> from random import Random
+        >>> a_follower(cluster, Random(1))
+        [<Node ...>]
+    """
     leader = cluster.leader()
     return [random.choice([node for node in cluster if node.alive and node is not leader])]
 
 
 def everyone(cluster: Cluster, _: random.Random) -> list[Node]:
-    """Select all running nodes."""
+    """Select all running nodes.
+
+    Args:
+        cluster: The running cluster.
+
+    Returns:
+        The nodes, in the order of their ids.
+
+    Examples:
+        >>> from random import Random
+        >>> [node.id for node in everyone(cluster, Random(1))]
+        [1, 2, 3]
+    """
     return [node for node in cluster if node.alive]
 
 
@@ -43,7 +80,19 @@ class _OfProcesses(Fault):
 
 
 class Kill(_OfProcesses):
-    """Kills processes with ``kill -9``, and starts them again at the end."""
+    """Kills processes with ``kill -9``, and starts them again at the end.
+
+    Args:
+        choice: The function that selects the nodes, such as :func:`the_leader` or :func:`a_follower`.
+
+    Examples:
+        >>> from random import Random
+        >>> fault = Kill(a_follower)
+        >>> fault.begin(cluster, Random(1))
+        >>> sum(node.alive for node in cluster)
+        2
+        >>> fault.end()
+    """
 
     verb = "kill"
 
@@ -67,7 +116,19 @@ class Kill(_OfProcesses):
 
 
 class Stop(_OfProcesses):
-    """Stops processes with SIGTERM, as for an upgrade, and starts them again at the end."""
+    """Stops processes with SIGTERM, as for an upgrade, and starts them again at the end.
+
+    Args:
+        choice: The function that selects the nodes, such as :func:`the_leader` or :func:`a_follower`.
+
+    Examples:
+        >>> from random import Random
+        >>> fault = Stop(a_follower)
+        >>> fault.begin(cluster, Random(1))
+        >>> sum(node.alive for node in cluster)
+        2
+        >>> fault.end()
+    """
 
     verb = "stop"
 
@@ -84,7 +145,19 @@ class Stop(_OfProcesses):
 
 
 class Pause(_OfProcesses):
-    """Pauses processes with SIGSTOP, so that they hang with open sockets, and continues them with SIGCONT."""
+    """Pauses processes with SIGSTOP, so that they hang with open sockets, and continues them with SIGCONT.
+
+    Args:
+        choice: The function that selects the nodes, such as :func:`the_leader` or :func:`a_follower`.
+
+    Examples:
+        >>> from random import Random
+        >>> fault = Pause(a_follower)
+        >>> fault.begin(cluster, Random(1))
+        >>> sum(node.paused for node in cluster)
+        1
+        >>> fault.end()
+    """
 
     verb = "pause"
 

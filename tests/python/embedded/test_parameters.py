@@ -1,0 +1,59 @@
+"""The embedded API refuses options and values of Neo4j's driver that it would otherwise misread."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import namedtuple
+
+import neo4j
+import pytest
+from neo4j.spatial import CartesianPoint, WGS84Point
+from neo4j.time import Duration
+
+import samyama
+from samyama.errors import ClientError
+
+
+@pytest.mark.parametrize("value", [Duration(days=1), CartesianPoint((1, 2)), WGS84Point((1, 2, 3))])
+def test_a_value_of_the_driver_is_not_taken_for_a_list(db: samyama.Database, value: object) -> None:
+    for parameter in (value, [1, {"inner": (value,)}]):
+        with pytest.raises(TypeError, match=r"use samyama\.(Duration|Point)"):
+            db.execute("RETURN $x", x=parameter)
+
+
+def test_other_tuples_are_lists(db: samyama.Database) -> None:
+    point = namedtuple("Point", "x y")(1, 2)
+    assert db.execute("RETURN $x", x=(point, point)).value() == [[[1, 2], [1, 2]]]
+
+
+def test_a_list_that_contains_itself_is_refused(db: samyama.Database) -> None:
+    endless: list[object] = []
+    endless.append(endless)
+    with pytest.raises(ValueError, match="nests deeper"):
+        db.execute("RETURN $x", x=endless)
+
+
+def test_an_option_is_not_taken_for_a_parameter(db: samyama.Database) -> None:
+    with db.session() as session, db.begin() as transaction:
+        for run in (db.execute, session.run, transaction.run):
+            with pytest.raises(TypeError, match="no option `database_`"):
+                run("CREATE ()", database_="films")
+    assert db.execute("RETURN COUNT { () }, $from_", {"from_": 1}).values() == [[0, 1]]
+
+
+def test_the_routing_option_is_obeyed_or_refused(db: samyama.Database) -> None:
+    with pytest.raises(ClientError):
+        db.execute_query("CREATE ()", routing_=neo4j.RoutingControl.READ)
+    with pytest.raises(ValueError, match="routing_"):
+        db.execute_query("CREATE ()", routing_="READ")
+
+
+def test_the_asynchronous_api_refuses_the_same_options() -> None:
+    async def main() -> None:
+        async with samyama.AsyncDatabase() as db:
+            with pytest.raises(TypeError, match="no option `database_`"):
+                await db.execute("CREATE ()", database_="films")
+            with pytest.raises(ValueError, match="routing_"):
+                await db.execute_query("CREATE ()", routing_="READ")
+
+    asyncio.run(main())
