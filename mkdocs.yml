@@ -18,6 +18,9 @@ nav:
   - Tutorials:
       - docs/tutorial/first_graph.md
       - docs/tutorial/*.md
+  - Examples:
+      - examples/README.md
+      - examples/*/README.md
   - How-to:
       - docs/howto/connect_an_application.md
       - docs/howto/*.md
@@ -89,13 +92,17 @@ plugins:
           paths: [python]
           options:
             allow_inspection: false
+            docstring_options: { returns_multiple_items: false, returns_named_value: false }
             docstring_section_style: list
+            extensions: [tools/site_docstrings.py]
             filters: ["!^_"]
             heading_level: 3
             inherited_members: true
             members_order: source
             merge_init_into_class: true
             separate_signature: true
+            show_if_no_docstring: true
+            show_overloads: false
             show_root_toc_entry: false
             show_signature_annotations: true
             show_source: false

@@ -27,7 +27,6 @@ PUBLISHED = (
     "docs/**/*.*",
     "examples/README.md",
     "examples/*/README.md",
-    "examples/*/*.png",
     "tests/README.md",
     "console/public/icon.svg",
 )
@@ -92,6 +91,14 @@ def translate_blocks(text: str) -> str:
     )
 
 
+def listings(folder: Path) -> str:
+    """Returns a section for each Python file of an example. In the repository, these files are beside the page."""
+    return "".join(
+        f"\n## `{file.name}`\n\n````python\n{file.read_text('utf-8')}````\n"
+        for file in sorted(folder.glob("*.py"))
+    )
+
+
 def copy_pages(source_url: str) -> None:
     published = {file for pattern in PUBLISHED for file in ROOT.glob(pattern) if file.is_file()}
     shutil.rmtree(PAGES.parent, ignore_errors=True)
@@ -100,6 +107,8 @@ def copy_pages(source_url: str) -> None:
         copy.parent.mkdir(parents=True, exist_ok=True)
         if file.suffix == ".md":
             text = translate_links(file.read_text("utf-8"), file, published, source_url)
+            if file.parent.parent == ROOT / "examples":
+                text += listings(file.parent)
             copy.write_text(translate_blocks(text), "utf-8")
         else:
             shutil.copyfile(file, copy)
