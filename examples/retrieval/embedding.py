@@ -1,7 +1,7 @@
 """Computes sentence embeddings on the CPU with the ONNX form of all-MiniLM-L6-v2."""
 
 import numpy as np
-import onnxruntime  # type: ignore[import-untyped]
+import onnxruntime  # type: ignore  # The package declares no types.
 from huggingface_hub import hf_hub_download
 from tokenizers import Tokenizer, Truncation
 

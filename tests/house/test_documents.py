@@ -200,6 +200,8 @@ def reader(page: Page, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Itera
     "page", [Page.read(path) for path in PATHS], ids=lambda page: str(page.path.relative_to(ROOT))
 )
 def test_what_the_page_says_is_so(page: Page, reader: Reader) -> None:
+    if page.path.parent == ROOT / "examples/retrieval" and sys.version_info >= (3, 15):
+        pytest.skip("onnxruntime has no wheel for this version of Python")
     for block in page.blocks:
         assert block.language in LANGUAGES, f"{reader.place(block.line)}: {block.language}"
         if block.spared is None:
