@@ -27,7 +27,11 @@ unexport PYTHONDONTWRITEBYTECODE
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 22
 
-demo: engine ## a real three-process cluster on this machine: writes, a killed leader, a partition; cleans up after itself
+# The first demo gets an engine without optimisation, which compiles in half the time. It never replaces an optimised one.
+demo-engine: $(VENV)/.demo
+	@$(MAKE) --no-print-directory engine PROFILE=$(if $(wildcard $(or $(CARGO_TARGET_DIR),target)/release/lib_core.*),release,demo)
+
+demo: demo-engine ## a real three-process cluster on this machine: writes, a killed leader, a partition; cleans up after itself
 	@$(BIN)/samyama demo
 
 test: build ## build everything and run every test except the long campaigns
@@ -257,9 +261,11 @@ CONSOLE := --show "Building the console" $(BIN)/python tools/console.py
 console: $(VENV)/.demo ## the page that every node serves at port 7474
 	@$(STEP) $(CONSOLE)
 
-engine: $(VENV)/.demo ## the engine and the console, installed into .venv
+PROFILE := release
+
+engine: $(VENV)/.demo ## the optimised engine and the console, installed into .venv
 	@$(STEP) $(CONSOLE) --and --estimate "Building the engine" \
-		env VIRTUAL_ENV=$(CURDIR)/$(VENV) $(BIN)/maturin develop --release $(FEATURES)
+		env VIRTUAL_ENV=$(CURDIR)/$(VENV) $(BIN)/maturin develop --profile $(PROFILE) $(FEATURES)
 
 clean: ## remove everything that was built
 	@rm -rf $(VENV) target dist python/samyama/*.so python/samyama/console console/node_modules

@@ -11,101 +11,36 @@ import re
 from collections import Counter
 from collections.abc import Iterator
 
+from tools import modules
+
 Files = dict[str, str]
-#: The path of a Rust module in its crate, for example ``("lane", "run")``.
-Module = tuple[str, ...]
 
-#: Code that has to stay small: sessions, the submission of writes, and the simulation of clusters.
-WATCHED_ROOMS = ("crates/server/src/session", "crates/server/src/submit", "crates/sim")
+#: The simulator, the benchmarks and the library for tests are not part of the product.
+NOT_PRODUCT = (
+    "crates/sim/",
+    "crates/bolt/src/load/",
+    "python/samyama/bench/",
+    "python/samyama/testing/",
+)
 
 
-def lines_of(files: Files, room: str) -> int:
+def product(files: Files) -> Files:
+    """Returns the source files of the product, without their tests."""
+    return {
+        path: modules.without_tests(text)
+        for path, text in files.items()
+        if path.startswith(("crates/", "python/"))
+        and not (path.startswith(NOT_PRODUCT) or modules.is_test(path))
+    }
+
+
+def lines_of(files: Files, folder: str) -> int:
     """Returns the number of lines of code in a file or directory. Blank lines do not count."""
     return sum(
         sum(1 for line in text.splitlines() if line.strip())
         for path, text in files.items()
-        if path.startswith((f"{room}/", f"{room}.")) and path.endswith((".py", ".rs"))
+        if path.startswith((f"{folder}/", f"{folder}.")) and path.endswith((".py", ".rs"))
     )
-
-
-# Circles are groups of files in a crate that import each other, directly or through other files.
-
-_USE = re.compile(r"^(?:pub(?:\([^)]*\))? )?use ((?:crate|super)::[^;]+);", re.MULTILINE)
-
-
-def circles(files: Files, crate: str) -> list[int]:
-    """Returns the sizes of the circles of a crate, the largest first.
-
-    Only ``use crate::`` and ``use super::`` at the left margin count, so imports inside functions and inline test
-    modules do not. A circle is a strongly connected component with more than one file.
-    """
-    source = f"crates/{crate}/src/"
-    modules = {
-        _module(path.removeprefix(source)): text
-        for path, text in files.items()
-        if path.startswith(source) and path.endswith(".rs")
-    }
-    imports = {module: _imported(module, text, modules) for module, text in modules.items()}
-    reachable = {module: _reachable(module, imports) for module in modules}
-    found = {
-        frozenset(other for other in reached if module in reachable[other])
-        for module, reached in reachable.items()
-    }
-    return sorted((len(circle) for circle in found if len(circle) > 1), reverse=True)
-
-
-def _module(path: str) -> Module:
-    """Returns the path of the module that a file contains.
-
-    >>> _module("lane/mod.rs"), _module("lane/run.rs"), _module("lib.rs")
-    (('lane',), ('lane', 'run'), ())
-    """
-    parts = path.removesuffix(".rs").split("/")
-    return tuple(parts[:-1] if parts[-1] in ("mod", "lib") else parts)
-
-
-def _imported(module: Module, text: str, modules: dict[Module, str]) -> set[Module]:
-    """Returns the modules with a file of their own that ``module`` imports from."""
-    targets = set()
-    for use in _USE.findall(text):
-        for path in _paths(re.sub(r"//.*|\s+", "", use)):
-            names = path.split("::")
-            target = () if names[0] == "crate" else module
-            while names and names[0] in ("crate", "super"):
-                target = target[:-1] if names.pop(0) == "super" else ()
-            while names and (*target, names[0]) in modules:
-                target = (*target, names.pop(0))
-            targets.add(target)
-    return targets - {module}
-
-
-def _paths(tree: str) -> Iterator[str]:
-    """Yields the paths of a ``use`` declaration.
-
-    >>> list(_paths("crate::a::{b,c::{d,e}}"))
-    ['crate::a::b', 'crate::a::c::d', 'crate::a::c::e']
-    """
-    stem, brace, rest = tree.partition("{")
-    if not brace:
-        yield tree
-        return
-    depth, begin = 0, 0
-    for at, letter in enumerate(rest):
-        if depth == 0 and letter in ",}":
-            if at > begin:
-                yield from (stem + path for path in _paths(rest[begin:at]))
-            begin = at + 1
-        depth += (letter == "{") - (letter == "}")
-
-
-def _reachable(start: Module, imports: dict[Module, set[Module]]) -> set[Module]:
-    reached: set[Module] = set()
-    waiting = [start]
-    while waiting:
-        for module in imports.get(waiting.pop(), set()) - reached:
-            reached.add(module)
-            waiting.append(module)
-    return reached
 
 
 # Names and comments.
@@ -146,7 +81,7 @@ def is_fragment(comment: str) -> bool:
     like, and its first sentence has no word that may be a verb: a form of "be", "have" or "do", a modal verb, or any
     word that ends in "s" or "ed".
 
-    >>> is_fragment("Of which it is none."), is_fragment("The next frame."), is_fragment("The lane opens.")
+    >>> is_fragment("Of which it is none."), is_fragment("The next frame."), is_fragment("The writer opens.")
     (True, True, False)
     """
     first_sentence = re.split(r"[.:;](?:\s|$)", comment, maxsplit=1)[0]
@@ -202,17 +137,13 @@ def repeated_places(files: Files) -> list[str]:
 
 def report(files: Files) -> Iterator[tuple[str, str]]:
     """Yields the name and the value of each figure."""
-    rooms = {room.rpartition("/")[2]: lines_of(files, room) for room in WATCHED_ROOMS}
-    parts = ", ".join(f"{room} {lines}" for room, lines in rooms.items())
-    yield "lines of session, submit and the simulation", f"{sum(rooms.values())} ({parts})"
     for crate in sorted({path.split("/")[1] for path in files if path.startswith("crates/")}):
-        sizes = circles(files, crate)
-        if sizes:
-            yield f"circles of files in crates/{crate}", f"{len(sizes)}, with {sizes} files"
+        if sizes := [len(cycle) for cycle in modules.cycles(files, crate)]:
+            yield f"import cycles in crates/{crate}", f"{len(sizes)}, of {sizes} top-level modules"
     for language, suffix in (("Rust", ".rs"), ("Python", ".py")):
-        names = shared_names(files, suffix)
+        names = shared_names(product(files), suffix)
         most = ", ".join(f"{name} {count}" for name, count in names.most_common(4))
-        yield f"names of three or more types in {language}", f"{len(names)} ({most})"
+        yield f"names of three or more types in the product, {language}", f"{len(names)} ({most})"
     comments = list(doc_comments(files))
     fragments = sum(map(is_fragment, comments))
     yield (

@@ -28,11 +28,11 @@ def pages() -> dict[str, Callable[[], str]]:
     from samyama.cli.reference import render as render_cli
     from samyama.config.reference import render as render_configuration
     from samyama.cypher.plan_reference import render as render_plans
-    from samyama.cypher.procedures.reference import render as render_procedures
     from samyama.error_codes import render as render_errors
     from samyama.observability.alerts import ALERTS, render_page, render_rules
     from samyama.observability.dashboard import render_dashboard
     from samyama.observability.reference import render as render_metrics
+    from samyama.procedures.reference import render as render_procedures
 
     return {
         "docs/reference/configuration.md": render_configuration,

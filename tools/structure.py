@@ -1,6 +1,6 @@
 """Prints the structure of the code: crates with their dependencies, the longest files and functions, and some figures.
 
-``python tools/structure.py`` describes the files of this checkout, ``python tools/structure.py --at COMMIT`` those of a
+``python -m tools.structure`` describes the files of this checkout, ``python -m tools.structure --at COMMIT`` those of a
 commit. The output is for reading; ``tests/house`` has the rules.
 """
 
@@ -13,6 +13,8 @@ import subprocess
 import tomllib
 from collections.abc import Iterator
 from pathlib import Path
+
+from tools.figures import lines_of, product, report
 
 ROOT = Path(__file__).resolve().parent.parent
 RUST_FUNCTION = re.compile(
@@ -51,8 +53,8 @@ def code_lines(text: str) -> int:
 
 
 def python_share(files: dict[str, str] | None = None) -> tuple[int, int]:
-    """Returns the non-blank lines of Python and of Rust."""
-    lines = {name: code_lines(text) for name, text in (files or read_files()).items()}
+    """Returns the non-blank lines of Python and of Rust in the product."""
+    lines = {name: code_lines(text) for name, text in product(files or read_files()).items()}
     python = sum(count for name, count in lines.items() if name.endswith((".py", ".pyi")))
     return python, sum(count for name, count in lines.items() if name.endswith(".rs"))
 
@@ -88,8 +90,6 @@ def functions(files: dict[str, str]) -> Iterator[tuple[int, str]]:
 
 
 def main() -> None:
-    # Imported here, because tests load this file by its path. Python would not find the module then.
-    from figures import lines_of, report
 
     parser = argparse.ArgumentParser(description="Prints what the tree looks like.")
     parser.add_argument("--at", metavar="COMMIT", help="describe this commit, not the checkout")
@@ -97,10 +97,13 @@ def main() -> None:
 
     python, rust = python_share(files)
     share = 100 * python / max(1, python + rust)
-    print(f"Python {python} lines, Rust {rust}: {share:.1f} % Python (blank lines not counted)\n")
-    print("Crates and those that they depend on:")
+    print(f"The product has {python} lines of Python and {rust} of Rust: {share:.1f} % Python.")
+    print("Blank lines, tests, the simulator and benchmarks are not counted.\n")
+    print("Crates, their lines with tests, their top-level files, and the crates that they use:")
     for crate, ours in crate_arrows(files).items():
-        print(f"  {crate:<8}{lines_of(files, f'crates/{crate}'):>7}   {', '.join(ours) or '-'}")
+        top = sum(name.rpartition("/")[0] == f"crates/{crate}/src" for name in files)
+        lines = lines_of(files, f"crates/{crate}")
+        print(f"  {crate:<11}{lines:>7}{top:>4}   {', '.join(ours) or '-'}")
     print("\nPython packages:")
     for package in sorted(n for n in files if re.match(r"python/samyama/.*__init__\.py", n)):
         directory = package.removesuffix("/__init__.py")
@@ -112,7 +115,7 @@ def main() -> None:
     print("\nLongest functions:", *(f"  {n:>6}  {place}" for n, place in longest[:10]), sep="\n")
     print("\nFigures about the structure (how they are made: tools/figures.py):")
     for name, value in report(files):
-        print(f"  {name:<52}{value}")
+        print(f"  {name:<56}{value}")
 
 
 if __name__ == "__main__":

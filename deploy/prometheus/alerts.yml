@@ -1,283 +1,347 @@
 # Made by `samyama metrics alerts`. A Prometheus job is a cluster; its name begins with samyama.
 groups:
-  - name: samyama
-    rules:
-      - alert: SamyamaNodeDown
-        expr: "up{job=~\"samyama.*\"} == 0"
-        for: "60s"
-        labels:
-          severity: warning
-        annotations:
-          summary: "Node {{ $labels.instance }} does not answer."
-          description: "Prometheus cannot fetch `/metrics` of this node. The cluster goes on as long as a majority is up, but survives one failure less."
-          runbook: "docs/operations/alerts/node_down.md"
-      - alert: SamyamaQuorumLost
-        expr: "sum by (job) (up{job=~\"samyama.*\"}) <= count by (job) (up{job=~\"samyama.*\"}) / 2"
-        for: "10s"
-        labels:
-          severity: critical
-        annotations:
-          summary: "No majority of the nodes of {{ $labels.job }} answers: no writes."
-          description: "Half of the nodes or more do not answer. Nothing is acknowledged, linearizable reads fail, stale reads work on the nodes that are left. Nothing that was acknowledged is lost."
-          runbook: "docs/operations/alerts/quorum_lost.md"
-      - alert: SamyamaNoTargets
-        expr: "absent(up{job=~\"samyama.*\"})"
-        for: "60s"
-        labels:
-          severity: critical
-        annotations:
-          summary: "Prometheus watches no node at all."
-          description: "Prometheus has no target in any job whose name begins with `samyama`. The nodes were deleted, or Prometheus no longer finds them. No other alert can fire in this state, because there are no series to compare."
-          runbook: "docs/operations/alerts/no_targets.md"
-      - alert: SamyamaNoLeader
-        expr: "max by (job, database) (samyama_raft_is_leader) == 0"
-        for: "10s"
-        labels:
-          severity: critical
-        annotations:
-          summary: "Nobody leads a database of {{ $labels.job }}: no writes."
-          description: "The nodes that answer have no leader among them for longer than an election takes."
-          runbook: "docs/operations/alerts/no_leader.md"
-      - alert: SamyamaLeaderUnknown
-        expr: "samyama_raft_leader_known == 0"
-        for: "10s"
-        labels:
-          severity: warning
-        annotations:
-          summary: "Node {{ $labels.instance }} knows no leader."
-          description: "The node is cut off from the leader: it acknowledges no writes and answers no linearizable reads. Its stale reads work."
-          runbook: "docs/operations/alerts/leader_unknown.md"
-      - alert: SamyamaTwoLeaders
-        expr: "sum by (job, database) (samyama_raft_is_leader) > 1"
-        for: "30s"
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $value }} nodes of {{ $labels.job }} believe that they lead the same database."
-          description: "One of them has the highest term and a majority; the other is cut off from it and has not noticed. It acknowledges nothing, so nothing is lost and nothing is answered wrongly."
-          runbook: "docs/operations/alerts/two_leaders.md"
-      - alert: SamyamaElectionsUnstable
-        expr: "sum by (job, database) (increase(samyama_raft_elections_started_total[10m])) > 3"
-        for: "0s"
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $value }} elections in {{ $labels.job }} within ten minutes."
-          description: "Leadership moves, or somebody keeps trying to get it. Each election costs a few hundred milliseconds of writes."
-          runbook: "docs/operations/alerts/elections_unstable.md"
-      - alert: SamyamaHeartbeatTimeouts
-        expr: "increase(samyama_raft_heartbeat_timeouts_total[10m]) > 3"
-        for: "0s"
-        labels:
-          severity: warning
-        annotations:
-          summary: "Node {{ $labels.instance }} gave up on its leader {{ $value }} times within ten minutes."
-          description: "This node does not hear from the leader in time although there is one: its network, its CPU or its disk, rather than the leader's if the others are quiet."
-          runbook: "docs/operations/alerts/heartbeat_timeouts.md"
-      - alert: SamyamaFollowerLagging
-        expr: "samyama_raft_replication_lag_ms > 5000"
-        for: "30s"
-        labels:
-          severity: warning
-        annotations:
-          summary: "Follower {{ $labels.follower }} is {{ $value }} ms behind."
-          description: "The follower does not keep up, or is down. While it lags, the cluster survives one failure less, and its stale reads are old."
-          runbook: "docs/operations/alerts/follower_lagging.md"
-      - alert: SamyamaLeaderIsolated
-        expr: "samyama_raft_quorum_acked_ms > 1000"
-        for: "10s"
-        labels:
-          severity: critical
-        annotations:
-          summary: "No quorum has acknowledged leader {{ $labels.instance }} for {{ $value }} ms."
-          description: "The leader is in a minority: it acknowledges nothing. If the others have a majority, they have elected another."
-          runbook: "docs/operations/alerts/leader_isolated.md"
-      - alert: SamyamaDiskHangs
-        expr: "samyama_log_sync_pending_ms > 5000"
-        for: "5s"
-        labels:
-          severity: critical
-        annotations:
-          summary: "A sync of the log of {{ $labels.instance }} has not returned for {{ $value }} ms."
-          description: "The disk does not answer. The node makes nothing durable, and cannot vote. Writes to the databases that it leads may wait, although it still sends heartbeats. [SamyamaSlowDisk](slow_disk.md) sees a sync only when it has ended."
-          runbook: "docs/operations/alerts/disk_hangs.md"
-      - alert: SamyamaSlowDisk
-        expr: "histogram_quantile(0.99, sum by (job, instance, le) (rate(samyama_log_fsync_seconds_bucket[5m]))) > 0.1"
-        for: "300s"
-        labels:
-          severity: warning
-        annotations:
-          summary: "fdatasync takes {{ $value }} s on {{ $labels.instance }} (99th percentile)."
-          description: "The disk of the log is slow. On the leader every write waits for it; on a follower writes wait only when it is needed for the majority. Above the election timeout it costs leadership."
-          runbook: "docs/operations/alerts/slow_disk.md"
-      - alert: SamyamaSlowCommits
-        expr: "histogram_quantile(0.99, sum by (job, instance, le) (rate(samyama_commit_seconds_bucket[5m]))) > 0.5"
-        for: "300s"
-        labels:
-          severity: warning
-        annotations:
-          summary: "Commits take {{ $value }} s on {{ $labels.instance }} (99th percentile)."
-          description: "From proposal to applied on the leader: its disk, the network, the disks of the fastest majority, applying."
-          runbook: "docs/operations/alerts/slow_commits.md"
-      - alert: SamyamaUnknownOutcomes
-        expr: "increase(samyama_lane_unknown_outcomes_total[10m]) > 0"
-        for: "0s"
-        labels:
-          severity: warning
-        annotations:
-          summary: "The fate of {{ $value }} entries of {{ $labels.instance }} had to be found out."
-          description: "Leadership was lost while entries were on their way, or no majority confirmed them within `limits.commit_timeout_ms`. The node looked up what became of them. Where that took too long, clients were told `Neo.DatabaseError.Transaction.TransactionCommitFailed`, which no driver retries."
-          runbook: "docs/operations/alerts/unknown_outcomes.md"
-      - alert: SamyamaDatabaseErrors
-        expr: "sum by (job, instance) (increase(samyama_statement_failures_total{class=\"database\"}[10m])) > 0"
-        for: "0s"
-        labels:
-          severity: critical
-        annotations:
-          summary: "{{ $value }} statements failed on {{ $labels.instance }} for a reason of the node's."
-          description: "Neither the request was wrong nor is it worth repeating: an unknown outcome, a failed disk, or a bug."
-          runbook: "docs/operations/alerts/database_errors.md"
-      - alert: SamyamaTransientErrors
-        expr: "sum by (job) (rate(samyama_statement_failures_total{class=\"transient\"}[5m])) > 0.05 * sum by (job) (rate(samyama_statements_total[5m]))"
-        for: "300s"
-        labels:
-          severity: warning
-        annotations:
-          summary: "More than 5 % of the statements of {{ $labels.job }} are to be sent again."
-          description: "Drivers retry these, so users see delay, not errors: conflicts between transactions, leadership that moves, or a limit that is reached."
-          runbook: "docs/operations/alerts/transient_errors.md"
-      - alert: SamyamaConnectionsRefused
-        expr: "increase(samyama_bolt_connections_refused_total[10m]) > 0"
-        for: "0s"
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.instance }} refused {{ $value }} connections."
-          description: "`limits.connections_max` is reached."
-          runbook: "docs/operations/alerts/connections_refused.md"
-      - alert: SamyamaPlannerBusy
-        expr: "samyama_planner_queue_length > 10"
-        for: "60s"
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $value }} compilations wait on {{ $labels.instance }}."
-          description: "Queries come faster than they are compiled: most likely the text of each is different, so that the plan cache does not help."
-          runbook: "docs/operations/alerts/planner_busy.md"
-      - alert: SamyamaPlanCacheMisses
-        expr: "sum by (job, instance) (rate(samyama_plan_cache_lookups_total{outcome=\"miss\"}[5m])) > 5"
-        for: "600s"
-        labels:
-          severity: info
-        annotations:
-          summary: "{{ $value }} plans a second are compiled on {{ $labels.instance }}."
-          description: "A compilation costs about a millisecond of the one planner thread; a hit costs a microsecond."
-          runbook: "docs/operations/alerts/plan_cache_misses.md"
-      - alert: SamyamaLogGrows
-        expr: "samyama_log_bytes > 1073741824 + samyama_raft_snapshot_bytes"
-        for: "600s"
-        labels:
-          severity: warning
-        annotations:
-          summary: "The log of {{ $labels.instance }} is {{ $value }} bytes long."
-          description: "Snapshots that would let the log be shortened are not built, or a follower is so far behind that what it needs is kept. A long log makes the next start slow."
-          runbook: "docs/operations/alerts/log_grows.md"
-      - alert: SamyamaLogNotReclaimed
-        expr: "sum by (job, instance) (samyama_log_disk_bytes) > 4294967296 + 2 * sum by (job, instance) (samyama_log_bytes)"
-        for: "600s"
-        labels:
-          severity: warning
-        annotations:
-          summary: "The files of the log of {{ $labels.instance }} take {{ $value }} bytes, far more than its open databases need."
-          description: "All databases of a node share the files of the log. A database that is stopped or quarantined makes no snapshot, so the files with its last entries stay. They do not grow, but many such databases add up."
-          runbook: "docs/operations/alerts/log_not_reclaimed.md"
-      - alert: SamyamaLogFull
-        expr: "samyama_log_has_room == 0"
-        for: "5s"
-        labels:
-          severity: critical
-        annotations:
-          summary: "The disk of {{ $labels.instance }} is full: it takes no writes."
-          description: "There is no room for the next piece of the log. Reads are served; what was acknowledged is safe. A leader hands over to a node that has room."
-          runbook: "docs/operations/alerts/log_full.md"
-      - alert: SamyamaCopyQuarantined
-        expr: "samyama_database_is_quarantined == 1"
-        for: "5s"
-        labels:
-          severity: critical
-        annotations:
-          summary: "A copy of a database on {{ $labels.instance }} is quarantined."
-          description: "Its graph differs from that of a majority, or its files cannot be read. The node does not serve this database and keeps its files. Its other databases go on. Without the label `database`, the copy is that of `neo4j`."
-          runbook: "docs/operations/alerts/copy_quarantined.md"
-      - alert: SamyamaCertificateExpires
-        expr: "samyama_certificate_expires_seconds < 2592000"
-        for: "60s"
-        labels:
-          severity: warning
-        annotations:
-          summary: "The certificate of {{ $labels.instance }} expires in less than 30 days."
-          description: "Clients that check certificates refuse to connect to this node once its certificate has expired. With tls.peers, the other nodes do the same. Open connections stay open."
-          runbook: "docs/operations/alerts/certificate_expires.md"
-      - alert: SamyamaDiskFillsUp
-        expr: "samyama_disk_free_bytes < 0.5 * samyama_disk_total_bytes and predict_linear(samyama_disk_free_bytes[1h], 14400) < 0"
-        for: "900s"
-        labels:
-          severity: warning
-        annotations:
-          summary: "The disk of {{ $labels.instance }} will be full within four hours."
-          description: "More than half of the disk is in use, and if it goes on filling as in the last hour, nothing is free in four hours. The node then refuses writes ([SamyamaLogFull](log_full.md))."
-          runbook: "docs/operations/alerts/disk_fills_up.md"
-      - alert: SamyamaMemoryHigh
-        expr: "samyama_memory_used_bytes > 0.8 * samyama_memory_limit_bytes"
-        for: "300s"
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.instance }} uses {{ $value }} bytes of memory, more than 80 % of its limit."
-          description: "The graph keeps growing, or many large queries run at the same time. From 90 % on, writes that make the graph grow are refused."
-          runbook: "docs/operations/alerts/memory_high.md"
-      - alert: SamyamaMemoryFull
-        expr: "samyama_memory_used_bytes > 0.9 * samyama_memory_limit_bytes"
-        for: "30s"
-        labels:
-          severity: critical
-        annotations:
-          summary: "{{ $labels.instance }} uses {{ $value }} bytes of memory: the graph may not grow."
-          description: "If this node leads, writes that make the graph grow fail with `Neo.TransientError.General.OutOfMemoryError`. Reads and deletes go on. A follower applies everything, so one with less memory than the leader may be killed."
-          runbook: "docs/operations/alerts/memory_full.md"
-      - alert: SamyamaSlowStatements
-        expr: "sum by (job, instance) (increase(samyama_slow_statements_total[10m])) > 10"
-        for: "0s"
-        labels:
-          severity: info
-        annotations:
-          summary: "{{ $value }} slow statements on {{ $labels.instance }} within ten minutes."
-          description: "Statements took `log.slow_query_ms` or longer."
-          runbook: "docs/operations/alerts/slow_statements.md"
-      - alert: SamyamaPanics
-        expr: "increase(samyama_panics_total[10m]) > 0"
-        for: "0s"
-        labels:
-          severity: critical
-        annotations:
-          summary: "{{ $labels.instance }} has met {{ $value }} bugs of its own."
-          description: "A thread panicked, which is a bug of Samyama. Where that is safe the statement ended with `Neo.DatabaseError.General.UnknownError`, the graph is unchanged, and the node goes on."
-          runbook: "docs/operations/alerts/panics.md"
-      - alert: SamyamaRestartLoop
-        expr: "changes(samyama_process_start_time_seconds[15m]) > 2"
-        for: "0s"
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.instance }} started {{ $value }} times within fifteen minutes."
-          description: "The process ends and is started again, over and over: a failed disk, a damaged log, a lack of memory."
-          runbook: "docs/operations/alerts/restart_loop.md"
-      - alert: SamyamaVersionsDiffer
-        expr: "count by (job) (count by (job, version) (samyama_build_info)) > 1"
-        for: "3600s"
-        labels:
-          severity: info
-        annotations:
-          summary: "The nodes of {{ $labels.job }} run {{ $value }} versions."
-          description: "An upgrade was begun and not ended."
-          runbook: "docs/operations/alerts/versions_differ.md"
+- name: samyama
+  rules:
+  - alert: SamyamaNodeDown
+    expr: up{job=~"samyama.*"} == 0
+    for: 60s
+    labels:
+      severity: warning
+    annotations:
+      summary: Node {{ $labels.instance }} does not answer.
+      description: Prometheus cannot fetch `/metrics` of this node. The cluster goes
+        on as long as a majority is up, but survives one failure less.
+      runbook: docs/operations/alerts/node_down.md
+  - alert: SamyamaQuorumLost
+    expr: sum by (job) (up{job=~"samyama.*"}) <= count by (job) (up{job=~"samyama.*"})
+      / 2
+    for: 10s
+    labels:
+      severity: critical
+    annotations:
+      summary: 'No majority of the nodes of {{ $labels.job }} answers: no writes.'
+      description: Half of the nodes or more do not answer. Nothing is acknowledged,
+        linearizable reads fail, stale reads work on the nodes that are left. Nothing
+        that was acknowledged is lost.
+      runbook: docs/operations/alerts/quorum_lost.md
+  - alert: SamyamaNoTargets
+    expr: absent(up{job=~"samyama.*"})
+    for: 60s
+    labels:
+      severity: critical
+    annotations:
+      summary: Prometheus watches no node at all.
+      description: Prometheus has no target in any job whose name begins with `samyama`.
+        The nodes were deleted, or Prometheus no longer finds them. No other alert
+        can fire in this state, because there are no series to compare.
+      runbook: docs/operations/alerts/no_targets.md
+  - alert: SamyamaNoLeader
+    expr: max by (job, database) (samyama_raft_is_leader) == 0
+    for: 10s
+    labels:
+      severity: critical
+    annotations:
+      summary: 'Nobody leads a database of {{ $labels.job }}: no writes.'
+      description: The nodes that answer have no leader among them for longer than
+        an election takes.
+      runbook: docs/operations/alerts/no_leader.md
+  - alert: SamyamaLeaderUnknown
+    expr: samyama_raft_leader_known == 0
+    for: 10s
+    labels:
+      severity: warning
+    annotations:
+      summary: Node {{ $labels.instance }} knows no leader.
+      description: 'The node is cut off from the leader: it acknowledges no writes
+        and answers no linearizable reads. Its stale reads work.'
+      runbook: docs/operations/alerts/leader_unknown.md
+  - alert: SamyamaTwoLeaders
+    expr: sum by (job, database) (samyama_raft_is_leader) > 1
+    for: 30s
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value }} nodes of {{ $labels.job }} believe that they lead the
+        same database.'
+      description: One of them has the highest term and a majority; the other is cut
+        off from it and has not noticed. It acknowledges nothing, so nothing is lost
+        and nothing is answered wrongly.
+      runbook: docs/operations/alerts/two_leaders.md
+  - alert: SamyamaElectionsUnstable
+    expr: sum by (job, database) (increase(samyama_raft_elections_started_total[10m]))
+      > 3
+    for: 0s
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value }} elections in {{ $labels.job }} within ten minutes.'
+      description: Leadership moves, or somebody keeps trying to get it. Each election
+        costs a few hundred milliseconds of writes.
+      runbook: docs/operations/alerts/elections_unstable.md
+  - alert: SamyamaHeartbeatTimeouts
+    expr: increase(samyama_raft_heartbeat_timeouts_total[10m]) > 3
+    for: 0s
+    labels:
+      severity: warning
+    annotations:
+      summary: Node {{ $labels.instance }} gave up on its leader {{ $value }} times
+        within ten minutes.
+      description: 'This node does not hear from the leader in time although there
+        is one: its network, its CPU or its disk, rather than the leader''s if the
+        others are quiet.'
+      runbook: docs/operations/alerts/heartbeat_timeouts.md
+  - alert: SamyamaFollowerLagging
+    expr: samyama_raft_replication_lag_ms > 5000
+    for: 30s
+    labels:
+      severity: warning
+    annotations:
+      summary: Follower {{ $labels.follower }} is {{ $value }} ms behind.
+      description: The follower does not keep up, or is down. While it lags, the cluster
+        survives one failure less, and its stale reads are old.
+      runbook: docs/operations/alerts/follower_lagging.md
+  - alert: SamyamaLeaderIsolated
+    expr: samyama_raft_quorum_acked_ms > 1000
+    for: 10s
+    labels:
+      severity: critical
+    annotations:
+      summary: No quorum has acknowledged leader {{ $labels.instance }} for {{ $value
+        }} ms.
+      description: 'The leader is in a minority: it acknowledges nothing. If the others
+        have a majority, they have elected another.'
+      runbook: docs/operations/alerts/leader_isolated.md
+  - alert: SamyamaDiskHangs
+    expr: samyama_log_sync_pending_ms > 5000
+    for: 5s
+    labels:
+      severity: critical
+    annotations:
+      summary: A sync of the log of {{ $labels.instance }} has not returned for {{
+        $value }} ms.
+      description: The disk does not answer. The node makes nothing durable, and cannot
+        vote. Writes to the databases that it leads may wait, although it still sends
+        heartbeats. [SamyamaSlowDisk](slow_disk.md) sees a sync only when it has ended.
+      runbook: docs/operations/alerts/disk_hangs.md
+  - alert: SamyamaSlowDisk
+    expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(samyama_log_fsync_seconds_bucket[5m])))
+      > 0.1
+    for: 300s
+    labels:
+      severity: warning
+    annotations:
+      summary: fdatasync takes {{ $value }} s on {{ $labels.instance }} (99th percentile).
+      description: The disk of the log is slow. On the leader every write waits for
+        it; on a follower writes wait only when it is needed for the majority. Above
+        the election timeout it costs leadership.
+      runbook: docs/operations/alerts/slow_disk.md
+  - alert: SamyamaSlowCommits
+    expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(samyama_commit_seconds_bucket[5m])))
+      > 0.5
+    for: 300s
+    labels:
+      severity: warning
+    annotations:
+      summary: Commits take {{ $value }} s on {{ $labels.instance }} (99th percentile).
+      description: 'From proposal to applied on the leader: its disk, the network,
+        the disks of the fastest majority, applying.'
+      runbook: docs/operations/alerts/slow_commits.md
+  - alert: SamyamaUnknownOutcomes
+    expr: increase(samyama_writer_unknown_outcomes_total[10m]) > 0
+    for: 0s
+    labels:
+      severity: warning
+    annotations:
+      summary: The outcome of {{ $value }} entries of {{ $labels.instance }} had to
+        be found out.
+      description: Leadership was lost while entries were on their way, or no majority
+        confirmed them within `limits.commit_timeout_ms`. The node looked up what
+        became of them. Where that took too long, clients were told `Neo.DatabaseError.Transaction.TransactionCommitFailed`,
+        which no driver retries.
+      runbook: docs/operations/alerts/unknown_outcomes.md
+  - alert: SamyamaDatabaseErrors
+    expr: sum by (job, instance) (increase(samyama_statement_failures_total{class="database"}[10m]))
+      > 0
+    for: 0s
+    labels:
+      severity: critical
+    annotations:
+      summary: '{{ $value }} statements failed on {{ $labels.instance }} for a reason
+        of the node''s.'
+      description: 'Neither the request was wrong nor is it worth repeating: an unknown
+        outcome, a failed disk, or a bug.'
+      runbook: docs/operations/alerts/database_errors.md
+  - alert: SamyamaTransientErrors
+    expr: sum by (job) (rate(samyama_statement_failures_total{class="transient"}[5m]))
+      > 0.05 * sum by (job) (rate(samyama_statements_total[5m]))
+    for: 300s
+    labels:
+      severity: warning
+    annotations:
+      summary: More than 5 % of the statements of {{ $labels.job }} are to be sent
+        again.
+      description: 'Drivers retry these, so users see delay, not errors: conflicts
+        between transactions, leadership that moves, or a limit that is reached.'
+      runbook: docs/operations/alerts/transient_errors.md
+  - alert: SamyamaConnectionsRefused
+    expr: increase(samyama_bolt_connections_refused_total[10m]) > 0
+    for: 0s
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.instance }} refused {{ $value }} connections.'
+      description: '`limits.connections_max` is reached.'
+      runbook: docs/operations/alerts/connections_refused.md
+  - alert: SamyamaPlannerBusy
+    expr: samyama_planner_queue_length > 10
+    for: 60s
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value }} compilations wait on {{ $labels.instance }}.'
+      description: 'Queries come faster than they are compiled: most likely the text
+        of each is different, so that the plan cache does not help.'
+      runbook: docs/operations/alerts/planner_busy.md
+  - alert: SamyamaPlanCacheMisses
+    expr: sum by (job, instance) (rate(samyama_plan_cache_lookups_total{outcome="miss"}[5m]))
+      > 5
+    for: 600s
+    labels:
+      severity: info
+    annotations:
+      summary: '{{ $value }} plans a second are compiled on {{ $labels.instance }}.'
+      description: A compilation costs about a millisecond of the one planner thread;
+        a hit costs a microsecond.
+      runbook: docs/operations/alerts/plan_cache_misses.md
+  - alert: SamyamaLogGrows
+    expr: samyama_log_bytes > 1073741824 + samyama_raft_snapshot_bytes
+    for: 600s
+    labels:
+      severity: warning
+    annotations:
+      summary: The log of {{ $labels.instance }} is {{ $value }} bytes long.
+      description: Snapshots that would let the log be shortened are not built, or
+        a follower is so far behind that what it needs is kept. A long log makes the
+        next start slow.
+      runbook: docs/operations/alerts/log_grows.md
+  - alert: SamyamaLogNotReclaimed
+    expr: sum by (job, instance) (samyama_log_disk_bytes) > 4294967296 + 2 * sum by
+      (job, instance) (samyama_log_bytes)
+    for: 600s
+    labels:
+      severity: warning
+    annotations:
+      summary: The files of the log of {{ $labels.instance }} take {{ $value }} bytes,
+        far more than its open databases need.
+      description: All databases of a node share the files of the log. A database
+        that is stopped or quarantined makes no snapshot, so the files with its last
+        entries stay. They do not grow, but many such databases add up.
+      runbook: docs/operations/alerts/log_not_reclaimed.md
+  - alert: SamyamaLogFull
+    expr: samyama_log_has_room == 0
+    for: 5s
+    labels:
+      severity: critical
+    annotations:
+      summary: 'The disk of {{ $labels.instance }} is full: it takes no writes.'
+      description: There is no room for the next piece of the log. Reads are served;
+        what was acknowledged is safe. A leader hands over to a node that has room.
+      runbook: docs/operations/alerts/log_full.md
+  - alert: SamyamaCopyQuarantined
+    expr: samyama_database_is_quarantined == 1
+    for: 5s
+    labels:
+      severity: critical
+    annotations:
+      summary: A copy of a database on {{ $labels.instance }} is quarantined.
+      description: Its graph differs from that of a majority, or its files cannot
+        be read. The node does not serve this database and keeps its files. Its other
+        databases go on. Without the label `database`, the copy is that of `neo4j`.
+      runbook: docs/operations/alerts/copy_quarantined.md
+  - alert: SamyamaCertificateExpires
+    expr: samyama_certificate_expires_seconds < 2592000
+    for: 60s
+    labels:
+      severity: warning
+    annotations:
+      summary: The certificate of {{ $labels.instance }} expires in less than 30 days.
+      description: Clients that check certificates refuse to connect to this node
+        once its certificate has expired. With tls.peers, the other nodes do the same.
+        Open connections stay open.
+      runbook: docs/operations/alerts/certificate_expires.md
+  - alert: SamyamaDiskFillsUp
+    expr: samyama_disk_free_bytes < 0.5 * samyama_disk_total_bytes and predict_linear(samyama_disk_free_bytes[1h],
+      14400) < 0
+    for: 900s
+    labels:
+      severity: warning
+    annotations:
+      summary: The disk of {{ $labels.instance }} will be full within four hours.
+      description: More than half of the disk is in use, and if it goes on filling
+        as in the last hour, nothing is free in four hours. The node then refuses
+        writes ([SamyamaLogFull](log_full.md)).
+      runbook: docs/operations/alerts/disk_fills_up.md
+  - alert: SamyamaMemoryHigh
+    expr: samyama_memory_used_bytes > 0.8 * samyama_memory_limit_bytes
+    for: 300s
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.instance }} uses {{ $value }} bytes of memory, more than
+        80 % of its limit.'
+      description: The graph keeps growing, or many large queries run at the same
+        time. From 90 % on, writes that make the graph grow are refused.
+      runbook: docs/operations/alerts/memory_high.md
+  - alert: SamyamaMemoryFull
+    expr: samyama_memory_used_bytes > 0.9 * samyama_memory_limit_bytes
+    for: 30s
+    labels:
+      severity: critical
+    annotations:
+      summary: '{{ $labels.instance }} uses {{ $value }} bytes of memory: the graph
+        may not grow.'
+      description: If this node leads, writes that make the graph grow fail with `Neo.TransientError.General.OutOfMemoryError`.
+        Reads and deletes go on. A follower applies everything, so one with less memory
+        than the leader may be killed.
+      runbook: docs/operations/alerts/memory_full.md
+  - alert: SamyamaSlowStatements
+    expr: sum by (job, instance) (increase(samyama_slow_statements_total[10m])) >
+      10
+    for: 0s
+    labels:
+      severity: info
+    annotations:
+      summary: '{{ $value }} slow statements on {{ $labels.instance }} within ten
+        minutes.'
+      description: Statements took `log.slow_query_ms` or longer.
+      runbook: docs/operations/alerts/slow_statements.md
+  - alert: SamyamaPanics
+    expr: increase(samyama_panics_total[10m]) > 0
+    for: 0s
+    labels:
+      severity: critical
+    annotations:
+      summary: '{{ $labels.instance }} has met {{ $value }} bugs of its own.'
+      description: A thread panicked, which is a bug of Samyama. Where that is safe
+        the statement ended with `Neo.DatabaseError.General.UnknownError`, the graph
+        is unchanged, and the node goes on.
+      runbook: docs/operations/alerts/panics.md
+  - alert: SamyamaRestartLoop
+    expr: changes(samyama_process_start_time_seconds[15m]) > 2
+    for: 0s
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.instance }} started {{ $value }} times within fifteen minutes.'
+      description: 'The process ends and is started again, over and over: a failed
+        disk, a damaged log, a lack of memory.'
+      runbook: docs/operations/alerts/restart_loop.md
+  - alert: SamyamaVersionsDiffer
+    expr: count by (job) (count by (job, version) (samyama_build_info)) > 1
+    for: 3600s
+    labels:
+      severity: info
+    annotations:
+      summary: The nodes of {{ $labels.job }} run {{ $value }} versions.
+      description: An upgrade was begun and not ended.
+      runbook: docs/operations/alerts/versions_differ.md

@@ -23,8 +23,7 @@ from samyama._parameters import merge_parameters
 from samyama._results import FETCH_ROWS, EagerResult, Result
 from samyama._session import AccessMode, Query, Session, Transaction, access_mode_of, retried
 from samyama.config.schema import Cluster, Listen, Log, Reads, Settings
-from samyama.cypher.compile import check_procedure as check
-from samyama.cypher.procedures import defined
+from samyama.procedures import defined
 
 __all__ = ["Database", "open"]
 
@@ -157,10 +156,10 @@ class Database:
             definition = defined.table(signature, rows, description)
         else:
             definition = defined.Definition(signature, str(body), description, mode)
-        check(definition, self._procedures.values())
         name = defined.parse_signature(signature)[0].lower()
-        self._procedures[name] = definition
-        self._node.define_procedures(defined.encode(self._procedures.values()))
+        procedures = {**self._procedures, name: definition}
+        self._node.define_procedures(defined.encode(procedures.values()))
+        self._procedures = procedures
 
     def session(
         self,

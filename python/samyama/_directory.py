@@ -9,7 +9,7 @@ from pathlib import Path
 __all__ = ["node_id_of", "sync_directory"]
 
 _MAGIC = b"SAMYNODE"
-#: Magic, version, cluster, node, incarnation, founder, checksum.
+#: Magic, version, cluster, node, incarnation, initial member, checksum.
 _LAYOUT = struct.Struct("<8sH16sQQ?I")
 
 

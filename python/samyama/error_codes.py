@@ -45,13 +45,13 @@ ERROR_CODES = (
     ErrorCode(
         "ClientError.Cluster.KeyOutdated",
         "08N07",
-        "Said by one member to another: the key under which a write was relayed was settled or dropped before. Clients are not told it; the relaying node knows what it means.",
+        "Said by one member to another: the key under which a write was forwarded was resolved or dropped before. Clients are not told it; the forwarding node knows what it means.",
         "Nothing.",
     ),
     ErrorCode(
         "ClientError.Cluster.NotALeader",
         "08N07",
-        "Said by one member to another: a write was relayed to a node that does not lead any more. Clients are not told it; the relaying node looks for the leader.",
+        "Said by one member to another: a write was forwarded to a node that does not lead any more. Clients are not told it; the forwarding node looks for the leader.",
         "Nothing.",
     ),
     ErrorCode(

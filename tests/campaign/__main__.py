@@ -12,7 +12,7 @@ from concurrent.futures import FIRST_COMPLETED, Future, ProcessPoolExecutor, wai
 from pathlib import Path
 
 from tests.campaign.plan import STEPS, Plan, draw_plan
-from tests.campaign.play import PATIENCE_S, Result, play, shrink
+from tests.campaign.play import TIMEOUT_S, Result, play, shrink
 from tests.campaign.report import count_pairs, render_pairs
 from tests.paths import ROOT
 from tests.reports import write_report
@@ -27,7 +27,7 @@ def _parse() -> argparse.Namespace:
     add("--steps", type=int, default=STEPS, help="steps of each run")
     add("--replay", metavar="SEED|FILE", help="one seed or saved plan, with every statement shown")
     add("--shrink-minutes", type=float, default=10, help="for the first finding of each kind")
-    add("--patience-s", type=float, default=PATIENCE_S, help="how long anything may take")
+    add("--timeout-s", type=float, default=TIMEOUT_S, help="how long anything may take")
     add("--directory", type=Path, default=ROOT / "target/campaign", help="for runs and the report")
     return parser.parse_args()
 
@@ -42,7 +42,7 @@ def _results(options: argparse.Namespace) -> Iterator[Result]:
             while len(running) < options.jobs and time.monotonic() < deadline:
                 plan = draw_plan(next(seeds), options.steps)
                 place = options.directory / f"seed-{plan.seed}"
-                running.add(pool.submit(play, plan, place, options.patience_s))
+                running.add(pool.submit(play, plan, place, options.timeout_s))
             if not running:
                 return
             done, running = wait(running, return_when=FIRST_COMPLETED)
@@ -56,14 +56,14 @@ def _replay(options: argparse.Namespace) -> Result:
         plan = Plan(**json.loads(Path(options.replay).read_text("utf-8")))
     print(f"{plan.nodes} nodes, {plan.settings}")
     place = options.directory / f"seed-{plan.seed}"
-    return play(plan, place, options.patience_s, is_verbose=True)
+    return play(plan, place, options.timeout_s, is_verbose=True)
 
 
 def _explain(found: Result, options: argparse.Namespace, budget_s: float) -> None:
     """Shrink the plan of a finding, save it, and say how to see it again."""
     place = options.directory / f"seed-{found.plan.seed}"
     scratch = place.with_name(f"{place.name}-shrinking")
-    small = shrink(found, lambda plan: play(plan, scratch, options.patience_s), budget_s)
+    small = shrink(found, lambda plan: play(plan, scratch, options.timeout_s), budget_s)
     file = place.with_suffix(".json")
     write_report(file, small.plan)
     print(f"\nSeed {found.plan.seed}: {small.finding}")

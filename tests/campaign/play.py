@@ -23,9 +23,9 @@ from tests.cluster.security.certificates import Files
 
 from samyama.testing import Cluster, StartFailed, Timeout
 
-__all__ = ["PATIENCE_S", "Result", "play", "shrink"]
+__all__ = ["TIMEOUT_S", "Result", "play", "shrink"]
 
-PATIENCE_S = 120.0
+TIMEOUT_S = 120.0
 SPARES = 2
 PROCEDURES = """
 [[procedure]]
@@ -49,7 +49,7 @@ class Result:
 
 
 def play(
-    plan: Plan, directory: Path, patience_s: float = PATIENCE_S, *, is_verbose: bool = False
+    plan: Plan, directory: Path, timeout_s: float = TIMEOUT_S, *, is_verbose: bool = False
 ) -> Result:
     """Carry out a plan. ``directory`` is emptied first; it is kept, with a trace and all files, after a finding."""
     shutil.rmtree(directory, ignore_errors=True)
@@ -64,7 +64,7 @@ def play(
                 print(line)
 
         try:
-            with _started(plan, directory.resolve(), patience_s) as run:
+            with _started(plan, directory.resolve(), timeout_s) as run:
                 run.trace = lambda line: trace(f"    {line}")
                 _take_steps(run, result, trace)
         except Finding as finding:
@@ -102,7 +102,7 @@ def _take_steps(run: Run, result: Result, trace: Callable[[str], None]) -> None:
 
 
 @contextmanager
-def _started(plan: Plan, directory: Path, patience_s: float) -> Iterator[Run]:
+def _started(plan: Plan, directory: Path, timeout_s: float) -> Iterator[Run]:
     kinds = {operations()[name].kind for name, _ in plan.steps}
     settings = plan.settings | {"tls.clients": "off"}
     if "accounts" in kinds:
@@ -122,9 +122,9 @@ def _started(plan: Plan, directory: Path, patience_s: float) -> Iterator[Run]:
         stack.enter_context(closing(cluster))
         for node in cluster.spares:
             node.environment |= credentials
-        run = Run(cluster, settings, directory, patience_s)
+        run = Run(cluster, settings, directory, timeout_s)
         stack.enter_context(run.cleanup)
-        cluster.start(patience_s)
+        cluster.start(timeout_s)
         run.wait_caught_up()
         yield run
 

@@ -57,7 +57,7 @@ class Run:
     settings: dict[str, Any]
     directory: Path
     #: How long anything may take while there is no fault. It is never a measurement.
-    patience_s: float
+    timeout_s: float
     model: Model = field(default_factory=Model)
     #: Each step has its own, so that it makes the same choices if other steps are left out.
     random: Random = field(default_factory=Random)
@@ -87,7 +87,7 @@ class Run:
         self, node: Node, user: User = ADMIN, kind: type[BoltConnection] = BoltConnection
     ) -> BoltConnection:
         auth = {"scheme": "basic", "principal": user.name, "credentials": user.password}
-        timeout_s = FAULT_TIMEOUT_S if self.has_fault else self.patience_s
+        timeout_s = FAULT_TIMEOUT_S if self.has_fault else self.timeout_s
         return kind(node.bolt, timeout_s=timeout_s, auth=auth)
 
     def send(
@@ -107,7 +107,7 @@ class Run:
         nodes = list(nodes or self.cluster.nodes)
         # How often this is called depends on the timing, so it must not use up the step's random numbers.
         Random(hash(self.random.getstate()[1])).shuffle(nodes)
-        deadline = time.monotonic() + self.patience_s
+        deadline = time.monotonic() + self.timeout_s
         while True:
             is_disturbed, errors = self.has_fault, {}
             for node in nodes:
@@ -122,7 +122,7 @@ class Run:
             if is_disturbed:
                 return Outcome("refused", error="fault")
             if time.monotonic() > deadline:
-                raise Finding("unavailable", f"for {self.patience_s:g} s: {errors}")
+                raise Finding("unavailable", f"for {self.timeout_s:g} s: {errors}")
             time.sleep(0.2)
 
     def _judge(
@@ -137,7 +137,7 @@ class Run:
         if is_disturbed:
             return Outcome(told, error=word) if told == "unknown" else None
         if isinstance(error, ConnectionLost) and "timed out" in str(error):
-            raise Finding("no answer", f"within {self.patience_s:g} s: {error}")
+            raise Finding("no answer", f"within {self.timeout_s:g} s: {error}")
         if isinstance(error, ConnectionLost) or code == COMMIT_FAILED:
             return Outcome(told, error=word) if told == "unknown" else None
         if ".TransientError." in code or word == "NotALeader":
@@ -214,7 +214,7 @@ class Run:
             done = samyama_command(
                 *words,
                 cwd=self.directory,
-                timeout_s=4 * self.patience_s,
+                timeout_s=4 * self.timeout_s,
                 SAMYAMA_PASSWORD=ADMIN.password,
             )
         except subprocess.TimeoutExpired as error:
@@ -232,8 +232,8 @@ class Run:
     # ---------------------------------------------------------------------------------------------- waiting
 
     def wait(self, kind: str, what_is_wrong: Callable[[], str | None]) -> None:
-        """Wait until nothing is wrong. Raises: Finding: something still is after ``patience_s``."""
-        deadline = time.monotonic() + self.patience_s
+        """Wait until nothing is wrong. Raises: Finding: something still is after ``timeout_s``."""
+        deadline = time.monotonic() + self.timeout_s
         while True:
             self.check_processes()
             try:
@@ -243,7 +243,7 @@ class Run:
             if not wrong:
                 return
             if time.monotonic() > deadline:
-                raise Finding(kind, f"after {self.patience_s:g} s: {wrong}")
+                raise Finding(kind, f"after {self.timeout_s:g} s: {wrong}")
             time.sleep(0.1)
 
     def statuses(self) -> list[NodeStatus]:
@@ -289,5 +289,5 @@ class Run:
             self.ongoing.pop()[1]()
         self.wait_caught_up()
         for node in self.cluster:
-            if problems := wait_for_rest(node, self.patience_s):
+            if problems := wait_for_rest(node, self.timeout_s):
                 raise Finding("panic" if node.panics() else "not at rest", "; ".join(problems))

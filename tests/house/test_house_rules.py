@@ -8,31 +8,63 @@ from pathlib import Path
 
 import pytest
 from tests.paths import ROOT
-from tools import structure
-
-ALLOWED_ARROWS = {
-    "bytes": set(),
-    "graph": {"bytes"},
-    "exec": {"graph"},
-    "import": {"graph", "exec"},
-    "raft": {"bytes"},
-    "bolt": {"graph"},
-    "tls": set(),
-    "server": {"bytes", "graph", "exec", "raft", "bolt", "tls"},
-    "py": {"graph", "exec", "import", "raft", "bolt", "server", "tls"},
-    "sim": {"graph", "exec", "raft", "bolt", "server"},
-}
+from tools import figures, modules, structure
 
 
-def test_crates_know_only_the_rooms_below_them() -> None:
-    arrows = structure.crate_arrows()
-    assert set(arrows) == set(ALLOWED_ARROWS), (
-        "a crate came or went: draw its arrows in ALLOWED_ARROWS and say why in a decision record"
-    )
-    for crate, ours in arrows.items():
-        assert set(ours) <= ALLOWED_ARROWS[crate], (
-            f"crates/{crate} names {set(ours) - ALLOWED_ARROWS[crate]}"
+def _below(arrows: dict[str, list[str]], crate: str) -> set[str]:
+    return {lower for used in arrows.get(crate, []) for lower in {used} | _below(arrows, used)}
+
+
+def test_the_drawing_of_the_crates_is_true() -> None:
+    """A crate uses exactly those crates, directly or not, to which the arrows on the architecture page lead."""
+    page = (ROOT / "docs/architecture/index.md").read_text("utf-8")
+    drawn = {
+        crate: used.split(" & ")
+        for crate, used in re.findall(
+            r"^ +(\w+) --> (.+)$", page.replace("graph_", "graph"), re.MULTILINE
         )
+    }
+    real = structure.crate_arrows()
+    assert {crate: _below(drawn, crate) for crate in real} == {
+        crate: _below(real, crate) for crate in real
+    }
+
+
+def test_no_crate_has_an_import_cycle_between_its_top_level_modules() -> None:
+    files = structure.read_files()
+    assert not {
+        crate: found
+        for crate in structure.crate_arrows(files)
+        if (found := modules.cycles(files, crate))
+    }
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "use crate::a::A;",
+        "use super::super::{a::A, c};",
+        "use self::super::super::a;",
+        "fn f(_: crate::A) {}",
+    ],
+)
+def test_a_cycle_is_found_however_it_is_written(line: str) -> None:
+    texts = {"lib": "pub use self::a::A;", "a": "use crate::b;", "b/mod": "", "b/inner": line}
+    files = {f"crates/x/src/{name}.rs": text for name, text in texts.items()}
+    assert modules.cycles(files, "x") == [["a", "b"]]
+
+
+def test_no_name_stands_for_three_rust_types() -> None:
+    assert not figures.shared_names(figures.product(structure.read_files()), ".rs")
+
+
+def test_the_rust_files_that_documents_and_comments_name_exist() -> None:
+    named = {
+        (str(path.relative_to(ROOT)), name)
+        for path in structure.tracked(".md", ".py", ".rs")
+        for name in re.findall(r"`(crates/[\w/]+(?:\.rs)?)`", path.read_text("utf-8"))
+    }
+    assert not {(where, name) for where, name in named if not (ROOT / name).exists()}
 
 
 def test_only_the_raft_crate_and_the_simulator_name_openraft() -> None:
@@ -41,8 +73,8 @@ def test_only_the_raft_crate_and_the_simulator_name_openraft() -> None:
             assert "openraft" not in manifest.read_text("utf-8"), f"{manifest} names openraft"
 
 
-#: The goal is one half (decision 0702 says what is missing). This floor only ever goes up.
-PYTHON_SHARE_FLOOR = 0.36
+#: The share in the product, without tests, the simulator and benchmarks. This floor only ever goes up.
+PYTHON_SHARE_FLOOR = 0.27
 
 
 def test_the_share_of_python_does_not_fall() -> None:
@@ -55,6 +87,9 @@ def test_the_engine_is_imported_where_it_may_be() -> None:
     allowed = {"_database.py", "_results.py", "errors.py", "__init__.py", "types.py"}
     allowed |= {
         "cli/log.py",
+        "procedures/defined.py",
+        "procedures/host.py",
+        "cli/root.py",
         "cli/server.py",
         "bench/load.py",
         "_remote.py",

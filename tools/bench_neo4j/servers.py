@@ -36,7 +36,7 @@ JAVA_OPTIONS = (
 )
 #: A query may use as much memory as in Neo4j, where the limit is 70 % of the heap.
 SETTINGS = {"limits": {"query_memory_bytes_max": 2800 << 20}}
-PATIENCE_S = 3600
+TIMEOUT_S = 3600
 
 
 def add_network_arguments(parser: argparse.ArgumentParser) -> None:
@@ -101,7 +101,7 @@ class Stores:
 @contextmanager
 def _neo4j(directory: Path, *options: str) -> Iterator[Server]:
     with Neo4j(directory, JAVA_OPTIONS + options) as neo4j:
-        with TimingConnection(neo4j.address, timeout_s=PATIENCE_S) as connection:
+        with TimingConnection(neo4j.address, timeout_s=TIMEOUT_S) as connection:
             yield Server("neo4j", neo4j.pid, connection)
         neo4j.stop()
 
@@ -110,10 +110,10 @@ def _neo4j(directory: Path, *options: str) -> Iterator[Server]:
 def _samyama(directory: Path) -> Iterator[Server]:
     cluster = Cluster(1, settings=SETTINGS, directory=directory)
     try:
-        cluster.start(PATIENCE_S)
+        cluster.start(TIMEOUT_S)
         node = cluster.nodes[0]
         assert node.pid is not None, "the node is ready"
-        with TimingConnection(node.bolt, timeout_s=PATIENCE_S) as connection:
+        with TimingConnection(node.bolt, timeout_s=TIMEOUT_S) as connection:
             yield Server("samyama", node.pid, connection)
     finally:
         cluster.close()

@@ -22,7 +22,7 @@ import type {
 
 const EVERY_MS = 2000;
 /** A member that takes longer is shown as one that does not answer. */
-const PATIENCE_MS = 4000;
+const TIMEOUT_MS = 4000;
 
 export interface ClusterView {
   members: Member[];
@@ -66,15 +66,15 @@ async function askNode<Answers extends unknown[]>(bolt: string, ...questions: st
   }
 }
 
-function withPatience<T>(answer: Promise<T>): Promise<T> {
-  const end = new Promise<never>((_, reject) => setTimeout(() => reject(new Error("No answer in time.")), PATIENCE_MS));
+function withTimeout<T>(answer: Promise<T>): Promise<T> {
+  const end = new Promise<never>((_, reject) => setTimeout(() => reject(new Error("No answer in time.")), TIMEOUT_MS));
   return Promise.race([answer, end]);
 }
 
 async function readMember(member: Known): Promise<Member> {
   const nothing = { replication: [], elections: [], flushes: [], slow: [], transactions: [] };
   try {
-    const [[node], replication, elections, flushes, slow, transactions] = await withPatience(
+    const [[node], replication, elections, flushes, slow, transactions] = await withTimeout(
       askNode<[NodeRow[], ReplicationRow[], ElectionRow[], FlushRow[], SlowRow[], TransactionRow[]]>(
         member.bolt,
         "CALL samyama.node()",
@@ -101,7 +101,7 @@ async function readList(): Promise<void> {
   const addresses = [...new Set([own, ...known.map((member) => member.bolt)])].filter((bolt) => bolt !== undefined);
   const [rows, found] = await Promise.any(
     addresses.map((bolt) =>
-      withPatience(askNode<[MemberRow[], DatabaseOnNode[]]>(bolt, "CALL samyama.cluster()", "SHOW DATABASES YIELD *")),
+      withTimeout(askNode<[MemberRow[], DatabaseOnNode[]]>(bolt, "CALL samyama.cluster()", "SHOW DATABASES YIELD *")),
     ),
   );
   // The bar at the top shows this, too, so that it agrees with the page.

@@ -29,7 +29,7 @@ const VARINT_BYTES_MAX: usize = 5;
 
 /// The protocol of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Caller {
+pub enum ClientKind {
     Bolt,
     Tls,
     Http,
@@ -37,12 +37,12 @@ pub enum Caller {
 }
 
 /// Recognises a client's protocol by the first four bytes that it sends.
-pub fn caller(first: [u8; 4]) -> Caller {
+pub fn caller(first: [u8; 4]) -> ClientKind {
     match &first {
-        bytes if *bytes == MAGIC => Caller::Bolt,
-        [0x16, 0x03, ..] => Caller::Tls,
-        b"GET " | b"POST" | b"PUT " | b"HEAD" | b"OPTI" | b"DELE" | b"PATC" | b"CONN" => Caller::Http,
-        _ => Caller::Unknown,
+        bytes if *bytes == MAGIC => ClientKind::Bolt,
+        [0x16, 0x03, ..] => ClientKind::Tls,
+        b"GET " | b"POST" | b"PUT " | b"HEAD" | b"OPTI" | b"DELE" | b"PATC" | b"CONN" => ClientKind::Http,
+        _ => ClientKind::Unknown,
     }
 }
 
@@ -166,10 +166,10 @@ mod tests {
 
     #[test]
     fn strangers_are_recognised() {
-        assert_eq!(caller(*b"GET "), Caller::Http);
-        assert_eq!(caller([0x16, 3, 1, 2]), Caller::Tls);
-        assert_eq!(caller([0; 4]), Caller::Unknown);
-        assert_eq!(caller(MAGIC), Caller::Bolt);
+        assert_eq!(caller(*b"GET "), ClientKind::Http);
+        assert_eq!(caller([0x16, 3, 1, 2]), ClientKind::Tls);
+        assert_eq!(caller([0; 4]), ClientKind::Unknown);
+        assert_eq!(caller(MAGIC), ClientKind::Bolt);
     }
 
     #[test]

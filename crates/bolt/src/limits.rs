@@ -20,8 +20,8 @@ pub const NESTING_DEPTH_MAX: usize = 64;
 /// How deep lists and maps may be nested in a result. Cypher can build deeper values than a client may send.
 pub const RESULT_NESTING_DEPTH_MAX: usize = 256;
 
-/// How many bytes a relaying member may add to a client's message.
-pub const RELAY_BYTES_MAX: usize = 64 * 1024;
+/// How many bytes a forwarding member may add to a client's message.
+pub const FORWARD_BYTES_MAX: usize = 64 * 1024;
 
 /// The largest message that a client accepts from a server, in bytes. The limit is high because the client
 /// trusts the server, and one record may be as large as the memory that a query may use.
@@ -88,7 +88,7 @@ pub const LOAD_TEXT_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// The limits that an operator can change. Their defaults are the constants above.
 #[derive(Clone, Debug)]
-pub struct Limits {
+pub struct ProtocolLimits {
     pub message_bytes_max_before_authentication: usize,
     pub message_bytes_max: usize,
     pub pipelined_bytes_max: usize,
@@ -101,7 +101,7 @@ pub struct Limits {
     pub write_stall_timeout: Duration,
 }
 
-impl Default for Limits {
+impl Default for ProtocolLimits {
     fn default() -> Self {
         Self {
             message_bytes_max_before_authentication: MESSAGE_BYTES_MAX_BEFORE_AUTHENTICATION,

@@ -8,7 +8,7 @@
 
 /// The state of a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum State {
+pub enum ConnectionState {
     /// The handshake is done. The server waits for HELLO.
     Negotiation,
     /// The server waits for LOGON.
@@ -23,23 +23,23 @@ pub enum State {
     Failed,
 }
 
-impl State {
-    pub const ALL: [State; 7] = [
-        State::Negotiation,
-        State::Authentication,
-        State::Ready,
-        State::Streaming,
-        State::TxReady,
-        State::TxStreaming,
-        State::Failed,
+impl ConnectionState {
+    pub const ALL: [ConnectionState; 7] = [
+        ConnectionState::Negotiation,
+        ConnectionState::Authentication,
+        ConnectionState::Ready,
+        ConnectionState::Streaming,
+        ConnectionState::TxReady,
+        ConnectionState::TxStreaming,
+        ConnectionState::Failed,
     ];
 
     pub fn in_transaction(self) -> bool {
-        matches!(self, State::TxReady | State::TxStreaming)
+        matches!(self, ConnectionState::TxReady | ConnectionState::TxStreaming)
     }
 
     pub fn is_authenticated(self) -> bool {
-        !matches!(self, State::Negotiation | State::Authentication)
+        !matches!(self, ConnectionState::Negotiation | ConnectionState::Authentication)
     }
 }
 
@@ -122,9 +122,9 @@ pub enum Verdict {
 }
 
 /// Returns what the server does with a request in a state.
-pub fn verdict(state: State, kind: RequestKind) -> Verdict {
+pub fn verdict(state: ConnectionState, kind: RequestKind) -> Verdict {
+    use ConnectionState::*;
     use RequestKind::*;
-    use State::*;
     match (state, kind) {
         (_, Goodbye) => Verdict::Execute,
         (Negotiation, Hello) | (Authentication, Logon | Reset) => Verdict::Execute,
@@ -142,23 +142,25 @@ pub fn verdict(state: State, kind: RequestKind) -> Verdict {
 /// Returns the state after a successful request. `open_results` is the number of open results after the
 /// request, including its own.
 pub fn after_success(
-    state: State,
+    state: ConnectionState,
     kind: RequestKind,
     authenticates_in_hello: bool,
     open_results: usize,
-) -> State {
+) -> ConnectionState {
     match kind {
-        RequestKind::Hello if authenticates_in_hello => State::Ready,
-        RequestKind::Hello | RequestKind::Logoff => State::Authentication,
-        RequestKind::Reset if state == State::Authentication => State::Authentication,
-        RequestKind::Logon | RequestKind::Reset | RequestKind::Commit | RequestKind::Rollback => State::Ready,
-        RequestKind::Begin => State::TxReady,
+        RequestKind::Hello if authenticates_in_hello => ConnectionState::Ready,
+        RequestKind::Hello | RequestKind::Logoff => ConnectionState::Authentication,
+        RequestKind::Reset if state == ConnectionState::Authentication => ConnectionState::Authentication,
+        RequestKind::Logon | RequestKind::Reset | RequestKind::Commit | RequestKind::Rollback => {
+            ConnectionState::Ready
+        }
+        RequestKind::Begin => ConnectionState::TxReady,
         RequestKind::Run | RequestKind::Pull | RequestKind::Discard => {
             match (state.in_transaction(), open_results > 0) {
-                (false, true) => State::Streaming,
-                (false, false) => State::Ready,
-                (true, true) => State::TxStreaming,
-                (true, false) => State::TxReady,
+                (false, true) => ConnectionState::Streaming,
+                (false, false) => ConnectionState::Ready,
+                (true, true) => ConnectionState::TxStreaming,
+                (true, false) => ConnectionState::TxReady,
             }
         }
         RequestKind::Telemetry | RequestKind::Goodbye | RequestKind::Route => state,

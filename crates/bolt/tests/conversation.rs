@@ -8,8 +8,9 @@ mod script;
 use std::sync::Arc;
 use std::time::Duration;
 
+use samyama_api::{Auth, TransactionOptions};
 use samyama_bolt::client::{Client, ClientError, Introduction, Response};
-use samyama_bolt::{Auth, Limits, ServerConfig, TransactionOptions, Version, serve_connection, serve_stream};
+use samyama_bolt::{ProtocolLimits, ServerConfig, Version, serve_connection, serve_stream};
 use samyama_graph::{Map, Value};
 use script::Script;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -18,7 +19,7 @@ use tokio::net::{TcpListener, TcpStream};
 async fn server() -> std::net::SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
     let address = listener.local_addr().expect("it is bound");
-    let limits = Limits { message_bytes_max: 1 << 20, ..Limits::default() };
+    let limits = ProtocolLimits { message_bytes_max: 1 << 20, ..ProtocolLimits::default() };
     let config = Arc::new(ServerConfig::new("http://127.0.0.1:7474/".into(), limits));
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
@@ -197,7 +198,7 @@ async fn what_has_arrived_behind_a_statement_is_announced_with_it() {
 async fn requests_that_arrive_while_answers_are_stuck_are_answered() {
     // The pipe holds only a part of the first result.
     let (stream, other_end) = tokio::io::duplex(256);
-    let config = Arc::new(ServerConfig::new("http://127.0.0.1:7474/".into(), Limits::default()));
+    let config = Arc::new(ServerConfig::new("http://127.0.0.1:7474/".into(), ProtocolLimits::default()));
     tokio::spawn(serve_stream(other_end, None, Arc::new(Script), config, None));
     let introduction =
         Introduction { version: NEWEST, user_agent: Arc::from("test"), utc_patch: true, auth: Auth::none() };

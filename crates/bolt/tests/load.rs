@@ -7,7 +7,7 @@ mod script;
 use std::sync::Arc;
 
 use samyama_bolt::load::{LoadError, Plain, Spec, run};
-use samyama_bolt::{Limits, ServerConfig, serve_connection};
+use samyama_bolt::{ProtocolLimits, ServerConfig, serve_connection};
 use script::Script;
 use tokio::net::TcpListener;
 
@@ -19,7 +19,7 @@ fn server() -> String {
         runtime.block_on(async {
             let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
             sender.send(listener.local_addr().expect("it is bound").to_string()).expect("the test waits");
-            let config = Arc::new(ServerConfig::new("http://127.0.0.1:1/".into(), Limits::default()));
+            let config = Arc::new(ServerConfig::new("http://127.0.0.1:1/".into(), ProtocolLimits::default()));
             while let Ok((stream, _)) = listener.accept().await {
                 tokio::spawn(serve_connection(stream, Arc::new(Script), Arc::clone(&config), None));
             }

@@ -13,7 +13,7 @@ pub enum ErrorKind {
     MemoryLimit,
     TimedOut,
     Cancelled,
-    /// The statement has used up its time in the lane. The caller rolls it back and runs it elsewhere;
+    /// The statement has used up its time in the writer. The caller rolls it back and runs it elsewhere;
     /// clients never see this error.
     BudgetSpent,
     /// The plan does not fit this executor or is damaged. This is a bug.
@@ -331,7 +331,7 @@ impl ExecError {
             gql_status: "50N42",
             error_type: "BudgetSpent",
             detail: "",
-            message: "the statement's time on the lane is used up".to_owned(),
+            message: "the statement's time on the writer is used up".to_owned(),
         }
     }
 

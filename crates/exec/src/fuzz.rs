@@ -3,13 +3,9 @@
 
 use samyama_graph::Value;
 
-use crate::functions::temporal::{pattern, zone};
-use crate::functions::{json, temporal_of_text, to_text};
+use crate::expression::functions::temporal::{pattern, zone};
+use crate::expression::functions::{json, temporal_of_text, to_text};
 use crate::operators::csv;
-
-pub fn search_text(text: &str) {
-    drop(crate::search::query::parse(text));
-}
 
 /// The first line is the pattern, and the rest is matched against it.
 pub fn regular_expression(text: &str) {

@@ -6,37 +6,39 @@
 //! graph, parameters and [`ClockAndSeed`] (clock and random seed) the result is always the same.
 //!
 //! There are two runtimes. `operators` runs any plan row by row, and `columns` runs large reads in chunks.
+//! `interface` has what the caller provides, including the interface of a [`procedure`].
 
 mod batch;
 mod columns;
-mod context;
 mod error;
 mod execution;
 pub mod expression;
-pub mod functions;
 #[doc(hidden)]
 pub mod fuzz;
+pub mod interface;
 pub mod limits;
 mod operators;
 mod parameters;
 pub mod plan;
+mod procedure_context;
 mod profile;
 mod reads;
-mod runner;
 pub mod schema_graph;
-mod search;
-mod shared_memory;
 mod stack;
 
 pub use batch::Batch;
-pub use context::{
-    Access, CancelFlag, ClockAndSeed, CompiledText, Counters, GraphQuery, GraphRows, Limits, ServerRows,
-    ServerServices, SpareCores, SpillFile, SpillSpace, WaitLimits,
-};
 pub use error::{ErrorKind, ExecError};
 pub use execution::{Execution, Finished};
-pub use operators::{Statement, procedures};
+pub use interface::procedure;
+pub use interface::resources::{
+    ClusterMember, ClusterMembers, CompiledText, Constituents, FileSource, GraphQuery, GraphRows,
+    InnerOutcome, InnerTransactions, QueryCompiler, Resources, SharedMemory, SpareCores, SpillFile,
+    SpillSpace,
+};
+pub use interface::security::{ExternalUser, Forbidden, SecurityContext};
+pub use interface::waits::{CompletedWaits, Downloads};
+pub use interface::{Access, Caller, CancelFlag, ClockAndSeed, Counters, Limits, WaitLimits};
+pub use operators::schema::{index_options, names as schema_names};
 pub use parameters::Parameters;
 pub use plan::{Batched, NameKind, NamePiece, Notification, OnError, Plan, PlanKind, PlanMode};
 pub use reads::{Lookup, Read, ReadSet, Side};
-pub use shared_memory::SharedMemory;

@@ -25,3 +25,6 @@ pub const REGEX_BYTES_MAX: usize = 10 << 20;
 pub const REGEX_TEXT_BYTES_MAX: usize = 256 << 10;
 /// Maximum number of sets of Unicode characters in a regular expression. Folding the case of one takes up to 10 ms.
 pub const REGEX_UNICODE_SETS_MAX: usize = 64;
+
+/// How many steps of a loop may pass before the clock and the cancel flag are checked again.
+pub(crate) const STEPS_PER_CHECK: usize = 1_024;

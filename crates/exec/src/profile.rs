@@ -6,18 +6,9 @@ use std::time::{Duration, Instant};
 use samyama_graph::Value;
 
 use crate::expression::Context;
+use crate::expression::statement::ProfileEntry;
 use crate::plan::{More, Operator, runtime_name};
 use crate::{ExecError, Plan};
-
-/// What PROFILE measures for one operator. Hits and time include those of its children.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct ProfileEntry {
-    pub rows: u64,
-    pub hits: u64,
-    pub time: Duration,
-    /// The first child is not included, because it feeds the operator instead of being called by it.
-    pub excludes_input: bool,
-}
 
 impl Context<'_> {
     pub(crate) fn profile_of(&mut self, number: usize) -> &mut ProfileEntry {

@@ -17,7 +17,7 @@ use samyama_graph::{
 type Properties = Vec<(Arc<str>, Value)>;
 
 /// Returns the list of nodes and the list of relationships of the schema graph.
-pub(crate) fn parts(graph: &Graph) -> (Value, Value) {
+pub fn parts(graph: &Graph) -> (Value, Value) {
     let (labels, types, _) = graph.token_counts();
     let labels: Vec<_> =
         (0..labels).map(|id| LabelId(id as u16)).filter(|id| graph.label_count(*id) > 0).collect();

@@ -8,7 +8,9 @@ use std::sync::Arc;
 
 use common::{clock_and_seed, limits};
 use samyama_exec::plan::CURRENT_PASSWORD;
-use samyama_exec::{Access, CancelFlag, Counters, ExecError, Execution, Parameters, Plan, ServerServices};
+use samyama_exec::{
+    Access, Caller, CancelFlag, Counters, ExecError, Execution, Parameters, Plan, SecurityContext,
+};
 use samyama_graph::{Draft, Map, Value};
 use serde_json::{Value as Json, json};
 
@@ -34,25 +36,17 @@ fn create(name: &str, password: Json) -> Json {
     })
 }
 
-/// The session of one user.
-struct Session(Option<&'static str>);
-
-impl ServerServices for Session {
-    fn current_user(&self) -> Option<Arc<str>> {
-        self.0.map(Arc::from)
-    }
-}
-
 fn run(
     plan: &Plan,
     parameters: &Parameters,
     user: Option<&'static str>,
     draft: &mut Draft,
 ) -> Result<Counters, ExecError> {
-    let (cancel, session) = (CancelFlag::default(), Session(user));
+    let security = SecurityContext { user: user.map(Arc::from), ..SecurityContext::default() };
+    let (cancel, caller) = (CancelFlag::default(), Caller { security: &security, ..common::caller() });
     let access = Access::Write(draft);
     let mut execution =
-        Execution::open(plan, access, parameters, clock_and_seed(), limits(), cancel, &session)?;
+        Execution::open(plan, access, parameters, clock_and_seed(), limits(), cancel, caller)?;
     while execution.next()?.is_some() {}
     Ok(execution.finish().counters)
 }

@@ -6,8 +6,8 @@ mod common;
 use std::sync::Arc;
 
 use common::*;
-use samyama_exec::functions::aggregation::Accumulator;
-use samyama_exec::functions::to_text;
+use samyama_exec::expression::functions::aggregation::Accumulator;
+use samyama_exec::expression::functions::to_text;
 use samyama_exec::plan::AggregateFunction as F;
 use samyama_exec::{Access, Parameters};
 use samyama_graph::{Duration, Value};

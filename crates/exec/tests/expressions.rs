@@ -256,7 +256,7 @@ fn a_draft_that_changes_is_followed() {
 
     let id = RelationshipId(0);
     let ends = context.graph().relationship(id).unwrap();
-    context.deleted_relationships.insert(id, ends);
+    context.statement.deleted_relationships.insert(id, ends);
     apply(&mut context, Effect::DeleteRelationship { id });
     apply(&mut context, Effect::DeleteNode { id: NodeId(0) });
     assert!(
@@ -305,6 +305,7 @@ fn what_would_not_fit_is_refused_before_it_is_allocated() {
             clock_and_seed(),
             limits.clone(),
             CancelFlag::default(),
+            common::caller(),
         )
     };
     let doubling = E::Reduce {
@@ -378,7 +379,7 @@ fn subplans_are_run_by_number() {
     let mut row = [Value::Integer(9)];
     for turn in ["[9, 1]", "[9, 2]"] {
         let value = compiled.evaluate(&mut row, &mut context).unwrap();
-        assert_eq!(samyama_exec::functions::to_text(&value), turn);
+        assert_eq!(samyama_exec::expression::functions::to_text(&value), turn);
     }
 }
 

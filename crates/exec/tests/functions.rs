@@ -6,7 +6,7 @@ mod common;
 use std::sync::Arc;
 
 use common::*;
-use samyama_exec::functions::{all, element_id, id_of_element_id};
+use samyama_exec::expression::functions::{all, element_id, id_of_element_id};
 use samyama_exec::plan::{BinaryOperator as B, ComparisonOperator as C, Expression as E};
 use samyama_exec::{Access, Parameters};
 use samyama_graph::{Date, DateTime, Duration, LocalTime, NodeId, Time, Value, Zone};
@@ -300,7 +300,7 @@ fn random_numbers_are_the_statements_own_sequence() {
     let draw = || {
         let mut context = context(Access::Read(&view), &parameters);
         let calls = list([call("rand", []), call("rand", []), call("randomuuid", [])]);
-        samyama_exec::functions::to_text(&evaluate_in(&calls, &mut context).unwrap())
+        samyama_exec::expression::functions::to_text(&evaluate_in(&calls, &mut context).unwrap())
     };
     assert_eq!(draw(), draw(), "the same seed gives the same numbers");
     let text = draw();

@@ -11,12 +11,10 @@ mod common;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use samyama_exec::functions::to_text;
-use samyama_exec::{Access, CancelFlag, ExecError, Execution, Parameters, Plan, ServerServices};
+use samyama_exec::expression::functions::to_text;
+use samyama_exec::procedure::ProcedureRegistry;
+use samyama_exec::{Access, Caller, CancelFlag, ExecError, Execution, Parameters, Plan, Resources};
 use samyama_graph::*;
-
-struct Nothing;
-impl ServerServices for Nothing {}
 
 const PERSON: LabelId = LabelId(0);
 const SECRET: LabelId = LabelId(1);
@@ -129,8 +127,12 @@ fn queries() -> Vec<(&'static str, Plan)> {
 fn run(plan: &Plan, access: Access<'_>) -> Result<Vec<String>, ExecError> {
     let parameters = Parameters::default();
     let (limits, cancel) = (common::limits(), CancelFlag::default());
+    let library = samyama_procedures::LIBRARY.iter().copied().flatten().map(|native| native.to_procedure());
+    let procedures = Arc::new(ProcedureRegistry::new(library.collect()).expect("the names differ"));
+    let resources = Resources { procedures, ..Resources::default() };
+    let caller = Caller { resources: &resources, ..common::caller() };
     let mut execution =
-        Execution::open(plan, access, &parameters, common::clock_and_seed(), limits, cancel, &Nothing)?;
+        Execution::open(plan, access, &parameters, common::clock_and_seed(), limits, cancel, caller)?;
     let mut rows = Vec::new();
     while let Some(batch) = execution.next()? {
         let width = batch.width.max(1);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::fingerprint::{Fact, FactHasher};
-use crate::{Effect, Map, Value};
+use crate::{Map, Value};
 
 /// A database.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -17,7 +17,7 @@ pub struct DatabaseRecord {
     pub uuid: Arc<str>,
     /// The first members of its group. All of them write the same first entry, which contains them. There are none
     /// if the database begins with a seed: then the node that has the seed begins the group.
-    pub founders: Vec<Founder>,
+    pub initial_members: Vec<InitialMember>,
     /// How many members keep the database and vote, and how many keep it and do not. None if all members of the
     /// cluster keep it, and vote if they do so in the cluster.
     pub topology: Option<Topology>,
@@ -39,7 +39,7 @@ pub struct Topology {
 
 /// A node with its addresses at the time when the database was created.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Founder {
+pub struct InitialMember {
     pub node: u64,
     pub peer: Arc<str>,
     pub bolt: Arc<str>,
@@ -92,10 +92,10 @@ impl DatabaseRecord {
 /// All databases and aliases.
 #[derive(Clone, Debug, Default)]
 pub struct Databases {
-    records: BTreeMap<Arc<str>, Arc<DatabaseRecord>>,
-    aliases: BTreeMap<Arc<str>, Alias>,
+    pub(crate) records: BTreeMap<Arc<str>, Arc<DatabaseRecord>>,
+    pub(crate) aliases: BTreeMap<Arc<str>, Alias>,
     /// The highest group that any database has had.
-    last_group: u32,
+    pub(crate) last_group: u32,
     /// The sum of the hashes of all facts.
     fingerprint: u128,
 }
@@ -166,30 +166,6 @@ impl Databases {
         self.fingerprint = self.fingerprint.wrapping_add(change);
     }
 
-    /// Returns the effects that make these databases and aliases out of none.
-    pub(crate) fn changes(&self) -> Vec<Effect> {
-        let mut effects = Vec::new();
-        if self.records.values().all(|record| record.group < self.last_group) && self.last_group > 0 {
-            // The database with the last group was dropped. Creating and dropping one again makes sure that the
-            // group is not used once more.
-            let dropped = DatabaseRecord { group: self.last_group, ..DatabaseRecord::default() };
-            for database in [Some(Arc::new(dropped)), None] {
-                effects.push(Effect::SetDatabase { name: "dropped".into(), database });
-            }
-        }
-        effects.extend(self.records.iter().map(|(name, record)| Effect::SetDatabase {
-            name: Arc::clone(name),
-            database: Some(Arc::clone(record)),
-        }));
-        effects.extend(
-            self.aliases.iter().map(|(name, target)| Effect::SetAlias {
-                name: Arc::clone(name),
-                target: Some(target.clone()),
-            }),
-        );
-        effects
-    }
-
     /// Computes the fingerprint again, to check it.
     pub(crate) fn recomputed_fingerprint(&self) -> u128 {
         let databases = self.records.iter().map(|(name, record)| fact(name, record));
@@ -201,9 +177,9 @@ impl Databases {
 fn fact(name: &str, record: &DatabaseRecord) -> u128 {
     let mut hasher = FactHasher::new(Fact::Database);
     hasher.bytes(name.as_bytes()).word(u64::from(record.group)).bytes(record.uuid.as_bytes());
-    for founder in &record.founders {
-        hasher.word(founder.node);
-        for address in [&founder.peer, &founder.bolt, &founder.http] {
+    for initial_member in &record.initial_members {
+        hasher.word(initial_member.node);
+        for address in [&initial_member.peer, &initial_member.bolt, &initial_member.http] {
             hasher.bytes(address.as_bytes());
         }
     }
@@ -234,14 +210,16 @@ fn group_fact(last_group: u32) -> Option<u128> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Effect;
     use crate::{Draft, decode_effect, encode_effect, read_snapshot};
 
     fn set(name: &str, group: u32) -> Effect {
-        let founder = Founder { node: 3, peer: "h:7688".into(), bolt: "h:7687".into(), http: "".into() };
+        let initial_member =
+            InitialMember { node: 3, peer: "h:7688".into(), bolt: "h:7687".into(), http: "".into() };
         let record = DatabaseRecord {
             group,
             uuid: "u".into(),
-            founders: vec![founder],
+            initial_members: vec![initial_member],
             topology: Some(Topology { primaries: 3, secondaries: 1 }),
             is_read_only: true,
             created_ms: 5,

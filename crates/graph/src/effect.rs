@@ -110,7 +110,7 @@ pub enum ApplyError {
     /// `refused` is the entity that would get the same values as `existing`.
     UniquenessViolated { constraint: Arc<str>, existing: u64, refused: u64 },
     /// An entity violates a constraint that is being created. Other effects never cause this error: see
-    /// `rules.rs`.
+    /// `graph/constraints.rs`.
     #[error("constraint `{}` does not hold: an entity with id {} breaks it", .0.constraint, .0.entity)]
     RuleViolated(crate::Violation),
     #[error("`{0}` already exists")]

@@ -15,7 +15,7 @@ use smallvec::smallvec;
 use crate::analyzer::{Analyzer, DEFAULT_ANALYZER};
 use crate::compare::Equivalent;
 use crate::index::IndexKey;
-use crate::record::Properties;
+use crate::store::record::Properties;
 use crate::{KeyId, Value};
 
 /// Splits a text into words. An analyzer that only a later version knows is replaced by the default one.
@@ -45,7 +45,7 @@ pub(crate) fn length_key(field: usize, length: usize) -> IndexKey {
 pub(crate) fn index_keys(analyzer: &str, keys: &[KeyId], properties: &Properties) -> Vec<IndexKey> {
     let mut found = Vec::new();
     for (field, key) in keys.iter().enumerate() {
-        let value = crate::record::property(properties, *key);
+        let value = crate::store::record::property(properties, *key);
         let mut counts: BTreeMap<String, i64> = BTreeMap::new();
         let mut length = 0;
         for word in texts(&value).into_iter().flat_map(|text| words(analyzer, text)) {

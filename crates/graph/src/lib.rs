@@ -10,70 +10,49 @@
 //! The one exception is which neighbours an approximate search in [`vector`] misses: that depends on how far the
 //! caller has run the builders.
 
-mod adjacency;
 pub mod analyzer;
 mod codec;
-mod column;
 pub mod compare;
-mod copied;
-mod covering;
 mod databases;
-mod draft;
 mod effect;
-mod entities;
+pub mod entity_records;
 mod fingerprint;
-mod float_list;
 pub mod fulltext;
 mod graph;
-mod id_set;
 mod ids;
 mod index;
-mod index_entries;
-mod index_size;
-mod indexing;
 pub mod limits;
-mod nodes;
-mod pages;
-mod pattern_counts;
-mod prefetch;
-mod properties;
-mod readers;
-mod record;
-mod relationships;
-mod repeated;
-mod rules;
 mod schema;
 mod security;
-mod sorted_set;
+mod store;
 mod tokens;
-mod trigrams;
 mod value;
-mod value_type;
-pub mod vector;
-mod verify;
 
 pub use codec::{
     SnapshotBuilder, check_snapshot, decode_effect, decode_value, encode_effect, encode_value, read_snapshot,
     write_snapshot,
 };
 pub use compare::Equivalent;
-pub use copied::{Copied, CopiedNode, CopiedRelationship};
-pub use databases::{Alias, DatabaseRecord, Databases, Founder, Placement, Topology};
-pub use draft::{Draft, View};
+pub use databases::{Alias, DatabaseRecord, Databases, InitialMember, Placement, Topology};
 pub use effect::{ApplyError, Effect};
 pub use fingerprint::Digest;
-pub use float_list::FloatList;
-pub use graph::{Adjacent, Graph, RelationshipEnds};
+pub use graph::draft::{Draft, View};
+pub use graph::readers::{LabelReader, PropertyReader};
+pub use graph::{Graph, vector};
 pub use ids::{Direction, IndexId, KeyId, LabelId, NodeId, RelationshipId, TokenKind, TypeId};
 pub use index::{FieldStatistics, Occurrence};
-pub use readers::{LabelReader, PropertyReader, ValueRef};
-pub use rules::Violation;
+pub use schema::Violation;
 pub use schema::{
     Bound, ConstraintDefinition, ConstraintKind, EntityKind, IndexDefinition, IndexKind, IndexRange,
+    Similarity,
 };
 pub use security::{Accounts, Privilege, Requirement, Rights, Role, User};
+pub use store::record::{Adjacent, RelationshipEnds};
+pub use value::borrowed::ValueRef;
+pub use value::copied::{Copied, CopiedNode, CopiedRelationship};
+pub use value::float_list::FloatList;
+pub use value::types::{ValueType, simple_type};
 pub use value::{
     Date, DateTime, Duration, LocalDateTime, LocalTime, Map, Path, PathStep, Point, Time, Value,
     VirtualRelationship, Zone,
 };
-pub use value_type::{ValueType, simple_type};

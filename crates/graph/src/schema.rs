@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use crate::vector::Similarity;
 use crate::{IndexId, KeyId, LabelId, TypeId, Value};
 
 /// The entities that an index or constraint covers: the nodes with a label, or the relationships of a type.
@@ -25,7 +24,7 @@ pub enum IndexKind {
         others: Vec<EntityKind>,
         analyzer: Arc<str>,
     },
-    /// An index on lists of numbers of the same length. The module [`crate::vector`] keeps its content.
+    /// An index on lists of numbers of the same length. The module [`crate::graph::vector`] keeps its content.
     Vector {
         dimensions: Option<u32>,
         similarity: Similarity,
@@ -116,4 +115,20 @@ pub struct IndexRange {
     /// A string that the value of the only key should contain. A text index leaves out most entities without it, and
     /// other indexes ignore it, so the caller has to test the entities that are found.
     pub fragment: Option<Arc<str>>,
+}
+
+/// Describes an entity that violates a constraint.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Violation {
+    pub constraint: Arc<str>,
+    /// The id of the node or relationship.
+    pub entity: u64,
+    /// The property that is missing or has a value of the wrong type.
+    pub key: KeyId,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Similarity {
+    Cosine,
+    Euclidean,
 }

@@ -386,16 +386,16 @@ fn every_public_function_that_reads_is_compared() {
         "shows_property_key",
         "node_violation",
         "relationship_violation",
-        "neighbour",
+        "show_all_of",
         "relationship",
     ];
     let sources = [
-        include_str!("../src/graph.rs"),
-        include_str!("../src/prefetch.rs"),
-        include_str!("../src/rules.rs"),
-        include_str!("../src/verify.rs"),
-        include_str!("../src/security/seen.rs"),
-        include_str!("../src/indexing.rs"),
+        include_str!("../src/graph/mod.rs"),
+        include_str!("../src/graph/prefetch.rs"),
+        include_str!("../src/graph/constraints.rs"),
+        include_str!("../src/graph/verify.rs"),
+        include_str!("../src/graph/access_filter.rs"),
+        include_str!("../src/graph/indexing.rs"),
     ];
     let here = include_str!("hidden.rs");
     let names = sources.iter().flat_map(|text| text.split("\n    pub fn ").skip(1));

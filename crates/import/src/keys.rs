@@ -17,12 +17,12 @@ const DENSE_LEN_FREE: usize = 1 << 16;
 
 /// A key. The text `7` and the integer 7 are the same key, so that CSV can refer to Parquet. The text `07` is another.
 #[derive(Clone, Copy)]
-pub enum Key<'a> {
+pub enum ImportKey<'a> {
     Integer(i64),
     Text(&'a [u8]),
 }
 
-impl<'a> Key<'a> {
+impl<'a> ImportKey<'a> {
     #[inline]
     pub fn of_text(text: &'a [u8]) -> Self {
         let number = match text {
@@ -32,22 +32,22 @@ impl<'a> Key<'a> {
             }
             _ => None,
         };
-        number.map_or(Key::Text(text), Key::Integer)
+        number.map_or(ImportKey::Text(text), ImportKey::Integer)
     }
 }
 
-impl fmt::Display for Key<'_> {
+impl fmt::Display for ImportKey<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Key::Integer(number) => write!(f, "{number}"),
-            Key::Text(text) => write!(f, "'{}'", String::from_utf8_lossy(text)),
+            ImportKey::Integer(number) => write!(f, "{number}"),
+            ImportKey::Text(text) => write!(f, "'{}'", String::from_utf8_lossy(text)),
         }
     }
 }
 
 /// The nodes of one ID space.
 #[derive(Default)]
-pub struct Keys {
+pub struct KeyIndex {
     /// The node of each small integer, or [`MISSING`]. Keys are often consecutive numbers, and for these an array is
     /// several times as small and as fast as a hash table.
     dense: Vec<u32>,
@@ -58,24 +58,24 @@ pub struct Keys {
     integers: usize,
 }
 
-impl Keys {
+impl KeyIndex {
     /// Returns the id of the node with this key, [`MISSING`] or [`SEVERAL`].
     #[inline(always)]
-    pub fn get(&self, key: Key<'_>) -> u32 {
+    pub fn get(&self, key: ImportKey<'_>) -> u32 {
         let found = match key {
-            Key::Integer(number) => {
+            ImportKey::Integer(number) => {
                 let dense = usize::try_from(number).ok().and_then(|place| self.dense.get(place));
                 dense.filter(|node| **node != MISSING).or_else(|| self.sparse.get(&number))
             }
-            Key::Text(text) => self.texts.get(text),
+            ImportKey::Text(text) => self.texts.get(text),
         };
         found.copied().unwrap_or(MISSING)
     }
 
-    pub fn insert(&mut self, key: Key<'_>, node: u32) {
+    pub fn insert(&mut self, key: ImportKey<'_>, node: u32) {
         let place = match key {
-            Key::Integer(number) => self.place_of(number),
-            Key::Text(text) => self.texts.entry(text.into()).or_insert(MISSING),
+            ImportKey::Integer(number) => self.place_of(number),
+            ImportKey::Text(text) => self.texts.entry(text.into()).or_insert(MISSING),
         };
         *place = if *place == MISSING || *place == node { node } else { SEVERAL };
     }
@@ -99,15 +99,15 @@ mod tests {
 
     #[test]
     fn an_integer_is_found_and_its_repetition_noticed_wherever_it_is_kept() {
-        let (mut keys, late) = (Keys::default(), DENSE_LEN_FREE as i64 + 100);
+        let (mut keys, late) = (KeyIndex::default(), DENSE_LEN_FREE as i64 + 100);
         let first = [3, -3, i64::MAX, late];
-        (0..).zip(first).for_each(|(node, key)| keys.insert(Key::Integer(key), node));
+        (0..).zip(first).for_each(|(node, key)| keys.insert(ImportKey::Integer(key), node));
         // The array grows beyond `late`, which stays in the hash table.
-        (1..200).for_each(|step| keys.insert(Key::Integer(late + step), 9));
+        (1..200).for_each(|step| keys.insert(ImportKey::Integer(late + step), 9));
         assert!(keys.dense.len() > late as usize && keys.sparse.contains_key(&late));
-        assert_eq!(first.map(|key| keys.get(Key::Integer(key))), [0, 1, 2, 3]);
-        assert_eq!([4, -4, late + 200].map(|key| keys.get(Key::Integer(key))), [MISSING; 3]);
-        first.iter().for_each(|key| keys.insert(Key::Integer(*key), 7));
-        assert_eq!(first.map(|key| keys.get(Key::Integer(key))), [SEVERAL; 4]);
+        assert_eq!(first.map(|key| keys.get(ImportKey::Integer(key))), [0, 1, 2, 3]);
+        assert_eq!([4, -4, late + 200].map(|key| keys.get(ImportKey::Integer(key))), [MISSING; 3]);
+        first.iter().for_each(|key| keys.insert(ImportKey::Integer(*key), 7));
+        assert_eq!(first.map(|key| keys.get(ImportKey::Integer(key))), [SEVERAL; 4]);
     }
 }

@@ -5,16 +5,18 @@
 
 mod column;
 mod keys;
+mod kind;
 mod text;
 
 use samyama_graph::limits::IDS_MAX;
 use samyama_graph::{KeyId, LabelId, NodeId, SnapshotBuilder, TypeId, Value};
 
-pub use column::{Cells, Column, Kind};
-use keys::{Key, Keys};
+pub use column::{Cells, Column};
+use keys::{ImportKey, KeyIndex};
+pub use kind::ColumnType;
 
 /// Some rows of a file of nodes or of relationships.
-pub struct Rows<'a> {
+pub struct EncodedRows<'a> {
     pub count: usize,
     /// The distinct sets of labels, or the distinct types, as sorted token ids.
     pub names: Vec<Vec<u16>>,
@@ -41,15 +43,18 @@ pub type Rejected = Vec<(usize, String)>;
 /// Takes all nodes, and then all relationships.
 pub struct Encoder {
     pub snapshot: SnapshotBuilder,
-    spaces: Vec<Keys>,
+    spaces: Vec<KeyIndex>,
 }
 
 impl Encoder {
     pub fn new(spaces: usize) -> Self {
-        Self { snapshot: SnapshotBuilder::default(), spaces: (0..spaces).map(|_| Keys::default()).collect() }
+        Self {
+            snapshot: SnapshotBuilder::default(),
+            spaces: (0..spaces).map(|_| KeyIndex::default()).collect(),
+        }
     }
 
-    pub fn add_nodes(&mut self, rows: &Rows<'_>) -> Rejected {
+    pub fn add_nodes(&mut self, rows: &EncodedRows<'_>) -> Rejected {
         let labels: Vec<Vec<_>> =
             rows.names.iter().map(|ids| ids.iter().copied().map(LabelId).collect()).collect();
         let (mut properties, mut keys) = (Vec::new(), Vec::new());
@@ -73,7 +78,7 @@ impl Encoder {
         })
     }
 
-    pub fn add_relationships(&mut self, rows: &Rows<'_>) -> Rejected {
+    pub fn add_relationships(&mut self, rows: &EncodedRows<'_>) -> Rejected {
         let found = [0, 1].map(|side| self.find_all(&rows.keys[side], rows.count));
         let mut properties = Vec::new();
         rows.each(|row| {
@@ -95,7 +100,7 @@ impl Encoder {
     fn find_all(&self, keys: &KeyColumn<'_>, count: usize) -> Vec<u32> {
         const AT_ONCE: usize = 512;
         let (space, mut found) = (&self.spaces[keys.space], Vec::with_capacity(count));
-        let mut parsed: Vec<Option<Key<'_>>> = Vec::with_capacity(AT_ONCE);
+        let mut parsed: Vec<Option<ImportKey<'_>>> = Vec::with_capacity(AT_ONCE);
         for first in (0..count).step_by(AT_ONCE) {
             parsed.extend((first..count.min(first + AT_ONCE)).map(|row| keys.column.key(row).ok().flatten()));
             found.extend(parsed.drain(..).map(|key| key.map_or(keys::MISSING, |key| space.get(key))));
@@ -122,7 +127,7 @@ fn not_found(column: &Column<'_>, row: usize, who_has: &str) -> String {
     }
 }
 
-impl Rows<'_> {
+impl EncodedRows<'_> {
     fn each(&self, mut add: impl FnMut(usize) -> Result<(), String>) -> Rejected {
         (0..self.count).filter_map(|row| Some((row, add(row).err()?))).collect()
     }

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use samyama_exec::functions::{point_of_map, temporal_of_text};
+use samyama_exec::expression::functions::{point_of_map, temporal_of_text};
 use samyama_graph::{Map, Value};
 
-use crate::Kind;
+use crate::ColumnType;
 
 /// Parses the most common form of an integer: up to 18 digits, which cannot overflow.
 #[inline]
@@ -30,20 +30,22 @@ fn unreadable(cell: &[u8], what: &str) -> String {
 }
 
 /// `default` is the time zone or the coordinate system, if the text names none.
-pub fn value(cell: &[u8], kind: Kind, default: Option<&str>) -> Result<Value, String> {
+pub fn value(cell: &[u8], kind: ColumnType, default: Option<&str>) -> Result<Value, String> {
     let text = || str::from_utf8(cell).map_err(|_| unreadable(cell, "UTF-8"));
     match kind {
-        Kind::String => text().map(Value::from),
-        Kind::Bytes => Ok(Value::Bytes(cell.into())),
+        ColumnType::String => text().map(Value::from),
+        ColumnType::Bytes => Ok(Value::Bytes(cell.into())),
         _ if cell.is_empty() => Ok(Value::Null),
-        Kind::Integer => integer(cell).map(Value::Integer),
-        Kind::Float => text()?.trim().parse().map(Value::Float).map_err(|_| unreadable(cell, "a number")),
-        Kind::Boolean => match cell.trim_ascii() {
+        ColumnType::Integer => integer(cell).map(Value::Integer),
+        ColumnType::Float => {
+            text()?.trim().parse().map(Value::Float).map_err(|_| unreadable(cell, "a number"))
+        }
+        ColumnType::Boolean => match cell.trim_ascii() {
             word if word.eq_ignore_ascii_case(b"true") => Ok(true.into()),
             word if word.eq_ignore_ascii_case(b"false") => Ok(false.into()),
             _ => Err(unreadable(cell, "true or false")),
         },
-        Kind::Point => {
+        ColumnType::Point => {
             let mut map = map(text()?).ok_or_else(|| unreadable(cell, "a point such as {x: 1, y: 2}"))?;
             if let Some(crs) = default.filter(|_| !map.contains_key("crs")) {
                 map.insert("crs".into(), crs.into());

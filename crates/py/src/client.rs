@@ -15,10 +15,11 @@ use parking_lot::Mutex;
 use pyo3::exceptions::{PyConnectionError, PyOSError, PyRuntimeError, PyTimeoutError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
+use samyama_api::{Auth, Failure};
+use samyama_bolt::Version;
 use samyama_bolt::client::{Client as BoltClient, ClientError, Introduction, RecordReader, Response};
-use samyama_bolt::{Auth, Failure, Version};
 use samyama_graph::{Map, Value};
-use samyama_server::BundledZones;
+use samyama_session::forward::zones::BundledZones;
 use samyama_tls::{Trust, client_configuration, explain};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -27,9 +28,9 @@ use tokio::sync::Notify;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 
-use crate::convert::{self, Pulled};
-use crate::errors::{detached, of_failure};
-use crate::session::{Collected, read_options};
+use crate::convert::{self, Collected, Pulled, of_failure};
+use crate::panics::detached;
+use crate::session::read_options;
 use crate::signals::unless_interrupted;
 
 /// The newest version that client and server support.

@@ -5,19 +5,23 @@
 
 use std::cell::RefCell;
 use std::collections::HashMap;
+use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use pyo3::exceptions::{PyOverflowError, PyTypeError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyByteArray, PyBytes, PyDict, PyFloat, PyInt, PyList, PyString, PyTuple};
+use samyama_api::{Failure, RecordSink};
 use samyama_bolt::packstream::Interner;
+use samyama_exec::expression::value_bytes;
+use samyama_graph::entity_records::{Entities, EntityRecords};
 use samyama_graph::{
     Copied, CopiedNode, CopiedRelationship, Date, DateTime, Duration, LocalDateTime, LocalTime, Map, NodeId,
     Path, Point, RelationshipId, Time, Value, Zone,
 };
 
-use crate::errors::converted;
-use crate::session::Collected;
+use crate::panics::converted;
 
 /// How deep lists and maps from Python may be nested.
 const DEPTH_MAX: usize = 256;
@@ -31,21 +35,64 @@ thread_local! {
 }
 
 pub fn map_to_rust(dict: &Bound<'_, PyDict>) -> PyResult<Map> {
-    converted(|| map_at(dict, 0))
+    converted(|| map_at(dict, 0, other_to_rust))
 }
 
-fn map_at(dict: &Bound<'_, PyDict>, depth: usize) -> PyResult<Map> {
+/// A value that a Python procedure can only pass on. It loses nothing on the way, and costs no conversion.
+#[pyclass(frozen, module = "samyama._core")]
+pub struct Opaque {
+    value: Value,
+    bytes: usize,
+    /// A sum that includes `bytes` as long as this object lives.
+    held_bytes: Arc<AtomicUsize>,
+}
+
+impl Opaque {
+    pub fn new(value: Value, held_bytes: &Arc<AtomicUsize>) -> Self {
+        let bytes = value_bytes(&value) + size_of::<Self>();
+        held_bytes.fetch_add(bytes, Ordering::Relaxed);
+        Self { value, bytes, held_bytes: Arc::clone(held_bytes) }
+    }
+}
+
+impl Drop for Opaque {
+    fn drop(&mut self) {
+        self.held_bytes.fetch_sub(self.bytes, Ordering::Relaxed);
+    }
+}
+
+/// Converts a value whose type is not built into Python.
+type OtherToRust = fn(&Bound<'_, PyAny>) -> PyResult<Value>;
+
+/// Converts a value of a Python procedure. Unlike a parameter of a client, it may contain nodes and relationships.
+pub fn from_procedure(value: &Bound<'_, PyAny>) -> PyResult<Value> {
+    to_rust(value, 0, |value| {
+        if let Ok(opaque) = value.cast::<Opaque>() {
+            return Ok(opaque.get().value.clone());
+        }
+        let types = value.py().import("samyama.types")?;
+        if value.is_instance(&types.getattr("Node")?)? {
+            Ok(Value::Node(NodeId(value.getattr("id")?.extract()?)))
+        } else if value.is_instance(&types.getattr("Relationship")?)? {
+            Ok(Value::Relationship(RelationshipId(value.getattr("id")?.extract()?)))
+        } else {
+            other_to_rust(value)
+        }
+    })
+}
+
+fn map_at(dict: &Bound<'_, PyDict>, depth: usize, other: OtherToRust) -> PyResult<Map> {
     let mut pairs = Vec::with_capacity(dict.len());
     for (key, value) in dict {
         let key =
             key.cast::<PyString>().map_err(|_| PyTypeError::new_err("the keys of a map are strings"))?;
         let key = key.to_str()?;
-        pairs.push((KEYS.with_borrow_mut(|keys| keys.key(key)), to_rust(&value, depth + 1)?));
+        pairs.push((KEYS.with_borrow_mut(|keys| keys.key(key)), to_rust(&value, depth + 1, other)?));
     }
     Map::from_distinct(pairs).map_err(|key| PyValueError::new_err(format!("a map has the key `{key}` twice")))
 }
 
-fn to_rust(value: &Bound<'_, PyAny>, depth: usize) -> PyResult<Value> {
+fn to_rust(value: &Bound<'_, PyAny>, depth: usize, other: OtherToRust) -> PyResult<Value> {
     if depth > DEPTH_MAX {
         return Err(PyValueError::new_err(format!("a parameter nests deeper than {DEPTH_MAX} levels")));
     }
@@ -63,16 +110,17 @@ fn to_rust(value: &Bound<'_, PyAny>, depth: usize) -> PyResult<Value> {
     } else if let Ok(text) = value.cast::<PyString>() {
         Ok(Value::from(text.to_str()?))
     } else if let Ok(dict) = value.cast::<PyDict>() {
-        Ok(map_at(dict, depth)?.into())
+        Ok(map_at(dict, depth, other)?.into())
     } else if let Ok(bytes) = value.cast::<PyBytes>() {
         Ok(Value::Bytes(Arc::from(bytes.as_bytes())))
     } else if let Ok(bytes) = value.cast::<PyByteArray>() {
         Ok(Value::Bytes(Arc::from(bytes.to_vec())))
     } else if value.is_instance_of::<PyList>() || value.is_instance_of::<PyTuple>() {
-        let items: PyResult<Vec<Value>> = value.try_iter()?.map(|item| to_rust(&item?, depth + 1)).collect();
+        let items: PyResult<Vec<Value>> =
+            value.try_iter()?.map(|item| to_rust(&item?, depth + 1, other)).collect();
         Ok(items?.into())
     } else {
-        other_to_rust(value)
+        other(value)
     }
 }
 
@@ -296,4 +344,49 @@ fn note_copies<'a>(value: &'a Value, copies: &mut HashMap<(&'a str, i64), &'a Co
         Value::Map(map) => map.iter().for_each(|(_, item)| note_copies(item, copies)),
         _ => {}
     }
+}
+
+/// The rows of one pull, and the nodes and relationships to which they refer.
+#[derive(Default)]
+pub struct Collected {
+    pub rows: Vec<Vec<Value>>,
+    pub entities: EntityRecords,
+    /// The UUID of the database, which is part of element ids. Empty until a record or an entity has been
+    /// added.
+    pub uuid: String,
+}
+
+impl RecordSink for Collected {
+    fn record(&mut self, values: &[Value], entities: &dyn Entities) {
+        if self.uuid.is_empty() {
+            self.uuid = entities.database_uuid().to_owned();
+        }
+        values.iter().for_each(|value| self.entities.note(value, entities));
+        self.rows.push(values.to_vec());
+    }
+
+    fn raw(&mut self, _record: &[u8]) {
+        unreachable!("an embedded database is one node: nothing is forwarded to it");
+    }
+
+    async fn flush_if_full(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Returns the exception for a failure, which `samyama.errors.from_failure` creates.
+pub fn of_failure(py: Python<'_>, failure: &Failure) -> PyErr {
+    let made = (|| -> PyResult<PyErr> {
+        let diagnostics = PyDict::new(py);
+        for (key, value) in failure.diagnostics.iter() {
+            diagnostics.set_item(key.as_ref(), plain_to_python(py, value)?)?;
+        }
+        let module = py.import("samyama.errors")?;
+        let made = module.call_method1(
+            "from_failure",
+            (failure.code.as_str(), failure.gql_status.as_str(), failure.message.as_str(), diagnostics),
+        )?;
+        Ok(PyErr::from_value(made))
+    })();
+    made.unwrap_or_else(|error| error)
 }

@@ -7,7 +7,7 @@ use pyo3::exceptions::PyBaseException;
 use pyo3::prelude::*;
 use pyo3::sync::MutexExt;
 use pyo3::types::{PyBytes, PyDict, PyList};
-use samyama_server::{CompileError, CompileRequest, Frontend};
+use samyama_session::compile::frontend::{CompileError, CompileRequest, Frontend};
 
 pyo3::create_exception!(samyama._core, Interrupted, PyBaseException, "This compilation has to end.");
 

@@ -5,9 +5,9 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedBytes;
 use samyama_graph::{KeyId, SnapshotBuilder};
-use samyama_import::{Cells, Column, Encoder, KeyColumn, Kind, Rejected, Rows};
+use samyama_import::{Cells, Column, ColumnType, EncodedRows, Encoder, KeyColumn, Rejected};
 
-use crate::errors::detached;
+use crate::panics::detached;
 
 #[derive(FromPyObject)]
 struct Buffers {
@@ -30,7 +30,7 @@ impl Buffers {
         };
         Ok(Column {
             name: &self.name,
-            kind: Kind::named(&self.kind)
+            kind: ColumnType::named(&self.kind)
                 .ok_or_else(|| PyValueError::new_err(format!("no type {}", self.kind)))?,
             default: self.default.as_deref(),
             ticks_per_second: self.ticks_per_second,
@@ -41,7 +41,7 @@ impl Buffers {
 }
 
 #[derive(FromPyObject)]
-struct Batch {
+struct ArrowBatch {
     of_nodes: bool,
     count: usize,
     names: Vec<Vec<u16>>,
@@ -62,12 +62,12 @@ impl GraphEncoder {
     }
 
     /// Returns the encoded rows, and the positions of the rejected ones with the reasons.
-    fn add(&self, py: Python<'_>, batch: Batch) -> PyResult<(Vec<u8>, Rejected)> {
+    fn add(&self, py: Python<'_>, batch: ArrowBatch) -> PyResult<(Vec<u8>, Rejected)> {
         let keys = batch.keys.iter().map(|(space, is_id, buffers)| {
             Ok(KeyColumn { space: *space, is_id: *is_id, column: buffers.column()? })
         });
         let properties = batch.properties.iter().map(|(key, buffers)| Ok((KeyId(*key), buffers.column()?)));
-        let rows = Rows {
+        let rows = EncodedRows {
             count: batch.count,
             names: batch.names,
             name_positions: batch.name_positions.as_ref().map(Buffers::column).transpose()?,

@@ -1,17 +1,19 @@
 //! The Python module `samyama._core`. This is the only crate that uses PyO3. It only converts between
 //! Python's objects and the server's.
 //!
-//! Three rules hold here. The GIL is never held during a wait (`py.detach`). Only the planner's threads enter
-//! Python on behalf of a query. A panic becomes an exception and never ends the host process.
+//! Three rules hold here. The GIL is never held during a wait (`py.detach`). Only the threads of the planner and
+//! of the pool enter Python on behalf of a query. A panic becomes an exception and never ends the host process.
 
 mod client;
 mod convert;
-mod errors;
 mod frontend;
 mod import;
+mod interpreter;
 mod issue;
 mod load;
 mod node;
+mod panics;
+mod procedures;
 mod session;
 mod signals;
 
@@ -19,7 +21,7 @@ use std::path::PathBuf;
 
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
-use samyama_server::LogStore;
+use samyama_raft::LogStore;
 
 /// mimalloc is used because glibc's allocator takes a third of the time of a write: what one thread
 /// allocates, another frees.
@@ -39,13 +41,22 @@ fn functions() -> Vec<(&'static str, (usize, Option<usize>))> {
     let counts = |arity: std::ops::RangeInclusive<usize>| {
         (*arity.start(), Some(*arity.end()).filter(|most| *most < usize::MAX))
     };
-    samyama_server::functions().into_iter().map(|(name, arity)| (name, counts(arity))).collect()
+    samyama_exec::expression::functions::all()
+        .into_iter()
+        .map(|(name, arity)| (name, counts(arity)))
+        .collect()
 }
 
-/// Returns the lower-case names of the procedures that the engine implements.
+/// Returns the declarations of all built-in procedures, as MessagePack.
 #[pyfunction]
-fn procedures() -> Vec<&'static str> {
-    samyama_server::procedures()
+fn built_in_procedures(py: Python<'_>) -> PyResult<Vec<u8>> {
+    Ok(procedures::built_in(py)?.encode().to_vec())
+}
+
+/// Returns false for the engine of `make demo`, which compiles in half the time and is many times slower.
+#[pyfunction]
+fn is_optimized() -> bool {
+    !cfg!(debug_assertions)
 }
 
 /// Returns where this engine can keep a log.
@@ -59,17 +70,25 @@ fn log_stores() -> Vec<&'static str> {
 #[pyfunction]
 fn move_log(py: Python<'_>, directory: PathBuf, to: &str) -> PyResult<Option<u64>> {
     let to = to.parse::<LogStore>().map_err(PyValueError::new_err)?;
-    py.detach(|| Ok(samyama_server::move_log(&directory, to)?))
+    py.detach(|| Ok(samyama_raft::move_log(&directory, to)?))
 }
 
 #[pymodule]
 mod _core {
     #[pymodule_export]
+    use super::built_in_procedures;
+    #[pymodule_export]
     use super::client::Client;
+    #[pymodule_export]
+    use super::convert::Opaque;
     #[pymodule_export]
     use super::functions;
     #[pymodule_export]
     use super::import::GraphEncoder;
+    #[pymodule_export]
+    use super::interpreter::close_interpreter;
+    #[pymodule_export]
+    use super::is_optimized;
     #[pymodule_export]
     use super::issue::{make_authority, make_certificate};
     #[pymodule_export]
@@ -80,8 +99,6 @@ mod _core {
     use super::move_log;
     #[pymodule_export]
     use super::node::Node;
-    #[pymodule_export]
-    use super::procedures;
     #[pymodule_export]
     use super::session::Session;
     #[pymodule_export]

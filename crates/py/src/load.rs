@@ -13,7 +13,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::pki_types::ServerName;
 
-use crate::errors::detached;
+use crate::panics::detached;
 
 /// Opens connections with TLS.
 struct Encrypted(TlsConnector);

@@ -8,12 +8,16 @@ use std::time::{Duration, Instant};
 use pyo3::exceptions::{PyOSError, PyRuntimeError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
-use samyama_bolt::ConnectionInfo;
-use samyama_server::{Config, ContainedSession, Fatal, Node as ServerNode};
+use samyama_api::ConnectionInfo;
+use samyama_base::panics::Fatal;
+use samyama_config::Config;
+use samyama_server::Node as ServerNode;
+use samyama_session::run::ContainedSession;
 
 use crate::convert::map_to_rust;
-use crate::errors::detached;
 use crate::frontend::PythonFrontend;
+use crate::panics::detached;
+use crate::procedures::{built_in, named_queries};
 use crate::session::{Session, forked};
 
 /// A running node: a server, or an embedded database if it has no listeners.
@@ -50,10 +54,15 @@ impl Node {
     fn start(py: Python<'_>, config: &str, procedures: &[u8], console: Option<PathBuf>) -> PyResult<Self> {
         let mut config =
             Config::from_json(config).map_err(|error| PyValueError::new_err(error.to_string()))?;
-        config.defined = procedures.to_vec();
+        let registry = built_in(py)?;
+        registry.define(named_queries(procedures)?).map_err(PyValueError::new_err)?;
         config.console = console;
+        if !config.listen.http.is_empty() {
+            config.metric_help =
+                Arc::new(py.import("samyama.observability.metrics")?.getattr("HELP")?.extract()?);
+        }
         let frontend = Arc::new(PythonFrontend::new(py)?);
-        let started = detached(py, || ServerNode::start(&config, frontend))?;
+        let started = detached(py, || ServerNode::start(&config, frontend, Arc::new(registry)))?;
         let inner = started.map_err(|error| PyOSError::new_err(error.to_string()))?;
         Ok(Self { inner: Arc::new(inner), process: std::process::id() })
     }
@@ -88,10 +97,9 @@ impl Node {
         self.inner.addresses().http.map(|address| address.to_string())
     }
 
-    /// Replaces the procedures that are defined on this node by those in `document`. The front end writes and
-    /// reads the document (`samyama.cypher.procedures.defined`); this code only passes it on.
-    fn define_procedures(&self, document: &[u8]) {
-        self.inner.process().define_procedures(&Arc::from(document));
+    /// Replaces the procedures that are not built in by those in `document` (`samyama.procedures.defined.encode`).
+    fn define_procedures(&self, document: &[u8]) -> PyResult<()> {
+        self.inner.node_context().define_procedures(named_queries(document)?).map_err(PyValueError::new_err)
     }
 
     /// For benchmarks: returns the mean time in nanoseconds to find the plan of a query that was run before,
@@ -104,7 +112,7 @@ impl Node {
         rounds: u32,
     ) -> PyResult<Option<f64>> {
         let (query, parameters) = (Arc::<str>::from(query), map_to_rust(parameters)?);
-        let database = self.inner.process().home();
+        let database = self.inner.node_context().home();
         detached(py, || {
             let published = database.published();
             let began = Instant::now();
@@ -118,7 +126,7 @@ impl Node {
     /// Returns the ids of the members that this node knows.
     fn members(&self) -> PyResult<Vec<u64>> {
         self.check_process()?;
-        Ok(self.inner.process().home().raft.status().members.iter().map(|member| member.id).collect())
+        Ok(self.inner.node_context().home().raft.status().members.iter().map(|member| member.id).collect())
     }
 
     /// Opens a session without a socket.

@@ -1,19 +1,19 @@
 //! The Python class for a session without a socket. Bolt clients get the same kind of session, but here the
 //! rows become Python objects.
 
-use std::io;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use pyo3::exceptions::{PyRuntimeError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
-use samyama_bolt::{Entities, EntityRecords, Failure, PullReply, Records, Session as _, TransactionOptions};
+use samyama_api::{Failure, PullReply, Session as _, TransactionOptions};
 use samyama_graph::Value;
-use samyama_server::{ContainedSession, Node as ServerNode};
+use samyama_server::Node as ServerNode;
+use samyama_session::run::ContainedSession;
 
-use crate::convert::{self, Pulled};
-use crate::errors::{detached, of_failure};
+use crate::convert::{self, Collected, Pulled, of_failure};
+use crate::panics::detached;
 use crate::signals::watched;
 
 /// One session. If several threads call it, one call waits for the other.
@@ -35,34 +35,6 @@ impl Drop for Session {
             std::mem::forget(self.session.get_mut().take());
             std::mem::forget(Arc::clone(&self.node));
         }
-    }
-}
-
-/// The rows of one pull, and the nodes and relationships to which they refer.
-#[derive(Default)]
-pub struct Collected {
-    pub rows: Vec<Vec<Value>>,
-    pub entities: EntityRecords,
-    /// The UUID of the database, which is part of element ids. Empty until a record or an entity has been
-    /// added.
-    pub uuid: String,
-}
-
-impl Records for Collected {
-    fn record(&mut self, values: &[Value], entities: &dyn Entities) {
-        if self.uuid.is_empty() {
-            self.uuid = entities.database_uuid().to_owned();
-        }
-        values.iter().for_each(|value| self.entities.note(value, entities));
-        self.rows.push(values.to_vec());
-    }
-
-    fn raw(&mut self, _record: &[u8]) {
-        unreachable!("an embedded database is one node: nothing is relayed to it");
-    }
-
-    async fn flush_if_full(&mut self) -> io::Result<()> {
-        Ok(())
     }
 }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use pyo3::prelude::*;
 
 /// How often a waiting call lets Python's signal handlers run.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs `work` on this thread. If a signal's handler raises an exception, calls `interrupt` once, which tells
 /// `work` to end soon, and still waits for `work`. Returns the result of `work`, and the exception if there
@@ -25,7 +25,7 @@ pub async fn watched<T>(work: impl Future<Output = T>, interrupt: impl Fn()) -> 
         tokio::select! {
             biased;
             done = &mut work => return (done, raised),
-            () = tokio::time::sleep(LOOK_EVERY), if raised.is_none() => {
+            () = tokio::time::sleep(POLL_INTERVAL), if raised.is_none() => {
                 raised = look();
                 if raised.is_some() {
                     interrupt();
@@ -42,7 +42,7 @@ pub async fn unless_interrupted<T>(work: impl Future<Output = T>) -> PyResult<T>
         tokio::select! {
             biased;
             done = &mut work => return Ok(done),
-            () = tokio::time::sleep(LOOK_EVERY) => if let Some(raised) = look() {
+            () = tokio::time::sleep(POLL_INTERVAL) => if let Some(raised) = look() {
                 return Err(raised);
             }
         }

@@ -9,7 +9,7 @@ use bytes::{Bytes, BytesMut};
 use crate::GroupId;
 use crate::consensus::convert::decode_membership;
 use crate::consensus::snapshot_head::{SnapshotHead, decode_head, encode_head};
-use crate::messages::{Answer, Request};
+use crate::messages::{Request, Response};
 use crate::network::frame::{FrameKind, put_frame, read_frame};
 
 /// Reads frames, and the message in each.
@@ -18,7 +18,7 @@ pub fn peer_frames(mut bytes: &[u8]) {
     let mut context = Context::from_waker(Waker::noop());
     while let Poll::Ready(Ok(Some(frame))) = pin!(read_frame(&mut bytes, 1 << 20)).poll(&mut context) {
         if frame.kind == FrameKind::Answer {
-            drop(Answer::decode(frame.body));
+            drop(Response::decode(frame.body));
         } else if let Ok(Request::Append { entries, .. }) = Request::decode(frame.body) {
             entries.iter().for_each(|entry| drop(decode_membership(&entry.payload)));
         }

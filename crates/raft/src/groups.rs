@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 
 use crate::GroupId;
 use crate::member::Member;
-use crate::messages::Answer;
+use crate::messages::Response;
 use crate::network::{Answerer, GroupAnswerer};
 use crate::runtime::Runtime;
 
@@ -38,7 +38,7 @@ impl Groups {
             match answerer {
                 Some(answerer) => answerer(from, request),
                 None => {
-                    let refusal = Answer::Refused(format!("Raft group {group} is not open on this node"));
+                    let refusal = Response::Refused(format!("Raft group {group} is not open on this node"));
                     Box::pin(std::future::ready(refusal.encode()))
                 }
             }
@@ -58,13 +58,13 @@ mod tests {
 
     use super::*;
     use crate::identity::{Identity, KnownPeers};
+    use crate::membership::ClusterMembership;
     use crate::messages::Request;
     use crate::network::hello::Credentials;
-    use crate::network::listen::{Reception, listen};
+    use crate::network::listen::{PeerListener, listen};
+    use crate::network::secrets::Secrets;
     use crate::network::tcp::TcpTransport;
     use crate::network::{Channel, GroupRequest, PeerStream, Transport};
-    use crate::roster::Roster;
-    use crate::secrets::Secrets;
     use crate::{MemberId, NodeAddress, StreamHandler};
 
     struct NoStreams;
@@ -74,11 +74,11 @@ mod tests {
     }
 
     fn credentials(node: MemberId) -> Credentials {
-        let identity = Identity { cluster: [7; 16], node, incarnation: node, founder: true };
+        let identity = Identity { cluster: [7; 16], node, incarnation: node, initial_member: true };
         let met = Arc::new(KnownPeers::load(None).unwrap());
-        let roster = Arc::new(Roster::new(identity, met));
+        let cluster_membership = Arc::new(ClusterMembership::new(identity, met));
         let secrets = Secrets::of(&["secret"], false);
-        Credentials { roster, secrets, versions: Arc::default(), tls: None }
+        Credentials { cluster_membership, secrets, versions: Arc::default(), tls: None }
     }
 
     #[tokio::test]
@@ -86,12 +86,12 @@ mod tests {
         // Node 2 answers for the first group and has no other.
         let others = Groups::default().answerer();
         let answerer: Answerer = Arc::new(move |from, group, request| match group {
-            GroupId::FIRST => Box::pin(ready(Answer::Room { has_room: true }.encode())),
+            GroupId::FIRST => Box::pin(ready(Response::Room { has_room: true }.encode())),
             _ => others(from, group, request),
         });
         let ended = Arc::new(AtomicUsize::new(0));
         let counter = Arc::clone(&ended);
-        let reception = Reception {
+        let reception = PeerListener {
             credentials: credentials(2),
             answerer,
             streams: Arc::new(NoStreams),
@@ -102,17 +102,17 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = NodeAddress { peer: listener.local_addr().unwrap().to_string(), ..Default::default() };
         tokio::spawn(listen(listener, reception));
-        let patience = Duration::from_secs(10);
-        let transport = TcpTransport::new(credentials(1), BTreeMap::new(), &BTreeMap::new(), patience);
+        let timeout = Duration::from_secs(10);
+        let transport = TcpTransport::new(credentials(1), BTreeMap::new(), &BTreeMap::new(), timeout);
         transport.keep(GroupId::FIRST, &BTreeMap::from([(2, address)]));
         let ask = |group| {
             let request = GroupRequest { group, bytes: Request::Room.encode() };
-            let call = transport.call(2, Channel::Heartbeat, request, patience);
-            async move { Answer::decode(call.await.unwrap()).unwrap() }
+            let call = transport.call(2, Channel::Heartbeat, request, timeout);
+            async move { Response::decode(call.await.unwrap()).unwrap() }
         };
         let refusal = ask(GroupId(7)).await;
-        assert_eq!(refusal, Answer::Refused("Raft group 7 is not open on this node".into()));
-        assert_eq!(ask(GroupId::FIRST).await, Answer::Room { has_room: true });
+        assert_eq!(refusal, Response::Refused("Raft group 7 is not open on this node".into()));
+        assert_eq!(ask(GroupId::FIRST).await, Response::Room { has_room: true });
         assert_eq!(ended.load(Ordering::Relaxed), 0, "the connection was closed");
     }
 }

@@ -2,8 +2,8 @@
 //! shown to every peer.
 //!
 //! The file `IDENTITY` contains magic bytes, a version, the cluster id, the node id, the incarnation, whether
-//! the node is a founder of its cluster, and a CRC32C. The incarnation is a random number that is drawn at
-//! the first start and stands for the data directory. (The incarnation in relay keys is another number, which
+//! the node is an initial member of its cluster, and a CRC32C. The incarnation is a random number that is drawn at
+//! the first start and stands for the data directory. (The incarnation in forwarding keys is another number, which
 //! grows with each start.) A node that lost its disk comes back with another incarnation. Its peers remember
 //! the old one and refuse the node, because it has forgotten its vote and could help to elect a leader that
 //! lacks committed entries. The file `PEERS` contains the incarnations of the peers that this node has met.
@@ -24,8 +24,8 @@ use samyama_bytes::{
 };
 use uuid::Uuid;
 
+use crate::config::ROCKSDB_FILE;
 use crate::disk::{Disk, Disks, read_whole, write_atomically};
-use crate::public::ROCKSDB_FILE;
 use crate::{ClusterId, MemberId, NodeConfig};
 
 const IDENTITY_MAGIC: &[u8; 8] = b"SAMYNODE";
@@ -39,7 +39,7 @@ pub(crate) struct Identity {
     pub(crate) incarnation: u64,
     /// Whether the node is one of the first members of its cluster. Only those may write the first entry of
     /// the log.
-    pub(crate) founder: bool,
+    pub(crate) initial_member: bool,
 }
 
 impl Identity {
@@ -47,7 +47,7 @@ impl Identity {
     /// all of them know it without asking.
     pub(crate) fn first(config: &NodeConfig, incarnation: u64) -> Identity {
         let cluster = config.joins.unwrap_or_else(|| Self::founded(config));
-        Identity { cluster, node: config.node_id, incarnation, founder: config.joins.is_none() }
+        Identity { cluster, node: config.node_id, incarnation, initial_member: config.joins.is_none() }
     }
 
     /// Computes the id of a new cluster from its first members.
@@ -95,7 +95,7 @@ impl Identity {
             // attempt.
             let is_blank = !has_log && !had_log;
             let first = Identity::first(config, identity.incarnation);
-            if is_blank && first != identity && (identity.founder || config.joins.is_some()) {
+            if is_blank && first != identity && (identity.initial_member || config.joins.is_some()) {
                 write_atomically(disk, "IDENTITY", &first.encode())?;
                 return Ok(first);
             }
@@ -138,7 +138,7 @@ impl Identity {
     fn encode(&self) -> Vec<u8> {
         let mut content = self.owner().to_vec();
         content.put_u64(self.incarnation);
-        content.put_u8(u8::from(self.founder));
+        content.put_u8(u8::from(self.initial_member));
         sealed(IDENTITY_MAGIC, VERSION, &content)
     }
 
@@ -166,7 +166,7 @@ impl Identity {
             cluster: content.take_array()?,
             node: content.take_u64()?,
             incarnation: content.take_u64()?,
-            founder: content.take_u8()? != 0,
+            initial_member: content.take_u8()? != 0,
         })
     }
 
@@ -316,7 +316,7 @@ mod tests {
 
     use super::*;
 
-    const IDENTITY: Identity = Identity { cluster: [7; 16], node: 3, incarnation: 9, founder: true };
+    const IDENTITY: Identity = Identity { cluster: [7; 16], node: 3, incarnation: 9, initial_member: true };
 
     fn with_checksum(mut body: Vec<u8>) -> Vec<u8> {
         put_checksum(&mut body);
@@ -341,7 +341,7 @@ mod tests {
 
     #[test]
     fn a_directory_of_another_format_is_refused_by_its_version() {
-        // Version 1 did not contain whether the node is a founder.
+        // Version 1 did not contain whether the node is an initial member.
         let mut earlier = IDENTITY.encode()[..42].to_vec();
         earlier[8] = 1;
         let why = Identity::decode(&with_checksum(earlier)).unwrap_err();

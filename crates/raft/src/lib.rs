@@ -1,4 +1,4 @@
-//! Consensus: the log on disk, the transport between nodes, membership, linearizable read points and
+//! Consensus: the log on disk, the transport between nodes, membership, linearizable read indexes and
 //! leadership.
 //!
 //! This is the only crate that uses openraft. Its public API shows one item of openraft: the runtime trait
@@ -18,71 +18,50 @@
 //! Everything up to [`replicas`] is generic over the [`Runtime`]. A simulation can therefore run it in virtual
 //! time, on disks and a network of its own (a [`MemberEnvironment`]).
 
-mod admission;
-mod change;
+mod config;
 mod consensus;
 pub mod disk;
-mod election_timer;
-mod elections;
-mod environment;
-mod failover;
-pub mod failpoints;
+mod election;
+mod entry_trace;
 #[doc(hidden)]
 pub mod fuzz;
 mod groups;
-mod handover;
-mod histogram;
 mod identity;
-mod idle;
-mod inner;
-mod journey;
-mod lateness;
 mod lease;
 mod limits;
 pub mod log;
-mod machine;
+mod log_migration;
 mod member;
 mod membership;
 pub mod messages;
-mod moved;
-mod moving;
 pub mod network;
-mod news;
-pub mod panics;
-pub mod polling;
 mod process;
-mod public;
-mod repeated;
+mod replica_records;
 pub mod replicas;
-mod roster;
 mod runtime;
-mod secrets;
-mod silence;
-mod stalls;
 mod starting;
-mod status;
+mod state_machine;
 mod threads;
-pub mod watch;
-mod watcher;
+pub mod types;
 
-pub use change::{Change, ChangeError};
+pub use config::{LogStore, NodeConfig};
 pub use disk::Disks;
-pub use elections::{Election, Reason};
-pub use environment::MemberEnvironment;
+pub use election::history::{Election, Reason};
+pub use entry_trace::EntryTrace;
 pub use groups::Groups;
-pub use histogram::{BOUNDS_US, Histogram};
 pub use identity::parse_cluster_id;
-pub use journey::Journey;
-pub use machine::{
-    Applied, CommittedEntry, Decode, Fingerprints, FreesSpace, SnapshotSource, StagedState, StateMachine,
-};
+pub use log_migration::move_log;
 pub use member::Member;
-pub use moving::move_log;
+pub use member::change::{Change, ChangeError};
+pub use member::environment::MemberEnvironment;
+pub use network::stream::StreamHandler;
 pub use process::RaftProcess;
-pub use public::{
-    ClusterId, Fatal, GroupId, Leadership, LogIndex, LogStore, MemberId, MemberStatus, NodeAddress,
-    NodeConfig, ProposeError, RaftStatus, ReadError, Role, Standing, StreamHandler, Term,
-};
-pub use repeated::Repeated;
 pub use runtime::{Runtime, Tokio};
 pub use starting::{StartGuard, StartProgress, StartState, StartStep};
+pub use state_machine::{
+    Applied, CommittedEntry, Decode, Fingerprints, FreesSpace, SnapshotSource, StagedState, StateMachine,
+};
+pub use types::{
+    ClusterId, GroupId, Leadership, LogIndex, MemberId, MemberStatus, MembershipState, NodeAddress,
+    ProposeError, RaftStatus, ReadError, Role, Term,
+};

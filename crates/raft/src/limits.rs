@@ -33,7 +33,7 @@ pub(crate) const PROMOTION_LAG_ENTRIES_MAX: u64 = 5_000;
 pub(crate) const HANDOVER_LAG_ENTRIES_MAX: u64 = 1_000;
 /// How long a node that stops waits until its log is written. If that takes longer, the directory stays
 /// locked until the process ends.
-pub(crate) const LOG_CLOSE_PATIENCE: Duration = Duration::from_secs(10);
+pub(crate) const LOG_CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// If all groups of a node together have this many times `NodeConfig::log_memory_bytes_max` in memory, each keeps
 /// only one part in `LOG_MEMORY_SHARE` of it.
 pub(crate) const LOG_MEMORIES_MAX: usize = 4;
@@ -41,4 +41,4 @@ pub(crate) const LOG_MEMORIES_MAX: usize = 4;
 pub(crate) const LOG_MEMORY_SHARE: usize = 16;
 
 /// How often the tasks of an idle group look whether there is something to do for which there is no event.
-pub(crate) const IDLE_LOOK_EVERY: Duration = Duration::from_secs(10);
+pub(crate) const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(10);

@@ -1,516 +1,347 @@
-//! Changes the members of a running cluster, one step at a time, on the leader.
+//! The members of the cluster, its former members, and who may communicate with this node.
 //!
-//! A new node is added as a learner ([`Change::Add`]) and catches up by snapshot and log. Then it is made a
-//! voter ([`Change::Promote`]), which can replace another member in the same step. A node is removed by
-//! [`Change::Remove`]. Each step can be repeated if its answer was lost: a step that is already done
-//! succeeds. Voters change by joint consensus: a majority of the old voters and a majority of the new voters
-//! must both agree.
+//! An id is never used twice. A node that was removed may have missed entries, and a node that lost its disk
+//! has forgotten its votes. Under a new id it is another node, which has nothing to remember. Two facts are
+//! enough to enforce this rule. All nodes agree on both, because both come from the log:
 //!
-//! One task carries out all steps, so the changes of one leader never overlap. Changes of two leaders do not
-//! overlap either: an entry is appended only if the membership is still the one that was checked. A joint
-//! membership takes two entries, and its leader may lose leadership between them. The next leader then
-//! completes the change.
+//! - The highest id that any member has ever had. It is updated when a committed membership is applied, and
+//!   stored in snapshots.
+//! - The incarnation of each member (see [`crate::identity`]). It is stored in the membership, by the leader
+//!   that added the member.
 //!
-//! These steps are refused before anything is appended: one after which the voters that answer would not be a
-//! majority; the promotion of a learner that is too far behind; the addition of an id that was used before;
-//! and the addition of a node that does not accept this one.
+//! The incarnation of a node that is not in the log yet is stored in the file `PEERS` when this node first
+//! meets it.
+//!
+//! If the last committed membership does not contain a node, and the node's id is not higher than the highest
+//! id ever used, the node was removed for good. It is told so when it connects. It can neither vote nor be
+//! elected, so it cannot disturb the cluster.
+//!
+//! Each group has a membership, because each has its own members. The connections to peers ask the membership of the
+//! first group, whose members are the members of the cluster. A member can leave another group and come back to
+//! it under its id, because it keeps its replica or a tombstone meanwhile ([`crate::replicas`]).
 
-use std::collections::BTreeSet;
-use std::future::Future;
-use std::net::IpAddr;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
-use openraft::error::{ChangeMembershipError, ClientWriteError, ForwardReason, RaftError};
-use openraft::raft::Precondition;
-use openraft::{AsyncRuntime, ChangeMembers, ServerState};
-use tokio::sync::{mpsc, oneshot};
+use openraft::Membership;
+use parking_lot::Mutex;
 
-use crate::change::{Asked, Change, ChangeError};
-use crate::consensus::types::{Cfg, MemberRecord};
-use crate::inner::{Inner, Metrics, metrics};
-use crate::limits::{IDLE_LOOK_EVERY, PROMOTION_LAG_ENTRIES_MAX};
-use crate::messages::{Answer, Request};
-use crate::network::{CallError, Channel};
-use crate::runtime::Runtime;
-use crate::{MemberId, NodeAddress};
+use crate::identity::{Identity, KnownPeers};
+use crate::types::MemberRecord;
+use crate::{MemberId, MembershipState};
 
-/// How long it may take to commit a step, including both entries of a joint change.
-const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a node that is to be added may take to answer.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
-const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often the leader checks whether a change was left unfinished.
-const FINISH_EVERY: Duration = Duration::from_millis(500);
-
-type ChangeOutcome = Result<(), ChangeError>;
-
-fn refused<A>(why: impl Into<String>) -> Result<A, ChangeError> {
-    Err(ChangeError::Refused(why.into()))
+/// The members of a group as far as this node knows them. The state machine and the log of the group update
+/// it when they see a membership.
+pub(crate) struct ClusterMembership {
+    /// The identity of this node.
+    me: Identity,
+    /// The peers that this node has met.
+    met: Arc<KnownPeers>,
+    /// Whether a removed member can come back under its id.
+    may_come_back: bool,
+    state: Mutex<MembershipTable>,
 }
 
-impl<T: Runtime> Inner<T> {
-    /// See [`Member::change_members`](crate::Member::change_members).
-    pub(crate) fn change_members(
-        &self,
-        change: Change,
-    ) -> impl Future<Output = ChangeOutcome> + Send + 'static + use<T> {
-        let (answer, answered) = oneshot::channel();
-        let mut going_on = self.watched.change.lock();
-        let handed = match &*going_on {
-            Some(what) => {
-                Err(ChangeError::NotNow(format!("{what}: one change at a time; ask again when it is done")))
+#[derive(Default)]
+struct MembershipTable {
+    /// The members in the last committed membership that was applied here. Empty before the first one.
+    members: BTreeSet<MemberId>,
+    /// The highest id that was ever in a committed membership.
+    ids_max: MemberId,
+    /// The members in the newest membership in the log, committed or not.
+    named: BTreeSet<MemberId>,
+    /// Whether this node is the only voter in the newest membership in the log. Then nobody can have been added
+    /// without its knowledge.
+    is_sole_voter: bool,
+    /// The incarnations in all memberships seen so far. An incarnation is a fact about a disk, so it is true
+    /// even if the entry is never committed.
+    incarnations: BTreeMap<MemberId, u64>,
+    /// The message of a peer which knows that this node was removed.
+    told: Option<String>,
+}
+
+/// What the log of this node says about another node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SenderStatus {
+    /// The node is a member.
+    Member,
+    /// The node was removed, or is none of the members and cannot have been added without this node.
+    Stranger,
+    /// The node has a higher id than every member so far. It may be a member whose addition has not reached
+    /// this node yet, for example because this node was switched off.
+    Later,
+    /// This node does not know any member yet, because it waits to be added itself.
+    Unknown,
+}
+
+/// Why a peer may not communicate with this node. The text is for the operator of the peer.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum PeerRejection {
+    Removed(String),
+    Other(String),
+}
+
+impl PeerRejection {
+    pub(crate) fn why(self) -> String {
+        match self {
+            PeerRejection::Removed(why) | PeerRejection::Other(why) => why,
+        }
+    }
+}
+
+impl ClusterMembership {
+    pub(crate) fn new(me: Identity, met: Arc<KnownPeers>) -> Self {
+        ClusterMembership { me, met, may_come_back: false, state: Mutex::default() }
+    }
+
+    /// Creates the membership of another group than the first. `is_initial_member` tells whether this node is one of the
+    /// first members of the group.
+    pub(crate) fn of_group(&self, is_initial_member: bool) -> Self {
+        let me = Identity { initial_member: is_initial_member, ..self.me };
+        ClusterMembership { me, met: Arc::clone(&self.met), may_come_back: true, state: Mutex::default() }
+    }
+
+    /// Returns whether a new member may have this id.
+    pub(crate) fn is_free(&self, id: MemberId) -> bool {
+        self.may_come_back || id > self.ids_max()
+    }
+
+    pub(crate) fn identity(&self) -> &Identity {
+        &self.me
+    }
+
+    /// Notes a membership in the log or in a snapshot, committed or not.
+    pub(crate) fn note_known(&self, membership: &Membership<MemberId, MemberRecord>) {
+        let mut state = self.state.lock();
+        state.named = membership.nodes().map(|(id, _)| *id).collect();
+        state.is_sole_voter = membership.voter_ids().eq([self.me.node]);
+        for (id, record) in membership.nodes().filter(|(_, record)| record.incarnation != 0) {
+            state.incarnations.insert(*id, record.incarnation);
+        }
+    }
+
+    /// Notes a committed membership. Must be called in the order of the log.
+    pub(crate) fn note_committed(&self, membership: &Membership<MemberId, MemberRecord>) {
+        self.note_known(membership);
+        let mut state = self.state.lock();
+        state.members = membership.nodes().map(|(id, _)| *id).collect();
+        state.ids_max = state.ids_max.max(state.members.last().copied().unwrap_or(0));
+    }
+
+    /// Notes the membership in a snapshot, and the highest id that was used up to it.
+    pub(crate) fn restore(&self, membership: &Membership<MemberId, MemberRecord>, ids_max: MemberId) {
+        self.note_committed(membership);
+        let mut state = self.state.lock();
+        state.ids_max = state.ids_max.max(ids_max);
+    }
+
+    pub(crate) fn ids_max(&self) -> MemberId {
+        self.state.lock().ids_max
+    }
+
+    /// Returns the incarnation of a node, or None if it is unknown.
+    pub(crate) fn incarnation(&self, id: MemberId) -> Option<u64> {
+        if id == self.me.node {
+            return Some(self.me.incarnation);
+        }
+        let known = self.state.lock().incarnations.get(&id).copied();
+        known.or_else(|| self.met.of(id))
+    }
+
+    /// Returns whether the node was removed, by the committed log. This is final.
+    pub(crate) fn was_removed(&self, id: MemberId) -> bool {
+        !self.may_come_back && self.state.lock().was_removed(id)
+    }
+
+    /// Returns whether a membership that this node knows contains the node.
+    pub(crate) fn is_member(&self, id: MemberId) -> bool {
+        self.state.lock().is_member(id)
+    }
+
+    /// Returns whether the last committed membership that was applied here contains this node.
+    pub(crate) fn is_committed_member(&self) -> bool {
+        self.state.lock().members.contains(&self.me.node)
+    }
+
+    /// Returns what the log says about a node that sends a request.
+    pub(crate) fn sender(&self, id: MemberId) -> SenderStatus {
+        let state = self.state.lock();
+        if state.is_member(id) {
+            SenderStatus::Member
+        } else if state.named.is_empty() && state.members.is_empty() {
+            SenderStatus::Unknown
+        } else if state.is_sole_voter || (!self.may_come_back && state.was_removed(id)) {
+            SenderStatus::Stranger
+        } else {
+            SenderStatus::Later
+        }
+    }
+
+    /// Returns all other members that this node knows.
+    pub(crate) fn others(&self) -> BTreeSet<MemberId> {
+        let state = self.state.lock();
+        state.members.union(&state.named).copied().filter(|id| *id != self.me.node).collect()
+    }
+
+    /// Checks whether this node may communicate with a peer that has connected to it.
+    ///
+    /// A node that is no member is not remembered. Otherwise it could make an id unusable for the node that
+    /// will be added under it.
+    ///
+    /// # Errors
+    /// The reason why not.
+    pub(crate) fn admit(&self, id: MemberId, incarnation: u64) -> Result<(), PeerRejection> {
+        if self.is_member(id) || self.incarnation(id).is_some() || self.was_removed(id) {
+            return self.check(id, incarnation);
+        }
+        Ok(())
+    }
+
+    /// Checks whether this node may communicate with a peer that it has called, or that is a member. Remembers
+    /// the incarnation of a peer that is met for the first time.
+    ///
+    /// # Errors
+    /// The reason why not.
+    pub(crate) fn check(&self, id: MemberId, incarnation: u64) -> Result<(), PeerRejection> {
+        let known = {
+            let state = self.state.lock();
+            if !self.may_come_back && state.was_removed(id) {
+                return Err(PeerRejection::Removed(format!(
+                    "node {id} was removed from this cluster, and an id is used once. Stop it; to have it back, start it with an \
+                     empty directory and a new id ({} or higher), and add that",
+                    state.ids_max + 1
+                )));
             }
-            None => {
-                let what = change.to_string();
-                match self.changes.try_send(Asked { change, answer }) {
-                    Ok(()) => {
-                        *going_on = Some(what);
-                        Ok(())
-                    }
-                    Err(_) => Err(ChangeError::Fatal("it was shut down".into())),
-                }
-            }
+            state.incarnations.get(&id).copied()
         };
-        drop(going_on);
-        async move {
-            handed?;
-            answered
-                .await
-                .unwrap_or_else(|_| Err(ChangeError::Unknown("the node stopped in the middle of it".into())))
+        match known {
+            Some(known) if known == incarnation => Ok(()),
+            Some(_) => Err(PeerRejection::Other(KnownPeers::another_disk(id))),
+            None => self.met.check(id, incarnation).map_err(PeerRejection::Other),
         }
     }
-}
 
-/// The task that carries out all steps, and completes joint changes that another leader left unfinished.
-pub(crate) async fn serve<T: Runtime>(inner: Arc<Inner<T>>, mut asked: mpsc::Receiver<Asked>) {
-    loop {
-        let look_every = if inner.idle.is_idle() { IDLE_LOOK_EVERY } else { FINISH_EVERY };
-        match T::Rt::timeout(look_every, asked.recv()).await {
-            Ok(Some(Asked { change, answer })) => {
-                let outcome = take(&inner, &change).await;
-                match &outcome {
-                    Ok(()) => tracing::info!("done: {change}"),
-                    // This is repeated many times a second while a new member receives a large snapshot.
-                    Err(error @ ChangeError::NotNow(_)) => tracing::debug!("{change}: {error}"),
-                    Err(error) => tracing::warn!("{change}: {error}"),
-                }
-                *inner.watched.change.lock() = None;
-                // The caller may have stopped waiting.
-                let _ = answer.send(outcome);
-            }
-            Ok(None) => return,
-            Err(_) => {
-                let now = metrics(&inner);
-                let is_joint = now.membership_config.membership().get_joint_config().len() > 1;
-                if is_joint && inner.watched.lane_ready.borrow().is_some() {
-                    match finish(&inner).await {
-                        Ok(()) => tracing::info!("a change of members that was begun is finished"),
-                        Err(error) => tracing::warn!("a change of members that was begun: {error}"),
-                    }
-                }
-            }
+    /// Notes that a peer has said that this node was removed. The peer knows it from the committed log.
+    pub(crate) fn note_told(&self, what: &str) {
+        let mut state = self.state.lock();
+        if state.told.is_none() {
+            tracing::error!("this node was removed: {what}");
+            state.told = Some(what.to_owned());
         }
     }
-}
 
-async fn take<T: Runtime>(inner: &Arc<Inner<T>>, change: &Change) -> ChangeOutcome {
-    inner.prepare_to_write().await;
-    let now = metrics(inner);
-    if now.state != ServerState::Leader || now.current_leader != Some(inner.id) {
-        return Err(ChangeError::NotLeader {
-            leader: now.current_leader.filter(|leader| *leader != inner.id),
-        });
-    }
-    if now.membership_config.membership().get_joint_config().len() > 1 {
-        finish(inner).await?;
-    }
-    let roll = Roll::of(inner);
-    match change {
-        Change::Add { id, address } => add(inner, &roll, *id, address).await,
-        Change::Promote { id, instead_of } => promote(inner, &roll, *id, *instead_of).await,
-        Change::Demote { id } => remove(inner, &roll, *id, Keep::AsLearner).await,
-        Change::Remove { id } => remove(inner, &roll, *id, Keep::Nothing).await,
-        Change::Move { id, address } => record_move(inner, &roll, *id, address).await,
-    }
-}
-
-/// The members when a step begins, and openraft's metrics of that moment.
-struct Roll<T: Runtime> {
-    metrics: Metrics<T>,
-    members: Vec<(MemberId, MemberRecord)>,
-    voters: BTreeSet<MemberId>,
-}
-
-impl<T: Runtime> Roll<T> {
-    fn of(inner: &Inner<T>) -> Self {
-        let metrics = metrics(inner);
-        let membership = metrics.membership_config.membership();
-        let members = membership.nodes().map(|(id, record)| (*id, record.clone())).collect();
-        let voters = membership.voter_ids().collect();
-        Roll { metrics, members, voters }
-    }
-
-    fn find(&self, id: MemberId) -> Option<&MemberRecord> {
-        self.members.iter().find(|(member, _)| *member == id).map(|(_, record)| record)
-    }
-}
-
-/// Checks that these voters would have a majority that answers now. It asks each of them, because a leader
-/// notices only later that a node has died.
-async fn check_majority<T: Runtime>(inner: &Arc<Inner<T>>, voters: &BTreeSet<MemberId>) -> ChangeOutcome {
-    let others: Vec<_> = voters.iter().copied().filter(|id| *id != inner.id).collect();
-    let answers = futures_util::future::join_all(others.iter().map(|id| ask(inner, *id))).await;
-    let silent = others.iter().zip(answers).filter(|(_, answer)| answer.is_err());
-    let silent: Vec<_> = silent.map(|(id, _)| *id).collect();
-    let needed = voters.len() / 2 + 1;
-    if voters.len() - silent.len() >= needed {
-        return Ok(());
-    }
-    let is_one = silent.len() == 1;
-    refused(format!(
-        "the voters would be {}, a write would need {needed} of them, and {} not answer: bring {} back first, or remove {} instead",
-        names(voters),
-        if is_one { format!("node {} does", silent[0]) } else { format!("nodes {} do", names(&silent)) },
-        if is_one { "it" } else { "them" },
-        if is_one { "it" } else { "those" },
-    ))
-}
-
-/// Sends a request to find out whether the node's replica of this group answers.
-async fn ask<T: Runtime>(inner: &Arc<Inner<T>>, id: MemberId) -> Result<(), CallError> {
-    let call = || inner.call(id, Channel::Read, &Request::Room, PROBE_TIMEOUT);
-    let answer = match call().await {
-        // The connection may still be one to the peer's previous process. The second request uses a new
-        // connection.
-        Err(CallError::Broken(_)) => call().await,
-        answer => answer,
-    };
-    match Answer::decode(answer?) {
-        // The node runs, but its replica of this group does not.
-        Ok(Answer::Refused(why)) => Err(CallError::Broken(why)),
-        _ => Ok(()),
-    }
-}
-
-fn names<'a>(ids: impl IntoIterator<Item = &'a MemberId>) -> String {
-    let ids: Vec<_> = ids.into_iter().map(MemberId::to_string).collect();
-    match ids.split_last() {
-        Some((last, rest)) if !rest.is_empty() => format!("{} and {last}", rest.join(", ")),
-        _ => ids.concat(),
-    }
-}
-
-async fn add<T: Runtime>(
-    inner: &Arc<Inner<T>>,
-    roll: &Roll<T>,
-    id: MemberId,
-    address: &NodeAddress,
-) -> ChangeOutcome {
-    match roll.find(id) {
-        Some(_) if roll.voters.contains(&id) => {
-            return refused(format!("node {id} is a member already, and votes"));
+    pub(crate) fn membership_state(&self) -> MembershipState {
+        let state = self.state.lock();
+        if let Some(told) = &state.told {
+            return MembershipState::Removed(told.clone());
         }
-        // The step is repeated. The node is already a member and catches up.
-        Some(record) if record.address == *address => return Ok(()),
-        Some(record) => {
-            return refused(format!(
-                "node {id} is being added under another address ({}): remove it first, and give the node a new id",
-                record.address.peer
+        if !self.may_come_back && state.was_removed(self.me.node) {
+            return MembershipState::Removed(format!(
+                "node {} was removed from its cluster: stop it; its id is not used again",
+                self.me.node
             ));
         }
-        None => {}
-    }
-    if !inner.roster.is_free(id) {
-        return refused(format!(
-            "ids are used once, and {id} is no new one: start the node with an empty directory and an id of {} or higher",
-            inner.roster.ids_max() + 1
-        ));
-    }
-    if !inner.transport.can_be_called() {
-        return refused(format!(
-            "this node does not listen for others, because it was alone: start it again with a cluster.secret_file, and with a \
-             listen.peer that node {id} can reach, and start node {id} with a copy of the same secret"
-        ));
-    }
-    if inner.config.dial.is_empty() {
-        check_reachable(roll, id, address)?;
-    }
-    probe(inner, id, address).await?;
-    let record = |id, address: &NodeAddress| MemberRecord {
-        address: address.clone(),
-        incarnation: inner.roster.incarnation(id).unwrap_or(0),
-    };
-    // The first members wrote their first entry before they had met, so their incarnations are missing from
-    // the membership. This change adds those that are known by now.
-    let met = roll.members.iter().filter(|(_, member)| member.incarnation == 0);
-    let met =
-        met.map(|(id, member)| (*id, record(*id, &member.address))).filter(|(_, now)| now.incarnation != 0);
-    let nodes = [(id, record(id, address))].into_iter().collect();
-    let change =
-        ChangeMembers::Batch(vec![ChangeMembers::SetNodes(met.collect()), ChangeMembers::AddNodes(nodes)]);
-    submit(inner, &roll.metrics, change, Keep::Nothing).await
-}
-
-/// Records the new address of a member. Its id and its incarnation stay the same.
-async fn record_move<T: Runtime>(
-    inner: &Arc<Inner<T>>,
-    roll: &Roll<T>,
-    id: MemberId,
-    address: &NodeAddress,
-) -> ChangeOutcome {
-    let Some(record) = roll.find(id) else {
-        return refused(format!("node {id} is no member, so it has no address to change"));
-    };
-    if record.address == *address {
-        return Ok(());
-    }
-    if roll.members.len() > 1 {
-        check_dialable(id, address)?;
-    }
-    let record = MemberRecord { address: address.clone(), incarnation: record.incarnation };
-    submit(inner, &roll.metrics, ChangeMembers::SetNodes([(id, record)].into()), Keep::Nothing).await
-}
-
-/// Checks that others can connect to the addresses at all.
-fn check_dialable(id: MemberId, address: &NodeAddress) -> ChangeOutcome {
-    for (what, at) in [("peer", &address.peer), ("bolt", &address.bolt)] {
-        if reach(at) == Reach::Nowhere {
-            return refused(format!(
-                "node {id} listens at {at}, which is every address of its machine and none that others can dial: start it \
-                 with advertise.{what}"
-            ));
-        }
-    }
-    Ok(())
-}
-
-/// Checks whether all members can reach each other, as far as the addresses tell.
-fn check_reachable<T: Runtime>(roll: &Roll<T>, id: MemberId, address: &NodeAddress) -> ChangeOutcome {
-    check_dialable(id, address)?;
-    let is_local = reach(&address.peer) == Reach::Machine;
-    let other =
-        roll.members.iter().find(|(_, member)| (reach(&member.address.peer) == Reach::Machine) != is_local);
-    let Some((other, record)) = other else { return Ok(()) };
-    let (local, local_at) = if is_local { (id, &address.peer) } else { (*other, &record.address.peer) };
-    refused(format!(
-        "nodes {id} and {other} cannot reach each other at {} and {}: {local_at} is for the machine of node {local} only. {}",
-        address.peer,
-        record.address.peer,
-        if is_local {
-            "Start it with a listen.peer (or advertise.peer) that others can dial"
-        } else {
-            "Start that member again with a listen.peer (or advertise.peer) that others can dial"
-        },
-    ))
-}
-
-/// From where an address can be reached.
-#[derive(PartialEq, Eq)]
-enum Reach {
-    Anywhere,
-    /// Only from the same machine, for example `localhost`.
-    Machine,
-    /// From nowhere, for example `0.0.0.0`. A node can listen there, but no node can connect to it.
-    Nowhere,
-}
-
-fn reach(address: &str) -> Reach {
-    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-    if host.eq_ignore_ascii_case("localhost") {
-        return Reach::Machine;
-    }
-    match host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>() {
-        Ok(ip) if ip.is_unspecified() => Reach::Nowhere,
-        Ok(ip) if ip.is_loopback() => Reach::Machine,
-        _ => Reach::Anywhere,
+        let is_named = state.members.contains(&self.me.node) || state.named.contains(&self.me.node);
+        if is_named { MembershipState::Member } else { MembershipState::Waiting }
     }
 }
 
-/// Checks that the node answers and accepts this one. Afterwards its incarnation is known.
-async fn probe<T: Runtime>(inner: &Arc<Inner<T>>, id: MemberId, address: &NodeAddress) -> ChangeOutcome {
-    inner.transport.meet(id, address);
-    if let Err(error) = ask(inner, id).await {
-        inner.transport.keep(inner.group, &addresses_of(&metrics(inner)));
-        return refused(format!(
-            "node {id} does not let this one in at {}: {error}. It has to run, started with --join and members of this \
-             cluster, and its listen.peer (or advertise.peer) has to be reachable from all members",
-            address.peer
-        ));
+impl MembershipTable {
+    fn is_member(&self, id: MemberId) -> bool {
+        self.members.contains(&id) || self.named.contains(&id)
     }
-    Ok(())
-}
 
-/// Returns the addresses of all members in the newest membership.
-pub(crate) fn addresses_of<T: Runtime>(
-    metrics: &Metrics<T>,
-) -> std::collections::BTreeMap<MemberId, NodeAddress> {
-    let membership = metrics.membership_config.membership();
-    membership.nodes().map(|(id, record)| (*id, record.address.clone())).collect()
-}
-
-async fn promote<T: Runtime>(
-    inner: &Arc<Inner<T>>,
-    roll: &Roll<T>,
-    id: MemberId,
-    instead_of: Option<MemberId>,
-) -> ChangeOutcome {
-    if roll.find(id).is_none() {
-        return refused(format!("node {id} is no member: add it first"));
-    }
-    let mut voters = roll.voters.clone();
-    voters.insert(id);
-    if let Some(old) = instead_of {
-        if old == id {
-            return refused(format!("node {id} cannot take its own place"));
-        }
-        voters.remove(&old);
-    }
-    if voters == roll.voters && instead_of.is_none_or(|old| roll.find(old).is_none()) {
-        return Ok(());
-    }
-    check_caught_up(roll, id)?;
-    check_majority(inner, &voters).await?;
-    if instead_of == Some(inner.id) {
-        // Only a voter can take over, so the successor of a sole voter gets its vote first.
-        if roll.voters.len() == 1 {
-            submit(inner, &roll.metrics, ChangeMembers::AddVoterIds([id].into()), Keep::AsLearner).await?;
-        }
-        return hand_over(inner).await;
-    }
-    submit(inner, &roll.metrics, ChangeMembers::ReplaceAllVoters(voters), Keep::Nothing).await?;
-    match instead_of {
-        // The replaced member was a learner. A change of voters does not remove it.
-        Some(old) if Roll::of(inner).find(old).is_some() => {
-            submit(inner, &metrics(inner), ChangeMembers::RemoveNodes([old].into()), Keep::Nothing).await
-        }
-        _ => Ok(()),
+    fn was_removed(&self, id: MemberId) -> bool {
+        id <= self.ids_max && !self.members.contains(&id)
     }
 }
 
-fn check_caught_up<T: Runtime>(roll: &Roll<T>, id: MemberId) -> ChangeOutcome {
-    if roll.voters.contains(&id) {
-        return Ok(());
-    }
-    let last = roll.metrics.last_log_index.unwrap_or(0);
-    let matched =
-        roll.metrics.replication.as_ref().and_then(|all| all.get(&id)?.as_ref().map(|id| id.index()));
-    match matched {
-        Some(matched) if last.saturating_sub(matched) <= PROMOTION_LAG_ENTRIES_MAX => Ok(()),
-        Some(matched) => Err(ChangeError::NotNow(format!(
-            "node {id} has {matched} of {last} entries: it votes when at most {PROMOTION_LAG_ENTRIES_MAX} are missing"
-        ))),
-        None => Err(ChangeError::NotNow(format!(
-            "node {id} has no entry yet of {last}: it votes when it has caught up"
-        ))),
-    }
-}
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
 
-/// What becomes of a voter that loses its vote.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Keep {
-    AsLearner,
-    Nothing,
-}
+    use super::*;
 
-async fn remove<T: Runtime>(
-    inner: &Arc<Inner<T>>,
-    roll: &Roll<T>,
-    id: MemberId,
-    keep: Keep,
-) -> ChangeOutcome {
-    if roll.find(id).is_none() {
-        let members = names(roll.members.iter().map(|(id, _)| id));
-        return refused(if id <= inner.roster.ids_max() {
-            format!("node {id} is no member any more; members are {members}")
-        } else {
-            format!("there is no node {id}; members are {members}")
-        });
+    fn membership(ids: &[(MemberId, u64)]) -> Membership<MemberId, MemberRecord> {
+        let record = |incarnation| MemberRecord { incarnation, ..MemberRecord::default() };
+        let nodes: BTreeMap<_, _> = ids.iter().map(|(id, incarnation)| (*id, record(*incarnation))).collect();
+        Membership::new(vec![nodes.keys().copied().collect()], nodes).unwrap()
     }
-    if !roll.voters.contains(&id) {
-        return match keep {
-            Keep::AsLearner => Ok(()),
-            // A node can win an election while the loss of its vote is not committed yet, and then leads as a learner.
-            Keep::Nothing if id == inner.id => hand_over(inner).await,
-            Keep::Nothing => {
-                submit(inner, &roll.metrics, ChangeMembers::RemoveNodes([id].into()), Keep::Nothing).await
-            }
-        };
-    }
-    let mut voters = roll.voters.clone();
-    voters.remove(&id);
-    if voters.is_empty() {
-        return refused(format!("node {id} is the only voter: add another before it goes"));
-    }
-    check_majority(inner, &voters).await?;
-    if id == inner.id {
-        return hand_over(inner).await;
-    }
-    submit(inner, &roll.metrics, ChangeMembers::ReplaceAllVoters(voters), keep).await
-}
 
-/// Hands leadership over, because this node is to be removed. The caller gets `NotLeader` and repeats the
-/// step on the next leader.
-async fn hand_over<T: Runtime>(inner: &Arc<Inner<T>>) -> ChangeOutcome {
-    match inner.transfer_leadership(None, HANDOVER_TIMEOUT).await {
-        Ok(leader) => Err(ChangeError::NotLeader { leader: Some(leader) }),
-        Err(error) => Err(ChangeError::NotNow(format!(
-            "node {} leads and has to hand over before it goes, and nobody has taken over: {error}",
-            inner.id
-        ))),
+    fn cluster_membership(node: MemberId) -> ClusterMembership {
+        ClusterMembership::new(
+            Identity { cluster: [7; 16], node, incarnation: 9, initial_member: true },
+            Arc::new(KnownPeers::load(None).unwrap()),
+        )
     }
-}
 
-/// Completes a joint change, so that only the new voters vote.
-///
-/// The others stay as learners. The log does not tell whether they were meant to leave, and a removal cannot be undone: a node
-/// that only loses its vote may still have the only copy of a database. Whoever repeats a step that removes them does so.
-async fn finish<T: Runtime>(inner: &Arc<Inner<T>>) -> ChangeOutcome {
-    submit(inner, &metrics(inner), ChangeMembers::AddVoterIds(BTreeSet::new()), Keep::AsLearner).await
-}
-
-/// Appends the change if the membership is still the one in `seen`, and waits until it is committed.
-async fn submit<T: Runtime>(
-    inner: &Arc<Inner<T>>,
-    seen: &Metrics<T>,
-    change: ChangeMembers<MemberId, MemberRecord>,
-    keep: Keep,
-) -> ChangeOutcome {
-    let still =
-        Precondition::LastMembershipLogId { last_membership_log_id: *seen.membership_config.log_id() };
-    let _voters = inner.watched.voters_lock.lock().await;
-    let changing = inner.raft.change_membership_if(change, keep == Keep::AsLearner, [still]);
-    match T::Rt::timeout(COMMIT_TIMEOUT, changing).await {
-        Ok(Ok(_)) => Ok(()),
-        Ok(Err(error)) => Err(change_error(&error)),
-        Err(_) => Err(ChangeError::Unknown(format!(
-            "no majority has agreed within {:?}, and it may still happen: look at the members when a majority answers",
-            COMMIT_TIMEOUT
-        ))),
+    #[test]
+    fn a_removed_node_stays_removed_and_a_later_one_is_not_taken_for_it() {
+        let cluster_membership = cluster_membership(1);
+        assert_eq!(cluster_membership.membership_state(), MembershipState::Waiting);
+        assert_eq!(cluster_membership.check(4, 5), Ok(()), "whom the log does not know may be on its way in");
+        cluster_membership.note_committed(&membership(&[(1, 0), (2, 0), (3, 0)]));
+        assert_eq!(cluster_membership.membership_state(), MembershipState::Member);
+        cluster_membership.note_committed(&membership(&[(1, 0), (2, 0)]));
+        assert!(
+            matches!(cluster_membership.check(3, 1), Err(PeerRejection::Removed(why)) if why.contains("(4 or higher)"))
+        );
+        assert_eq!(cluster_membership.check(4, 5), Ok(()));
+        assert!(
+            matches!(cluster_membership.check(4, 6), Err(PeerRejection::Other(_))),
+            "another disk under the id it came with"
+        );
+        cluster_membership.restore(&membership(&[(2, 0)]), 8);
+        assert!(cluster_membership.was_removed(7), "the snapshot says that ids up to 8 were used");
+        assert!(matches!(cluster_membership.membership_state(), MembershipState::Removed(_)));
     }
-}
 
-fn change_error<T: Runtime>(error: &RaftError<Cfg<T>, ClientWriteError<Cfg<T>>>) -> ChangeError {
-    let error = match error {
-        RaftError::APIError(error) => error,
-        RaftError::Fatal(fatal) => return ChangeError::Fatal(fatal.to_string()),
-    };
-    match error {
-        ClientWriteError::ForwardToLeader(forward) => match forward.reason {
-            ForwardReason::LeaseExpired => ChangeError::NotNow(
-                "no majority answers this leader: bring nodes back, or wait for the next leader".into(),
-            ),
-            _ => ChangeError::NotLeader { leader: forward.leader_id },
-        },
-        ClientWriteError::LogEntryDiscarded(_) => ChangeError::Unknown(
-            "leadership was lost in the middle of it: look at the members, and ask again".into(),
-        ),
-        ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(_)) => ChangeError::NotNow(
-            "an earlier change is not agreed on yet: ask again when a majority answers".into(),
-        ),
-        ClientWriteError::ChangeMembershipError(other) => ChangeError::Refused(other.to_string()),
-        ClientWriteError::PreconditionFailed(_) => {
-            ChangeError::NotNow("the members have changed meanwhile: look at them, and ask again".into())
-        }
+    #[test]
+    fn a_node_that_is_no_member_cannot_make_an_id_unusable() {
+        let cluster_membership = cluster_membership(1);
+        cluster_membership.note_committed(&membership(&[(1, 0), (2, 0)]));
+        assert_eq!(cluster_membership.admit(3, 66), Ok(()));
+        assert_eq!(cluster_membership.admit(3, 5), Ok(()), "the stranger before it was not remembered");
+        assert_eq!(cluster_membership.check(3, 5), Ok(()), "this node calls the one that is to be added");
+        assert!(matches!(cluster_membership.admit(3, 66), Err(PeerRejection::Other(_))));
+        assert_eq!(cluster_membership.admit(2, 7), Ok(()));
+        assert!(
+            matches!(cluster_membership.admit(2, 8), Err(PeerRejection::Other(_))),
+            "a member is remembered"
+        );
+    }
+
+    #[test]
+    fn the_log_tells_who_may_be_a_member() {
+        let cluster_membership = cluster_membership(1);
+        assert_eq!(cluster_membership.sender(1), SenderStatus::Unknown);
+        cluster_membership.note_committed(&membership(&[(1, 0), (2, 0), (3, 0)]));
+        cluster_membership.note_committed(&membership(&[(1, 0), (2, 0)]));
+        cluster_membership.note_known(&membership(&[(1, 0), (2, 0), (4, 0)]));
+        let senders = [2, 3, 4, 5].map(|id| cluster_membership.sender(id));
+        assert_eq!(
+            senders,
+            [SenderStatus::Member, SenderStatus::Stranger, SenderStatus::Member, SenderStatus::Later]
+        );
+        cluster_membership.note_committed(&membership(&[(1, 0)]));
+        assert_eq!(
+            cluster_membership.sender(5),
+            SenderStatus::Stranger,
+            "only this node could have added it"
+        );
+    }
+
+    #[test]
+    fn the_log_s_incarnation_counts_more_than_the_first_meeting() {
+        let cluster_membership = cluster_membership(1);
+        cluster_membership.check(2, 5).unwrap();
+        assert_eq!(cluster_membership.incarnation(2), Some(5));
+        cluster_membership.note_known(&membership(&[(1, 9), (2, 6)]));
+        assert_eq!(cluster_membership.incarnation(2), Some(6));
+        assert_eq!(cluster_membership.check(2, 6), Ok(()));
+        assert!(
+            matches!(cluster_membership.check(2, 5), Err(PeerRejection::Other(why)) if why.contains("another disk"))
+        );
+        assert_eq!(cluster_membership.incarnation(1), Some(9), "its own");
     }
 }

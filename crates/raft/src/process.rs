@@ -16,40 +16,39 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
+use samyama_base::histogram::{BOUNDS_US, Histogram};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::task::AbortHandle;
 
-use crate::disk::Disks;
 use crate::disk::measured::{MeasuredDisk, Meters};
-use crate::disk::{Disk, RealDisk};
-use crate::environment::{MemberEnvironment, open_log};
-use crate::failover::is_gone;
+use crate::disk::{Disk, Disks, RealDisk};
 use crate::groups::Groups;
-use crate::histogram::{BOUNDS_US, Histogram};
 use crate::identity::{DirectoryLock, Identity, KnownPeers};
 use crate::lease::PromiseRecord;
-use crate::limits::LOG_CLOSE_PATIENCE;
+use crate::limits::LOG_CLOSE_TIMEOUT;
 use crate::log::NodeLog;
 use crate::member::Member;
+use crate::member::environment::{MemberEnvironment, open_log};
+use crate::member::failover::is_gone;
+use crate::membership::ClusterMembership;
 use crate::network::hello::{Credentials, PeerVersions};
-use crate::network::listen::{Lost, Reception, listen};
+use crate::network::listen::{Lost, PeerListener, listen};
+use crate::network::secrets::Secrets;
 use crate::network::tcp::TcpTransport;
 use crate::network::{PeerStream, Transport};
-use crate::replicas::records::RecordFile;
+use crate::replica_records::RecordFile;
 use crate::replicas::{GroupDisks, ReplicaHost, Replicas};
-use crate::roster::Roster;
 use crate::runtime::Tokio;
-use crate::secrets::Secrets;
 use crate::starting::{StartProgress, StartStep};
-use crate::{GroupId, MemberId, NodeConfig, Standing, StateMachine, StreamHandler};
+use crate::{GroupId, MemberId, MembershipState, NodeConfig, StateMachine, StreamHandler};
 
 type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// A handle of the process. It is cheap to clone.
 #[derive(Clone)]
 pub struct RaftProcess {
-    inner: Arc<Inner>,
+    inner: Arc<ProcessState>,
 }
 
 /// This node's members of the open groups.
@@ -67,13 +66,13 @@ impl Members {
 }
 
 /// What all handles of a process share.
-struct Inner {
+struct ProcessState {
     config: NodeConfig,
     /// None if nothing is kept on disk.
     disks: Option<Disks>,
-    /// The roster of the first group. It tells which nodes may connect.
-    roster: Arc<Roster>,
-    /// What this node needs to recognise others, with that roster.
+    /// The membership of the first group. It tells which nodes may connect.
+    cluster_membership: Arc<ClusterMembership>,
+    /// What this node needs to recognise others, with that membership.
     credentials: Credentials,
     transport: Arc<TcpTransport>,
     members: Arc<Mutex<Members>>,
@@ -147,7 +146,7 @@ fn open_disk(path: &Path) -> io::Result<RealDisk> {
 /// Returns whether the configuration or the data directory tells this node of other nodes. A secret does too:
 /// it has no other use. A node that is told of none opens no port for them, so that no stranger can reach it there.
 fn is_told_of_others(config: &NodeConfig, identity: &Identity) -> bool {
-    let is_alone = config.members.len() <= 1 && identity.founder;
+    let is_alone = config.members.len() <= 1 && identity.initial_member;
     let expects_others = config.secret_file.is_some() || config.unproven_peers_allowed;
     config.directory.is_some() && (!is_alone || expects_others)
 }
@@ -178,18 +177,23 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
     let records = disks.as_ref().map_or_else(|| Ok(RecordFile::in_memory()), RecordFile::load)?;
     let secrets = Arc::new(Secrets::load(&config)?);
     let listener = if is_told_of_others(&config, &identity) { Some(bind(&config).await?) } else { None };
-    let roster = Arc::new(Roster::new(identity, met));
-    let patience = Duration::from_millis(config.election_timeout_ms_max);
+    let cluster_membership = Arc::new(ClusterMembership::new(identity, met));
+    let timeout = Duration::from_millis(config.election_timeout_ms_max);
     let versions = Arc::new(PeerVersions::default());
     let reading = tokio::spawn(Arc::clone(&secrets).watch()).abort_handle();
-    let credentials = Credentials { roster: Arc::clone(&roster), secrets, versions, tls: config.tls.clone() };
-    let transport = TcpTransport::new(credentials.clone(), config.dial.clone(), &config.members, patience);
+    let credentials = Credentials {
+        cluster_membership: Arc::clone(&cluster_membership),
+        secrets,
+        versions,
+        tls: config.tls.clone(),
+    };
+    let transport = TcpTransport::new(credentials.clone(), config.dial.clone(), &config.members, timeout);
     let transport = Arc::new(transport);
     transport.keep(GroupId::FIRST, &config.members);
-    let inner = Inner {
+    let inner = ProcessState {
         config,
         disks,
-        roster,
+        cluster_membership,
         credentials,
         transport,
         members: Arc::default(),
@@ -207,7 +211,7 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
     Ok(RaftProcess { inner: Arc::new(inner) })
 }
 
-impl Inner {
+impl ProcessState {
     /// Returns the log of the node. The first call recovers it.
     fn open_log(&self) -> io::Result<NodeLog> {
         let mut log = self.log.lock();
@@ -217,7 +221,7 @@ impl Inner {
         let opened = match &self.disks {
             Some(disks) => {
                 self.meters.starting.begin(StartStep::ReadsLog, bytes_in(&*disks.log)?);
-                open_log::<Tokio>(disks, &self.roster, &self.config)?
+                open_log::<Tokio>(disks, &self.cluster_membership, &self.config)?
             }
             None => NodeLog::in_memory(),
         };
@@ -229,8 +233,12 @@ impl Inner {
         let snapshot_bytes = snapshots.as_ref().map_or(Ok(0), |disk| newest_snapshot_bytes(&**disk))?;
         self.meters.starting.expect_snapshot(snapshot_bytes);
         let transport = Arc::clone(&self.transport) as Arc<dyn Transport>;
-        let mut environment =
-            MemberEnvironment::new(self.open_log()?, snapshots, Arc::clone(&self.roster), transport);
+        let mut environment = MemberEnvironment::new(
+            self.open_log()?,
+            snapshots,
+            Arc::clone(&self.cluster_membership),
+            transport,
+        );
         environment.starting = Arc::clone(&self.meters.starting);
         environment.promises = Arc::clone(&self.promises);
         environment.records = self.records.clone();
@@ -249,11 +257,13 @@ impl Inner {
         let opened = self.listener.lock().take();
         let listener = match opened {
             Some(listener) => listener,
-            None if self.config.directory.is_none() || self.roster.others().is_empty() => return Ok(()),
+            None if self.config.directory.is_none() || self.cluster_membership.others().is_empty() => {
+                return Ok(());
+            }
             None => bind(&self.config).await?,
         };
         self.transport.note_listening();
-        let reception = Reception {
+        let reception = PeerListener {
             credentials: self.credentials.clone(),
             answerer: self.groups.answerer(),
             streams: Arc::clone(&self.streams),
@@ -292,7 +302,7 @@ impl Inner {
         if let Some(log) = log {
             // The writer may still have commit marks to write. If the directory were unlocked before, they could
             // be written into the middle of what the next process writes.
-            if tokio::time::timeout(LOG_CLOSE_PATIENCE, log.close()).await.is_err() {
+            if tokio::time::timeout(LOG_CLOSE_TIMEOUT, log.close()).await.is_err() {
                 return;
             }
         }
@@ -313,7 +323,7 @@ impl RaftProcess {
     }
 
     /// Opens the first group, then joins or forms it. The tasks of the group run on the runtime on which the process was
-    /// started. A node that is no founder waits until it is added.
+    /// started. A node that is no initial member waits until it is added.
     ///
     /// # Errors
     /// When the log or the newest snapshot is damaged, or the group is open already.
@@ -336,8 +346,8 @@ impl RaftProcess {
     }
 
     /// Returns whether this node belongs to its cluster.
-    pub fn standing(&self) -> Standing {
-        self.inner.roster.standing()
+    pub fn membership_state(&self) -> MembershipState {
+        self.inner.cluster_membership.membership_state()
     }
 
     /// Returns whether this node listens for others.
@@ -348,7 +358,7 @@ impl RaftProcess {
     /// Returns the lowest version of the peer protocol among this node and the members that were connected to it
     /// since it started. An entry that an older version cannot read must not be written while this is too low.
     pub fn peer_protocol_min(&self) -> u16 {
-        self.inner.credentials.versions.lowest(self.inner.roster.others().into_iter())
+        self.inner.credentials.versions.lowest(self.inner.cluster_membership.others().into_iter())
     }
 
     /// Returns how long the syncs of the files of all logs take. This includes the syncs of the helper

@@ -14,10 +14,10 @@ use std::time::{Duration, Instant};
 
 use openraft::AsyncRuntime;
 use rustix::time::{ClockId, clock_gettime};
+use samyama_base::panics::{self, Fatal};
 use tokio::sync::oneshot;
 
 use crate::log::WriterLoop;
-use crate::{Fatal, panics};
 
 /// The runtime of a member: openraft's runtime, and the work that needs its own thread in production.
 pub trait Runtime: Debug + Clone + Copy + Default + Eq + Ord + Send + Sync + 'static {
@@ -72,6 +72,7 @@ pub(crate) async fn pooled<T: Runtime, R: Send + 'static>(
 }
 
 /// The niceness of threads that run offloaded work, so that building a snapshot does not slow down writes.
+#[cfg(target_os = "linux")]
 const OFFLOADED_NICENESS: i32 = 5;
 
 /// The runtime in production: tokio, and a new thread for each piece of offloaded work.
@@ -97,9 +98,11 @@ impl Runtime for Tokio {
     fn offload(work: Box<dyn FnOnce() + Send>) {
         // If no thread can be started, `work` is dropped, and `offloaded` reports that as an error.
         let spawned = std::thread::Builder::new().name("samyama-offload".into()).spawn(|| {
-            // Lowers the priority of this thread only.
-            let own = rustix::thread::gettid();
-            if let Err(error) = rustix::process::setpriority_process(Some(own), OFFLOADED_NICENESS) {
+            // Only Linux has a priority for each thread.
+            #[cfg(target_os = "linux")]
+            if let Err(error) =
+                rustix::process::setpriority_process(Some(rustix::thread::gettid()), OFFLOADED_NICENESS)
+            {
                 tracing::debug!("a thread keeps its priority: {error}");
             }
             work();
@@ -124,7 +127,7 @@ impl Runtime for Tokio {
                 tokio::task::yield_now().await;
                 is_alone()
             };
-            let Some(mut writer) = writer.run_as_task::<Self, _>(goes_on).await else { return };
+            let Some(mut writer) = writer.run_as_task::<Self::Rt, _>(goes_on).await else { return };
             let mut batches = writer.hand_over_callbacks();
             if let Err(error) = panics::spawn_thread("samyama-log", move || writer.run()) {
                 panics::end_node(Fatal::Broken(format!(

@@ -207,14 +207,14 @@ fn leadership_is_handed_over_and_reads_are_linearizable_everywhere() {
     let leader = cluster.leader();
     for member in cluster.members.values() {
         // A follower may not know the leader yet.
-        let read = wait("a read point", || member.block(member.node.read_index(Duration::from_secs(5))).ok());
-        assert!(read >= index, "a read point behind an acknowledged write");
+        let read = wait("a read index", || member.block(member.node.read_index(Duration::from_secs(5))).ok());
+        assert!(read >= index, "a read index behind an acknowledged write");
         assert!(*member.node.applied().borrow() >= read);
     }
     let member = &cluster.members[&leader];
     let new = member.block(member.node.transfer_leadership(None, Duration::from_secs(5))).unwrap();
     assert_ne!(new, leader);
-    wait("the new leader's lane", || cluster.members[&new].node.lane_ready().borrow().map(|_| ()));
+    wait("the new leader's writer", || cluster.members[&new].node.writer_ready().borrow().map(|_| ()));
     cluster.write("y");
     assert_eq!(cluster.wait_equal(), ["x", "y"]);
 }

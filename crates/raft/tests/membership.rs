@@ -7,7 +7,7 @@ mod support;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use samyama_raft::{Change, ChangeError, MemberId, NodeAddress, Role, Standing, parse_cluster_id};
+use samyama_raft::{Change, ChangeError, MemberId, MembershipState, NodeAddress, Role, parse_cluster_id};
 use support::*;
 
 /// Starts a node with a new id and an empty directory. The node waits to be added.
@@ -107,7 +107,8 @@ fn one_node_grows_to_three_and_five_and_shrinks_back() {
         change(&cluster, &Change::Remove { id }).unwrap();
         write(&cluster, 20);
         wait("the removed node to know it", || {
-            matches!(cluster.members[&id].node.status().standing, Standing::Removed(_)).then_some(())
+            matches!(cluster.members[&id].node.status().membership_state, MembershipState::Removed(_))
+                .then_some(())
         });
         cluster.crash(id);
     }
@@ -153,7 +154,8 @@ fn a_wiped_node_is_replaced_under_a_new_id_from_a_snapshot() {
     }
     cluster.start(lost);
     wait("the lost node to be told", || {
-        matches!(cluster.members[&lost].node.status().standing, Standing::Removed(_)).then_some(())
+        matches!(cluster.members[&lost].node.status().membership_state, MembershipState::Removed(_))
+            .then_some(())
     });
     let term = cluster.members[&leader].node.status().term;
     cluster.crash(lost);
@@ -211,12 +213,13 @@ fn a_leader_that_is_to_go_hands_over_first() {
     let outcome = ask(&cluster, leader, Change::Remove { id: leader });
     let Err(ChangeError::NotLeader { leader: Some(next) }) = outcome else { panic!("{outcome:?}") };
     assert_ne!(next, leader);
-    wait("the next leader", || cluster.members[&next].node.lane_ready().borrow().map(|_| ()));
+    wait("the next leader", || cluster.members[&next].node.writer_ready().borrow().map(|_| ()));
     change(&cluster, &Change::Remove { id: leader }).unwrap();
     let left: Vec<_> = (1..=3).filter(|id| *id != leader).collect();
     wait_members(&cluster, next, &left);
     wait("the old leader to be told", || {
-        matches!(cluster.members[&leader].node.status().standing, Standing::Removed(_)).then_some(())
+        matches!(cluster.members[&leader].node.status().membership_state, MembershipState::Removed(_))
+            .then_some(())
     });
     cluster.write("y");
     let term = cluster.members[&next].node.status().term;
@@ -254,8 +257,9 @@ fn changes_survive_leaders_that_die_in_the_middle() {
         voters.push(id);
         cluster.start(leader);
         wait("the crashed leader to know where it stands", || {
-            let standing = cluster.members[&leader].node.status().standing;
-            (matches!(standing, Standing::Removed(_)) == !voters.contains(&leader)).then_some(())
+            let membership_state = cluster.members[&leader].node.status().membership_state;
+            (matches!(membership_state, MembershipState::Removed(_)) == !voters.contains(&leader))
+                .then_some(())
         });
         if cluster.members.contains_key(&old) {
             cluster.crash(old);
@@ -340,7 +344,8 @@ fn a_joint_membership_that_nobody_works_on_is_finished() {
     cluster.write("y");
     cluster.start(old);
     wait("the one that was replaced to be told", || {
-        matches!(cluster.members[&old].node.status().standing, Standing::Removed(_)).then_some(())
+        matches!(cluster.members[&old].node.status().membership_state, MembershipState::Removed(_))
+            .then_some(())
     });
     cluster.crash(old);
     assert_eq!(cluster.wait_equal(), ["x", "y"]);
@@ -393,14 +398,17 @@ fn a_node_that_waits_does_nothing_by_itself() {
     cluster.write("x");
     join(&mut cluster, 2);
     let status = cluster.members[&2].node.status();
-    assert_eq!((status.standing, status.role), (Standing::Waiting, Role::Learner));
+    assert_eq!((status.membership_state, status.role), (MembershipState::Waiting, Role::Learner));
     cluster.crash(2);
     // The node starts again without `joins`. Its directory says that it waits to be added.
     cluster.configs.get_mut(&2).unwrap().joins = None;
     cluster.start(2);
     std::thread::sleep(Duration::from_millis(700));
     let status = cluster.members[&2].node.status();
-    assert_eq!((status.standing, status.role, status.term), (Standing::Waiting, Role::Learner, 0));
+    assert_eq!(
+        (status.membership_state, status.role, status.term),
+        (MembershipState::Waiting, Role::Learner, 0)
+    );
     let address = cluster.configs[&2].members[&2].clone();
     change(&cluster, &Change::Add { id: 2, address }).unwrap();
     change(&cluster, &Change::Promote { id: 2, instead_of: None }).unwrap();
@@ -425,6 +433,6 @@ fn a_first_start_that_failed_may_be_corrected() {
     assert!(error.to_string().contains("listen.peer = "), "{error}");
     let right = config(1, &at(address()), directory.path().join("n1"));
     let member = wait("the lock", || start(&right).ok());
-    wait("the lane", || member.node.lane_ready().borrow().map(|_| ()));
-    assert_eq!(member.process.standing(), Standing::Member);
+    wait("the writer", || member.node.writer_ready().borrow().map(|_| ()));
+    assert_eq!(member.process.membership_state(), MembershipState::Member);
 }

@@ -7,16 +7,16 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use samyama_base::watch;
+use samyama_config::{Tls, TlsUse};
 use samyama_raft::network::{PeerTls, TlsConfigurations, TlsSocket};
-use samyama_raft::watch;
 use samyama_tls::{Certificates, Files, TlsError};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio_rustls::{TlsAcceptor, TlsStream, rustls};
 
-use crate::config::{Tls, TlsUse};
-use crate::limits::{CERTIFICATE_DAYS_LEFT_MIN, CERTIFICATE_LOOK};
+use crate::limits::{CERTIFICATE_DAYS_LEFT_MIN, CERTIFICATE_POLL_INTERVAL};
 
 /// The first byte of a client that begins TLS.
 const TLS: u8 = 0x16;
@@ -32,7 +32,7 @@ pub struct Encryption {
 }
 
 /// A new connection, ready for the first message.
-pub enum Opened {
+pub enum AcceptedStream {
     Plain(TcpStream),
     Encrypted(Box<TlsStream<TlsSocket>>),
     /// The client begins TLS, and this node has none.
@@ -102,7 +102,7 @@ impl Encryption {
     ///
     /// # Errors
     /// If the client goes away, is too slow, or does not accept this node's certificate.
-    pub async fn open(&self, stream: TcpStream, limit: Duration) -> Result<Opened, Unopened> {
+    pub async fn open(&self, stream: TcpStream, limit: Duration) -> Result<AcceptedStream, Unopened> {
         let opening = async {
             let mut first = [0];
             if stream.peek(&mut first).await? == 0 {
@@ -111,14 +111,14 @@ impl Encryption {
             let Some(certificates) = self.certificates.as_ref().filter(|_| first[0] == TLS && !self.is_off())
             else {
                 return Ok(match first[0] {
-                    TLS => Opened::NoTls(stream),
-                    _ if self.serves_plain() => Opened::Plain(stream),
-                    _ => Opened::TlsMissing(stream),
+                    TLS => AcceptedStream::NoTls(stream),
+                    _ if self.serves_plain() => AcceptedStream::Plain(stream),
+                    _ => AcceptedStream::TlsMissing(stream),
                 });
             };
             let accepting = TlsAcceptor::from(certificates.configuration()).accept(TlsSocket(stream));
             match accepting.await {
-                Ok(encrypted) => Ok(Opened::Encrypted(Box::new(encrypted.into()))),
+                Ok(encrypted) => Ok(AcceptedStream::Encrypted(Box::new(encrypted.into()))),
                 Err(error) if error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>()) => {
                     Err(Unopened::Refused(format!("a client and this node found no way to use TLS: {error}")))
                 }
@@ -136,7 +136,7 @@ impl Encryption {
         let Some(certificates) = &self.certificates else { return };
         say_when_it_expires(certificates);
         loop {
-            tokio::time::sleep(CERTIFICATE_LOOK).await;
+            tokio::time::sleep(CERTIFICATE_POLL_INTERVAL).await;
             let looking = Arc::clone(certificates);
             // The files may be on a disk that hangs.
             match tokio::task::spawn_blocking(move || looking.look()).await {

@@ -2,8 +2,7 @@
 //! needs.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-
-use crate::config::Config;
+use samyama_config::Config;
 
 /// Files and sockets that are kept for the log, snapshots, other members, HTTP and LOAD CSV.
 const RESERVED: u64 = 256;
@@ -23,7 +22,7 @@ pub fn raise_limit() -> u64 {
 }
 
 /// Returns how many Bolt connections may be open, so that the reserve stays. A member of a cluster may need a
-/// second socket for each client, to relay its writes to the leader.
+/// second socket for each client, to forward its writes to the leader.
 pub fn connections_max(config: &Config, files_max: u64) -> usize {
     let sockets = if config.is_alone() { 1 } else { 2 };
     // With a very low limit, there are few connections, but the node still works.

@@ -1,43 +1,32 @@
-//! Accepts Bolt connections: from clients, and from members that relay for their clients.
+//! Accepts Bolt connections: from clients, and from members that forward for their clients.
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 
+use samyama_base::failpoints::{self, Place};
+use samyama_base::log_throttle::LogThrottle;
+use samyama_base::panics;
 use samyama_bolt::{ConnectionError, ServerConfig, serve_connection, serve_stream};
-use samyama_raft::failpoints::{self, Place};
+use samyama_config::Config;
 use samyama_raft::network::{Acceptor, MaybeTls, PeerStream};
-use samyama_raft::{Repeated, panics};
+use samyama_session::forward::zones::BundledZones;
+use samyama_session::memory::MemoryManager;
+use samyama_session::node::{ConnectionMetrics, NodeContext};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, mpsc};
 use tracing::Instrument;
 
-use crate::config::Config;
-use crate::encryption::{Encryption, Opened, Unopened, end_with};
+use crate::encryption::{AcceptedStream, Encryption, Unopened, end_with};
 use crate::files;
 use crate::limits::{KEEPALIVE_AFTER, KEEPALIVE_INTERVAL};
-use crate::memory::MemoryKeeper;
-use crate::process::Process;
-use crate::statements::WatchedBackend;
+use crate::statements::MeteredBackend;
 use crate::web_pages::WebPages;
-use crate::zones::BundledZones;
-
-/// Counters of Bolt connections.
-#[derive(Default)]
-pub struct ConnectionMetrics {
-    pub open: AtomicU64,
-    /// How many may be open.
-    pub most: AtomicU64,
-    pub accepted: AtomicU64,
-    pub refused: AtomicU64,
-    /// Connections that other members have opened for their clients.
-    pub relayed_in: AtomicU64,
-}
 
 /// What every Bolt connection needs.
-pub struct Door {
-    backend: Arc<WatchedBackend>,
+pub struct BoltListener {
+    backend: Arc<MeteredBackend>,
     connections: Arc<ConnectionMetrics>,
     bolt: Arc<ServerConfig>,
     encryption: Arc<Encryption>,
@@ -45,43 +34,43 @@ pub struct Door {
     places: Arc<Semaphore>,
     /// Whether there are fewer places than configured, because the process may not open enough sockets.
     is_short_of_files: bool,
-    process: Arc<Process>,
+    node_context: Arc<NodeContext>,
     /// Limits how often refused connections are logged.
-    refusals: Repeated,
+    refusals: LogThrottle,
     /// Limits how often connections that end with an error are logged.
-    endings: Repeated,
+    endings: LogThrottle,
 }
 
-impl Door {
+impl BoltListener {
     pub fn new(
-        backend: Arc<WatchedBackend>,
+        backend: Arc<MeteredBackend>,
         config: &Config,
         encryption: Arc<Encryption>,
-        process: Arc<Process>,
+        node_context: Arc<NodeContext>,
         files_max: u64,
     ) -> Self {
-        let limits = samyama_bolt::Limits {
+        let limits = samyama_bolt::ProtocolLimits {
             message_bytes_max: config.limits.message_bytes_max,
             pipelined_bytes_max: config.limits.message_bytes_max.saturating_mul(2),
-            ..samyama_bolt::Limits::default()
+            ..samyama_bolt::ProtocolLimits::default()
         };
         let scheme = if encryption.serves_plain() { "http" } else { "https" };
         let mut bolt = ServerConfig::new(format!("{scheme}://{}/", config.advertised().http), limits);
         bolt.zones = Arc::new(BundledZones);
-        bolt.memory = Arc::<MemoryKeeper>::clone(&process.memory);
-        bolt.pages = Arc::new(WebPages::new(config.security.web_origins.clone(), Arc::clone(&process)));
+        bolt.memory = Arc::<MemoryManager>::clone(&node_context.memory);
+        bolt.pages = Arc::new(WebPages::new(config.security.web_origins.clone(), Arc::clone(&node_context)));
         let connections_max = files::connections_max(config, files_max);
-        process.connections.most.store(connections_max as u64, Ordering::Relaxed);
+        node_context.connections.most.store(connections_max as u64, Ordering::Relaxed);
         Self {
             backend,
-            connections: Arc::clone(&process.connections),
+            connections: Arc::clone(&node_context.connections),
             bolt: Arc::new(bolt),
             encryption,
             places: Arc::new(Semaphore::new(connections_max)),
-            process,
+            node_context,
             is_short_of_files: connections_max < config.limits.connections_max,
-            refusals: Repeated::default(),
-            endings: Repeated::default(),
+            refusals: LogThrottle::default(),
+            endings: LogThrottle::default(),
         }
     }
 
@@ -91,27 +80,27 @@ impl Door {
         notice_lost_peers(stream.socket());
         let Ok(place) = Arc::clone(&self.places).try_acquire_owned() else {
             self.connections.refused.fetch_add(1, Ordering::Relaxed);
-            if let Some(unsaid) = self.refusals.due() {
-                tracing::warn!(unsaid, "a connection was refused: {}", door_is_full(self.is_short_of_files));
+            if let Some(suppressed) = self.refusals.due() {
+                tracing::warn!(suppressed, "a connection was refused: {}", why_full(self.is_short_of_files));
             }
             return;
         };
-        samyama_raft::polling::watch(stream.socket());
-        let door = Arc::clone(self);
-        door.connections.open.fetch_add(1, Ordering::Relaxed);
+        samyama_base::polling::watch(stream.socket());
+        let bolt_listener = Arc::clone(self);
+        bolt_listener.connections.open.fetch_add(1, Ordering::Relaxed);
         // At log level debug, each line about the connection names it by this span. At other levels the span
         // is off and costs nothing.
         let address = stream.socket().peer_addr().ok();
         let peer = address.map(|peer| peer.to_string()).unwrap_or_default();
         let span = tracing::debug_span!("connection", peer, forwarded_by);
         let serving = async move {
-            let strangers = &door.process.security.strangers;
+            let throttle = &bolt_listener.node_context.security.throttle;
             if forwarded_by.is_none() {
-                strangers.pause(address).await;
+                throttle.pause(address).await;
             }
             let serving = pin!(async {
                 failpoints::pass(Place::Connection);
-                door.speak(stream, forwarded_by).await
+                bolt_listener.speak(stream, forwarded_by).await
             });
             // A panic can be contained here: everything that a connection holds is its own and is released
             // when it is dropped, as if its client had gone away.
@@ -121,35 +110,35 @@ impl Door {
                 }
                 Ok(Ok(())) => {}
                 Ok(Err(ConnectionError::NeverLoggedOn)) => {
-                    strangers.note(address);
+                    throttle.note(address);
                     tracing::debug!("a client left before it had logged on");
                 }
                 // It is normal that clients break off connections.
                 Ok(Err(ConnectionError::Io(error))) => tracing::debug!(%error, "a connection broke off"),
                 Ok(Err(error)) => {
-                    strangers.note(address);
-                    match door.endings.due() {
-                        Some(unsaid) => {
-                            tracing::info!(client = peer, unsaid, %error, "a connection was ended")
+                    throttle.note(address);
+                    match bolt_listener.endings.due() {
+                        Some(suppressed) => {
+                            tracing::info!(client = peer, suppressed, %error, "a connection was ended")
                         }
                         None => tracing::debug!(%error, "a connection was ended"),
                     }
                 }
             }
-            door.connections.open.fetch_sub(1, Ordering::Relaxed);
+            bolt_listener.connections.open.fetch_sub(1, Ordering::Relaxed);
             drop(place);
         };
         tokio::spawn(serving.instrument(span));
     }
 
     /// Speaks Bolt with a client, inside TLS if the client begins it. Members have done that already if they have to:
-    /// they relay over connections that were opened on the peer port.
+    /// they forward over connections that were opened on the peer port.
     async fn speak(&self, stream: PeerStream, forwarded_by: Option<u64>) -> Result<(), ConnectionError> {
         let (backend, bolt) = (Arc::clone(&self.backend), Arc::clone(&self.bolt));
         let opened = match stream {
-            MaybeTls::Tls(stream) => Opened::Encrypted(stream),
+            MaybeTls::Tls(stream) => AcceptedStream::Encrypted(stream),
             MaybeTls::Plain(stream) if forwarded_by.is_some() || self.encryption.is_off() => {
-                Opened::Plain(stream)
+                AcceptedStream::Plain(stream)
             }
             MaybeTls::Plain(stream) => {
                 let opening = self.encryption.open(stream, bolt.limits.handshake_timeout);
@@ -161,14 +150,14 @@ impl Door {
         };
         match opened {
             // A client that begins TLS without need is turned away by the handshake of Bolt.
-            Opened::Plain(stream) | Opened::NoTls(stream) => {
+            AcceptedStream::Plain(stream) | AcceptedStream::NoTls(stream) => {
                 serve_connection(stream, backend, bolt, forwarded_by).await
             }
-            Opened::Encrypted(stream) => {
+            AcceptedStream::Encrypted(stream) => {
                 let peer = stream.get_ref().0.0.peer_addr().ok();
                 serve_stream(stream, peer, backend, bolt, forwarded_by).await
             }
-            Opened::TlsMissing(stream) => {
+            AcceptedStream::TlsMissing(stream) => {
                 // The connection ends before the client can send a password.
                 end_with(stream, &[]).await?;
                 Err(ConnectionError::NotBolt(
@@ -179,7 +168,7 @@ impl Door {
     }
 }
 
-fn door_is_full(is_short_of_files: bool) -> &'static str {
+fn why_full(is_short_of_files: bool) -> &'static str {
     if is_short_of_files {
         "as many are open as the limit of open files allows"
     } else {
@@ -197,28 +186,31 @@ fn notice_lost_peers(stream: &TcpStream) {
 }
 
 /// Serves clients until the runtime ends.
-pub async fn clients(listener: TcpListener, door: Arc<Door>) {
+pub async fn clients(listener: TcpListener, bolt_listener: Arc<BoltListener>) {
     let acceptor = Acceptor::new(listener, "a Bolt connection");
     loop {
         let stream = acceptor.next().await;
-        if door.process.progress.is_draining() {
+        if bolt_listener.node_context.lifecycle.is_draining() {
             continue;
         }
-        door.connections.accepted.fetch_add(1, Ordering::Relaxed);
+        bolt_listener.connections.accepted.fetch_add(1, Ordering::Relaxed);
         // Small answers must not wait until there is more to send.
         drop(stream.set_nodelay(true));
-        door.serve(MaybeTls::Plain(stream), None);
+        bolt_listener.serve(MaybeTls::Plain(stream), None);
     }
 }
 
-/// Serves members that relay for their clients.
-pub async fn members(mut streams: mpsc::UnboundedReceiver<(u64, PeerStream)>, door: Arc<Door>) {
+/// Serves members that forward for their clients.
+pub async fn members(
+    mut streams: mpsc::UnboundedReceiver<(u64, PeerStream)>,
+    bolt_listener: Arc<BoltListener>,
+) {
     while let Some((from, stream)) = streams.recv().await {
-        door.connections.relayed_in.fetch_add(1, Ordering::Relaxed);
+        bolt_listener.connections.forwarded_in.fetch_add(1, Ordering::Relaxed);
         // The stream was accepted by the runtime of consensus.
         match stream.move_here() {
-            Ok(stream) => door.serve(stream, Some(from)),
-            Err(error) => tracing::warn!(from, %error, "a relayed connection could not be taken over"),
+            Ok(stream) => bolt_listener.serve(stream, Some(from)),
+            Err(error) => tracing::warn!(from, %error, "a forwarded connection could not be taken over"),
         }
     }
 }

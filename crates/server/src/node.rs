@@ -3,7 +3,7 @@
 //! The threads are:
 //! - `samyama-raft` runs consensus, and nothing else, on a runtime of its own.
 //! - `samyama-log` writes the log to the disk. While the node is alone, `samyama-raft` does that itself.
-//! - The `samyama-serve` threads run Bolt, HTTP, relaying, and the lane. The lane is a task on their runtime,
+//! - The `samyama-serve` threads run Bolt, HTTP, forwarding, and the writer. The writer is a task on their runtime,
 //!   so that a write which has arrived there can run without waking another thread. Long statements run on
 //!   the pool of the same runtime.
 //! - The `samyama-planner` threads compile queries.
@@ -17,49 +17,48 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
+use samyama_base::failpoints;
+use samyama_base::panics::{self, EndNode, Fatal};
+use samyama_base::polling::Poller;
+use samyama_config::Config;
+use samyama_exec::procedure::ProcedureRegistry;
 use samyama_raft::network::PeerStream;
-use samyama_raft::panics::{self, EndNode};
-use samyama_raft::polling::Poller;
-use samyama_raft::{Fatal, GroupId, Member, NodeConfig, RaftProcess, StreamHandler, Tokio, failpoints};
+use samyama_raft::{GroupId, Member, NodeConfig, RaftProcess, StreamHandler, Tokio};
+use samyama_replica::consensus::{Consensus, InMemoryLog, random_uuid};
+use samyama_replica::state::ReplicaState;
+use samyama_replica::state_machine::Machine;
+use samyama_session::compile::frontend::Frontend;
+use samyama_session::compile::planner::Planner;
+use samyama_session::database::{Database, DatabaseId, HOME_DATABASE};
+use samyama_session::forward::Forwarder;
+use samyama_session::limits::{COMPOSITES_MAX, POOL_THREADS_MAX, STREAMS_WAITING_MAX};
+use samyama_session::memory::{MemoryManager, keep_counting, keep_measuring};
+use samyama_session::node::NodeContext;
+use samyama_session::node::databases::seeds;
+use samyama_session::node::lifecycle::Lifecycle;
+use samyama_session::run::SessionFactory;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::{mpsc, oneshot};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
 
-use crate::config::Config;
-use crate::consensus::{Alone, Consensus, random_uuid};
-use crate::database::Database;
-use crate::databases::{Host, Parts, follow_list, seeds};
 use crate::encryption::Encryption;
-use crate::files;
-use crate::forward::Relays;
-use crate::frontend::Frontend;
-use crate::http::{self, Front, Pages};
-use crate::limits::{
-    COMPOSITES_MAX, DRAIN_LOOK, DRAIN_TIMEOUT, POOL_THREADS_MAX, START_LOOK, STREAMS_WAITING_MAX,
-    TRANSFER_TIMEOUT,
-};
-use crate::listen;
-use crate::machine::Machine;
-use crate::memory::{MemoryKeeper, keep_counting, keep_measuring};
-use crate::planner::Planner;
-use crate::process::{HOME_DATABASE, Process};
-use crate::progress::Progress;
-use crate::registry::Registry;
-use crate::security::{Security, ensure_first_user};
-use crate::session::BoltBackend;
-use crate::shared::Shared;
-use crate::sources::Sources;
+use crate::first_user::ensure_first_user;
+use crate::http::{self, Handlers, HttpState};
+use crate::limits::{DRAIN_POLL_INTERVAL, DRAIN_TIMEOUT, START_POLL_INTERVAL, TRANSFER_TIMEOUT};
+use crate::replicas::host::DatabaseHost;
+use crate::replicas::reconciler::{end_with, follow_list};
 use crate::starting::Starting;
-use crate::statements::{SlowLog, StatementMetrics, WatchedBackend};
+use crate::statements::{MeteredBackend, SlowLog, StatementMetrics};
+use crate::{files, listen};
 
 /// A running node.
 pub struct Node {
-    process: Arc<Process>,
-    backend: Arc<BoltBackend>,
+    node_context: Arc<NodeContext>,
+    backend: Arc<SessionFactory>,
     addresses: Addresses,
-    threads: Mutex<Option<Threads>>,
+    threads: Mutex<Option<NodeThreads>>,
 }
 
 /// The addresses on which a node listens. None where the configuration tells it not to listen.
@@ -76,7 +75,7 @@ struct RaftThread {
     stop: oneshot::Sender<()>,
 }
 
-struct Threads {
+struct NodeThreads {
     /// None for a database in memory.
     raft: Option<RaftThread>,
     serving: Runtime,
@@ -84,12 +83,17 @@ struct Threads {
 
 impl Node {
     /// Starts everything. Returns when the log has been read and the listeners are open.
-    pub fn start(config: &Config, frontend: Arc<dyn Frontend>) -> io::Result<Node> {
+    pub fn start(
+        config: &Config,
+        frontend: Arc<dyn Frontend>,
+        procedures: Arc<ProcedureRegistry>,
+    ) -> io::Result<Node> {
         init_logging(config);
         panics::watch();
-        let progress = Arc::new(Progress::default());
-        let end_node = progress.end_node();
-        let node = panics::on_behalf_of(end_node, || Self::start_threads(config, frontend, progress))?;
+        let lifecycle = Arc::new(Lifecycle::default());
+        let end_node = lifecycle.end_node();
+        let node =
+            panics::on_behalf_of(end_node, || Self::start_threads(config, frontend, procedures, lifecycle))?;
         failpoints::arm_from_environment();
         Ok(node)
     }
@@ -97,31 +101,42 @@ impl Node {
     fn start_threads(
         config: &Config,
         frontend: Arc<dyn Frontend>,
-        progress: Arc<Progress>,
+        procedures: Arc<ProcedureRegistry>,
+        lifecycle: Arc<Lifecycle>,
     ) -> io::Result<Node> {
-        let memory = MemoryKeeper::new(config.limits.memory_bytes_max);
+        let memory = MemoryManager::new(config.limits.memory_bytes_max);
         let encryption = Encryption::new(&config.tls).map_err(io::Error::other)?;
         let seed = seeds::in_directory(&config.node.data_directory, &memory)?;
-        let starting = Starting::new(memory, Arc::clone(&progress));
-        let front = Arc::new(Front::new(starting, Arc::new(encryption)));
-        let shared = Shared::new();
+        let starting = Starting::new(memory, Arc::clone(&lifecycle));
+        let http_state = Arc::new(HttpState::new(config, starting, Arc::new(encryption)));
+        let replica = ReplicaState::new();
         let verify = std::env::var("SAMYAMA_VERIFY").is_ok_and(|level| level == "all");
-        let machine = Machine::new(Arc::clone(&shared), verify).with_seed(seed);
+        let machine = Machine::new(Arc::clone(&replica), verify).with_seed(seed);
         let inbound = Arc::new(Inbound::default());
-        let serving = serving_runtime(progress.end_node(), config.node.poll_time())?;
+        let serving = serving_runtime(lifecycle.end_node(), config.node.poll_time())?;
         let mut http = None;
         // HTTP is there while the log is read, which can take minutes: probes would end a node that is silent.
         let HomeLog { consensus, process: raft, thread } =
-            open_log(config, machine, &inbound, &front, serving.handle(), || {
-                http = serving.block_on(open_http(config, &front))?;
+            open_log(config, machine, &inbound, &http_state, serving.handle(), || {
+                http = serving.block_on(open_http(config, &http_state))?;
                 Ok(())
             })?;
         let planner = Planner::start(frontend)?;
         let is_listening = raft.as_ref().is_some_and(RaftProcess::is_listening);
         let peer = if is_listening { config.listen.peer.as_str() } else { "none" };
-        let log = (consensus, raft);
-        let started = serving.block_on(serve(config, log, shared, planner, &inbound, progress, &front));
-        let (process, backend, bolt) = match started {
+        let started = serving.block_on(async {
+            let id = DatabaseId {
+                name: HOME_DATABASE,
+                group: GroupId::FIRST,
+                uuid: consensus.status().cluster_id.into(),
+            };
+            let database = Database::new(id, consensus, replica, planner.clone(), config);
+            let memory = Arc::clone(&http_state.starting.memory);
+            let node_context =
+                NodeContext::new(config, lifecycle, procedures, planner, memory, raft.clone(), database)?;
+            serve(config, node_context, raft, &inbound, &http_state).await
+        });
+        let (node_context, backend, bolt) = match started {
             Ok(started) => started,
             Err(error) => {
                 if let Some(thread) = thread {
@@ -135,10 +150,10 @@ impl Node {
         // Without listeners the node is embedded in another program, which knows what it has opened.
         if let (Some(bolt), Some(http)) = (addresses.bolt, addresses.http) {
             tracing::info!(node = config.node.id, %bolt, peer, %http, "the node runs");
-            tell_authentication(&process);
+            tell_authentication(&node_context);
         }
-        let threads = Threads { raft: thread, serving };
-        Ok(Node { process, backend, addresses, threads: Mutex::new(Some(threads)) })
+        let threads = NodeThreads { raft: thread, serving };
+        Ok(Node { node_context, backend, addresses, threads: Mutex::new(Some(threads)) })
     }
 
     pub fn addresses(&self) -> Addresses {
@@ -146,12 +161,12 @@ impl Node {
     }
 
     /// Returns what the databases of this node share, and through it the databases.
-    pub fn process(&self) -> &Arc<Process> {
-        &self.process
+    pub fn node_context(&self) -> &Arc<NodeContext> {
+        &self.node_context
     }
 
     /// Returns the backend for sessions without a socket.
-    pub fn backend(&self) -> &Arc<BoltBackend> {
+    pub fn backend(&self) -> &Arc<SessionFactory> {
         &self.backend
     }
 
@@ -163,19 +178,19 @@ impl Node {
 
     /// Waits until the node ends, for at most `timeout`. Returns None if it still runs.
     pub fn wait(&self, timeout: Duration) -> Option<Result<(), Fatal>> {
-        self.process.progress.wait(timeout)
+        self.node_context.lifecycle.wait(timeout)
     }
 
     /// Stops the node. With `drain`, open transactions may end first, for a limited time, and the leadership
     /// is handed over.
     pub fn stop(&self, drain: bool) {
         let Some(threads) = self.threads.lock().take() else { return };
-        self.process.progress.begin_to_drain();
+        self.node_context.lifecycle.begin_to_drain();
         threads.serving.block_on(async {
             if drain {
                 self.drain().await;
             }
-            self.process.shutdown().await;
+            self.node_context.shutdown().await;
         });
         if let Some(raft) = threads.raft {
             // The thread may have ended by itself.
@@ -185,23 +200,23 @@ impl Node {
             }
         }
         threads.serving.shutdown_timeout(Duration::from_secs(1));
-        tracing::info!(node = self.process.settings.node, "the node has stopped");
-        self.process.progress.end(Ok(()));
+        tracing::info!(node = self.node_context.settings.node, "the node has stopped");
+        self.node_context.lifecycle.end(Ok(()));
     }
 
     /// Lets everything end that has begun, for a limited time, and hands over the leadership. Clients of this
-    /// node can begin nothing new. Other members go on relaying to this node while it leads, and then run
+    /// node can begin nothing new. Other members go on forwarding to this node while it leads, and then run
     /// their open transactions again on the next leader.
     async fn drain(&self) {
-        self.process.begin_to_stop();
+        self.node_context.begin_to_stop();
         let deadline = Instant::now() + DRAIN_TIMEOUT;
-        while self.process.registry.busy_clients() > 0 && Instant::now() < deadline {
-            tokio::time::sleep(DRAIN_LOOK).await;
+        while self.node_context.registry.busy_clients() > 0 && Instant::now() < deadline {
+            tokio::time::sleep(DRAIN_POLL_INTERVAL).await;
         }
         // The last answers may still be on their way to the sockets.
-        tokio::time::sleep(DRAIN_LOOK).await;
+        tokio::time::sleep(DRAIN_POLL_INTERVAL).await;
         // Together, because there may be hundreds.
-        let databases = self.process.databases();
+        let databases = self.node_context.databases();
         join_all(databases.iter().map(|database| hand_over(database))).await;
     }
 }
@@ -226,11 +241,11 @@ impl Drop for Node {
 }
 
 /// Says in the log if clients need no password.
-fn tell_authentication(process: &Process) {
-    let requires_logon = process
+fn tell_authentication(node_context: &NodeContext) {
+    let requires_logon = node_context
         .home()
-        .shared
-        .with_published(|published| process.security.requires_logon(published.view.accounts()));
+        .replica
+        .with_published(|published| node_context.security.requires_logon(published.view.accounts()));
     if !requires_logon {
         tracing::info!(
             "authentication is off: everybody who reaches the node may do everything (security.authentication)"
@@ -238,97 +253,73 @@ fn tell_authentication(process: &Process) {
     }
 }
 
-type Started = (Arc<Process>, Arc<BoltBackend>, Option<SocketAddr>);
+type Started = (Arc<NodeContext>, Arc<SessionFactory>, Option<SocketAddr>);
 
 /// Opens the listener for HTTP, and serves how the node starts. Returns the address, or None if the node does
 /// not listen.
-async fn open_http(config: &Config, front: &Arc<Front>) -> io::Result<Option<SocketAddr>> {
+async fn open_http(config: &Config, http_state: &Arc<HttpState>) -> io::Result<Option<SocketAddr>> {
     let Some(listener) = bind("listen.http", &config.listen.http).await? else { return Ok(None) };
     let address = listener.local_addr()?;
-    tokio::spawn(http::serve(listener, Arc::clone(front)));
+    tokio::spawn(http::serve(listener, Arc::clone(http_state)));
     Ok(Some(address))
 }
 
 /// Opens the listener for Bolt, and starts what serves clients. Has to run on the serving runtime.
 async fn serve(
     config: &Config,
-    (consensus, raft): (Consensus, Option<RaftProcess>),
-    shared: Arc<Shared>,
-    planner: Planner,
+    node_context: Arc<NodeContext>,
+    raft: Option<RaftProcess>,
     inbound: &Inbound,
-    progress: Arc<Progress>,
-    front: &Front,
+    http_state: &HttpState,
 ) -> io::Result<Started> {
     let bolt = bind("listen.bolt", &config.listen.bolt).await?;
     let address = bolt.as_ref().and_then(|listener| listener.local_addr().ok());
     // A program that embeds the database keeps its own limit.
     let files_max = if bolt.is_some() { files::raise_limit() } else { u64::MAX };
-    let memory = Arc::clone(&front.starting.memory);
+    let memory = Arc::clone(&http_state.starting.memory);
     tokio::spawn(keep_measuring(Arc::downgrade(&memory)));
-    let registry = Arc::new(Registry::default());
-    let parts = Parts {
-        config: Arc::new(config.clone()),
-        planner: planner.clone(),
-        registry: Arc::clone(&registry),
-        sources: Arc::new(Sources::new(&config.load).map_err(io::Error::other)?),
-        memory: Arc::clone(&memory),
-        spill: crate::spill::Space::new(config),
-    };
-    let uuid = consensus.status().cluster_id.into();
-    let database = parts.database((HOME_DATABASE, GroupId::FIRST, uuid), consensus, shared);
+    let shared_config = Arc::new(config.clone());
     // Twice the time that opening a connection to a peer may take.
     let connect_timeout = Duration::from_millis(2 * config.raft.election_timeout_ms_max);
-    let relays = Relays::new(raft.clone(), connect_timeout);
-    let guards = (Security::start(config, raft.clone())?, Arc::clone(&memory));
-    let process = Process::new(config, progress, registry, planner, guards, raft, database);
-    let counted = Arc::clone(&process);
+    let forwarder = Forwarder::new(raft, connect_timeout);
+
+    let counted = Arc::clone(&node_context);
     tokio::spawn(keep_counting(Arc::clone(&memory), move || counted.entity_count()));
-    process.keep_replicas(Arc::new(Host::new(&process, parts.clone())));
-    let backend = Arc::new(BoltBackend { process: Arc::clone(&process), relays });
+    node_context.keep_replicas(Arc::new(DatabaseHost::new(&node_context, Arc::clone(&shared_config))));
+    let backend = Arc::new(SessionFactory { node_context: Arc::clone(&node_context), forwarder });
     let statements = Arc::new(StatementMetrics::default());
     let slow_ms = config.log.slow_query_ms;
     let slow = SlowLog {
         threshold: (slow_ms > 0).then(|| Duration::from_millis(slow_ms)),
         parameters: config.log.slow_query_parameters,
     };
-    let watched = WatchedBackend::new(Arc::clone(&backend), Arc::clone(&statements), slow);
-    let encryption = Arc::clone(&front.encryption);
-    let door = listen::Door::new(
+    let watched = MeteredBackend::new(Arc::clone(&backend), Arc::clone(&statements), slow);
+    let encryption = Arc::clone(&http_state.encryption);
+    let bolt_listener = listen::BoltListener::new(
         Arc::new(watched),
         config,
         Arc::clone(&encryption),
-        Arc::clone(&process),
+        Arc::clone(&node_context),
         files_max,
     );
-    let door = Arc::new(door);
+    let bolt_listener = Arc::new(bolt_listener);
     tokio::spawn(Arc::clone(&encryption).follow());
-    if let Some(tokens) = &process.security.tokens {
+    if let Some(tokens) = &node_context.security.tokens {
         tokio::spawn(Arc::clone(tokens).follow());
     }
     if let Some(listener) = bolt {
-        tokio::spawn(listen::clients(listener, Arc::clone(&door)));
+        tokio::spawn(listen::clients(listener, Arc::clone(&bolt_listener)));
     }
-    tokio::spawn(listen::members(inbound.open(), door));
+    tokio::spawn(listen::members(inbound.open(), bolt_listener));
     let console = config.console.clone();
-    front.open(Pages { process: Arc::clone(&process), statements, encryption, console });
-    if address.is_some() && process.security.needs_first_user() {
+    http_state.open(Handlers { node_context: Arc::clone(&node_context), statements, encryption, console });
+    if address.is_some() && node_context.security.needs_first_user() {
         let file = config.security.initial_password_file.clone();
-        tokio::spawn(ensure_first_user(Arc::clone(&process), file));
+        tokio::spawn(ensure_first_user(Arc::clone(&node_context), file));
     }
-    tokio::spawn(end_with(Arc::clone(process.home()), Arc::clone(&process)));
-    tokio::spawn(follow_list(Arc::clone(&process), parts));
-    Ok((process, backend, address))
-}
-
-/// Ends the node when the log of a database has failed.
-pub(crate) async fn end_with(database: Arc<Database>, process: Arc<Process>) {
-    let why = database.raft.fatal().await;
-    if process.progress.is_draining() || !process.is_open(&database) {
-        // The node or the database was told to stop, so this is no failure.
-        return;
-    }
-    tracing::error!(database = %database.name, %why, "the node has failed and must be stopped");
-    process.progress.end(Err(why));
+    tokio::spawn(end_with(Arc::clone(node_context.home()), Arc::clone(&node_context)));
+    tokio::spawn(follow_list(Arc::clone(&node_context), shared_config));
+    Ok((node_context, backend, address))
 }
 
 /// Opens a listener. Returns None for an empty address, which means not to listen.
@@ -342,7 +333,7 @@ async fn bind(setting: &str, address: &str) -> io::Result<Option<TcpListener>> {
     })
 }
 
-/// The log of the home database.
+/// The log of the first database.
 struct HomeLog {
     consensus: Consensus,
     /// What the logs of all databases share. None if nothing is kept on disk.
@@ -350,27 +341,27 @@ struct HomeLog {
     thread: Option<RaftThread>,
 }
 
-/// Opens the log of the home database. Calls `locked` as soon as the data directory is known to belong to this
+/// Opens the log of the first database. Calls `locked` as soon as the data directory is known to belong to this
 /// node, before the log is read.
 fn open_log(
     config: &Config,
     machine: Machine,
     inbound: &Arc<Inbound>,
-    front: &Front,
+    http_state: &HttpState,
     serving: &Handle,
     locked: impl FnOnce() -> io::Result<()>,
 ) -> io::Result<HomeLog> {
-    let starting = &front.starting;
+    let starting = &http_state.starting;
     let mut raft_config =
         config.raft_config().map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
-    raft_config.tls = front.encryption.between_nodes(&config.tls, serving);
+    raft_config.tls = http_state.encryption.between_nodes(&config.tls, serving);
     if raft_config.directory.is_none() {
         locked()?;
-        let alone = Alone::new(config.node.id, config.advertised(), random_uuid(), machine);
-        return Ok(HomeLog { consensus: Consensus::Alone(alone), process: None, thread: None });
+        let in_memory = InMemoryLog::new(config.node.id, config.advertised(), random_uuid(), machine);
+        return Ok(HomeLog { consensus: Consensus::InMemory(in_memory), process: None, thread: None });
     }
     let in_directory = |error| about_directory(&config.node.data_directory, error);
-    let Opening { thread, process, member } =
+    let OpeningLog { thread, process, member } =
         begin_to_open(raft_config, config.node.poll_time(), machine, Arc::clone(inbound))?;
     let process = process.recv().map_err(|_| raft_thread_ended())?.map_err(in_directory)?;
     starting.follow(process.start_progress());
@@ -380,7 +371,7 @@ fn open_log(
 }
 
 /// The thread of consensus while it opens the log, and the channels on which it hands over what is ready.
-struct Opening {
+struct OpeningLog {
     thread: RaftThread,
     process: Receiver<io::Result<RaftProcess>>,
     member: Receiver<io::Result<Member<Tokio>>>,
@@ -391,7 +382,7 @@ fn begin_to_open(
     poll_time: Duration,
     machine: Machine,
     inbound: Arc<Inbound>,
-) -> io::Result<Opening> {
+) -> io::Result<OpeningLog> {
     let mut builder = Builder::new_current_thread();
     let poller = Poller::for_runtime(&mut builder, poll_time)?;
     let runtime = builder.enable_all().build()?;
@@ -417,7 +408,7 @@ fn begin_to_open(
         });
         runtime.shutdown_timeout(Duration::from_secs(1));
     })?;
-    Ok(Opening { thread: RaftThread { thread, stop }, process, member })
+    Ok(OpeningLog { thread: RaftThread { thread, stop }, process, member })
 }
 
 /// Waits until the log is read, and watches it meanwhile.
@@ -427,7 +418,7 @@ fn wait_for_member(
 ) -> io::Result<Member<Tokio>> {
     let mut lines = 0;
     let opened = loop {
-        match member.recv_timeout(START_LOOK) {
+        match member.recv_timeout(START_POLL_INTERVAL) {
             Ok(opened) => break opened,
             Err(RecvTimeoutError::Disconnected) => return Err(raft_thread_ended()),
             Err(RecvTimeoutError::Timeout) => starting.tell(&mut lines),

@@ -8,10 +8,9 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use samyama_raft::{StartProgress, StartState, StartStep};
-
-use crate::memory::MemoryKeeper;
-use crate::memory::machine::{self, Room};
-use crate::progress::Progress;
+use samyama_session::memory::MemoryManager;
+use samyama_session::memory::meter::{self, MemoryLimit};
+use samyama_session::node::lifecycle::Lifecycle;
 
 const LINE_EVERY: Duration = Duration::from_secs(3);
 /// The start is given up when less than this share of the machine's or container's memory is left, in per
@@ -25,8 +24,8 @@ const MIB: u64 = 1 << 20;
 
 /// A start that goes on.
 pub struct Starting {
-    pub memory: Arc<MemoryKeeper>,
-    pub node: Arc<Progress>,
+    pub memory: Arc<MemoryManager>,
+    pub node: Arc<Lifecycle>,
     /// None until the data directory is open.
     progress: OnceLock<Arc<StartProgress>>,
     began: Instant,
@@ -35,7 +34,7 @@ pub struct Starting {
 }
 
 impl Starting {
-    pub fn new(memory: Arc<MemoryKeeper>, node: Arc<Progress>) -> Self {
+    pub fn new(memory: Arc<MemoryManager>, node: Arc<Lifecycle>) -> Self {
         Self { memory, node, progress: OnceLock::new(), began: Instant::now(), refusal: Arc::default() }
     }
 
@@ -44,8 +43,7 @@ impl Starting {
         let (refusal, memory) = (Arc::clone(&self.refusal), Arc::clone(&self.memory));
         let began_with_bytes = memory.figures().used_bytes;
         progress.guard(Some(Box::new(move |state, next_bytes| {
-            let Some(room) = machine::rooms().into_iter().find(|room| is_tight(room, state, next_bytes))
-            else {
+            let Some(room) = meter::rooms().into_iter().find(|room| is_tight(room, state, next_bytes)) else {
                 return true;
             };
             let used_bytes = memory.figures().used_bytes;
@@ -89,7 +87,7 @@ impl Starting {
 }
 
 /// Returns whether too little memory is left to read on.
-fn is_tight(room: &Room, state: StartState, next_bytes: u64) -> bool {
+fn is_tight(room: &MemoryLimit, state: StartState, next_bytes: u64) -> bool {
     let least = (room.bytes / 100 * LEFT_PERCENT).min(LEFT_BYTES_ENOUGH);
     let next = if state.step == StartStep::AppliesLog { next_bytes * MEMORY_PER_ENTRY_BYTE } else { 0 };
     // A graph takes more memory than its snapshot takes on disk.
@@ -115,7 +113,7 @@ fn describe(state: StartState) -> String {
 }
 
 /// Says that the graph does not fit, and how much memory it probably needs.
-fn too_large(state: StartState, room: &Room, used_bytes: u64, began_with_bytes: u64) -> String {
+fn too_large(state: StartState, room: &MemoryLimit, used_bytes: u64, began_with_bytes: u64) -> String {
     let grown = used_bytes.saturating_sub(began_with_bytes);
     let needed = match state.step {
         // Only while the snapshot is read does the memory grow in proportion to what is done.
@@ -150,7 +148,7 @@ mod tests {
             all: 200 * MIB,
             snapshot_bytes_left: 0,
         };
-        let room = Room { name: "the cgroup /x".into(), bytes: 400 * MIB, left_bytes: 10 * MIB };
+        let room = MemoryLimit { name: "the cgroup /x".into(), bytes: 400 * MIB, left_bytes: 10 * MIB };
         let text = too_large(state, &room, 390 * MIB, 90 * MIB);
         for part in ["the cgroup /x has 400 MiB", "10 MiB are left", "used 390 MiB", "25 % (50 of 200 MiB)"] {
             assert!(text.contains(part), "{text}");

@@ -1,6 +1,6 @@
 //! Watches the statements of clients: counts and times them for `/metrics`, and logs the slow ones.
 //!
-//! [`Watched`] stands between a connection and its session, and knows nothing of what a session does. The
+//! [`MeteredSession`] stands between a connection and its session, and knows nothing of what a session does. The
 //! time of a statement is what RUN and its PULLs take on this node, without the time in which a client reads
 //! slowly. The values of parameters are the user's data, so they are only logged if the configuration says
 //! so.
@@ -14,19 +14,20 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use samyama_bolt::{
-    Announced, Auth, Backend, CommitReply, ConnectionInfo, Entities, Failure, PullReply, Records,
+use samyama_api::{
+    Auth, Backend, CommitReply, ConnectionInfo, Failure, PipelinedStatement, PullReply, RecordSink,
     RouteRequest, RoutingTable, RunReply, Session, TransactionOptions,
 };
+use samyama_base::clock::now_ns;
+use samyama_base::histogram::Histogram;
+use samyama_base::shards::{SHARDS, own_shard};
+use samyama_graph::entity_records::Entities;
 use samyama_graph::{Map, Value};
-use samyama_raft::Histogram;
-
-use crate::clock::now_ns;
-use crate::plan_cache::PlanSource;
-use crate::process::Process;
-use crate::session::{BoltBackend, ContainedSession, Terms};
-use crate::shards::{SHARDS, own_shard};
-use crate::slow_statements::SlowStatement;
+use samyama_session::admit::options::TransactionSettings;
+use samyama_session::compile::plan_cache::PlanSource;
+use samyama_session::node::NodeContext;
+use samyama_session::node::slow_statements::SlowStatement;
+use samyama_session::run::{ContainedSession, SessionFactory};
 
 /// The longest part of a query's text that is logged, in characters.
 const TEXT_CHARS_MAX: usize = 2_000;
@@ -109,26 +110,26 @@ pub struct SlowLog {
 }
 
 /// The backend for clients with a socket.
-pub struct WatchedBackend {
-    inner: Arc<BoltBackend>,
+pub struct MeteredBackend {
+    inner: Arc<SessionFactory>,
     metrics: Arc<StatementMetrics>,
     slow: SlowLog,
 }
 
-impl WatchedBackend {
-    pub fn new(inner: Arc<BoltBackend>, metrics: Arc<StatementMetrics>, slow: SlowLog) -> Self {
+impl MeteredBackend {
+    pub fn new(inner: Arc<SessionFactory>, metrics: Arc<StatementMetrics>, slow: SlowLog) -> Self {
         Self { inner, metrics, slow }
     }
 }
 
-impl Backend for WatchedBackend {
-    type Session = Watched;
+impl Backend for MeteredBackend {
+    type Session = MeteredSession;
 
-    fn connect(&self, info: ConnectionInfo) -> Watched {
+    fn connect(&self, info: ConnectionInfo) -> MeteredSession {
         let (peer, forwarded_by) = (info.peer, info.forwarded_by);
-        Watched {
+        MeteredSession {
             session: ContainedSession::new(self.inner.connect(info)),
-            process: Arc::clone(&self.inner.process),
+            node_context: Arc::clone(&self.inner.node_context),
             metrics: Arc::clone(&self.metrics),
             slow: self.slow,
             peer,
@@ -145,8 +146,8 @@ struct TrackedStatement {
     query: Arc<str>,
     parameters: Arc<Map>,
     plan: Option<PlanSource>,
-    /// The terms of its transaction. None if it failed before they were known.
-    terms: Option<Arc<Terms>>,
+    /// The settings of its transaction. None if it failed before they were known.
+    settings: Option<Arc<TransactionSettings>>,
     /// The time that RUN has taken.
     compile: Duration,
     /// The time that RUN and the PULLs so far have taken.
@@ -155,9 +156,9 @@ struct TrackedStatement {
 }
 
 /// A session whose statements are counted and timed.
-pub struct Watched {
+pub struct MeteredSession {
     session: ContainedSession,
-    process: Arc<Process>,
+    node_context: Arc<NodeContext>,
     metrics: Arc<StatementMetrics>,
     slow: SlowLog,
     peer: Option<SocketAddr>,
@@ -167,13 +168,13 @@ pub struct Watched {
     statements: Vec<TrackedStatement>,
 }
 
-impl Drop for Watched {
+impl Drop for MeteredSession {
     fn drop(&mut self) {
         self.forget_all();
     }
 }
 
-impl Watched {
+impl MeteredSession {
     /// Drops the statements that have not ended, and no longer counts them as running.
     fn forget_all(&mut self) {
         if !self.statements.is_empty() {
@@ -224,12 +225,12 @@ impl Watched {
         if query.len() < statement.query.len() {
             query.push('…');
         }
-        self.process.slow.note(SlowStatement {
+        self.node_context.slow.note(SlowStatement {
             at_ms: (now_ns() / 1_000_000) as i64,
             elapsed_ms: statement.spent.as_millis() as i64,
             plan_ms: statement.compile.as_millis() as i64,
             rows: statement.rows as i64,
-            database: statement.terms.as_ref().map(|terms| Arc::clone(&terms.database.name)),
+            database: statement.settings.as_ref().map(|settings| Arc::clone(&settings.database.name)),
             user: self.session.user().to_owned(),
             query: query.clone(),
             error: outcome.err().map(|failure| failure.code.to_string()),
@@ -243,7 +244,7 @@ impl Watched {
             kind = outcome.map_or("", |summary| text_of(summary, "type")),
             outcome = outcome.map_or_else(|failure| failure.code.as_str(), |_| "ok"),
             client = self.peer.map(|peer| peer.to_string()),
-            relayed_by = self.forwarded_by,
+            forwarded_by = self.forwarded_by,
             in_transaction = self.transaction,
             parameters,
             "slow query"
@@ -258,7 +259,7 @@ fn text_of<'a>(summary: &'a Map, key: &str) -> &'a str {
     }
 }
 
-impl Session for Watched {
+impl Session for MeteredSession {
     async fn authenticate(&mut self, auth: Auth) -> Result<(), Failure> {
         self.session.authenticate(auth).await
     }
@@ -291,7 +292,7 @@ impl Session for Watched {
             query,
             parameters,
             plan: None,
-            terms: None,
+            settings: None,
             compile,
             spent: compile,
             rows: 0,
@@ -301,7 +302,7 @@ impl Session for Watched {
                 statement.qid = reply.qid;
                 if let Some(admitted) = self.session.admitted() {
                     statement.plan = Some(admitted.prepared.source);
-                    statement.terms = Some(Arc::clone(&admitted.terms));
+                    statement.settings = Some(Arc::clone(&admitted.settings));
                     // Unlike the client's own, these contain no passwords.
                     statement.query = Arc::clone(&admitted.query);
                     statement.parameters = Arc::clone(&admitted.parameters);
@@ -313,7 +314,7 @@ impl Session for Watched {
         reply
     }
 
-    async fn pull<R: Records>(
+    async fn pull<R: RecordSink>(
         &mut self,
         qid: Option<i64>,
         n: Option<u64>,
@@ -336,7 +337,7 @@ impl Session for Watched {
         reply
     }
 
-    fn announce(&mut self, ahead: Vec<Announced>) {
+    fn announce(&mut self, ahead: Vec<PipelinedStatement>) {
         self.session.announce(ahead);
     }
 
@@ -348,8 +349,8 @@ impl Session for Watched {
         self.session.owes_outcome()
     }
 
-    async fn commit(&mut self, relay: Value) -> Result<CommitReply, Failure> {
-        let reply = self.session.commit(relay).await;
+    async fn commit(&mut self, forward: Value) -> Result<CommitReply, Failure> {
+        let reply = self.session.commit(forward).await;
         self.forget_all();
         self.transaction = false;
         match &reply {
@@ -400,7 +401,7 @@ struct Counting<'a, R> {
     waited: Duration,
 }
 
-impl<R: Records> Records for Counting<'_, R> {
+impl<R: RecordSink> RecordSink for Counting<'_, R> {
     fn record(&mut self, values: &[Value], entities: &dyn Entities) {
         self.rows += 1;
         self.inner.record(values, entities);

@@ -8,8 +8,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use samyama_bolt::PagePolicy;
-
-use crate::process::Process;
+use samyama_session::node::NodeContext;
 
 /// The entry of `security.web_origins` that stands for all sites.
 const ALL: &str = "*";
@@ -18,17 +17,17 @@ const ALL: &str = "*";
 pub struct WebPages {
     /// `security.web_origins`.
     allowed: Vec<String>,
-    process: Arc<Process>,
+    node_context: Arc<NodeContext>,
 }
 
 impl WebPages {
-    pub fn new(allowed: Vec<String>, process: Arc<Process>) -> Self {
-        Self { allowed, process }
+    pub fn new(allowed: Vec<String>, node_context: Arc<NodeContext>) -> Self {
+        Self { allowed, node_context }
     }
 
     /// Returns true if the page was served by a member of this cluster, or by another program on the same host.
     fn is_own(&self, origin: &str, host: &str) -> bool {
-        let status = self.process.home().raft.status();
+        let status = self.node_context.home().raft.status();
         let addresses = || status.members.iter().map(|member| &member.address).chain([&status.address]);
         // Somebody can let a name of his own point to the address of this node. Pages under that name would
         // otherwise be pages of the same host.
@@ -42,8 +41,8 @@ impl WebPages {
     }
 
     fn requires_logon(&self) -> bool {
-        let (home, security) = (self.process.home(), &self.process.security);
-        home.shared.with_published(|published| security.requires_logon(published.view.accounts()))
+        let (home, security) = (self.node_context.home(), &self.node_context.security);
+        home.replica.with_published(|published| security.requires_logon(published.view.accounts()))
     }
 }
 

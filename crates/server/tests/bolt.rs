@@ -8,10 +8,13 @@ mod common;
 use std::sync::Arc;
 
 use common::SETTINGS;
+use samyama_api::{Auth, TransactionOptions};
+use samyama_bolt::Version;
 use samyama_bolt::client::{Client, Introduction, Response};
-use samyama_bolt::{Auth, TransactionOptions, Version};
+use samyama_config::Config;
 use samyama_graph::{Map, Value};
-use samyama_server::{CompileError, CompileRequest, Config, Frontend, Node};
+use samyama_server::Node;
+use samyama_session::compile::frontend::{CompileError, CompileRequest, Frontend};
 use serde_json::{Value as Json, json};
 
 /// Knows three queries.
@@ -55,7 +58,7 @@ impl Frontend for ByHand {
 
 fn start() -> Node {
     let config = Config::from_json(SETTINGS).expect("the settings are complete");
-    Node::start(&config, Arc::new(ByHand)).expect("a node in memory starts")
+    Node::start(&config, Arc::new(ByHand), Arc::default()).expect("a node in memory starts")
 }
 
 /// Runs a statement. Returns its records as bytes with the last summary, or the code of its failure.
@@ -177,13 +180,13 @@ fn a_transaction_is_seen_when_it_is_committed_and_not_when_its_connection_goes()
     });
 }
 
-/// A server answers for a moment after it has failed. Drivers and relaying members must then go to another node.
+/// A server answers for a moment after it has failed. Drivers and forwarding members must then go to another node.
 #[test]
 fn a_node_that_has_failed_tells_clients_to_try_again() {
     let node = start();
     on_runtime(async {
         let mut client = connect(&node).await;
-        node.process().progress.end(Err(samyama_raft::Fatal::Disk("the disk is gone".into())));
+        node.node_context().lifecycle.end(Err(samyama_base::panics::Fatal::Disk("the disk is gone".into())));
         let refused = ask(&mut client, "CREATE", Some(&TransactionOptions::default())).await;
         assert_eq!(refused.err().as_deref(), Some("Neo.TransientError.General.DatabaseUnavailable"));
     });

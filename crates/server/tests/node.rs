@@ -7,10 +7,12 @@ use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
-use samyama_server::{CompileError, CompileRequest, Config, Frontend, Node};
+use common::SETTINGS;
+use samyama_config::Config;
+use samyama_server::Node;
+use samyama_session::compile::frontend::{CompileError, CompileRequest, Frontend};
 
 mod common;
-use common::SETTINGS;
 
 /// Compiles nothing, because these tests ask no queries.
 struct NoFrontend;
@@ -23,7 +25,7 @@ impl Frontend for NoFrontend {
 
 fn start() -> Node {
     let config = Config::from_json(SETTINGS).expect("the settings are complete");
-    Node::start(&config, Arc::new(NoFrontend)).expect("a node in memory starts")
+    Node::start(&config, Arc::new(NoFrontend), Arc::default()).expect("a node in memory starts")
 }
 
 fn get(address: SocketAddr, path: &str) -> (u16, String) {
@@ -87,7 +89,8 @@ fn a_wrong_configuration_names_the_key() {
     let config = Config::from_json(
         &SETTINGS.replace("\"bolt\": \"127.0.0.1:0\"", &format!("\"bolt\": \"{address}\"")),
     );
-    let error =
-        Node::start(&config.expect("complete"), Arc::new(NoFrontend)).err().expect("the port is taken");
+    let error = Node::start(&config.expect("complete"), Arc::new(NoFrontend), Arc::default())
+        .err()
+        .expect("the port is taken");
     assert!(error.to_string().contains("listen.bolt"), "{error}");
 }

@@ -16,12 +16,12 @@ use samyama_raft::{
     StagedState, StateMachine,
 };
 
-use crate::life::Life;
-use crate::moves::checksum::{Saved, decode};
-use crate::moves::host::folder;
-use crate::runtime::{Simulated, sleep};
+use crate::platform::life::Life;
+use crate::platform::runtime::{Simulated, sleep};
+use crate::replicas::checksum::{Saved, decode};
+use crate::replicas::host::folder;
 
-const PROPOSAL_PATIENCE: Duration = Duration::from_secs(2);
+const PROPOSAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// The lowest id of the further groups.
 const FURTHER_FROM: u32 = 100;
 
@@ -93,7 +93,7 @@ pub async fn write_on(member: Member<Simulated>, life: Arc<Life>) {
         if member.leader_now() == Some(life.node) {
             let payload = Bytes::from(vec![member.group().0 as u8; life.world.between(1, 300) as usize]);
             // It does not matter whether the write succeeds.
-            drop(SimRuntime::timeout(PROPOSAL_PATIENCE, member.propose(payload)).await);
+            drop(SimRuntime::timeout(PROPOSAL_TIMEOUT, member.propose(payload)).await);
             life.world.count("writes to other groups");
         }
     }

@@ -1,5 +1,5 @@
 //! Simulates clients. They write, increment counters, transfer money, read, and change registers by
-//! compare-and-set, at random nodes. Some look for the leader themselves, some let any node relay for them,
+//! compare-and-set, at random nodes. Some look for the leader themselves, some let any node forward for them,
 //! and some send the same write again under an idempotency key until they have an answer.
 //!
 //! If a request was certainly not done, the client tries another node. If no answer comes, its outcome is
@@ -15,19 +15,21 @@ use parking_lot::Mutex;
 use samyama_exec::{CancelFlag, Plan};
 use samyama_graph::Value;
 use samyama_raft::{LogIndex, MemberId, Runtime};
-use samyama_server::parts::submit::{GivenUp, Undone};
-use samyama_server::parts::{Refusal, Reply};
+use samyama_replica::submit::{AttemptError, SubmitError};
+use samyama_replica::writer::{Refusal, Reply};
 
 use crate::cluster::{Cluster, Running, Silence};
-use crate::history::{Fate, Final, History, bulk_rows};
+use crate::forwarding::{Write, pay_anywhere, write_anywhere};
+use crate::history::{ClientOutcome, Final, History, bulk_rows};
 use crate::linearizability::RegisterCall;
 use crate::plans::{Plans, statement};
-use crate::relays::{Write, pay_anywhere, write_anywhere};
-use crate::runtime::{Simulated, sleep};
-use crate::sessions::{Attempt, Done, READ_PATIENCE, Rows, Told, pay_here, read_here, rows_of, write_here};
+use crate::platform::runtime::{Simulated, sleep};
+use crate::sessions::{
+    Attempt, ClientReply, Done, READ_TIMEOUT, Rows, pay_here, read_here, rows_of, write_here,
+};
 
 /// How often a client looks whether a pause is over.
-const PAUSE_LOOK: Duration = Duration::from_millis(100);
+const PAUSE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub const ACCOUNTS: i64 = 6;
 pub const BALANCE: i64 = 1_000;
 const COUNTERS: u64 = 2;
@@ -99,7 +101,7 @@ impl Workload {
         // matter.
         drop(self.write(&self.plans.one_key, &[]).await);
         while self.serials_seen().await.is_none() {}
-        let is_there = |running: &Running| running.shared.published().view.constraints().next().is_some();
+        let is_there = |running: &Running| running.replica.published().view.constraints().next().is_some();
         while !self.cluster.all_running().iter().any(|(_, running)| is_there(running)) {
             drop(self.write(&self.plans.one_key, &[]).await);
         }
@@ -120,7 +122,7 @@ impl Workload {
                 if world.chance(self.cluster.setup.leases / 4.0) {
                     self.get().await;
                 }
-                sleep(PAUSE_LOOK).await;
+                sleep(PAUSE_POLL_INTERVAL).await;
                 continue;
             }
             match world.between(0, 99) {
@@ -148,7 +150,7 @@ impl Workload {
         if let Ok(Done { index, .. }) = said {
             self.history.told(asked, "a write", index);
         }
-        self.history.wrote(serial, fate_of(&said));
+        self.history.wrote(serial, outcome_of(&said));
     }
 
     /// Makes one write on one of these nodes. Tries until one succeeds.
@@ -169,10 +171,10 @@ impl Workload {
         let (statement, _) = statement(&self.plans.write, &of_write(serial, -1));
         let asked = self.history.ask();
         // The caller may drop this future before there is an answer. Then the outcome stays unknown.
-        self.history.wrote(serial, Fate::Unknown);
+        self.history.wrote(serial, ClientOutcome::Unknown);
         let visit = self.cluster.visit(node, 0.0, move |running| write_here(running, statement));
         let told = visit.await.map_err(of_silence).and_then(|attempt| attempt.map_err(given_up));
-        self.history.wrote(serial, fate_of(&told));
+        self.history.wrote(serial, outcome_of(&told));
         let Ok(Done { index, .. }) = told else { return false };
         self.history.told(asked, "a write", index);
         true
@@ -185,25 +187,25 @@ impl Workload {
         let statements: Vec<_> = serials.iter().map(write).collect();
         let Some(node) = self.node() else { return };
         let sending = move |running: Running| async move {
-            let mut fates = Vec::new();
-            for reply in running.lane.run_in_order(statements) {
-                fates.push(match reply.await.unwrap_or(Reply::Refused(Refusal::Unknown)) {
-                    Reply::Answer(answer) if answer.outcome.is_ok() => Fate::Done,
-                    Reply::Refused(Refusal::Unknown) => Fate::Unknown,
-                    _ => Fate::Never,
+            let mut outcomes = Vec::new();
+            for reply in running.writer.run_in_order(statements) {
+                outcomes.push(match reply.await.unwrap_or(Reply::Refused(Refusal::Unknown)) {
+                    Reply::Answer(answer) if answer.outcome.is_ok() => ClientOutcome::Done,
+                    Reply::Refused(Refusal::Unknown) => ClientOutcome::Unknown,
+                    _ => ClientOutcome::Never,
                 });
             }
-            fates
+            outcomes
         };
         let loss = self.cluster.setup.client_loss;
         let visit = self.cluster.visit(node, loss, sending);
-        let fates = match SimRuntime::timeout(self.cluster.setup.patience, visit).await {
-            Ok(Ok(fates)) => fates,
-            Ok(Err(Silence::Refused)) => vec![Fate::Never; serials.len()],
-            Ok(Err(Silence::Broken)) | Err(_) => vec![Fate::Unknown; serials.len()],
+        let outcomes = match SimRuntime::timeout(self.cluster.setup.timeout, visit).await {
+            Ok(Ok(outcomes)) => outcomes,
+            Ok(Err(Silence::Refused)) => vec![ClientOutcome::Never; serials.len()],
+            Ok(Err(Silence::Broken)) | Err(_) => vec![ClientOutcome::Unknown; serials.len()],
         };
-        for (serial, fate) in serials.into_iter().zip(fates) {
-            self.history.wrote(serial, fate);
+        for (serial, outcome) in serials.into_iter().zip(outcomes) {
+            self.history.wrote(serial, outcome);
         }
     }
 
@@ -214,9 +216,9 @@ impl Workload {
         let told = match &said {
             Ok(Done { rows, index }) => {
                 self.history.told(asked, "an increment", *index);
-                integer(rows).ok_or(Fate::Unknown)
+                integer(rows).ok_or(ClientOutcome::Unknown)
             }
-            _ => Err(fate_of(&said)),
+            _ => Err(outcome_of(&said)),
         };
         self.history.counted(&name, told);
     }
@@ -231,16 +233,18 @@ impl Workload {
             parameters: vec![("name", Value::from(name.as_str()))],
             client_key: Some(Arc::from(key.as_str())),
         };
-        let (mut told, mut times) = (Err(Fate::Never), 0);
+        let (mut told, mut times) = (Err(ClientOutcome::Never), 0);
         for _ in 0..self.cluster.world.between(2, 5) {
             let (write, cluster) = (write.clone(), Arc::clone(&self.cluster));
             match self.at_any(move |running| write_anywhere(cluster, running, write)).await {
                 Ok(Done { rows, index }) => {
                     self.history.decided(&key, index, integer(&rows));
-                    told = integer(&rows).ok_or(Fate::Unknown);
+                    told = integer(&rows).ok_or(ClientOutcome::Unknown);
                     times += 1;
                 }
-                said if fate_of(&said) == Fate::Unknown && told.is_err() => told = Err(Fate::Unknown),
+                said if outcome_of(&said) == ClientOutcome::Unknown && told.is_err() => {
+                    told = Err(ClientOutcome::Unknown)
+                }
                 _ => {}
             }
             if times == 2 {
@@ -255,7 +259,7 @@ impl Workload {
         let parameters = [("key", Value::from(key.as_str())), ("value", Value::Integer(value))];
         let asked = self.history.ask();
         let said = self.write(&self.plans.put, &parameters).await;
-        self.history.operated(&key, asked, RegisterCall::Write(value), fate_of(&said));
+        self.history.operated(&key, asked, RegisterCall::Write(value), outcome_of(&said));
     }
 
     /// Reads a register and then changes it by compare-and-set.
@@ -265,7 +269,7 @@ impl Workload {
         let Some((rows, _)) = self.read(&self.plans.get, &[("key", Value::from(key.as_str()))]).await else {
             return;
         };
-        self.history.operated(&key, asked, RegisterCall::Read(integer(&rows)), Fate::Done);
+        self.history.operated(&key, asked, RegisterCall::Read(integer(&rows)), ClientOutcome::Done);
         let Some(old) = integer(&rows) else { return };
         let new = self.serial();
         let parameters =
@@ -276,7 +280,7 @@ impl Workload {
             Ok(Done { rows, .. }) => Some(!rows.is_empty()),
             _ => None,
         };
-        self.history.operated(&key, asked, RegisterCall::Exchange { old, new, done }, fate_of(&said));
+        self.history.operated(&key, asked, RegisterCall::Exchange { old, new, done }, outcome_of(&said));
     }
 
     async fn get(&self) {
@@ -284,7 +288,7 @@ impl Workload {
         let asked = self.history.ask();
         if let Some((rows, index)) = self.read(&self.plans.get, &[("key", Value::from(key.as_str()))]).await {
             self.history.told(asked, "a read", index);
-            self.history.operated(&key, asked, RegisterCall::Read(integer(&rows)), Fate::Done);
+            self.history.operated(&key, asked, RegisterCall::Read(integer(&rows)), ClientOutcome::Done);
         }
     }
 
@@ -303,7 +307,7 @@ impl Workload {
         let steps =
             vec![move_money(from, -amount), move_money(to, amount), statement(&self.plans.pay, &receipt).0];
         let (asked, gives_up) = (self.history.ask(), world.chance(0.1));
-        let said = if world.chance(self.cluster.setup.relays) {
+        let said = if world.chance(self.cluster.setup.forwards) {
             let cluster = Arc::clone(&self.cluster);
             self.at_any(move |running| pay_anywhere(cluster, running, steps, gives_up)).await
         } else {
@@ -313,7 +317,7 @@ impl Workload {
         if let Ok(Done { index, .. }) = said {
             self.history.told(asked, "a payment", index);
         }
-        self.history.paid(serial, fate_of(&said));
+        self.history.paid(serial, outcome_of(&said));
     }
 
     async fn write_bulk(&self) {
@@ -328,7 +332,7 @@ impl Workload {
         } else {
             self.write(&self.plans.bulk, &parameters).await
         };
-        self.history.wrote_bulk(serial, fate_of(&said));
+        self.history.wrote_bulk(serial, outcome_of(&said));
     }
 
     /// Returns whether a large write may still be made, and counts it.
@@ -365,8 +369,8 @@ impl Workload {
     }
 
     /// Makes an auto-commit write, on the leader or by way of any node.
-    async fn write(&self, plan: &Arc<Plan>, parameters: &[(&'static str, Value)]) -> Told {
-        if self.cluster.world.chance(self.cluster.setup.relays) {
+    async fn write(&self, plan: &Arc<Plan>, parameters: &[(&'static str, Value)]) -> ClientReply {
+        if self.cluster.world.chance(self.cluster.setup.forwards) {
             let cluster = Arc::clone(&self.cluster);
             let write = Write { plan: Arc::clone(plan), parameters: parameters.to_vec(), client_key: None };
             return self.at_any(move |running| write_anywhere(cluster, running, write)).await;
@@ -375,29 +379,33 @@ impl Workload {
         self.at_leader(&cancel, |running| write_here(running, Arc::clone(&statement))).await
     }
 
-    /// Lets a random node do something. The node relays it if another one leads.
-    async fn at_any<F>(&self, work: impl FnOnce(Running) -> F + Send + 'static) -> Told
+    /// Lets a random node do something. The node forwards it if another one leads.
+    async fn at_any<F>(&self, work: impl FnOnce(Running) -> F + Send + 'static) -> ClientReply
     where
-        F: Future<Output = Told> + Send + 'static,
+        F: Future<Output = ClientReply> + Send + 'static,
     {
-        let Some(node) = self.node() else { return Err(GivenUp::NotDone) };
+        let Some(node) = self.node() else { return Err(SubmitError::NotDone) };
         let visit = self.cluster.visit(node, self.cluster.setup.client_loss, work);
-        match SimRuntime::timeout(self.cluster.setup.patience, visit).await {
+        match SimRuntime::timeout(self.cluster.setup.timeout, visit).await {
             Ok(Ok(told)) => told,
             Ok(Err(silence)) => Err(of_silence(silence)),
-            Err(_) => Err(GivenUp::Unknown),
+            Err(_) => Err(SubmitError::Unknown),
         }
     }
 
-    /// Asks random nodes until one of them leads and accepts the request, or until the client's patience
+    /// Asks random nodes until one of them leads and accepts the request, or until the client's timeout
     /// ends.
-    async fn at_leader<F>(&self, cancel: &CancelFlag, work: impl Fn(Running) -> F + Send + Sync) -> Told
+    async fn at_leader<F>(
+        &self,
+        cancel: &CancelFlag,
+        work: impl Fn(Running) -> F + Send + Sync,
+    ) -> ClientReply
     where
         F: Future<Output = Attempt> + Send + 'static,
     {
         let asking = async {
             loop {
-                let Some(node) = self.node() else { return Err(GivenUp::NotDone) };
+                let Some(node) = self.node() else { return Err(SubmitError::NotDone) };
                 let work = &work;
                 let (sender, running) = (self.cluster.setup.client_loss, self.cluster.running(node));
                 let Some(running) = running else {
@@ -406,18 +414,18 @@ impl Workload {
                 };
                 let visit = work(running);
                 match self.cluster.visit(node, sender, move |_| visit).await {
-                    Ok(Err(Undone::NotDone)) | Err(Silence::Refused) => {}
+                    Ok(Err(AttemptError::NotDone)) | Err(Silence::Refused) => {}
                     Ok(attempt) => return attempt.map_err(given_up),
-                    Err(Silence::Broken) => return Err(GivenUp::Unknown),
+                    Err(Silence::Broken) => return Err(SubmitError::Unknown),
                 }
                 sleep(self.cluster.world.delay(Duration::from_millis(10))).await;
             }
         };
-        match SimRuntime::timeout(self.cluster.setup.patience, asking).await {
+        match SimRuntime::timeout(self.cluster.setup.timeout, asking).await {
             Ok(said) => said,
             Err(_) => {
                 cancel.raise();
-                Err(GivenUp::Unknown)
+                Err(SubmitError::Unknown)
             }
         }
     }
@@ -432,7 +440,7 @@ impl Workload {
         let node = self.node()?;
         let may_lease = self.cluster.world.chance(self.cluster.setup.leases);
         let visit = self.cluster.visit(node, 0.0, move |running| read_here(running, statement, may_lease));
-        SimRuntime::timeout(self.cluster.setup.patience.max(READ_PATIENCE), visit).await.ok()?.ok()?
+        SimRuntime::timeout(self.cluster.setup.timeout.max(READ_TIMEOUT), visit).await.ok()?.ok()?
     }
 
     /// Returns the content of a node's graph.
@@ -475,28 +483,28 @@ fn of_write(serial: i64, client: i64) -> [(&'static str, Value); 2] {
     [("serial", Value::Integer(serial)), ("client", Value::Integer(client))]
 }
 
-fn fate_of(told: &Told) -> Fate {
+fn outcome_of(told: &ClientReply) -> ClientOutcome {
     match told {
-        Ok(_) => Fate::Done,
-        Err(GivenUp::Unknown) => Fate::Unknown,
-        Err(GivenUp::Failed(fate)) => *fate,
-        Err(GivenUp::NotDone) => Fate::Never,
+        Ok(_) => ClientOutcome::Done,
+        Err(SubmitError::Unknown) => ClientOutcome::Unknown,
+        Err(SubmitError::Failed(outcome)) => *outcome,
+        Err(SubmitError::NotDone) => ClientOutcome::Never,
     }
 }
 
 /// Returns what a client knows after it has asked one node once.
-fn given_up(undone: Undone<Fate>) -> GivenUp<Fate> {
-    match undone {
-        Undone::Unknown => GivenUp::Unknown,
-        Undone::NotDone | Undone::KeyStale => GivenUp::NotDone,
-        Undone::Failed(fate) | Undone::Told(fate) => GivenUp::Failed(fate),
+fn given_up(attempt_error: AttemptError<ClientOutcome>) -> SubmitError<ClientOutcome> {
+    match attempt_error {
+        AttemptError::Unknown => SubmitError::Unknown,
+        AttemptError::NotDone | AttemptError::KeyStale => SubmitError::NotDone,
+        AttemptError::Failed(outcome) | AttemptError::Final(outcome) => SubmitError::Failed(outcome),
     }
 }
 
-fn of_silence(silence: Silence) -> GivenUp<Fate> {
+fn of_silence(silence: Silence) -> SubmitError<ClientOutcome> {
     match silence {
-        Silence::Refused => GivenUp::NotDone,
-        Silence::Broken => GivenUp::Unknown,
+        Silence::Refused => SubmitError::NotDone,
+        Silence::Broken => SubmitError::Unknown,
     }
 }
 

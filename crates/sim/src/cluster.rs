@@ -16,18 +16,24 @@ use samyama_raft::{
     Applied, ClusterId, Disks, GroupId, Groups, Leadership, LogIndex, Member, MemberEnvironment, MemberId,
     NodeAddress, NodeConfig, ProposeError, parse_cluster_id,
 };
-use samyama_server::parts::{self, Boxed, KeyRing, LaneHandle, Machine, ReadGate, ReadyReceiver, Shared};
+use samyama_replica::host::Boxed;
+use samyama_replica::read_index::ReadIndexBatcher;
+use samyama_replica::state::ReplicaState;
+use samyama_replica::state_machine::Machine;
+use samyama_replica::submit::key_allocator::KeyAllocator;
+use samyama_replica::writer::{ReadyReceiver, WriterHandle};
 use tokio::sync::oneshot;
 
 use crate::background::{self, Links, write_on};
-use crate::disk::Drive;
-use crate::host::SimHost;
-use crate::life::Life;
+use crate::invariants::{DurableLog, Event};
 use crate::machine::Observed;
-use crate::moves::{self, Moves};
 use crate::network::{Network, Wire};
-use crate::oracle::{DurableLog, Event, Oracle};
-use crate::runtime::{Simulated, sleep};
+use crate::oracle::Oracle;
+use crate::platform::disk::Drive;
+use crate::platform::host::SimHost;
+use crate::platform::life::Life;
+use crate::platform::runtime::{Simulated, sleep};
+use crate::replicas::{self, Moves};
 use crate::setup::{Defect, Setup};
 use crate::world::World;
 
@@ -40,12 +46,12 @@ pub struct Running {
     pub background: Vec<Member<Simulated>>,
     /// The replicas of the databases that move, and their host. None in other runs.
     pub replicas: Option<Replicas<Simulated>>,
-    pub host: Option<Arc<moves::host::Host>>,
-    pub shared: Arc<Shared>,
-    pub lane: LaneHandle,
-    pub gate: Arc<ReadGate>,
-    /// Draws the keys of the writes that the node relays.
-    pub ring: Arc<KeyRing>,
+    pub host: Option<Arc<replicas::host::Host>>,
+    pub replica: Arc<ReplicaState>,
+    pub writer: WriterHandle,
+    pub gate: Arc<ReadIndexBatcher>,
+    /// Draws the keys of the writes that the node forwards.
+    pub ring: Arc<KeyAllocator>,
 }
 
 /// How a life ends.
@@ -99,8 +105,8 @@ pub enum Silence {
 /// The folder with the snapshots of another group than the first.
 const OTHER_SNAPSHOTS: &str = "other-snapshots";
 
-/// A member that relays gives up after this time if the other one does not answer.
-const RELAY_SILENCE_MAX: Duration = Duration::from_secs(5);
+/// A member that forwards gives up after this time if the other one does not answer.
+const FORWARD_SILENCE_MAX: Duration = Duration::from_secs(5);
 
 impl Cluster {
     pub fn new(world: Arc<World>, setup: Setup) -> Arc<Cluster> {
@@ -193,7 +199,7 @@ impl Cluster {
 
     /// Returns a node that leads and is ready to take writes.
     pub fn leader(&self) -> Option<MemberId> {
-        let leads = |(_, running): &(MemberId, Running)| running.member.lane_ready().borrow().is_some();
+        let leads = |(_, running): &(MemberId, Running)| running.member.writer_ready().borrow().is_some();
         self.all_running().into_iter().find(leads).map(|(id, _)| id)
     }
 
@@ -238,14 +244,14 @@ impl Cluster {
         let (id, config) = (life.node, self.config(life.node));
         life.drive.wait().await;
         let host = Arc::new(SimHost { life: Arc::clone(life), overruns: self.setup.overruns });
-        let shared = Shared::on(Arc::clone(&host) as Arc<dyn parts::Host>);
-        let machine = Machine::new(Arc::clone(&shared), self.setup.verifies);
+        let replica = ReplicaState::on(Arc::clone(&host) as Arc<dyn samyama_replica::host::Host>);
+        let machine = Machine::new(Arc::clone(&replica), self.setup.verifies);
         let loses = match self.setup.defect {
             Some(Defect::LostEntry(one_in)) => Some(one_in),
             _ => None,
         };
         let oracle = Arc::clone(&self.oracle);
-        let observed = Observed::new(machine, Arc::clone(&shared), Arc::clone(life), oracle, loses);
+        let observed = Observed::new(machine, Arc::clone(&replica), Arc::clone(life), oracle, loses);
         let wire = Arc::new(Wire { network: Arc::clone(&self.network), life: Arc::clone(life) });
         let incarnation = self.world.bits() | 1;
         let environment =
@@ -274,10 +280,11 @@ impl Cluster {
         }
         member.form_cluster().await?;
         if self.setup.has_moves && self.world.chance(0.5) {
-            // A server answers its peers while it is still opening its replicas.
+            // A server answers its peers while it is still epoch its replicas.
             sleep(self.world.delay(Duration::from_millis(200))).await;
         }
-        let replica_host = self.setup.has_moves.then(|| moves::host::Host::start(life, &self.moves, &member));
+        let replica_host =
+            self.setup.has_moves.then(|| replicas::host::Host::start(life, &self.moves, &member));
         let replicas = replica_host.as_ref().map(|host| {
             Replicas::start(member.clone(), environment, groups, Arc::clone(host) as _, Arc::clone(host) as _)
         });
@@ -286,17 +293,17 @@ impl Cluster {
             member: member.clone(),
             defect: self.setup.defect,
         });
-        let lane = LaneHandle::start(log, Arc::clone(&shared), self.setup.bounds);
-        let gate = Arc::new(ReadGate::start(host, self.read_index(&member, &shared)));
-        let ring = KeyRing::new(id, Arc::clone(&shared));
+        let writer = WriterHandle::start(log, Arc::clone(&replica), self.setup.bounds);
+        let gate = Arc::new(ReadIndexBatcher::start(host, self.read_index(&member, &replica)));
+        let ring = KeyAllocator::new(id, Arc::clone(&replica));
         let running = Running {
             life: Arc::clone(life),
             member,
             background,
             replicas,
             host: replica_host,
-            shared,
-            lane,
+            replica,
+            writer,
             gate,
             ring,
         };
@@ -310,12 +317,12 @@ impl Cluster {
     fn read_index(
         &self,
         member: &Member<Simulated>,
-        shared: &Arc<Shared>,
+        replica: &Arc<ReplicaState>,
     ) -> impl Fn(Duration) -> Boxed<Result<LogIndex, samyama_raft::ReadError>> + Send + 'static {
-        let (member, shared, defect) = (member.clone(), Arc::clone(shared), self.setup.defect);
+        let (member, replica, defect) = (member.clone(), Arc::clone(replica), self.setup.defect);
         move |timeout| {
             if defect == Some(Defect::LocalReads) {
-                let index = shared.published().index;
+                let index = replica.published().index;
                 return Box::pin(async move { Ok(index) });
             }
             Box::pin(member.read_index(timeout))
@@ -373,7 +380,7 @@ impl Cluster {
         let drive = self.drive(id).ok_or(io::ErrorKind::NotFound)?.durable_copy();
         let in_log = recover(&disks(&drive, None), &self.config(id))?.groups();
         let has_files =
-            |group| moves::host::folder(&drive, group, None).list().is_ok_and(|names| !names.is_empty());
+            |group| replicas::host::folder(&drive, group, None).list().is_ok_and(|names| !names.is_empty());
         Ok((1..=last).map(GroupId).filter(|group| in_log.contains(group) || has_files(*group)).collect())
     }
 
@@ -451,10 +458,10 @@ impl Cluster {
         }));
         if breaks && is_late {
             sleep(self.world.delay(delay)).await;
-            self.world.count("relayed requests that lay in a buffer");
+            self.world.count("forwarded requests that lay in a buffer");
             return Err(Silence::Broken);
         }
-        let done = SimRuntime::timeout(RELAY_SILENCE_MAX, receiver).await;
+        let done = SimRuntime::timeout(FORWARD_SILENCE_MAX, receiver).await;
         let Ok(Ok(done)) = done else { return Err(Silence::Broken) };
         if breaks || life.is_over() || self.network.is_cut(to, from) {
             self.world.count("answers to members lost");
@@ -471,7 +478,7 @@ impl Cluster {
             if status.is_idle {
                 self.world.count("idle members seen");
             }
-            let leads = running.member.lane_ready().borrow().map(|(leadership, _)| leadership);
+            let leads = running.member.writer_ready().borrow().map(|(leadership, _)| leadership);
             self.oracle.see(&Event::Looked { node, log: running.member.log(), status: &status, leads });
         }
     }
@@ -532,14 +539,14 @@ fn durable_log(drive: &Arc<Drive>, config: &NodeConfig, group: GroupId) -> io::R
 /// A proposal that is larger than this is a part of a large entry.
 const LARGE_BYTES: usize = 512 << 10;
 
-/// The log as the lane sees it.
+/// The log as the writer sees it.
 struct SimLog {
     world: Arc<World>,
     member: Member<Simulated>,
     defect: Option<Defect>,
 }
 
-impl parts::Log for SimLog {
+impl samyama_replica::writer::ProposalLog for SimLog {
     fn propose(&self, payload: Bytes) -> Boxed<Result<(LogIndex, Applied), ProposeError>> {
         if payload.len() > LARGE_BYTES {
             self.world.count("parts of large entries proposed");
@@ -552,7 +559,7 @@ impl parts::Log for SimLog {
     }
 
     fn ready(&self) -> ReadyReceiver {
-        self.member.lane_ready()
+        self.member.writer_ready()
     }
 
     fn may_lead(&self) -> bool {
@@ -577,5 +584,5 @@ pub async fn until(limit: Duration, mut is_so: impl FnMut() -> bool + Send) -> b
 
 /// Returns the leadership of a node, or None if it is not ready to take writes as the leader.
 pub fn leadership_of(running: &Running) -> Option<Leadership> {
-    running.member.lane_ready().borrow().map(|(leadership, _)| leadership)
+    running.member.writer_ready().borrow().map(|(leadership, _)| leadership)
 }

@@ -11,108 +11,9 @@ use samyama_raft::MemberId;
 use samyama_raft::replicas::Replicas;
 
 use crate::cluster::{Cluster, End, Running, leadership_of};
-use crate::disk::Call;
-use crate::network::Mood;
-use crate::runtime::sleep;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fault {
-    /// The process of a node is killed, as with `kill -9`.
-    Kill,
-    /// One machine loses its power.
-    PowerLoss,
-    /// All machines lose their power at once.
-    PowerLossEverywhere,
-    /// A node crashes inside a call of its disk, with or without a loss of power.
-    CrashInsideCall,
-    /// A node is told to stop. It may hand over its leadership first.
-    Stop,
-    /// A node stands still for a while, as after SIGSTOP.
-    Pause,
-    /// The links between one node and all others are cut.
-    Isolate,
-    /// The leader is cut off, and the others take its process for dead.
-    GivenUp,
-    /// The links between two halves of the cluster are cut.
-    Halves,
-    /// One direction of one link is cut.
-    OneWay,
-    /// A node can send but not receive, or receive but not send.
-    DeafOrMute,
-    /// The links between two groups of nodes are cut. One more node can reach both groups.
-    Bridge,
-    /// Some links become slow and lose or double many messages.
-    BadLinks,
-    /// A disk does nothing for a while.
-    SlowDisk,
-    /// A call of a disk fails.
-    DiskError,
-    /// A disk has no space for a while.
-    DiskFull,
-    /// The leader is asked to hand over its leadership.
-    Transfer,
-    /// A node is asked for a snapshot.
-    Snapshot,
-}
-
-pub const FAULTS: &[Fault] = &[
-    Fault::Kill,
-    Fault::PowerLoss,
-    Fault::PowerLossEverywhere,
-    Fault::CrashInsideCall,
-    Fault::Stop,
-    Fault::Pause,
-    Fault::Isolate,
-    Fault::GivenUp,
-    Fault::Halves,
-    Fault::OneWay,
-    Fault::DeafOrMute,
-    Fault::Bridge,
-    Fault::BadLinks,
-    Fault::SlowDisk,
-    Fault::DiskError,
-    Fault::DiskFull,
-    Fault::Transfer,
-    Fault::Snapshot,
-];
-
-impl Fault {
-    /// Returns the probability that the fault can occur in a run.
-    pub fn likelihood(self, nodes: u64) -> f64 {
-        use Fault::*;
-        match self {
-            Isolate | GivenUp | Halves | OneWay | DeafOrMute | BadLinks | Transfer if nodes == 1 => 0.0,
-            Bridge if nodes < 5 => 0.0,
-            Kill | PowerLoss | CrashInsideCall => 0.5,
-            Isolate | Pause | Halves => 0.4,
-            _ => 0.25,
-        }
-    }
-
-    fn name(self) -> &'static str {
-        use Fault::*;
-        match self {
-            Kill => "fault: kill",
-            PowerLoss => "fault: power loss",
-            PowerLossEverywhere => "fault: power loss everywhere",
-            CrashInsideCall => "fault: crash inside a call of the disk",
-            Stop => "fault: stop",
-            Pause => "fault: pause",
-            Isolate => "fault: isolated node",
-            GivenUp => "fault: leader taken for dead",
-            Halves => "fault: two halves",
-            OneWay => "fault: one-way cut",
-            DeafOrMute => "fault: deaf or mute leader",
-            Bridge => "fault: bridge",
-            BadLinks => "fault: bad links",
-            SlowDisk => "fault: slow disk",
-            DiskError => "fault: disk error",
-            DiskFull => "fault: full disk",
-            Transfer => "fault: leadership handed over",
-            Snapshot => "fault: snapshot asked for",
-        }
-    }
-}
+use crate::platform::disk::Call;
+use crate::platform::runtime::sleep;
+use crate::setup::{Fault, LinkQuality};
 
 /// Causes faults until the task is dropped.
 pub async fn break_things(cluster: Arc<Cluster>) {
@@ -256,11 +157,11 @@ fn end(cluster: &Arc<Cluster>, victims: &[MemberId], how: End) {
 
 /// Waits until a node has crashed because of its disk, and starts it again. Gives up if it does not crash.
 fn start_when_down(cluster: &Arc<Cluster>, victim: MemberId) {
-    let (cluster, patience) = (Arc::clone(cluster), cluster.world.delay(Duration::from_secs(1)));
+    let (cluster, timeout) = (Arc::clone(cluster), cluster.world.delay(Duration::from_secs(1)));
     let world = Arc::clone(&cluster.world);
     drop(world.spawn(async move {
         for _ in 0..20 {
-            sleep(patience + Duration::from_millis(50)).await;
+            sleep(timeout + Duration::from_millis(50)).await;
             if cluster.life(victim).is_none() {
                 cluster.start(victim);
                 return;
@@ -320,7 +221,7 @@ fn worsen_links(cluster: &Arc<Cluster>) {
                 let delay = Duration::from_millis(world.between(1, 60));
                 let loss = world.between(0, 300) as f64 / 1000.0;
                 let doubling = world.between(0, 300) as f64 / 1000.0;
-                cluster.network.set_mood(*from, *to, Mood { delay, loss, doubling });
+                cluster.network.set_mood(*from, *to, LinkQuality { delay, loss, doubling });
             }
         }
     }

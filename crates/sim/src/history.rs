@@ -22,7 +22,7 @@ use crate::world::World;
 
 /// What became of a write, as far as its client knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub enum ClientOutcome {
     Done,
     /// It was certainly not done and never will be.
     Never,
@@ -55,9 +55,9 @@ pub struct Final {
 struct Records {
     /// The highest log index that any client has been told.
     floor: LogIndex,
-    writes: BTreeMap<i64, Fate>,
-    payments: BTreeMap<i64, Fate>,
-    bulks: BTreeMap<i64, Fate>,
+    writes: BTreeMap<i64, ClientOutcome>,
+    payments: BTreeMap<i64, ClientOutcome>,
+    bulks: BTreeMap<i64, ClientOutcome>,
     /// The increments, by the name of the counter.
     counters: BTreeMap<String, Counter>,
     registers: BTreeMap<String, Vec<Operation>>,
@@ -104,20 +104,20 @@ impl History {
         records.floor = records.floor.max(index);
     }
 
-    pub fn wrote(&self, serial: i64, fate: Fate) {
-        self.records.lock().writes.insert(serial, fate);
+    pub fn wrote(&self, serial: i64, outcome: ClientOutcome) {
+        self.records.lock().writes.insert(serial, outcome);
     }
 
-    pub fn paid(&self, serial: i64, fate: Fate) {
-        self.records.lock().payments.insert(serial, fate);
+    pub fn paid(&self, serial: i64, outcome: ClientOutcome) {
+        self.records.lock().payments.insert(serial, outcome);
     }
 
-    pub fn wrote_bulk(&self, serial: i64, fate: Fate) {
-        self.records.lock().bulks.insert(serial, fate);
+    pub fn wrote_bulk(&self, serial: i64, outcome: ClientOutcome) {
+        self.records.lock().bulks.insert(serial, outcome);
     }
 
     /// Notes an increment, with the number that its client was told.
-    pub fn counted(&self, name: &str, told: Result<i64, Fate>) {
+    pub fn counted(&self, name: &str, told: Result<i64, ClientOutcome>) {
         let mut records = self.records.lock();
         let counter = records.counters.entry(name.to_owned()).or_default();
         match told {
@@ -127,7 +127,7 @@ impl History {
                     self.world.find(format!("{name}: two increments were both told {number}: one is lost"));
                 }
             }
-            Err(Fate::Unknown) => counter.unknown += 1,
+            Err(ClientOutcome::Unknown) => counter.unknown += 1,
             Err(_) => {}
         }
     }
@@ -144,11 +144,11 @@ impl History {
     }
 
     /// Notes an operation on a register.
-    pub fn operated(&self, key: &str, asked: Asked, call: RegisterCall, fate: Fate) {
-        if fate == Fate::Never {
+    pub fn operated(&self, key: &str, asked: Asked, call: RegisterCall, outcome: ClientOutcome) {
+        if outcome == ClientOutcome::Never {
             return;
         }
-        let end = (fate == Fate::Done).then(now);
+        let end = (outcome == ClientOutcome::Done).then(now);
         let mut records = self.records.lock();
         records.registers.entry(key.to_owned()).or_default().push(Operation { begin: asked.at, end, call });
     }
@@ -164,7 +164,8 @@ impl History {
             self.world.find(format!("write {missing} was acknowledged, and a later reader did not see it"));
         }
         let records = self.records.lock();
-        let never = seen.iter().find(|serial| records.writes.get(serial) == Some(&Fate::Never)).copied();
+        let never =
+            seen.iter().find(|serial| records.writes.get(serial) == Some(&ClientOutcome::Never)).copied();
         drop(records);
         if let Some(never) = never {
             self.world.find(format!("write {never} certainly failed, and a reader saw it"));
@@ -173,7 +174,12 @@ impl History {
 
     pub fn acknowledged(&self) -> BTreeSet<i64> {
         let records = self.records.lock();
-        records.writes.iter().filter(|(_, fate)| **fate == Fate::Done).map(|(serial, _)| *serial).collect()
+        records
+            .writes
+            .iter()
+            .filter(|(_, outcome)| **outcome == ClientOutcome::Done)
+            .map(|(serial, _)| *serial)
+            .collect()
     }
 
     pub fn balances(&self, seen: &[i64], expected_total: i64) {
@@ -213,14 +219,14 @@ impl History {
         checked
     }
 
-    /// Returns the number of writes with each fate.
+    /// Returns the number of writes with each outcome.
     pub fn summary(&self) -> [(&'static str, u64); 3] {
         let records = self.records.lock();
-        let of = |fate| records.writes.values().filter(|other| **other == fate).count() as u64;
+        let of = |outcome| records.writes.values().filter(|other| **other == outcome).count() as u64;
         [
-            ("writes acknowledged", of(Fate::Done)),
-            ("writes certainly failed", of(Fate::Never)),
-            ("writes of unknown outcome", of(Fate::Unknown)),
+            ("writes acknowledged", of(ClientOutcome::Done)),
+            ("writes certainly failed", of(ClientOutcome::Never)),
+            ("writes of unknown outcome", of(ClientOutcome::Unknown)),
         ]
     }
 }
@@ -231,7 +237,7 @@ pub fn bulk_rows(serial: i64) -> u64 {
     50 + serial.unsigned_abs() * 37 % 1_500
 }
 
-fn check_serials(what: &str, told: &BTreeMap<i64, Fate>, found: &[i64], problems: &mut Vec<String>) {
+fn check_serials(what: &str, told: &BTreeMap<i64, ClientOutcome>, found: &[i64], problems: &mut Vec<String>) {
     let mut times: BTreeMap<i64, u64> = BTreeMap::new();
     found.iter().for_each(|serial| *times.entry(*serial).or_default() += 1);
     for (serial, times) in &times {
@@ -242,29 +248,33 @@ fn check_serials(what: &str, told: &BTreeMap<i64, Fate>, found: &[i64], problems
             problems.push(format!("{what} {serial} is there and nobody made it"));
         }
     }
-    for (serial, fate) in told {
+    for (serial, outcome) in told {
         let is_there = times.contains_key(serial);
-        if *fate == Fate::Done && !is_there {
+        if *outcome == ClientOutcome::Done && !is_there {
             problems.push(format!("{what} {serial} was acknowledged and is lost"));
         }
-        if *fate == Fate::Never && is_there {
+        if *outcome == ClientOutcome::Never && is_there {
             problems.push(format!("{what} {serial} certainly failed and is there"));
         }
     }
 }
 
-fn check_bulks(told: &BTreeMap<i64, Fate>, found_rows: &BTreeMap<i64, u64>, problems: &mut Vec<String>) {
-    for (serial, fate) in told {
+fn check_bulks(
+    told: &BTreeMap<i64, ClientOutcome>,
+    found_rows: &BTreeMap<i64, u64>,
+    problems: &mut Vec<String>,
+) {
+    for (serial, outcome) in told {
         let found = found_rows.get(serial).copied().unwrap_or(0);
         let is_whole = found == bulk_rows(*serial);
-        match fate {
-            Fate::Done if !is_whole => {
+        match outcome {
+            ClientOutcome::Done if !is_whole => {
                 problems.push(format!("bulk {serial} was acknowledged and has {found} rows"))
             }
-            Fate::Never if found > 0 => {
+            ClientOutcome::Never if found > 0 => {
                 problems.push(format!("bulk {serial} certainly failed and has {found} rows"))
             }
-            Fate::Unknown if found > 0 && !is_whole => {
+            ClientOutcome::Unknown if found > 0 && !is_whole => {
                 problems.push(format!("bulk {serial} is half there: {found}"))
             }
             _ => {}

@@ -13,7 +13,7 @@
 //!    use the simulated [`disk`] and [`network`]. A crash drops all tasks of the life at once.
 //!    In half of the runs a node has two Raft groups ([`background`]).
 //! 3. [`clients`] send statements, whose plans come from [`plans`]. [`sessions`] takes the place of the
-//!    server's sessions and gives the statements to the lane of a node. [`relays`] sends them from the other
+//!    server's sessions and gives the statements to the writer of a node. [`forwards`] sends them from the other
 //!    nodes to the leader.
 //! 4. Meanwhile, [`faults`] cuts links, kills nodes and breaks disks.
 //! 5. [`machine`] wraps the real state machine and reports what it applies. The [`oracle`] shows these
@@ -41,23 +41,20 @@
 pub mod background;
 pub mod clients;
 pub mod cluster;
-pub mod disk;
 pub mod faults;
+pub mod forwarding;
 pub mod history;
-pub mod host;
 pub mod invariants;
-pub mod life;
 pub mod linearizability;
 pub mod machine;
-pub mod moves;
 pub mod network;
 pub mod oracle;
 pub mod panics;
 pub mod plans;
-pub mod relays;
+pub mod platform;
+pub mod replicas;
 pub mod report;
 pub mod run;
-pub mod runtime;
 pub mod sessions;
 pub mod setup;
 pub mod world;

@@ -6,17 +6,19 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use samyama_raft::{Applied, CommittedEntry, LogIndex, SnapshotSource, StagedState, StateMachine};
-use samyama_server::parts::{Machine, Shared};
+use samyama_replica::state::ReplicaState;
+use samyama_replica::state_machine::Machine;
 
-use crate::life::Life;
-use crate::oracle::{Event, Oracle, OracleEntry};
+use crate::invariants::{Event, OracleEntry};
+use crate::oracle::Oracle;
+use crate::platform::life::Life;
 
 /// The states of the nodes are compared at log indexes that are multiples of this.
 const COMPARED_EVERY: LogIndex = 16;
 
 pub struct Observed {
     inner: Machine,
-    shared: Arc<Shared>,
+    replica: Arc<ReplicaState>,
     life: Arc<Life>,
     oracle: Arc<Oracle>,
     /// If set, one in this many entries is lost before it is applied. This is a planted defect that the
@@ -27,22 +29,22 @@ pub struct Observed {
 impl Observed {
     pub fn new(
         inner: Machine,
-        shared: Arc<Shared>,
+        replica: Arc<ReplicaState>,
         life: Arc<Life>,
         oracle: Arc<Oracle>,
         loses: Option<u64>,
     ) -> Self {
         oracle.see(&Event::Installed { node: life.node, last: None });
-        Observed { inner, shared, life, oracle, loses }
+        Observed { inner, replica, life, oracle, loses }
     }
 
     /// Reports the current state.
     fn state(&self) {
-        let published = self.shared.published();
+        let published = self.replica.published();
         let (fingerprint, number) = (published.view.fingerprint(), published.view.transaction_number());
         let (node, index) = (self.life.node, published.index);
         let mut table = Vec::new();
-        if let Err(error) = self.shared.keys.lock().write(&mut table) {
+        if let Err(error) = self.replica.keys.lock().write(&mut table) {
             self.life.world.find(format!("the keys of node {node} cannot be written: {error}"));
         }
         let keys = crc32c::crc32c(&table);

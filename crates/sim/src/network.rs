@@ -1,7 +1,7 @@
 //! Simulates the network between the nodes. It delays messages, loses and doubles them, changes their order,
 //! and cuts links.
 //!
-//! Each direction of each link has a [`Mood`] of its own. A request and its answer travel separately, so the
+//! Each direction of each link has a [`LinkQuality`] of its own. A request and its answer travel separately, so the
 //! answer can be lost after the request was done. In half of the runs, the requests of one connection are
 //! answered in order, as in production. In the other half any message may overtake any other. That is harsher
 //! than TCP, and Raft must bear it.
@@ -15,27 +15,17 @@ use openraft_rt::AsyncRuntime;
 use openraft_rt_sim::SimRuntime;
 use parking_lot::Mutex;
 use samyama_raft::log::Vote;
-use samyama_raft::messages::{Answer, Request};
+use samyama_raft::messages::{Request, Response};
 use samyama_raft::network::{Answerer, CallError, CallFuture, Channel, GroupRequest, Transport};
 use samyama_raft::{GroupId, MemberId};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::life::Life;
-use crate::oracle::{Event, Oracle};
-use crate::runtime::{now, sleep, sleep_until};
-use crate::setup::{Defect, Setup};
+use crate::invariants::Event;
+use crate::oracle::Oracle;
+use crate::platform::life::Life;
+use crate::platform::runtime::{now, sleep, sleep_until};
+use crate::setup::{Defect, LinkQuality, Setup};
 use crate::world::World;
-
-/// How one direction of a link behaves.
-#[derive(Clone, Copy, Debug)]
-pub struct Mood {
-    /// The mean delay of a message.
-    pub delay: Duration,
-    /// The probability that a message is lost.
-    pub loss: f64,
-    /// The probability that a request arrives twice.
-    pub doubling: f64,
-}
 
 type CallReply = oneshot::Sender<Result<Bytes, CallError>>;
 
@@ -68,7 +58,7 @@ struct NetworkState {
     /// The directions that faults have cut.
     blocked: BTreeSet<(MemberId, MemberId)>,
     /// The directions that behave unusually because of a fault.
-    moods: BTreeMap<(MemberId, MemberId), Mood>,
+    moods: BTreeMap<(MemberId, MemberId), LinkQuality>,
     /// Whether a direction is open after the phase with faults. These entries override `blocked` and `moods`.
     settled: BTreeMap<(MemberId, MemberId), bool>,
     connections: BTreeMap<(MemberId, MemberId, Channel), OrderedConnection>,
@@ -78,7 +68,7 @@ pub struct Network {
     world: Arc<World>,
     oracle: Arc<Oracle>,
     /// The behaviour of all directions that have no other one.
-    usual: Mood,
+    usual: LinkQuality,
     /// Whether the requests of one connection are answered in order.
     is_ordered: bool,
     /// The group whose log the oracle checks.
@@ -118,7 +108,7 @@ impl Network {
         self.state.lock().blocked.clear();
     }
 
-    pub fn set_mood(&self, from: MemberId, to: MemberId, mood: Mood) {
+    pub fn set_mood(&self, from: MemberId, to: MemberId, mood: LinkQuality) {
         self.state.lock().moods.insert((from, to), mood);
     }
 
@@ -138,10 +128,10 @@ impl Network {
         self.state.lock().moods.clear();
     }
 
-    fn mood(&self, from: MemberId, to: MemberId) -> Mood {
+    fn mood(&self, from: MemberId, to: MemberId) -> LinkQuality {
         let state = self.state.lock();
         if state.settled.contains_key(&(from, to)) {
-            return Mood { loss: 0.0, doubling: 0.0, ..self.usual };
+            return LinkQuality { loss: 0.0, doubling: 0.0, ..self.usual };
         }
         state.moods.get(&(from, to)).copied().unwrap_or(self.usual)
     }
@@ -153,7 +143,7 @@ impl Network {
     }
 
     /// Returns the time that a message takes, or None if it is lost.
-    fn set_out(&self, from: MemberId, to: MemberId, mood: Mood) -> Option<Duration> {
+    fn set_out(&self, from: MemberId, to: MemberId, mood: LinkQuality) -> Option<Duration> {
         let delay = self.world.delay(mood.delay);
         if self.is_cut(from, to) {
             self.world.count("messages stopped by a cut");
@@ -314,16 +304,18 @@ fn promise_asked_for(request: &Bytes) -> Option<Vote> {
 /// Returns whether the receiver has accepted the vote. It must never go back behind that vote.
 fn is_promise(answer: &Bytes) -> bool {
     matches!(
-        Answer::decode(answer.clone()),
-        Ok(Answer::Vote { granted: true, .. } | Answer::AppendSuccess { .. } | Answer::AppendPartial(_))
+        Response::decode(answer.clone()),
+        Ok(Response::Vote { granted: true, .. }
+            | Response::AppendSuccess { .. }
+            | Response::AppendPartial(_))
     )
 }
 
 /// Makes the promise in an answer ten times as long.
 fn exaggerated(answer: Bytes) -> Bytes {
-    match Answer::decode(answer.clone()) {
-        Ok(Answer::AppendSuccess { promise_ms }) => {
-            Answer::AppendSuccess { promise_ms: 10 * promise_ms }.encode()
+    match Response::decode(answer.clone()) {
+        Ok(Response::AppendSuccess { promise_ms }) => {
+            Response::AppendSuccess { promise_ms: 10 * promise_ms }.encode()
         }
         _ => answer,
     }
@@ -348,7 +340,7 @@ fn describe_request(request: &Bytes) -> String {
 }
 
 fn describe_answer(answer: &Bytes) -> String {
-    Answer::decode(answer.clone()).map_or_else(|error| format!("unreadable: {error}"), |a| format!("{a:?}"))
+    Response::decode(answer.clone()).map_or_else(|error| format!("unreadable: {error}"), |a| format!("{a:?}"))
 }
 
 /// The network as one life of a node uses it.

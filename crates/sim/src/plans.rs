@@ -6,9 +6,10 @@
 
 use std::sync::Arc;
 
-use samyama_exec::{CancelFlag, ExecError, Parameters, Plan, ServerRows, ServerServices};
+use samyama_exec::{CancelFlag, CompletedWaits, ExecError, Parameters, Plan, SecurityContext};
 use samyama_graph::{Map, Value};
-use samyama_server::parts::{Authority, Keys, Program, Statement};
+use samyama_replica::engine::{Program, Statement};
+use samyama_replica::keys::TransactionKeys;
 
 const MEMORY_BYTES_MAX: usize = 64 << 20;
 
@@ -50,25 +51,16 @@ plans! {
     write
 }
 
-/// The procedures of a database that has none.
-struct NoProcedures;
-
-impl ServerServices for NoProcedures {
-    fn call(&self, _name: &str, _arguments: &[Value], _columns: &[Arc<str>]) -> Option<ServerRows> {
-        None
-    }
-}
-
 /// Returns a statement without keys, and the flag that cancels it.
 pub fn statement(plan: &Arc<Plan>, parameters: &[(&str, Value)]) -> (Arc<Statement>, CancelFlag) {
-    keyed_statement(plan, parameters, Keys::default(), false)
+    keyed_statement(plan, parameters, TransactionKeys::default(), false)
 }
 
 /// A statement that takes effect at most once under its keys.
 pub fn keyed_statement(
     plan: &Arc<Plan>,
     parameters: &[(&str, Value)],
-    keys: Keys,
+    keys: TransactionKeys,
     takes_key: bool,
 ) -> (Arc<Statement>, CancelFlag) {
     let mut named = Map::new();
@@ -80,19 +72,18 @@ pub fn keyed_statement(
         program: Program::Plan(Arc::clone(plan)),
         parameters: Parameters { named: Arc::new(named), literals: Vec::new() },
         memory_bytes_max: MEMORY_BYTES_MAX,
-        // The executor would compare a deadline with the real clock. Clients that lose patience raise the
+        // The executor would compare a deadline with the real clock. Clients that lose timeout raise the
         // flag instead.
         deadline: None,
         cancel: cancel.clone(),
         exclusive_timeout: std::time::Duration::from_secs(3_600),
         transaction_ns: 0,
-        services: Arc::new(NoProcedures),
-        authority: Authority::default(),
+        resources: Arc::default(),
+        security: SecurityContext::default(),
         keys,
         takes_key,
         digest: 0,
-        fetched: Default::default(),
-        naps: Default::default(),
+        waits: CompletedWaits::default(),
     };
     (Arc::new(statement), cancel)
 }

@@ -1,4 +1,4 @@
-//! Does the part of the server's sessions that concerns the lane, without Bolt: it hands in statements and
+//! Does the part of the server's sessions that concerns the writer, without Bolt: it hands in statements and
 //! returns their answers. Like a session, it first makes sure that this node led when the answer was made.
 
 use std::sync::Arc;
@@ -7,17 +7,16 @@ use std::time::Duration;
 use samyama_exec::Batch;
 use samyama_graph::Value;
 use samyama_raft::LogIndex;
-use samyama_server::parts::submit::{GivenUp, Undone};
-use samyama_server::parts::{
-    AppliedTransaction, HeldTransaction, Kind, Refusal, RelayKey, Reply, RunOn, Statement, read_answers,
-    run_read,
-};
+use samyama_replica::engine::{RunOn, Statement, run_read};
+use samyama_replica::keys::{AppliedTransaction, ForwardKey};
+use samyama_replica::submit::{AttemptError, SubmitError};
+use samyama_replica::writer::{HeldTransaction, JobKind, Refusal, Reply};
 
 use crate::cluster::Running;
-use crate::history::Fate;
-use crate::runtime::sleep;
+use crate::history::ClientOutcome;
+use crate::platform::runtime::sleep;
 
-pub const READ_PATIENCE: Duration = Duration::from_secs(2);
+pub const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub type Rows = Vec<Vec<Value>>;
 
@@ -28,45 +27,45 @@ pub struct Done {
 }
 
 /// The outcome of one attempt on one node.
-pub type Attempt = Result<Done, Undone<Fate>>;
+pub type Attempt = Result<Done, AttemptError<ClientOutcome>>;
 
 /// The answer that a client gets in the end.
-pub type Told = Result<Done, GivenUp<Fate>>;
+pub type ClientReply = Result<Done, SubmitError<ClientOutcome>>;
 
-fn check_leads(running: &Running) -> Result<(), Undone<Fate>> {
-    if running.member.leader_now() == Some(running.life.node) { Ok(()) } else { Err(Undone::NotDone) }
+fn check_leads(running: &Running) -> Result<(), AttemptError<ClientOutcome>> {
+    if running.member.leader_now() == Some(running.life.node) { Ok(()) } else { Err(AttemptError::NotDone) }
 }
 
-/// Runs an auto-commit write in the lane of this node, as a session does.
+/// Runs an auto-commit write in the writer of this node, as a session does.
 pub async fn write_here(running: Running, statement: Arc<Statement>) -> Attempt {
     check_leads(&running)?;
-    match running.lane.run(Kind::Write { statement }).await {
+    match running.writer.run(JobKind::Write { statement }).await {
         Reply::Refused(refusal) => Err(refused(&refusal)),
         Reply::Repeated(applied) => repeated(&running, &applied),
         Reply::Answer(answer) => {
             let mut index = answer.index;
             if !answer.proven {
                 // Nothing was written. The result or the error is true if this node still leads.
-                match running.gate.read_point(READ_PATIENCE).await {
-                    Ok(point) if running.shared.is_led_by(answer.leader) => index = point,
-                    Ok(_) => return Err(Undone::NotDone),
-                    Err(_) => return Err(Undone::Failed(Fate::Never)),
+                match running.gate.read_index(READ_TIMEOUT).await {
+                    Ok(point) if running.replica.is_led_by(answer.leader) => index = point,
+                    Ok(_) => return Err(AttemptError::NotDone),
+                    Err(_) => return Err(AttemptError::Failed(ClientOutcome::Never)),
                 }
             }
             match answer.outcome {
-                Ok(ran) => Ok(Done { rows: ran.rows.iter().flat_map(Batch::to_rows).collect(), index }),
-                Err(_) => Err(Undone::Failed(Fate::Never)),
+                Ok(result) => Ok(Done { rows: result.rows.iter().flat_map(Batch::to_rows).collect(), index }),
+                Err(_) => Err(AttemptError::Failed(ClientOutcome::Never)),
             }
         }
     }
 }
 
-fn refused(refusal: &Refusal) -> Undone<Fate> {
+fn refused(refusal: &Refusal) -> AttemptError<ClientOutcome> {
     match refusal {
-        Refusal::NotLeader => Undone::NotDone,
-        Refusal::Unknown => Undone::Unknown,
-        Refusal::KeyStale => Undone::KeyStale,
-        _ => Undone::Failed(Fate::Never),
+        Refusal::NotLeader => AttemptError::NotDone,
+        Refusal::Unknown => AttemptError::Unknown,
+        Refusal::KeyStale => AttemptError::KeyStale,
+        _ => AttemptError::Failed(ClientOutcome::Never),
     }
 }
 
@@ -74,47 +73,49 @@ fn refused(refusal: &Refusal) -> Undone<Fate> {
 fn repeated(running: &Running, applied: &AppliedTransaction) -> Attempt {
     let world = &running.life.world;
     if applied.is_abandoned {
-        return Err(Undone::Failed(Fate::Never));
+        return Err(AttemptError::Failed(ClientOutcome::Never));
     }
     world.count("answers told again");
-    let Some(answered) = read_answers(&applied.answers).and_then(|mut answers| answers.pop()) else {
+    let Some(answered) =
+        samyama_replica::answer::read(&applied.answers).and_then(|mut answers| answers.pop())
+    else {
         world.find("what was answered under a key cannot be read");
-        return Err(Undone::Failed(Fate::Never));
+        return Err(AttemptError::Failed(ClientOutcome::Never));
     };
     let rows = answered.rows.iter().flat_map(Batch::to_rows).collect();
     Ok(Done { rows, index: applied.index })
 }
 
-/// Runs an explicit transaction in the lane of this node, as a session does. With `gives_up` it is rolled
+/// Runs an explicit transaction in the writer of this node, as a session does. With `gives_up` it is rolled
 /// back.
 pub async fn pay_here(
     running: Running,
     steps: Vec<Arc<Statement>>,
     gives_up: bool,
-    relay: Option<RelayKey>,
+    forward: Option<ForwardKey>,
 ) -> Attempt {
     check_leads(&running)?;
     let world = Arc::clone(&running.life.world);
-    let mut held = HeldTransaction::new(None, running.lane.clone());
+    let mut held = HeldTransaction::new(None, running.writer.clone());
     for (number, statement) in steps.into_iter().enumerate() {
-        match running.lane.run(Kind::Step { statement, transaction: held.take() }).await {
+        match running.writer.run(JobKind::Step { statement, transaction: held.take() }).await {
             Reply::Answer(answer) if answer.outcome.is_ok() => {
-                held = HeldTransaction::new(answer.transaction, running.lane.clone());
+                held = HeldTransaction::new(answer.transaction, running.writer.clone());
             }
-            Reply::Refused(Refusal::NotLeader) if number == 0 => return Err(Undone::NotDone),
-            _ => return Err(Undone::Failed(Fate::Never)),
+            Reply::Refused(Refusal::NotLeader) if number == 0 => return Err(AttemptError::NotDone),
+            _ => return Err(AttemptError::Failed(ClientOutcome::Never)),
         }
         sleep(world.delay(Duration::from_millis(3))).await;
     }
     let Some(transaction) = held.take() else {
         world.find("a statement of a transaction succeeded and the transaction is gone");
-        return Err(Undone::Failed(Fate::Never));
+        return Err(AttemptError::Failed(ClientOutcome::Never));
     };
     if gives_up {
-        drop(HeldTransaction::new(Some(transaction), running.lane.clone()));
-        return Err(Undone::Failed(Fate::Never));
+        drop(HeldTransaction::new(Some(transaction), running.writer.clone()));
+        return Err(AttemptError::Failed(ClientOutcome::Never));
     }
-    match running.lane.run(Kind::Commit { transaction, relay }).await {
+    match running.writer.run(JobKind::Commit { transaction, forward }).await {
         Reply::Answer(answer) => Ok(Done { rows: Vec::new(), index: answer.index }),
         Reply::Repeated(applied) => repeated(&running, &applied),
         Reply::Refused(refusal) => Err(refused(&refusal)),
@@ -128,24 +129,24 @@ pub async fn read_here(
     statement: Arc<Statement>,
     may_lease: bool,
 ) -> Option<(Rows, LogIndex)> {
-    let leased = if may_lease { running.member.leased_point() } else { None };
+    let leased = if may_lease { running.member.leased_index() } else { None };
     let point = match leased {
         Some(point) => {
             running.life.world.count("reads on a lease");
             point
         }
-        None => running.gate.read_point(READ_PATIENCE).await.ok()?,
+        None => running.gate.read_index(READ_TIMEOUT).await.ok()?,
     };
-    if !running.shared.wait_for(point, READ_PATIENCE).await {
+    if !running.replica.wait_for(point, READ_TIMEOUT).await {
         return None;
     }
-    let index = running.shared.published().index;
+    let index = running.replica.published().index;
     Some((rows_of(&statement, &running)?, index))
 }
 
 /// Returns the rows of a read on the published view.
 pub fn rows_of(statement: &Statement, running: &Running) -> Option<Rows> {
-    let view = running.shared.published().view.clone();
+    let view = running.replica.published().view.clone();
     if view.is_outline() {
         // The node is loading a snapshot. A session would wait.
         return None;

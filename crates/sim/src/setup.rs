@@ -6,11 +6,9 @@
 use std::time::Duration;
 
 use samyama_raft::{GroupId, MemberId};
-use samyama_server::parts::Bounds;
+use samyama_replica::writer::Bounds;
 
-use crate::disk::{Lie, NameOrder};
-use crate::faults::{FAULTS, Fault};
-use crate::network::Mood;
+use crate::platform::disk::{DiskDefect, NameOrder};
 use crate::world::World;
 
 /// A defect that is planted to prove that the checks find it.
@@ -24,7 +22,7 @@ pub enum Defect {
     LostEntry(u64),
     /// Writes are acknowledged before they are synced.
     NoSync,
-    /// Linearizable reads do not ask the leader for a read point. They use the view that is published on
+    /// Linearizable reads do not ask the leader for a read index. They use the view that is published on
     /// their node.
     LocalReads,
     /// A proposal that has no outcome after this time counts as refused, so its statements run again.
@@ -34,7 +32,7 @@ pub enum Defect {
     /// A member that has lost the leader assumes that the write was not done, and may tell its client so.
     UnknownIsNotDone,
     /// A member that cannot ask the leader about a key assumes that nothing with the key takes effect.
-    SettledTooEarly,
+    ResolvedTooEarly,
     /// Voters promise leaders ten times as much as they keep.
     UnkeptPromises,
 }
@@ -45,7 +43,7 @@ pub struct Setup {
     pub nodes: u64,
     /// How many of these nodes, the last ones, are no members at first and wait to be added.
     pub spares: u64,
-    /// Whether the nodes keep replicas of databases that move ([`crate::moves`]).
+    /// Whether the nodes keep replicas of databases that move ([`crate::run::moves`]).
     pub has_moves: bool,
     /// The Raft group of the database that is checked. If it is not the first one, each node has two groups.
     pub group: GroupId,
@@ -68,14 +66,14 @@ pub struct Setup {
     pub disk_latency: Duration,
     pub name_order: NameOrder,
     /// How links behave without a fault.
-    pub mood: Mood,
+    pub mood: LinkQuality,
     /// Whether the requests of one connection are answered in order.
     pub is_ordered: bool,
     /// The probability that a task which could run lets the others run first.
     pub give_way: f64,
-    /// The probability that a statement takes too long for the lane.
+    /// The probability that a statement takes too long for the writer.
     pub overruns: f64,
-    /// Whether the leader also applies its own entries, and compares the result with the view that the lane
+    /// Whether the leader also applies its own entries, and compares the result with the view that the writer
     /// has built.
     pub verifies: bool,
     pub bounds: Bounds,
@@ -83,11 +81,11 @@ pub struct Setup {
     /// The mean pause of a client between two operations.
     pub think: Duration,
     /// The time for which a client waits for an answer.
-    pub patience: Duration,
+    pub timeout: Duration,
     /// The probability that the answer to a client is lost.
     pub client_loss: f64,
-    /// The probability that a client lets any member relay a write, instead of looking for the leader itself.
-    pub relays: f64,
+    /// The probability that a client lets any member forward a write, instead of looking for the leader itself.
+    pub forwards: f64,
     /// The faults that can occur.
     pub faults: Vec<Fault>,
     /// The mean time between two faults.
@@ -131,7 +129,7 @@ impl Setup {
             snapshot_chunk_bytes: [512, 4096, 1 << 20][world.between(0, 2) as usize],
             disk_latency: Duration::from_micros([50, 200, 1_000, 5_000][world.between(0, 3) as usize]),
             name_order: if world.chance(0.3) { NameOrder::Any } else { NameOrder::Journal },
-            mood: Mood {
+            mood: LinkQuality {
                 delay: Duration::from_micros([100, 500, 2_000][world.between(0, 2) as usize]),
                 loss,
                 doubling,
@@ -146,9 +144,9 @@ impl Setup {
             },
             clients: world.between(2, 8),
             think: Duration::from_millis([2, 10, 40][world.between(0, 2) as usize]),
-            patience: Duration::from_millis([500, 3_000, 15_000][world.between(0, 2) as usize]),
+            timeout: Duration::from_millis([500, 3_000, 15_000][world.between(0, 2) as usize]),
             client_loss: [0.0, 0.01, 0.1][world.between(0, 2) as usize],
-            relays: [0.0, 0.5, 0.9][world.between(0, 2) as usize],
+            forwards: [0.0, 0.5, 0.9][world.between(0, 2) as usize],
             faults,
             between_faults: Duration::from_millis([200, 600, 2_000][world.between(0, 2) as usize]),
             safety: Duration::from_secs(world.between(8, 16)),
@@ -182,7 +180,7 @@ impl Setup {
             snapshot_chunk_bytes: 1 << 20,
             disk_latency: Duration::from_micros(200),
             name_order: NameOrder::Journal,
-            mood: Mood { delay: Duration::from_micros(300), loss: 0.0, doubling: 0.0 },
+            mood: LinkQuality { delay: Duration::from_micros(300), loss: 0.0, doubling: 0.0 },
             is_ordered: true,
             give_way: 0.0,
             overruns: 0.0,
@@ -190,9 +188,9 @@ impl Setup {
             bounds: Bounds { uncommitted_bytes_max: 1 << 26, commit_timeout: Duration::from_secs(5) },
             clients: 0,
             think: Duration::from_millis(10),
-            patience: Duration::from_secs(3),
+            timeout: Duration::from_secs(3),
             client_loss: 0.0,
-            relays: 0.0,
+            forwards: 0.0,
             faults: Vec::new(),
             between_faults: Duration::from_secs(1),
             safety: Duration::from_secs(10),
@@ -204,11 +202,121 @@ impl Setup {
         self.clock_rates.get(node as usize - 1).copied().unwrap_or(1.0)
     }
 
-    pub fn lie(&self) -> Lie {
+    pub fn lie(&self) -> DiskDefect {
         match self.defect {
-            Some(Defect::LyingDisk(one_in)) => Lie::Syncs(one_in),
-            Some(Defect::UnsyncedVotes) => Lie::Votes,
-            _ => Lie::None,
+            Some(Defect::LyingDisk(one_in)) => DiskDefect::Syncs(one_in),
+            Some(Defect::UnsyncedVotes) => DiskDefect::Votes,
+            _ => DiskDefect::None,
         }
     }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fault {
+    /// The process of a node is killed, as with `kill -9`.
+    Kill,
+    /// One machine loses its power.
+    PowerLoss,
+    /// All machines lose their power at once.
+    PowerLossEverywhere,
+    /// A node crashes inside a call of its disk, with or without a loss of power.
+    CrashInsideCall,
+    /// A node is told to stop. It may hand over its leadership first.
+    Stop,
+    /// A node stands still for a while, as after SIGSTOP.
+    Pause,
+    /// The links between one node and all others are cut.
+    Isolate,
+    /// The leader is cut off, and the others take its process for dead.
+    GivenUp,
+    /// The links between two halves of the cluster are cut.
+    Halves,
+    /// One direction of one link is cut.
+    OneWay,
+    /// A node can send but not receive, or receive but not send.
+    DeafOrMute,
+    /// The links between two groups of nodes are cut. One more node can reach both groups.
+    Bridge,
+    /// Some links become slow and lose or double many messages.
+    BadLinks,
+    /// A disk does nothing for a while.
+    SlowDisk,
+    /// A call of a disk fails.
+    DiskError,
+    /// A disk has no space for a while.
+    DiskFull,
+    /// The leader is asked to hand over its leadership.
+    Transfer,
+    /// A node is asked for a snapshot.
+    Snapshot,
+}
+
+impl Fault {
+    /// Returns the probability that the fault can occur in a run.
+    pub fn likelihood(self, nodes: u64) -> f64 {
+        use Fault::*;
+        match self {
+            Isolate | GivenUp | Halves | OneWay | DeafOrMute | BadLinks | Transfer if nodes == 1 => 0.0,
+            Bridge if nodes < 5 => 0.0,
+            Kill | PowerLoss | CrashInsideCall => 0.5,
+            Isolate | Pause | Halves => 0.4,
+            _ => 0.25,
+        }
+    }
+
+    pub(crate) fn name(self) -> &'static str {
+        use Fault::*;
+        match self {
+            Kill => "fault: kill",
+            PowerLoss => "fault: power loss",
+            PowerLossEverywhere => "fault: power loss everywhere",
+            CrashInsideCall => "fault: crash inside a call of the disk",
+            Stop => "fault: stop",
+            Pause => "fault: pause",
+            Isolate => "fault: isolated node",
+            GivenUp => "fault: leader taken for dead",
+            Halves => "fault: two halves",
+            OneWay => "fault: one-way cut",
+            DeafOrMute => "fault: deaf or mute leader",
+            Bridge => "fault: bridge",
+            BadLinks => "fault: bad links",
+            SlowDisk => "fault: slow disk",
+            DiskError => "fault: disk error",
+            DiskFull => "fault: full disk",
+            Transfer => "fault: leadership handed over",
+            Snapshot => "fault: snapshot asked for",
+        }
+    }
+}
+
+pub const FAULTS: &[Fault] = &[
+    Fault::Kill,
+    Fault::PowerLoss,
+    Fault::PowerLossEverywhere,
+    Fault::CrashInsideCall,
+    Fault::Stop,
+    Fault::Pause,
+    Fault::Isolate,
+    Fault::GivenUp,
+    Fault::Halves,
+    Fault::OneWay,
+    Fault::DeafOrMute,
+    Fault::Bridge,
+    Fault::BadLinks,
+    Fault::SlowDisk,
+    Fault::DiskError,
+    Fault::DiskFull,
+    Fault::Transfer,
+    Fault::Snapshot,
+];
+
+/// How one direction of a link behaves.
+#[derive(Clone, Copy, Debug)]
+pub struct LinkQuality {
+    /// The mean delay of a message.
+    pub delay: Duration,
+    /// The probability that a message is lost.
+    pub loss: f64,
+    /// The probability that a request arrives twice.
+    pub doubling: f64,
 }

@@ -93,6 +93,6 @@ fn taking_a_lost_write_for_not_done_is_found() {
 }
 
 #[test]
-fn settling_a_key_too_early_is_found() {
-    assert_found(Defect::SettledTooEarly, &DONE_TWICE_OR_DENIED);
+fn resolving_a_key_too_early_is_found() {
+    assert_found(Defect::ResolvedTooEarly, &DONE_TWICE_OR_DENIED);
 }

@@ -11,13 +11,13 @@ use openraft_rt::AsyncRuntime;
 use openraft_rt_sim::SimRuntime;
 use samyama_raft::{Change, GroupId, Member, MemberId};
 use samyama_sim::cluster::{Cluster, End, Running, until};
-use samyama_sim::faults::{Fault, inflict};
+use samyama_sim::faults::inflict;
+use samyama_sim::platform::runtime::{Simulated, now, sleep};
 use samyama_sim::run::{begin, conclude, run_story};
-use samyama_sim::runtime::{Simulated, now, sleep};
-use samyama_sim::setup::Setup;
+use samyama_sim::setup::{Fault, Setup};
 
 const CHECKED: GroupId = GroupId(5);
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 fn setup(nodes: u64, further_groups: u32) -> Setup {
     Setup {
@@ -64,10 +64,10 @@ fn member(running: &Running, group: GroupId) -> Member<Simulated> {
 async fn leader(cluster: &Cluster, group: GroupId) -> MemberId {
     let leads = |(id, running): &(MemberId, Running)| {
         let member = member(running, group);
-        member.leader_now() == Some(*id) && member.lane_ready().borrow().is_some()
+        member.leader_now() == Some(*id) && member.writer_ready().borrow().is_some()
     };
     let find = || cluster.all_running().into_iter().find(leads).map(|(id, _)| id);
-    assert!(until(PATIENCE, || find().is_some()).await, "group {group} has no leader");
+    assert!(until(TIMEOUT, || find().is_some()).await, "group {group} has no leader");
     find().unwrap()
 }
 
@@ -89,7 +89,7 @@ where
             Ok(Ok(Err(error))) => Some(error),
             _ => None,
         };
-        assert!(now() - began < PATIENCE, "group {group}: {error:?}");
+        assert!(now() - began < TIMEOUT, "group {group}: {error:?}");
         sleep(Duration::from_millis(20)).await;
     }
 }
@@ -98,7 +98,7 @@ where
 async fn write_everywhere(cluster: &Cluster, group: GroupId) {
     let (index, _) = insist(cluster, group, |member| member.propose(Bytes::new())).await;
     let has_it = |(_, running): &(MemberId, Running)| *member(running, group).applied().borrow() >= index;
-    assert!(until(PATIENCE, || cluster.all_running().iter().all(has_it)).await, "group {group} stays behind");
+    assert!(until(TIMEOUT, || cluster.all_running().iter().all(has_it)).await, "group {group} stays behind");
 }
 
 async fn move_leader(cluster: &Cluster, group: GroupId, to: MemberId) {
@@ -165,7 +165,7 @@ fn a_silent_leader_is_replaced_after_150_to_300_ms() {
                 let term = |running: &Running| member(running, *group).status().term;
                 let before = term(&cluster.running(1).unwrap());
                 let stands = || cluster.all_running().iter().any(|(_, running)| term(running) > before);
-                assert!(until(PATIENCE, stands).await, "nobody stands for election in group {group}");
+                assert!(until(TIMEOUT, stands).await, "nobody stands for election in group {group}");
                 now() - began
             }));
             // The last heartbeat may be 60 ms old, and the clocks of some nodes run a tenth too fast.

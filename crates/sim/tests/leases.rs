@@ -5,10 +5,9 @@
 use std::time::Duration;
 
 use samyama_raft::GroupId;
-use samyama_sim::faults::Fault;
 use samyama_sim::report::Report;
 use samyama_sim::run::run_setup;
-use samyama_sim::setup::{Defect, Setup};
+use samyama_sim::setup::{Defect, Fault, Setup};
 
 /// Returns a setup in which most reads want a lease, and leaders are often taken for dead. The clocks run as far apart as
 /// leases allow.

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use samyama_raft::replicas::ReplicaState;
+use samyama_raft::replicas::ReplicaStatus;
 use samyama_raft::{GroupId, MemberId};
 use samyama_sim::cluster::{Cluster, End, until};
-use samyama_sim::moves::{LARGE_BYTES, begin, conclude, operator, served, settles, write, write_bytes};
+use samyama_sim::platform::runtime::{now, sleep};
+use samyama_sim::run::moves::{LARGE_BYTES, begin, conclude, operator, served, settles, write, write_bytes};
 use samyama_sim::run::run_story;
-use samyama_sim::runtime::{now, sleep};
 use samyama_sim::setup::Setup;
 
 const GROUP: GroupId = GroupId(1);
@@ -45,7 +45,7 @@ async fn place_primary_and_secondary(cluster: &Cluster) {
     .await;
 }
 
-fn state(cluster: &Cluster, node: MemberId) -> Option<ReplicaState> {
+fn state(cluster: &Cluster, node: MemberId) -> Option<ReplicaStatus> {
     cluster.running(node)?.replicas?.state(GROUP)
 }
 
@@ -65,7 +65,7 @@ fn a_database_that_was_moved_while_it_was_stopped_gets_a_leader() {
         place(&cluster, &[1]).await;
         settles(&cluster).await;
         operator::change(&cluster, |list| list.databases.get_mut(&GROUP).unwrap().is_stopped = true).await;
-        assert!(until(TIMEOUT, || state(&cluster, 1) == Some(ReplicaState::Stopped)).await);
+        assert!(until(TIMEOUT, || state(&cluster, 1) == Some(ReplicaStatus::Stopped)).await);
         place(&cluster, &[2, 3]).await;
     });
 }
@@ -113,7 +113,7 @@ fn a_replica_that_differs_is_quarantined_until_it_is_rebuilt() {
             while write(&cluster, GROUP).await.is_none() {
                 sleep(Duration::from_millis(20)).await;
             }
-            let is_quarantined = || matches!(state(&cluster, victim), Some(ReplicaState::Quarantined(_)));
+            let is_quarantined = || matches!(state(&cluster, victim), Some(ReplicaStatus::Quarantined(_)));
             assert!(until(TIMEOUT, is_quarantined).await);
             cluster.crash(victim, End::PowerLost);
             cluster.start(victim);

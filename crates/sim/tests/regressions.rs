@@ -5,10 +5,9 @@
 
 use std::time::Duration;
 
-use samyama_server::parts::Bounds;
-use samyama_sim::faults::Fault;
+use samyama_replica::writer::Bounds;
 use samyama_sim::run::run_setup;
-use samyama_sim::setup::Setup;
+use samyama_sim::setup::{Fault, Setup};
 
 /// Checks that no seed finds a problem with this setup.
 fn is_clean(setup: &Setup, seeds: std::ops::RangeInclusive<u64>) {
@@ -28,10 +27,10 @@ fn busy(nodes: u64) -> Setup {
     }
 }
 
-/// If more was queued than may be uncommitted, the lane woke itself again and again until an entry was
+/// If more was queued than may be uncommitted, the writer woke itself again and again until an entry was
 /// applied. This kept a processor busy for the time of a flush.
 #[test]
-fn a_lane_that_is_full_waits_for_what_is_in_flight() {
+fn a_writer_that_is_full_waits_for_what_is_in_flight() {
     let setup = Setup {
         bounds: Bounds { uncommitted_bytes_max: 1, commit_timeout: Duration::from_secs(5) },
         disk_latency: Duration::from_millis(5),
@@ -42,10 +41,10 @@ fn a_lane_that_is_full_waits_for_what_is_in_flight() {
     is_clean(&setup, 1..=4);
 }
 
-/// A leader that is cut off refuses proposals at once. The lane opened again at once and proposed again, so
+/// A leader that is cut off refuses proposals at once. The writer opened again at once and proposed again, so
 /// that it and consensus kept two processors busy until the next election.
 #[test]
-fn a_lane_whose_proposals_are_refused_pauses() {
+fn a_writer_whose_proposals_are_refused_pauses() {
     let setup = Setup {
         faults: vec![Fault::Isolate, Fault::Halves],
         between_faults: Duration::from_millis(400),

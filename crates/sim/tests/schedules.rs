@@ -12,13 +12,13 @@ use std::time::Duration;
 use samyama_raft::MemberId;
 use samyama_sim::clients::Workload;
 use samyama_sim::cluster::{Cluster, End, until};
+use samyama_sim::platform::runtime::{now, sleep};
 use samyama_sim::run::{begin, conclude, run_story};
-use samyama_sim::runtime::{now, sleep};
 use samyama_sim::setup::Setup;
 use samyama_sim::world::World;
 
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=8;
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs a story under each seed. The test fails if a seed finds something.
 fn tell<F>(setup: Setup, story: impl Fn(Arc<Workload>) -> F + Clone + Send + Sync + 'static)
@@ -39,10 +39,10 @@ where
 /// Waits until one of these nodes leads and is ready to take writes.
 async fn leader(cluster: &Arc<Cluster>, among: &[MemberId]) -> Option<MemberId> {
     let leads = |id: &MemberId| {
-        cluster.running(*id).is_some_and(|running| running.member.lane_ready().borrow().is_some())
+        cluster.running(*id).is_some_and(|running| running.member.writer_ready().borrow().is_some())
     };
-    if !until(PATIENCE, || among.iter().any(leads)).await {
-        cluster.world.find(format!("none of {among:?} leads after {PATIENCE:?}"));
+    if !until(TIMEOUT, || among.iter().any(leads)).await {
+        cluster.world.find(format!("none of {among:?} leads after {TIMEOUT:?}"));
     }
     among.iter().find(|id| leads(id)).copied()
 }
@@ -63,10 +63,10 @@ fn but(ids: &[MemberId], out: &[MemberId]) -> Vec<MemberId> {
 }
 
 /// Lets a minority try to write. It cannot commit the write, which is left in its logs.
-async fn write_in_vain(workload: &Arc<Workload>, nodes: &[MemberId], patience: Duration) {
+async fn write_in_vain(workload: &Arc<Workload>, nodes: &[MemberId], timeout: Duration) {
     use openraft_rt::AsyncRuntime;
     let writing = workload.write_at(nodes);
-    if openraft_rt_sim::SimRuntime::timeout(patience, writing).await.is_ok() {
+    if openraft_rt_sim::SimRuntime::timeout(timeout, writing).await.is_ok() {
         workload.cluster.world.find(format!("{nodes:?}, a minority, acknowledged a write"));
     }
 }
@@ -87,8 +87,8 @@ fn a_leader_that_sees_only_the_bridge_gives_way() {
         let able = [bridge, rest[1], rest[2]];
         let served = || workload.write_at(&able);
         use openraft_rt::AsyncRuntime;
-        if openraft_rt_sim::SimRuntime::timeout(PATIENCE, served()).await.is_err() {
-            cluster.world.find(format!("{able:?} took no write in {PATIENCE:?}"));
+        if openraft_rt_sim::SimRuntime::timeout(TIMEOUT, served()).await.is_err() {
+            cluster.world.find(format!("{able:?} took no write in {TIMEOUT:?}"));
         }
     });
 }
@@ -111,7 +111,7 @@ fn a_follower_behind_a_purged_log_is_brought_up() {
             let leading = others.iter().filter_map(|id| cluster.running(*id));
             leading.into_iter().any(|running| running.member.status().purged_index > 60)
         };
-        if !until(PATIENCE, purged).await {
+        if !until(TIMEOUT, purged).await {
             cluster.world.find("the log was not purged");
         }
         cluster.start(away);
@@ -120,7 +120,7 @@ fn a_follower_behind_a_purged_log_is_brought_up() {
                 *running.member.applied().borrow() > 90 && running.member.status().snapshot_index > 60
             })
         };
-        if !until(PATIENCE, there).await {
+        if !until(TIMEOUT, there).await {
             cluster.world.find("the follower was not brought up by a snapshot");
         }
     });
@@ -144,7 +144,7 @@ fn a_node_that_came_by_snapshot_is_no_majority_by_itself() {
         cluster.start(away);
         let installed =
             || cluster.running(away).is_some_and(|running| running.member.status().snapshot_index > 30);
-        if !until(PATIENCE, installed).await {
+        if !until(TIMEOUT, installed).await {
             cluster.world.find("no snapshot was installed");
         }
         cluster.crash(away, End::PowerLost);
@@ -220,8 +220,8 @@ fn leadership_handed_to_nobody_is_taken_up_again() {
         let _ = handing.await;
         use openraft_rt::AsyncRuntime;
         let able = but(&ids, &[lost]);
-        if openraft_rt_sim::SimRuntime::timeout(PATIENCE, workload.write_at(&able)).await.is_err() {
-            cluster.world.find(format!("no write in {PATIENCE:?} after leadership was handed to nobody"));
+        if openraft_rt_sim::SimRuntime::timeout(TIMEOUT, workload.write_at(&able)).await.is_err() {
+            cluster.world.find(format!("no write in {TIMEOUT:?} after leadership was handed to nobody"));
         }
     });
 }

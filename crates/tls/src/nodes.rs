@@ -34,7 +34,7 @@ pub(crate) fn node_configurations(
 ) -> Result<NodeConfigurations, TlsError> {
     let wrong = |error: Error| TlsError::new(authorities, error);
     let cryptography = quick_cryptography();
-    let nodes = Arc::new(Nodes {
+    let nodes = Arc::new(NodeTls {
         authorities: read_authorities(authorities)?,
         cryptography: Arc::clone(&cryptography),
     });
@@ -73,12 +73,12 @@ fn quick_cryptography() -> Arc<CryptoProvider> {
 
 /// Accepts the certificates of nodes, whichever side opens the connection.
 #[derive(Debug)]
-struct Nodes {
+struct NodeTls {
     authorities: RootCertStore,
     cryptography: Arc<CryptoProvider>,
 }
 
-impl Nodes {
+impl NodeTls {
     fn check(
         &self,
         certificate: &CertificateDer<'_>,
@@ -109,7 +109,7 @@ impl Nodes {
     }
 }
 
-impl ServerCertVerifier for Nodes {
+impl ServerCertVerifier for NodeTls {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
@@ -149,7 +149,7 @@ impl ServerCertVerifier for Nodes {
     }
 }
 
-impl ClientCertVerifier for Nodes {
+impl ClientCertVerifier for NodeTls {
     /// Strangers are not told the names of the authorities.
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         &[]

@@ -25,7 +25,7 @@ WRITE = "CREATE (:Item {id: $id})"
 CONNECTIONS = 64
 #: The requests under way on each connection.
 DEPTHS = (1, 16, 64, 256)
-PATIENCE_S = 120.0
+TIMEOUT_S = 120.0
 
 
 class _Rate(NamedTuple):
@@ -40,11 +40,11 @@ def measure_databases(
     """Create the databases, and yield a line for each figure. One node is dead afterwards."""
     yield f"idle, the home database alone: {_idle(cluster, duration_ms)}"
     names = [f"db{number}" for number in range(databases)]
-    with BoltConnection(cluster.leader().bolt, timeout_s=PATIENCE_S) as connection:
+    with BoltConnection(cluster.leader().bolt, timeout_s=TIMEOUT_S) as connection:
         for name in names:
             connection.run(f"CREATE DATABASE {name} WAIT")
     _leaders(cluster, databases)
-    wait_until("all databases to be idle", lambda: _are_idle(cluster, databases), PATIENCE_S)
+    wait_until("all databases to be idle", lambda: _are_idle(cluster, databases), TIMEOUT_S)
     yield f"idle, {databases} databases more: {_idle(cluster, duration_ms)}"
     for depth in DEPTHS:
         pairs = []
@@ -78,7 +78,7 @@ def _leaders(cluster: Cluster, databases: int) -> dict[str, Node]:
         is_spread = len(found) == databases and max(counts) - min(counts) <= 1
         return {name: cluster.node(id) for name, id in found.items()} if is_spread else None
 
-    return wait_until("the leaders to be spread", spread, PATIENCE_S)
+    return wait_until("the leaders to be spread", spread, TIMEOUT_S)
 
 
 def _are_idle(cluster: Cluster, databases: int) -> bool:
@@ -128,7 +128,7 @@ def _failover(cluster: Cluster, leaders: dict[str, Node]) -> list[float]:
     names = [name for name, node in leaders.items() if node is victim]
     with ExitStack() as stack, ThreadPoolExecutor(len(names)) as threads:
         clients = {
-            name: stack.enter_context(BoltConnection(other.bolt, timeout_s=PATIENCE_S))
+            name: stack.enter_context(BoltConnection(other.bolt, timeout_s=TIMEOUT_S))
             for name in names
         }
 

@@ -12,8 +12,8 @@ import msgspec
 
 from samyama.config import ConfigError, Loaded, load
 from samyama.config.schema import Settings
-from samyama.cypher.procedures import defined
 from samyama.exits import Exit
+from samyama.procedures import defined
 
 __all__ = ["command"]
 

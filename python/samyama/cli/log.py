@@ -178,7 +178,7 @@ def graph(directory: Path, at: int | None, database: str | None, as_json: bool) 
         "relationships": len(found.graph.relationships),
         "fingerprint": f"{found.graph.fingerprint:032x}",
         "client_keys": len(found.keys.clients),
-        "relay_keys": found.keys.relay_keys,
+        "forward_keys": found.keys.forward_keys,
         "fenced": found.fenced,
     }
     if as_json:

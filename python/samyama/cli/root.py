@@ -9,6 +9,7 @@ from typing import Any
 
 import click
 
+from samyama import _core
 from samyama.exits import Exit
 
 __all__ = ["main"]
@@ -69,5 +70,14 @@ class _Lazy(click.Group):
 
 @click.group(cls=_Lazy, context_settings={"help_option_names": ["-h", "--help"]})
 @click.version_option(package_name="samyama-db", prog_name="samyama")
-def main() -> None:
+@click.pass_context
+def main(context: click.Context) -> None:
     """Samyama: a graph database that stays up, answers correctly and speaks to every Neo4j driver."""
+    if (
+        context.invoked_subcommand in ("server", "bench", "import", "demo")
+        and not _core.is_optimized()
+    ):
+        click.echo(
+            "This engine is not optimised, and many times slower. `make engine` builds the fast one.",
+            err=True,
+        )

@@ -13,14 +13,14 @@ import msgspec
 
 from samyama.cluster.joining import CannotJoin, settle
 from samyama.config import ConfigError, load
-from samyama.cypher.procedures import defined
 from samyama.exits import Exit
+from samyama.procedures import defined
 
 __all__ = ["command"]
 
 #: How often the main thread checks for signals, because a signal does not interrupt the engine's
 #: own code.
-LOOK_EVERY_S = 0.1
+POLL_INTERVAL_S = 0.1
 DISK_FAILED = (
     "samyama server: nothing was acknowledged since. Free space or replace the disk, then start the node again; "
     "if it is then refused, remove it from the cluster and add a new one, or restore a backup. "
@@ -161,7 +161,7 @@ def run(document: str, procedures: bytes = b"") -> int:
         click.echo(f"samyama server: {error}", err=True)
         return Exit.REFUSED
     try:
-        while not node.wait(LOOK_EVERY_S):
+        while not node.wait(POLL_INTERVAL_S):
             if is_asked_to_stop:
                 # This returns when the node has stopped. Signals that arrive in the meantime change
                 # nothing.

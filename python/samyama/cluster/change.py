@@ -178,12 +178,12 @@ def _check_new(node: NodeStatus, leader: NodeStatus, address: str) -> None:
             f"node {node.id} at {address} belongs to cluster {node.cluster_id}, and this is {leader.cluster_id}:"
             f" {way_out}"
         )
-    if node.standing == "removed":
+    if node.membership_state == "removed":
         raise Refused(
             f"node {node.id} was removed from this cluster, and ids are used once: {way_out}"
         )
     if any(member.id == node.id and member.voter for member in leader.members):
-        if node.standing == "member":
+        if node.membership_state == "member":
             return
         raise Refused(
             f"there is a member {node.id} already, and the node at {address} is another one: start it with an empty"

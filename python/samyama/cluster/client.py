@@ -148,7 +148,7 @@ class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
     #: All databases of the cluster besides ``neo4j`` and composite ones, also those that the node does not have.
     listed: list[ListedDatabase] = []
     #: ``member``, ``waiting`` (to be added) or ``removed``.
-    standing: str = "member"
+    membership_state: str = "member"
     #: The addresses at which the node is reached as a member.
     bolt: str = ""
     peer: str = ""

@@ -72,7 +72,7 @@ def by_database(survey: Survey) -> list[DatabaseSurvey]:
     newest = survey.newest
     if newest is None:
         return []
-    members = [status for status in survey.statuses if status.standing != "removed"]
+    members = [status for status in survey.statuses if status.membership_state != "removed"]
     home = DatabaseSurvey(
         name=HOME,
         is_stopped=False,

@@ -191,13 +191,13 @@ def _failures(survey: Survey) -> Iterator[Finding]:
 
 def _standings(survey: Survey) -> Iterator[Finding]:
     for status in survey.statuses:
-        if status.standing == "waiting":
+        if status.membership_state == "waiting":
             yield Finding(
                 severity="note",
                 text=f"node {status.id} waits to be added to the cluster",
                 advice=f"samyama cluster add {status.http} or samyama cluster replace OLD {status.http}",
             )
-        elif status.standing == "removed":
+        elif status.membership_state == "removed":
             yield Finding(
                 severity="note",
                 text=f"node {status.id} was removed from the cluster and serves nobody",

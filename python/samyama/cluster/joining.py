@@ -50,9 +50,9 @@ def _ask(addresses: Sequence[str], timeout_s: float) -> NodeStatus:
             except NodeUnreachable as error:
                 failures.append(str(error))
                 continue
-            if status.standing == "member":
+            if status.membership_state == "member":
                 return status
-            failures.append(f"{address}: that node is no member itself ({status.standing})")
+            failures.append(f"{address}: that node is no member itself ({status.membership_state})")
         if time.monotonic() > deadline:
             raise CannotJoin(
                 f"no member answers ({'; '.join(failures)}): cluster.join takes HTTP addresses (listen.http) of members"

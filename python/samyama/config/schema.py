@@ -211,7 +211,7 @@ class Raft(_Section, frozen=True):
         Meta(
             description="Longest such time; also how long a leader accepts writes without hearing from a majority, and"
             " how long a member may take to be dialled (three round trips, four with TLS; twice as long for a"
-            " client's session that is relayed) or to say nothing."
+            " client's session that is forwarded) or to say nothing."
         ),
     ] = 300
     heartbeat_interval_ms: Annotated[
@@ -266,7 +266,7 @@ class Reads(_Section, frozen=True):
         ),
     ] = "linearizable"
     timeout_ms: Annotated[
-        Milliseconds, Meta(description="How long a read waits for its read point or bookmark.")
+        Milliseconds, Meta(description="How long a read waits for its read index or bookmark.")
     ] = 5_000
     leases_allowed: Annotated[
         bool,

@@ -1,6 +1,6 @@
 """The Cypher front end: it compiles the text of one statement to a plan, which the Rust executor runs.
 
-The engine calls :func:`compile` when its plan cache (``crates/server/src/plan_cache``) has no plan
+The engine calls :func:`compile` when its plan cache (``crates/session/src/compile/plan_cache``) has no plan
 for a text. The text passes through these modules in this order:
 
     text
@@ -19,7 +19,7 @@ Other modules serve several of these steps:
 - ``errors.py`` lists every error that compilation can report, with its status codes.
 - ``tree.py`` walks, compares and rewrites syntax trees.
 - ``catalog.py`` holds what the planner knows about the graph: names, counts and indexes.
-- ``procedures/`` defines the procedures that CALL finds and the tables that SHOW prints.
+- ``procedures/`` has the declarations of the procedures that CALL finds, and the tables that SHOW prints.
 - ``explain.py`` writes the text that EXPLAIN and PROFILE show for an operator.
 
 Each step reports its own kind of error, so a later step can rely on the earlier ones. The parser

@@ -1,6 +1,6 @@
 """What the planner knows about the graph: names with their counts, and the indexes.
 
-The engine sends it as MessagePack with each compilation (``crates/server/src/catalog.rs``).
+The engine sends it as MessagePack with each compilation (``crates/session/src/compile/catalog.rs``).
 """
 
 from __future__ import annotations

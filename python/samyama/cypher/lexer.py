@@ -17,6 +17,7 @@ from samyama.cypher import errors as e
 from samyama.cypher.errors import CypherError
 
 __all__ = [
+    "quoted_name",
     "AHEAD_MAX",
     "BAD_NUMBER",
     "EOF",
@@ -273,3 +274,8 @@ _READERS = {
     _PATTERN.groupindex["typeset"]: _add_typeset,
     _PATTERN.groupindex["unreadable"]: _refuse,
 }
+
+
+def quoted_name(name: str) -> str:
+    """Returns a name between backticks, so that it is read as one name whatever it contains."""
+    return "`" + name.replace("`", "``") + "`"

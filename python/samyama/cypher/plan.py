@@ -1215,7 +1215,9 @@ class Batched(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """
 
     outer: Plan
-    inner: Plan
+    #: None if ``outer`` calls a procedure that commits transactions by itself. The root then gets the rows of
+    #: ``outer``.
+    inner: Plan | None
     rows: Expression
     #: What to do when a batch fails: fail as well, continue with the next batch, or stop without an
     #: error.

@@ -2,7 +2,7 @@
 
 The names of the actions are those that SHOW PRIVILEGES shows in its column ``action``, as in Neo4j.
 Some actions contain others: ``write`` contains ``create_element``. Which contains which is decided
-in ``crates/graph/src/security/rights.rs``, because the engine checks privileges.
+in ``crates/graph/src/security/actions.rs``, because the engine checks privileges.
 """
 
 from __future__ import annotations
@@ -15,7 +15,6 @@ __all__ = [
     "COMMANDS",
     "OWN_FUNCTIONS",
     "PRIVILEGES",
-    "PROCEDURES",
     "SHOWN",
     "Privilege",
     "find",
@@ -203,30 +202,6 @@ SHOWN: Mapping[str, tuple[str, ...]] = {
     "ROLE PRIVILEGE COMMAND": ("show_privilege",),
     "USER PRIVILEGE": ("show_privilege", "show_user"),
     "USER PRIVILEGE COMMAND": ("show_privilege", "show_user"),
-}
-
-#: The actions that a call of a procedure requires besides ``execute``, by the procedure's name.
-PROCEDURES: Mapping[str, tuple[str, ...]] = {
-    "apoc.load.json": ("load",),
-    "apoc.schema.assert": ("create_index", "drop_index", "create_constraint", "drop_constraint"),
-    "apoc.schema.nodes": ("show_index", "show_constraint"),
-    "db.index.vector.createNodeIndex": ("create_index",),
-    "dbms.listConfig": ("show_setting",),
-    "dbms.listConnections": ("show_connection",),
-    "samyama.connections": ("show_connection",),
-    "samyama.elections": ("show_server",),
-    "samyama.flushTimes": ("show_server",),
-    "samyama.node": ("show_server",),
-    "samyama.replication": ("show_server",),
-    "samyama.settings": ("show_setting",),
-    "samyama.show.constraints": ("show_constraint",),
-    "samyama.show.indexes": ("show_index",),
-    "samyama.show.privileges": ("show_privilege",),
-    "samyama.show.roles": ("show_role", "show_user"),
-    "samyama.show.users": ("show_user",),
-    "samyama.slowStatements": ("show_transaction",),
-    "samyama.terminate": ("terminate_transaction",),
-    "samyama.transactions": ("show_transaction",),
 }
 
 #: A call of a function whose name begins like this requires ``execute_function``. All other functions

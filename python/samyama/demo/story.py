@@ -124,34 +124,34 @@ def one_write(story: Story) -> None:
 
     def complete() -> dict[str, Any] | None:
         code, body = fetch_text(leader.http, f"/log/{index}")
-        journey: dict[str, Any] = json.loads(body) if code == 200 else {}
-        on_followers = len(journey.get("followers_us", {})) == len(story.cluster.nodes) - 1
+        trace: dict[str, Any] = json.loads(body) if code == 200 else {}
+        on_followers = len(trace.get("followers_us", {})) == len(story.cluster.nodes) - 1
         # The followers alone are a majority, so the leader's own flush may be the last stage.
-        return journey if on_followers and None not in journey.values() else None
+        return trace if on_followers and None not in trace.values() else None
 
-    journey = wait_until("the write to be on every disk", complete)
+    trace = wait_until("the write to be on every disk", complete)
     stations = [
         (
             0,
-            f"node {leader.id} (leader) appends it to its log: index {journey['index']}, term {journey['term']}",
+            f"node {leader.id} (leader) appends it to its log: index {trace['index']}, term {trace['term']}",
         ),
-        (journey["flushed_us"], f"on the disk of node {leader.id} (fdatasync)"),
+        (trace["flushed_us"], f"on the disk of node {leader.id} (fdatasync)"),
         *(
             (us, f"on the disk of node {id}, as its answer says")
-            for id, us in journey["followers_us"].items()
+            for id, us in trace["followers_us"].items()
         ),
-        (journey["committed_us"], "committed: a majority has it on disk"),
-        (journey["applied_us"], "applied to the graph; the client is answered"),
+        (trace["committed_us"], "committed: a majority has it on disk"),
+        (trace["applied_us"], "applied to the graph; the client is answered"),
     ]
     table = Table("µs", "Station")
     for us, station in sorted(stations, key=lambda pair: pair[0]):
         table.add_row(f"{us:>7,}", station)
     story.console.print(table)
     story.say(f"New node: {record['id']}. The driver had its answer after {took_ms:.1f} ms.")
-    majority = sorted([journey["flushed_us"], *journey["followers_us"].values()])[
+    majority = sorted([trace["flushed_us"], *trace["followers_us"].values()])[
         len(story.cluster.nodes) // 2
     ]
-    check(majority <= journey["applied_us"], "a write was applied before a majority had it on disk")
+    check(majority <= trace["applied_us"], "a write was applied before a majority had it on disk")
     story.facts.append(
         ("A write is on a majority's disks before it is acknowledged", f"{majority:,} µs")
     )

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 __all__ = ["NewDatabase", "NewDirectory", "Unfinished"]
 
-LOOK_EVERY_S = 0.1
+POLL_INTERVAL_S = 0.1
 
 
 class Unfinished(Exception):
@@ -128,7 +128,7 @@ class NewDatabase:
             progress(f"waiting for {', '.join(missing)}")
             if time.monotonic() > deadline:
                 raise TimeoutError(f"still waiting for {', '.join(missing)}")
-            time.sleep(LOOK_EVERY_S)
+            time.sleep(POLL_INTERVAL_S)
 
     def _has_lost_seed(self) -> bool:
         with suppress(NodeUnreachable):

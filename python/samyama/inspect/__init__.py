@@ -14,7 +14,7 @@ Its modules, from bytes to the whole directory:
 - ``values``, ``schema``, ``accounts``, ``databases`` and ``effects``: property values, indexes and
   constraints, users and roles, the list of databases, and changes to a graph.
 - ``records`` and ``log``: the records of the Raft log, and all its segments together.
-- ``entry``, ``parts`` and ``keys``: what log entries contain, and which relay and idempotency keys
+- ``entry``, ``parts`` and ``keys``: what log entries contain, and which forward and idempotency keys
   are remembered.
 - ``graph`` and ``fingerprint``: a graph in memory that effects change, and its fingerprint.
 - ``snapshot`` and ``identity``: the other files of the directory.
@@ -37,7 +37,7 @@ from samyama.inspect.directory import Replay, Verdict, group_of, replay, verify
 from samyama.inspect.entry import Header, Proposal, Transaction, read_body, read_proposal
 from samyama.inspect.graph import Graph
 from samyama.inspect.identity import Identity, read_identity, read_peers
-from samyama.inspect.keys import Keyed, KeyTable, RelayKey
+from samyama.inspect.keys import ForwardKey, Keyed, KeyTable
 from samyama.inspect.log import Log, Segment, read_log
 from samyama.inspect.parts import Collector, Parts
 from samyama.inspect.records import Entry, EntryKind, Kind, Leader, LogId, Record, Vote
@@ -60,7 +60,7 @@ __all__ = [
     "Parts",
     "Proposal",
     "Record",
-    "RelayKey",
+    "ForwardKey",
     "Replay",
     "Segment",
     "SnapshotHead",

@@ -8,10 +8,10 @@ from samyama.inspect.cursor import Cursor
 from samyama.inspect.fingerprint import Fact, hash_fact, words_of_text, words_of_value
 from samyama.inspect.values import Value, read_value
 
-__all__ = ["Database", "Founder", "SetAlias", "SetDatabase", "read_alias", "read_database"]
+__all__ = ["Database", "InitialMember", "SetAlias", "SetDatabase", "read_alias", "read_database"]
 
 
-class Founder(msgspec.Struct, frozen=True):
+class InitialMember(msgspec.Struct, frozen=True):
     """A first member of a database's Raft group, with its addresses at that time."""
 
     node: int
@@ -24,7 +24,7 @@ class Database(msgspec.Struct, frozen=True):
     #: The Raft group that keeps the database.
     group: int
     uuid: str
-    founders: tuple[Founder, ...]
+    initial_members: tuple[InitialMember, ...]
     #: How many members vote, and how many only follow. Both are 0 if all members of the cluster keep the database.
     primaries: int
     secondaries: int
@@ -37,9 +37,9 @@ class Database(msgspec.Struct, frozen=True):
 
     def fact(self, name: str) -> int:
         words = [*words_of_text(name), self.group, *words_of_text(self.uuid)]
-        for founder in self.founders:
-            words.append(founder.node)
-            for address in (founder.peer, founder.bolt, founder.http):
+        for initial_member in self.initial_members:
+            words.append(initial_member.node)
+            for address in (initial_member.peer, initial_member.bolt, initial_member.http):
                 words += words_of_text(address)
         words += [self.primaries + 1 if self.primaries else 0, self.secondaries]
         words += [int(self.is_composite), int(self.is_stopped), int(self.is_read_only)]
@@ -76,8 +76,8 @@ def read_database(cursor: Cursor) -> SetDatabase:
     if not cursor.flag():
         return SetDatabase(name, None)
     group, uuid = cursor.uint(), cursor.text()
-    founders = tuple(
-        Founder(cursor.uint(), cursor.text(), cursor.text(), cursor.text())
+    initial_members = tuple(
+        InitialMember(cursor.uint(), cursor.text(), cursor.text(), cursor.text())
         for _ in range(cursor.count())
     )
     primaries, secondaries, flags = cursor.uint(), cursor.uint(), cursor.u8()
@@ -89,7 +89,7 @@ def read_database(cursor: Cursor) -> SetDatabase:
         Database(
             group,
             uuid,
-            founders,
+            initial_members,
             primaries,
             secondaries,
             is_composite,

@@ -60,7 +60,7 @@ class Replay:
             return
         proposal = read_proposal(entry.payload, file)
         header, graph = proposal.header, self.graph
-        if header.opening.leader != entry.id.leader or header.first != graph.transaction_number + 1:
+        if header.epoch.leader != entry.id.leader or header.first != graph.transaction_number + 1:
             self.fenced.append(index)
             return
         transactions = self.parts.take(proposal, file)

@@ -20,7 +20,7 @@ __all__ = [
     "Header",
     "Member",
     "Membership",
-    "Opening",
+    "Epoch",
     "Proposal",
     "Transaction",
     "read_body",
@@ -31,8 +31,8 @@ __all__ = [
 HEADER_BYTES, CRC_BYTES, VERSION = 56, 4, 2
 
 
-class Opening(msgspec.Struct, frozen=True):
-    """Identifies the opening in which an entry was computed: the leader, and the log index at which its lane opened."""
+class Epoch(msgspec.Struct, frozen=True):
+    """Identifies the epoch in which an entry was computed: the leader, and the log index at which its writer opened."""
 
     leader: Leader
     opened_at: int
@@ -45,7 +45,7 @@ class Header(msgspec.Struct, frozen=True):
     any has keys), parts (number of proposals that carry the entry).
     """
 
-    opening: Opening
+    epoch: Epoch
     first: int
     count: int
     has_keys: bool
@@ -107,7 +107,7 @@ def read_proposal(payload: bytes, file: Path | str = "", offset: int = 0) -> Pro
     cursor.take(5)
     has_keys = bool(cursor.u8() & 1)
     cursor.take(2)
-    opening = Opening(Leader(cursor.u64(), cursor.u64()), cursor.u64())
+    epoch = Epoch(Leader(cursor.u64(), cursor.u64()), cursor.u64())
     first, count, length, part, parts = (
         cursor.u64(),
         cursor.u32(),
@@ -119,7 +119,7 @@ def read_proposal(payload: bytes, file: Path | str = "", offset: int = 0) -> Pro
         raise cursor.damage("a proposal's length or count does not fit")
     if part >= parts:
         raise cursor.damage(f"part {part} of an entry of {parts} parts")
-    return Proposal(Header(opening, first, count, has_keys, parts), part, cursor.take(length))
+    return Proposal(Header(epoch, first, count, has_keys, parts), part, cursor.take(length))
 
 
 def read_body(

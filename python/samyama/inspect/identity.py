@@ -14,7 +14,7 @@ __all__ = ["Identity", "read_identity", "read_peers", "read_replicas"]
 
 IDENTITY_BYTES = 47
 _TOMBSTONE_BYTES = 40
-_PHASES = ("founder", "member", "removed", "quarantined")
+_PHASES = ("initial_member", "member", "removed", "quarantined")
 
 
 class Identity(msgspec.Struct, frozen=True):
@@ -24,7 +24,7 @@ class Identity(msgspec.Struct, frozen=True):
     node: int
     incarnation: int
     #: True if the node was one of the first members of its cluster.
-    founder: bool
+    initial_member: bool
 
     @property
     def cluster_id(self) -> str:
@@ -60,7 +60,7 @@ def read_identity(directory: Path) -> Identity:
         cluster=cursor.take(16),
         node=cursor.u64(),
         incarnation=cursor.u64(),
-        founder=cursor.u8() != 0,
+        initial_member=cursor.u8() != 0,
     )
 
 
@@ -76,7 +76,10 @@ def read_peers(directory: Path) -> dict[int, int]:
 
 
 def read_replicas(directory: Path) -> dict[int, str]:
-    """Return the phase of the node's replica of each group: founder, member, removed or quarantined. Raises: Damage."""
+    """Return the phase of the node's replica of each group: initial member, member, removed or quarantined.
+
+    Raises: Damage.
+    """
     file = directory / "REPLICAS"
     if not file.exists():
         return {}

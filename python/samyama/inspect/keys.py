@@ -1,4 +1,4 @@
-"""Reads the relay and idempotency keys of transactions, and the table of the keys that nodes remember.
+"""Reads the forward and idempotency keys of transactions, and the table of the keys that nodes remember.
 
 ``docs/format/entry.md`` describes keys in entries, and ``docs/format/snapshot_state.md`` the table.
 
@@ -20,32 +20,32 @@ __all__ = [
     "KeptForClient",
     "KeyTable",
     "Keyed",
-    "RelayKey",
-    "Relaying",
+    "ForwardKey",
+    "Forwarding",
     "read_key_table",
     "read_keyed",
 ]
 
-HAS_RELAY, HAS_CLIENT, IS_ABANDONED = 1, 2, 4
+HAS_FORWARD, HAS_CLIENT, IS_ABANDONED = 1, 2, 4
 ANSWERS_BYTES_MAX = 96 * 1024
 #: What each key counts towards the limits, besides its text and answers.
 KEY_BYTES = 128
 CLIENT_KEYS_MAX, CLIENT_KEYS_BYTES_MAX = 262_144, 64 << 20
 CLIENT_KEY_AGE_MS_MIN = 60_000
-RELAY_KEYS_MAX, RELAY_KEYS_BYTES_MAX = 65_536, 16 << 20
-RELAYING_NODES_MAX = 256
+FORWARD_KEYS_MAX, FORWARD_KEYS_BYTES_MAX = 65_536, 16 << 20
+FORWARDING_NODES_MAX = 256
 
 
-class RelayKey(msgspec.Struct, frozen=True):
-    """The key of a write that a follower relays to the leader.
+class ForwardKey(msgspec.Struct, frozen=True):
+    """The key of a write that a follower forwards to the leader.
 
-    The follower no longer needs its keys with a sequence below ``settled_below``.
+    The follower no longer needs its keys with a sequence below ``resolved_below``.
     """
 
     node: int
     incarnation: int
     sequence: int
-    settled_below: int
+    resolved_below: int
 
     def __str__(self) -> str:
         return f"{self.sequence} of node {self.node} since {self.incarnation:016x}"
@@ -54,7 +54,7 @@ class RelayKey(msgspec.Struct, frozen=True):
 class Keyed(msgspec.Struct, frozen=True):
     """The keys of a transaction, and the answers that its client was given (``docs/format/answers.md``)."""
 
-    relay: RelayKey | None
+    forward: ForwardKey | None
     client: str | None
     stamp_ms: int
     is_abandoned: bool
@@ -78,12 +78,12 @@ class KeptForClient(msgspec.Struct, frozen=True):
 def read_keyed(cursor: Cursor) -> Keyed:
     """Read a transaction's keys, which take all that is left of ``cursor``. Raises: Damage."""
     flags = cursor.u8()
-    if not flags & (HAS_RELAY | HAS_CLIENT) or flags > HAS_RELAY | HAS_CLIENT | IS_ABANDONED:
+    if not flags & (HAS_FORWARD | HAS_CLIENT) or flags > HAS_FORWARD | HAS_CLIENT | IS_ABANDONED:
         raise cursor.damage(f"keys with the flags {flags}")
-    relay = client = None
+    forward = client = None
     stamp_ms = 0
-    if flags & HAS_RELAY:
-        relay = RelayKey(cursor.u64(), cursor.u64(), cursor.u64(), cursor.u64())
+    if flags & HAS_FORWARD:
+        forward = ForwardKey(cursor.u64(), cursor.u64(), cursor.u64(), cursor.u64())
     if flags & HAS_CLIENT:
         stamp_ms, client = cursor.u64(), cursor.text8()
     length = cursor.u32()
@@ -91,49 +91,49 @@ def read_keyed(cursor: Cursor) -> Keyed:
         raise cursor.damage(f"answers of {length} bytes")
     answers = cursor.take(length)
     cursor.expect_end("a transaction's keys")
-    return Keyed(relay, client, stamp_ms, bool(flags & IS_ABANDONED), answers)
+    return Keyed(forward, client, stamp_ms, bool(flags & IS_ABANDONED), answers)
 
 
 @dataclass(slots=True)
-class Relaying:
-    """The remembered relay keys of one node. ``number`` is the number of its last relayed transaction."""
+class Forwarding:
+    """The remembered forwarding keys of one node. ``number`` is the number of its last forwarded transaction."""
 
     incarnation: int = 0
-    settled_below: int = 0
+    resolved_below: int = 0
     number: int = 0
-    #: Maps sequences of relay keys to their transactions.
+    #: Maps sequences of forwarding keys to their transactions.
     kept: dict[int, Kept] = field(default_factory=dict)
     bytes: int = 0
 
     def forget_below(self, sequence: int) -> None:
-        if sequence <= self.settled_below:
+        if sequence <= self.resolved_below:
             return
-        self.settled_below = sequence
-        for settled in [each for each in self.kept if each < sequence]:
-            self.bytes -= KEY_BYTES + len(self.kept.pop(settled).answers)
+        self.resolved_below = sequence
+        for resolved in [each for each in self.kept if each < sequence]:
+            self.bytes -= KEY_BYTES + len(self.kept.pop(resolved).answers)
 
 
 @dataclass(slots=True)
 class KeyTable:
     """The remembered keys of applied transactions."""
 
-    #: Relay keys, by the node that relayed.
-    relaying: dict[int, Relaying] = field(default_factory=dict)
+    #: Forward keys, by the node that forwarded.
+    forwarding: dict[int, Forwarding] = field(default_factory=dict)
     #: Idempotency keys by their text, the oldest first.
     clients: dict[str, KeptForClient] = field(default_factory=dict)
     client_bytes: int = 0
 
     @property
-    def relay_keys(self) -> int:
-        return sum(len(relaying.kept) for relaying in self.relaying.values())
+    def forward_keys(self) -> int:
+        return sum(len(forwarding.kept) for forwarding in self.forwarding.values())
 
     def note(self, keyed: Keyed, index: int, number: int) -> None:
         """Remember the keys of a transaction that was applied, and forget older keys beyond the limits."""
         kept = Kept(index, number, keyed.is_abandoned, keyed.answers)
         if keyed.client is not None:
             self._note_client(keyed.client, KeptForClient(keyed.stamp_ms, kept))
-        if keyed.relay is not None:
-            self._note_relay(keyed.relay, kept)
+        if keyed.forward is not None:
+            self._note_forward(keyed.forward, kept)
 
     def _note_client(self, key: str, kept: KeptForClient) -> None:
         if key in self.clients:
@@ -150,24 +150,24 @@ class KeyTable:
         self.clients[key] = kept
         self.client_bytes += _client_bytes(key, kept)
 
-    def _note_relay(self, key: RelayKey, kept: Kept) -> None:
-        relaying = self.relaying.setdefault(key.node, Relaying())
-        if key.incarnation < relaying.incarnation:
+    def _note_forward(self, key: ForwardKey, kept: Kept) -> None:
+        forwarding = self.forwarding.setdefault(key.node, Forwarding())
+        if key.incarnation < forwarding.incarnation:
             return
-        if key.incarnation > relaying.incarnation:
-            relaying = self.relaying[key.node] = Relaying(key.incarnation)
-        relaying.number = kept.number
-        relaying.forget_below(key.settled_below)
-        if key.sequence >= relaying.settled_below and key.sequence not in relaying.kept:
-            relaying.kept[key.sequence] = kept
-            relaying.bytes += KEY_BYTES + len(kept.answers)
-        while len(relaying.kept) > RELAY_KEYS_MAX or relaying.bytes > RELAY_KEYS_BYTES_MAX:
-            relaying.forget_below(min(relaying.kept) + 1)
-        if len(self.relaying) > RELAYING_NODES_MAX:
+        if key.incarnation > forwarding.incarnation:
+            forwarding = self.forwarding[key.node] = Forwarding(key.incarnation)
+        forwarding.number = kept.number
+        forwarding.forget_below(key.resolved_below)
+        if key.sequence >= forwarding.resolved_below and key.sequence not in forwarding.kept:
+            forwarding.kept[key.sequence] = kept
+            forwarding.bytes += KEY_BYTES + len(kept.answers)
+        while len(forwarding.kept) > FORWARD_KEYS_MAX or forwarding.bytes > FORWARD_KEYS_BYTES_MAX:
+            forwarding.forget_below(min(forwarding.kept) + 1)
+        if len(self.forwarding) > FORWARDING_NODES_MAX:
             # Forget the node whose last transaction is the oldest; among equals the one with the
             # lowest id.
-            del self.relaying[
-                min(self.relaying, key=lambda node: (self.relaying[node].number, node))
+            del self.forwarding[
+                min(self.forwarding, key=lambda node: (self.forwarding[node].number, node))
             ]
 
 
@@ -180,12 +180,12 @@ def read_key_table(cursor: Cursor) -> KeyTable:
     table = KeyTable()
     for _ in range(cursor.u64()):
         node = cursor.u64()
-        relaying = Relaying(cursor.u64(), cursor.u64(), cursor.u64())
+        forwarding = Forwarding(cursor.u64(), cursor.u64(), cursor.u64())
         for _ in range(cursor.u64()):
             sequence = cursor.u64()
-            relaying.kept[sequence] = kept = _read_kept(cursor)
-            relaying.bytes += KEY_BYTES + len(kept.answers)
-        table.relaying[node] = relaying
+            forwarding.kept[sequence] = kept = _read_kept(cursor)
+            forwarding.bytes += KEY_BYTES + len(kept.answers)
+        table.forwarding[node] = forwarding
     clients = []
     for _ in range(cursor.u64()):
         stamp_ms, key = cursor.u64(), cursor.text8()

@@ -39,7 +39,7 @@ class Collector:
 
     def see(self, leader: Leader) -> None:
         """Note the leader of the next entry. Drops parts from an earlier leader: they can never be completed."""
-        if self.header is not None and self.header.opening.leader != leader:
+        if self.header is not None and self.header.epoch.leader != leader:
             self.drop()
 
     def take(

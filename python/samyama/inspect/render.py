@@ -245,8 +245,8 @@ def _show_keyed(keyed: Keyed) -> str:
         words.append("abandoned")
     if keyed.client is not None:
         words.append(f"key `{keyed.client}` of {_show_time(keyed.stamp_ms)}")
-    if keyed.relay is not None:
-        words.append(f"relay key {keyed.relay}")
+    if keyed.forward is not None:
+        words.append(f"forwarding key {keyed.forward}")
     return ", ".join([*words, f"answers of {len(keyed.answers)} bytes"])
 
 
@@ -266,17 +266,18 @@ def state_document(state: SnapshotState) -> dict[str, Any]:
         "ranges": plain(state.ranges),
         "parts": parts
         and {"header": plain(parts.header), "bodies_bytes": [len(body) for body in parts.bodies]},
-        "relay_keys": [
+        "forward_keys": [
             {
                 "node": node,
-                "incarnation": f"{relaying.incarnation:016x}",
-                "settled_below": relaying.settled_below,
-                "transaction": relaying.number,
+                "incarnation": f"{forwarding.incarnation:016x}",
+                "resolved_below": forwarding.resolved_below,
+                "transaction": forwarding.number,
                 "kept": {
-                    str(sequence): _kept_document(kept) for sequence, kept in relaying.kept.items()
+                    str(sequence): _kept_document(kept)
+                    for sequence, kept in forwarding.kept.items()
                 },
             }
-            for node, relaying in keys.relaying.items()
+            for node, forwarding in keys.forwarding.items()
         ],
         "client_keys": {
             key: {"stamp_ms": client.stamp_ms, **_kept_document(client.transaction)}
@@ -301,11 +302,11 @@ def snapshot_lines(snapshot: Snapshot, content: Content | None) -> Iterator[str]
     yield f"  last entry    {head.last or 'none'}"
     members = ", ".join(f"{m.id} at {m.peer}" for m in head.membership.members)
     yield f"  members       {members} (entry {head.membership_id or 'none'})"
-    yield f"  transactions  {header.transaction_number}, of {len(state.ranges)} openings of a lane"
+    yield f"  transactions  {header.transaction_number}, of {len(state.ranges)} epochs of a writer"
     if state.parts is not None:
         due, there = state.parts.header, len(state.parts.bodies)
         yield f"  parts         {there} of {due.parts} of transaction {due.first}"
-    yield f"  keys          {len(state.keys.clients)} of clients, {state.keys.relay_keys} of relays"
+    yield f"  keys          {len(state.keys.clients)} of clients, {state.keys.forward_keys} of forwards"
     yield f"  graph         {header.nodes} nodes, {header.relationships} relationships"
     yield f"  next ids      node {header.next_node}, relationship {header.next_relationship}"
     yield f"  fingerprint   {header.fingerprint:032x}"

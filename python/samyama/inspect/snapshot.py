@@ -31,7 +31,7 @@ from samyama.inspect.effects import (
     read_effect,
     read_properties,
 )
-from samyama.inspect.entry import Header, Membership, Opening, read_membership
+from samyama.inspect.entry import Epoch, Header, Membership, read_membership
 from samyama.inspect.fingerprint import MODULUS
 from samyama.inspect.graph import Graph, Inconsistent, node_facts, relationship_facts
 from samyama.inspect.keys import KeyTable, read_key_table
@@ -52,7 +52,7 @@ __all__ = [
 ]
 
 _NAME = re.compile(r"snap-[0-9a-f]{16}-[0-9a-f]{16}")
-HEAD_BYTES_MAX, OPENINGS_MAX, SECTION_BYTES_MAX = 1 << 20, 64, 1 << 30
+HEAD_BYTES_MAX, EPOCHS_MAX, SECTION_BYTES_MAX = 1 << 20, 64, 1 << 30
 STATE_VERSION, STATE_BYTES, PART_BYTES_MAX = 2, 56, 768 * 1024
 HEADER, TOKENS, NODES, RELATIONSHIPS, SCHEMA, END = range(1, 7)
 
@@ -72,7 +72,7 @@ class SnapshotHead(msgspec.Struct, frozen=True):
 
 
 class Range(msgspec.Struct, frozen=True):
-    """The transactions applied from one opening of a lane: the first and last number, and the log index of the last."""
+    """The transactions applied from one epoch of a writer: the first and last number, and the log index of the last."""
 
     leader: Leader
     opened_at: int
@@ -214,10 +214,10 @@ class Snapshot:
             cursor.u64(),
             cursor.u64(),
         )
-        if count > OPENINGS_MAX:
-            raise Damage(self.file, offset + 40, f"{count} openings")
-        _, rest = self._take(count * 48, "the openings")
-        if crc32c(fixed + rest) != self._cursor(4, "the openings").u32():
+        if count > EPOCHS_MAX:
+            raise Damage(self.file, offset + 40, f"{count} epochs")
+        _, rest = self._take(count * 48, "the epochs")
+        if crc32c(fixed + rest) != self._cursor(4, "the epochs").u32():
             raise Damage(self.file, offset, "the checksum of the state before the graph is wrong")
         cursor = Cursor(rest, self.file, offset + STATE_BYTES)
         ranges = tuple(
@@ -247,8 +247,8 @@ class Snapshot:
 
     def _read_parts(self, bodies: int) -> Parts:
         cursor = self._take_checked(48, "the parts' head")
-        opening = Opening(Leader(cursor.u64(), cursor.u64()), cursor.u64())
-        header = Header(opening, cursor.u64(), cursor.u32(), cursor.u32() == 1, cursor.u32())
+        epoch = Epoch(Leader(cursor.u64(), cursor.u64()), cursor.u64())
+        header = Header(epoch, cursor.u64(), cursor.u32(), cursor.u32() == 1, cursor.u32())
         if bodies >= header.parts:
             raise cursor.damage(f"{bodies} of {header.parts} parts: none is missing")
         read = []

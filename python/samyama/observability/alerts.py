@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from typing import Any, Literal, NamedTuple
 
-from samyama.observability.yaml_text import render_yaml
+import msgspec
 
 __all__ = ["ALERTS", "Alert", "render_rules"]
 
@@ -226,7 +226,7 @@ ALERTS = (
         "From proposal to applied on the leader: its disk, the network, the disks of the fastest majority, applying.",
         (
             "`samyama_log_fsync_seconds` of all nodes; replication lags.",
-            "`samyama_lane_bytes_in_flight`: large transactions fill the way.",
+            "`samyama_writer_bytes_in_flight`: large transactions fill the way.",
             "`/log/INDEX` of the leader shows where the time of one entry went.",
         ),
         ("Remove the slowest station; split very large transactions.",),
@@ -235,8 +235,8 @@ ALERTS = (
         "SamyamaUnknownOutcomes",
         "warning",
         0,
-        "increase(samyama_lane_unknown_outcomes_total[10m]) > 0",
-        "The fate of {{ $value }} entries of {{ $labels.instance }} had to be found out.",
+        "increase(samyama_writer_unknown_outcomes_total[10m]) > 0",
+        "The outcome of {{ $value }} entries of {{ $labels.instance }} had to be found out.",
         "Leadership was lost while entries were on their way, or no majority confirmed them within"
         " `limits.commit_timeout_ms`. The node looked up what became of them. Where that took too long, clients were told `Neo.DatabaseError.Transaction.TransactionCommitFailed`, which no driver retries.",
         (
@@ -511,7 +511,7 @@ def render_rules() -> str:
         ]
     }
     head = "# Made by `samyama metrics alerts`. A Prometheus job is a cluster; its name begins with samyama.\n"
-    return head + render_yaml(document)
+    return head + msgspec.yaml.encode(document).decode()
 
 
 def _rule(alert: Alert) -> dict[str, Any]:

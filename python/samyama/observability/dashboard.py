@@ -107,10 +107,10 @@ PANELS = (
         "Writes",
         "On the way to the log",
         "none",
-        (_now("samyama_lane_entries_in_flight", f"{_NODE} entries"),),
+        (_now("samyama_writer_entries_in_flight", f"{_NODE} entries"),),
     ),
     Panel(
-        "Writes", "Bytes on the way to the log", "bytes", (_now("samyama_lane_bytes_in_flight"),)
+        "Writes", "Bytes on the way to the log", "bytes", (_now("samyama_writer_bytes_in_flight"),)
     ),
     Panel(
         "Writes",
@@ -118,8 +118,8 @@ PANELS = (
         "none",
         (
             Query(
-                f"sum by (instance) (rate(samyama_lane_transactions_total{_OF}[$__rate_interval]))"
-                f" / sum by (instance) (rate(samyama_lane_entries_total{_OF}[$__rate_interval]))",
+                f"sum by (instance) (rate(samyama_writer_transactions_total{_OF}[$__rate_interval]))"
+                f" / sum by (instance) (rate(samyama_writer_entries_total{_OF}[$__rate_interval]))",
                 _NODE,
             ),
         ),
@@ -130,11 +130,11 @@ PANELS = (
         "none",
         (
             Query(
-                f"increase(samyama_lane_refused_entries_total{_OF}[$__rate_interval])",
+                f"increase(samyama_writer_refused_entries_total{_OF}[$__rate_interval])",
                 f"{_NODE} refused",
             ),
             Query(
-                f"increase(samyama_lane_unknown_outcomes_total{_OF}[$__rate_interval])",
+                f"increase(samyama_writer_unknown_outcomes_total{_OF}[$__rate_interval])",
                 f"{_NODE} unknown",
             ),
         ),

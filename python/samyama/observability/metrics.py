@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal, NamedTuple
 
-__all__ = ["METRICS", "PREFIX", "Metric"]
+__all__ = ["HELP", "METRICS", "PREFIX", "Metric"]
 
 PREFIX = "samyama_"
 
@@ -114,31 +114,36 @@ METRICS = (
     _gauge("Log", "log_has_room", "0 or 1", "0 while the disk is full and writes are refused."),
     _counter(
         "Writes",
-        "lane_statements_total",
+        "writer_statements_total",
         "statements",
-        "Statements and commits handed to the lane.",
+        "Statements and commits handed to the writer.",
     ),
-    _counter("Writes", "lane_transactions_total", "transactions", "Transactions proposed."),
-    _counter("Writes", "lane_entries_total", "entries", "Log entries proposed."),
-    _counter("Writes", "lane_bytes_total", "bytes", "Bytes proposed."),
-    _counter("Writes", "lane_openings_total", "openings", "Times that the lane has opened."),
+    _counter("Writes", "writer_transactions_total", "transactions", "Transactions proposed."),
+    _counter("Writes", "writer_entries_total", "entries", "Log entries proposed."),
+    _counter("Writes", "writer_bytes_total", "bytes", "Bytes proposed."),
+    _counter("Writes", "writer_epochs_total", "epochs", "Times that the writer has opened."),
     _counter(
-        "Writes", "lane_pool_runs_total", "statements", "Writes that were too long for the lane."
+        "Writes",
+        "writer_pool_runs_total",
+        "statements",
+        "Writes that were too long for the writer.",
     ),
     _counter(
         "Writes",
-        "lane_refused_entries_total",
+        "writer_refused_entries_total",
         "entries",
         "Entries that certainly took no effect.",
     ),
     _counter(
         "Writes",
-        "lane_unknown_outcomes_total",
+        "writer_unknown_outcomes_total",
         "entries",
-        "Entries whose fate had to be found out.",
+        "Entries whose outcome had to be found out.",
     ),
-    _gauge("Writes", "lane_entries_in_flight", "entries", "Entries proposed and not applied yet."),
-    _gauge("Writes", "lane_bytes_in_flight", "bytes", "Bytes proposed and not applied yet."),
+    _gauge(
+        "Writes", "writer_entries_in_flight", "entries", "Entries proposed and not applied yet."
+    ),
+    _gauge("Writes", "writer_bytes_in_flight", "bytes", "Bytes proposed and not applied yet."),
     _histogram(
         "Writes",
         "commit_seconds",
@@ -149,7 +154,7 @@ METRICS = (
         "keys_kept",
         "keys",
         "Keys of applied transactions that are remembered.",
-        of="`members` (that relay), `clients`",
+        of="`members` (that forward), `clients`",
     ),
     _gauge("Graph", "graph_nodes", "nodes", "Nodes."),
     _gauge("Graph", "graph_relationships", "relationships", "Relationships."),
@@ -266,9 +271,9 @@ METRICS = (
     ),
     _counter(
         "Clients",
-        "bolt_connections_relayed_total",
+        "bolt_connections_forwarded_total",
         "connections",
-        "Connections relayed here by other members.",
+        "Connections forwarded here by other members.",
     ),
     _gauge(
         "Clients",
@@ -340,3 +345,6 @@ METRICS = (
     _counter("Process", "panics_total", "panics", "Panics: each is a bug of Samyama."),
     _gauge("Process", "build_info", "1", "1; the labels say what runs.", version="of the program"),
 )
+
+#: The help texts by name. The engine writes them into ``/metrics``.
+HELP = {metric.name: metric.help for metric in METRICS}

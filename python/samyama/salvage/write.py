@@ -41,7 +41,7 @@ def _sync(file: BinaryIO) -> None:
 
 def write_identity(directory: Path, identity: Identity) -> None:
     """Write the file ``IDENTITY``."""
-    fields = (2, identity.cluster, identity.node, identity.incarnation, identity.founder)
+    fields = (2, identity.cluster, identity.node, identity.incarnation, identity.initial_member)
     with (directory / "IDENTITY").open("xb") as file:
         file.write(_with_checksum(b"SAMYNODE" + struct.pack("<H16sQQ?", *fields)))
         _sync(file)

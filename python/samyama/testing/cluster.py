@@ -101,7 +101,7 @@ class Cluster:
         self.nodes = nodes[:size]
         #: The nodes that were not added yet.
         self.spares = nodes[size:]
-        self._founders = nodes[:size]
+        self._initial_members = nodes[:size]
         self._links = Links({n.id: n.peer for n in nodes}, seed) if links else None
         tls = self.settings.get("tls", {})
         for node in nodes:
@@ -252,7 +252,9 @@ class Cluster:
 
         def named() -> set[int] | None:
             leading = [
-                s for s in self._statuses_of_all() if s.role == "leader" and s.standing == "member"
+                s
+                for s in self._statuses_of_all()
+                if s.role == "leader" and s.membership_state == "member"
             ]
             leader = max(leading, key=lambda status: status.term, default=None)
             return None if leader is None else {member.id for member in leader.members}
@@ -282,7 +284,7 @@ class Cluster:
         }
         for section, values in self.settings.items():
             layers.setdefault(section, {}).update(values)
-        if node not in self._founders:
+        if node not in self._initial_members:
             layers["cluster"]["join"] = [member.http_url for member in self.nodes]
         lines: list[str] = []
         for section, values in layers.items():
@@ -290,7 +292,7 @@ class Cluster:
         if self._links is not None:
             dial = self._links.dial_addresses(node.id)
             lines += ["[cluster.dial]", *(f'"{id}" = "{address}"' for id, address in dial.items())]
-        for member in self._founders if node in self._founders else []:
+        for member in self._initial_members if node in self._initial_members else []:
             lines += ["[[cluster.members]]", f"id = {member.id}"]
             lines += [f'{key} = "{getattr(member, key)}"' for key in ("peer", "bolt", "http")]
         node.config_file.write_text("\n".join(lines) + "\n", "utf-8")

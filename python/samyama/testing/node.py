@@ -131,7 +131,7 @@ class Node:
 
     @property
     def bolt_uri(self) -> str:
-        """The address of this node alone. It relays to the leader what only the leader can do."""
+        """The address of this node alone. It forwards to the leader what only the leader can do."""
         return f"bolt{'+s' * self.requires_tls}://{self.bolt}"
 
     @property

@@ -28,7 +28,7 @@ GAUGES = (
 )
 #: The threads are looked at this often before the gauges are read again.
 LOOKS = 50
-LOOK_EVERY_S = 0.003
+POLL_INTERVAL_S = 0.003
 
 
 def wait_for_rest(
@@ -96,7 +96,7 @@ def _busy_threads(node: Node) -> list[str]:
             return []
         before = now
         seen |= now
-        time.sleep(LOOK_EVERY_S)
+        time.sleep(POLL_INTERVAL_S)
     return [f"a thread is busy: {', '.join(sorted(seen))}"]
 
 

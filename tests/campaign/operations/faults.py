@@ -38,7 +38,7 @@ def disturb(run: Run, fault: Fault) -> None:
     if run.has_fault:
         run.recover()
     run.trace(fault.name)
-    run.cluster.leader(run.patience_s)
+    run.cluster.leader(run.timeout_s)
     fault.begin(run.cluster, run.random)
     run.may_be_down |= {node.id for node in getattr(fault, "nodes", ()) if not node.alive}
     last_for_a_while(run, fault.end)
@@ -51,7 +51,7 @@ def stopped(run: Run, node: Node | None = None) -> Iterator[Node]:
     node = node or run.pick(run.cluster)
     run.trace(f"node {node.id} is stopped")
     run.may_be_down.add(node.id)
-    if code := node.stop(run.patience_s):
+    if code := node.stop(run.timeout_s):
         raise Finding("a node has ended", f"node {node.id}, exit code {code} after SIGTERM")
     yield node
     node.start()

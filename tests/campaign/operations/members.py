@@ -19,11 +19,11 @@ def _start_spare(run: Run) -> Node:
         raise Skip
     if run.has_fault:
         run.recover()
-    return run.cluster.start_spare(run.patience_s)
+    return run.cluster.start_spare(run.timeout_s)
 
 
 def _options(run: Run) -> list[object]:
-    return [*_addresses(run), "--timeout", run.patience_s]
+    return [*_addresses(run), "--timeout", run.timeout_s]
 
 
 def _has_stopped(run: Run) -> bool:
@@ -37,7 +37,7 @@ def _note_members(run: Run) -> None:
     run.cluster.note_members()
     for node in [*before, *run.cluster.spares]:
         if node.alive and node not in run.cluster:
-            node.stop(run.patience_s)
+            node.stop(run.timeout_s)
     run.wait_caught_up()
 
 

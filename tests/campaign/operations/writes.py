@@ -96,6 +96,27 @@ def write_in_batches(run: Run) -> None:
 
 
 @operation(0.5)
+def iterate(run: Run) -> None:
+    """A Python procedure commits the batches. The statement also succeeds if some of them fail."""
+    database = run.pick(run.model.writable())
+    batch, address = draw_batch(run, database), ("", {"db": database.name})
+    writes = [new_batch(run, database, batch, address) for _ in range(run.magnitude(2, 10))]
+    query = (
+        "CALL apoc.periodic.iterate('UNWIND $batches AS batch RETURN batch', $action, {batchSize: 1, params: $params})"
+        " YIELD failedBatches RETURN failedBatches"
+    )
+    parameters = {
+        "action": "WITH batch WHERE NOT EXISTS { (:Item {batch: batch}) } "
+        + CREATE.replace("$batch", "batch"),
+        "params": writes[0].parameters | {"batches": [one.batch for one in writes]},
+    }
+    answer = run.send(run.statement(query, parameters, db=database.name))
+    if answer.told == "acknowledged" and answer.value[0][0] == 0:
+        for one in writes:
+            one.note("acknowledged")
+
+
+@operation(0.5)
 def load_csv(run: Run) -> None:
     database = run.pick(run.model.writable())
     batch, number = draw_batch(run, database), run.model.number()

@@ -173,9 +173,9 @@ CASES = (
         told=UNKNOWN_ERROR,
     ),
     PanicCase("write_on_pool", "a long write", False, _long_write, told=UNKNOWN_ERROR),
-    PanicCase("lane", "the lane, before it proposes", False, _write, told=ANSWERED),
+    PanicCase("writer", "the writer, before it proposes", False, _write, told=ANSWERED),
     PanicCase(
-        "lane_proposed", "the lane, after it has proposed", False, _write, told=COMMIT_FAILED
+        "writer_proposed", "the writer, after it has proposed", False, _write, told=COMMIT_FAILED
     ),
     PanicCase("read", "a short read", False, _read, told=UNKNOWN_ERROR),
     PanicCase("read_on_pool", "a long read", False, _long_read, told=UNKNOWN_ERROR),
@@ -184,7 +184,7 @@ CASES = (
     PanicCase("session", "a session", False, _read, told=UNKNOWN_ERROR),
     PanicCase("connection", "a connection", False, _read, told="a connection that closes"),
     PanicCase("http", "an HTTP request", False, _page, told="HTTP 500"),
-    PanicCase("relay", "relaying to the leader", False, _write, True, COMMIT_FAILED),
+    PanicCase("forward", "forwarding to the leader", False, _write, True, COMMIT_FAILED),
     PanicCase("peer_answer", "answering another member", False, _wait, True),
     PanicCase("peer_connection", "a connection to another member", False, _wait),
     PanicCase("snapshot_build", "building a snapshot", False, _wait),
@@ -196,7 +196,7 @@ CASES = (
     PanicCase("replication", "sending entries to a follower", True, _write),
 )
 #: They need another member.
-NOT_ALONE = {"relay", "peer_answer", "peer_connection", "replication"}
+NOT_ALONE = {"forward", "peer_answer", "peer_connection", "replication"}
 
 
 def cases(size: int) -> list[PanicCase]:

@@ -51,7 +51,7 @@ def test_a_bounded_read_is_not_older_than_it_says_and_works_for_so_long_without_
 
 
 def test_reads_that_arrive_together_see_the_writes_before_them() -> None:
-    """They share a read point, but only one that was asked for when the writes before them were done."""
+    """They share a read index, but only one that was asked for when the writes before them were done."""
     pull = (0x3F, {"n": -1})
     write, read = (0x10, "CREATE ()", {}, {}), (0x10, COUNT, {}, {"mode": "r"})
     with (

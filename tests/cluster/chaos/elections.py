@@ -28,7 +28,7 @@ class Replacement(NamedTuple):
 
     #: Until another node had won the election.
     elected_ms: float
-    #: Until a write that a follower had relayed to the paused leader was acknowledged.
+    #: Until a write that a follower had forwarded to the paused leader was acknowledged.
     written_ms: float
 
 

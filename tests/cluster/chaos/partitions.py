@@ -83,7 +83,7 @@ def writers_of(groups: dict[str, list[Node]], first_serial: int = 1, count: int 
     """Light clients, ``count`` for each group of nodes; those of groups called *hasty* wait for 300 ms only."""
     settings: dict[str, Any] = {
         name: LightClients(
-            [node.bolt for node in nodes], count, patience_ms=300 if name == "hasty" else 15_000
+            [node.bolt for node in nodes], count, timeout_ms=300 if name == "hasty" else 15_000
         )
         for name, nodes in groups.items()
     }

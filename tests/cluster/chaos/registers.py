@@ -5,7 +5,7 @@ some hundred operations others take their place: the judge's search is short the
 that are raised by one. With several databases, each key is a node with the same id in one of them: whoever saw a node
 of another database would break the history of a key.
 
-Clients are bare Bolt connections, most of them tied to one node (so that followers relay and read), some going
+Clients are bare Bolt connections, most of them tied to one node (so that followers forward and read), some going
 wherever an answer is to be had; and some threads with the official driver. A client does one thing after another.
 What it asks is drawn from a seed; when is up to the machine.
 """

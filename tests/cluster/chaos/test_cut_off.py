@@ -24,7 +24,7 @@ SETTINGS = {
     "raft": {"election_timeout_ms_min": 500, "election_timeout_ms_max": 1_000},
 }
 #: The limit, the wait for a leader, and what a busy machine takes.
-PATIENCE_S = 15.0
+TIMEOUT_S = 15.0
 UNKNOWN = "Neo.DatabaseError.Transaction.TransactionCommitFailed"
 RUN, PULL, COMMIT = 0x10, (0x3F, {"n": -1}), (0x12,)
 
@@ -35,11 +35,11 @@ def under(key: str) -> dict[str, Any]:
 
 @contextlib.contextmanager
 def connected(
-    node: Node, count: int, patience_s: float = PATIENCE_S
+    node: Node, count: int, timeout_s: float = TIMEOUT_S
 ) -> Iterator[list[BoltConnection]]:
     with contextlib.ExitStack() as stack:
         yield [
-            stack.enter_context(BoltConnection(node.bolt, timeout_s=patience_s))
+            stack.enter_context(BoltConnection(node.bolt, timeout_s=timeout_s))
             for _ in range(count)
         ]
 
@@ -57,7 +57,7 @@ def told(client: BoltConnection, answers: int) -> str:
 def count(cluster: Cluster, who: str) -> int:
     def asked() -> tuple[int] | None:
         try:
-            with BoltConnection(cluster.leader().bolt, timeout_s=PATIENCE_S) as connection:
+            with BoltConnection(cluster.leader().bolt, timeout_s=TIMEOUT_S) as connection:
                 rows = connection.run("MATCH (w:W {who: $who}) RETURN count(w)", {"who": who})
                 return (int(rows.value),)
         except (BoltFailure, ConnectionLost):
@@ -101,7 +101,7 @@ def test_a_cut_off_leader_tells_each_client_the_truth(replaced: bool) -> None:
         assert all(code.startswith("Neo.") for code in codes.values()), codes
         assert codes["later"] == "Neo.TransientError.General.DatabaseUnavailable", codes
         assert UNKNOWN in codes.values(), f"the first is on its way when the links are cut: {codes}"
-        assert took_s < 2 * PATIENCE_S
+        assert took_s < 2 * TIMEOUT_S
         cluster.heal()
         cluster.wait_equal()
         for who, code in codes.items():
@@ -112,29 +112,29 @@ def test_a_cut_off_leader_tells_each_client_the_truth(replaced: bool) -> None:
                     f"{who}: nobody else came to lead, so that what it proposed stands"
                 )
         # Whatever came of it: asked again under its key it is done, once.
-        with BoltConnection(cluster.leader().bolt, timeout_s=PATIENCE_S) as connection:
+        with BoltConnection(cluster.leader().bolt, timeout_s=TIMEOUT_S) as connection:
             connection.send((RUN, "CREATE (:W {who: 'keyed'})", {}, under("order 17")), PULL)
             assert told(connection, 2) == ""
             # And the node that was cut off takes writes as before.
-        with BoltConnection(leader.bolt, timeout_s=PATIENCE_S) as connection:
+        with BoltConnection(leader.bolt, timeout_s=TIMEOUT_S) as connection:
             connection.run("CREATE (:W {who: 'after'})")
         assert [count(cluster, who) for who in ("keyed", "after")] == [1, 1]
         cluster.wait_equal()
         assert not cluster.panics()
 
 
-def test_who_relays_to_a_cut_off_leader_answers_too() -> None:
-    """Two of five, the leader and one that relays to it."""
+def test_who_forwards_to_a_cut_off_leader_answers_too() -> None:
+    """Two of five, the leader and one that forwards to it."""
     with Cluster(5, links=True, settings=SETTINGS) as cluster:
         leader = cluster.leader()
-        relays = next(node for node in cluster if node is not leader)
-        rest = [node.id for node in cluster if node not in (leader, relays)]
-        # Who relays asks again under its key for ten seconds before it says that nobody knows.
-        with connected(relays, 2, patience_s=2 * PATIENCE_S) as (auto, explicit):
+        forwards = next(node for node in cluster if node is not leader)
+        rest = [node.id for node in cluster if node not in (leader, forwards)]
+        # Who forwards asks again under its key for ten seconds before it says that nobody knows.
+        with connected(forwards, 2, timeout_s=2 * TIMEOUT_S) as (auto, explicit):
             auto.run("CREATE (:W {who: 'nobody'})")
             explicit.send((0x11, {}), (RUN, "CREATE (:W {who: 'explicit'})", {}, {}), PULL)
             assert told(explicit, 3) == ""
-            cluster.partition([leader.id, relays.id], rest)
+            cluster.partition([leader.id, forwards.id], rest)
             auto.send((RUN, "CREATE (:W {who: 'auto'})", {}, {}), PULL)
             explicit.send(COMMIT)
             codes = {"auto": told(auto, 2), "explicit": told(explicit, 1)}

@@ -29,13 +29,13 @@ QUERY = "CREATE (:W {serial: $serial})"
 class LightClients(msgspec.Struct, frozen=True, tag="light"):
     """``count`` of them, spread over the addresses. ``pause_ms``: from an answer to the next request.
 
-    Who gets no answer for ``patience_ms`` gives up on the connection and asks another node.
+    Who gets no answer for ``timeout_ms`` gives up on the connection and asks another node.
     """
 
     addresses: list[str]
     count: int = 6
     pause_ms: float = 1.0
-    patience_ms: int = 15_000
+    timeout_ms: int = 15_000
 
 
 class DriverClients(msgspec.Struct, frozen=True, tag="driver"):
@@ -87,7 +87,7 @@ class _WriterClient(threading.Thread):
 class _Light(_WriterClient):
     def __init__(self, work: Writers, group: str, setting: LightClients, number: int) -> None:
         super().__init__(work, group)
-        self.pause_s, self.patience_s = setting.pause_ms / 1000, setting.patience_ms / 1000
+        self.pause_s, self.timeout_s = setting.pause_ms / 1000, setting.timeout_ms / 1000
         turned = number % len(setting.addresses)
         self.addresses = itertools.cycle(setting.addresses[turned:] + setting.addresses[:turned])
         self.connection: BoltConnection | None = None
@@ -95,7 +95,7 @@ class _Light(_WriterClient):
     def turn(self) -> None:
         if self.connection is None:
             try:
-                self.connection = BoltConnection(next(self.addresses), timeout_s=self.patience_s)
+                self.connection = BoltConnection(next(self.addresses), timeout_s=self.timeout_s)
             except ConnectionLost:
                 time.sleep(0.001)  # not a storm of connection attempts while a node is down
                 return

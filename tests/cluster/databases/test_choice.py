@@ -92,7 +92,7 @@ def test_no_statement_follows_an_earlier_one_into_another_database(cluster: Clus
 
 
 def test_a_write_takes_effect_once_although_its_alias_moves(cluster: Cluster) -> None:
-    """A follower resolves the alias when it gets RUN, and relays the statement when it gets PULL."""
+    """A follower resolves the alias when it gets RUN, and forwards the statement when it gets PULL."""
     for node in cluster:
         with BoltConnection(node.bolt) as writer, BoltConnection(node.bolt) as operator:
             for is_explicit in (True, False):
@@ -133,7 +133,9 @@ def test_an_open_transaction_does_not_follow_the_name_of_a_dropped_database(
         assert "TransientError" in failed.value.code
 
 
-def test_a_follower_relays_writes_after_a_transaction_has_outlived_a_stop(cluster: Cluster) -> None:
+def test_a_follower_forwards_writes_after_a_transaction_has_outlived_a_stop(
+    cluster: Cluster,
+) -> None:
     """The late COMMIT draws a newer key than the follower's next write has, so the leader refuses that key."""
     with BoltConnection(cluster.leader().bolt) as operator:
         operator.run("CREATE DATABASE shop TOPOLOGY 1 PRIMARY 2 SECONDARIES WAIT")

@@ -41,14 +41,14 @@ def test_what_is_kept_of_keys_is_what_the_log_comes_to() -> None:
         3, settings={"raft": {"snapshot_log_entries": 50, "snapshot_log_percent": 0}}
     ) as cluster:
         leader, follower = cluster.leader(), cluster.followers()[0]
-        with BoltConnection(follower.bolt) as relayed, BoltConnection(leader.bolt) as direct:
+        with BoltConnection(follower.bolt) as forwarded, BoltConnection(leader.bolt) as direct:
             for number in range(40):
                 extra = {"tx_metadata": {KEY: f"order {number}"}} if number % 3 == 0 else {}
-                for connection in (relayed, direct)[number % 2 :]:
+                for connection in (forwarded, direct)[number % 2 :]:
                     connection.run("MERGE (n:N {i: $i}) RETURN n", {"i": number}, **extra)
-            relayed.run(LARGE, {"count": 300, "text": TEXT}, tx_metadata={KEY: "a large one"})
+            forwarded.run(LARGE, {"count": 300, "text": TEXT}, tx_metadata={KEY: "a large one"})
             for number in range(60):
-                relayed.run("CREATE (:N {i: $i})", {"i": number})
+                forwarded.run("CREATE (:N {i: $i})", {"i": number})
         cluster.wait_equal()
         wait_until(
             "snapshots",
@@ -71,7 +71,7 @@ def test_what_is_kept_of_keys_is_what_the_log_comes_to() -> None:
                 alone = from_the_log_alone(log, snapshot.head.last.index)
                 assert snapshot.state.keys == alone.keys, "the engine remembers other keys"
                 assert alone.keys.clients, "keys of clients"
-                assert alone.keys.relaying, "and of relays"
+                assert alone.keys.forwarding, "and of forwards"
                 assert snapshot.load().fingerprint == alone.graph.fingerprint
 
 

@@ -35,7 +35,7 @@ __all__ = ["RebuildReport", "rebuild"]
 CLIENTS = 8
 #: Of each client, so that all together come to about a thousand writes a second.
 PAUSE_MS = 4.0
-_LOOK_S = 0.05
+_POLL_INTERVAL_S = 0.05
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,7 +139,7 @@ def _watch_streaming(
                 if member.id == id and member.snapshot_bytes is not None:
                     sizes.add(member.snapshot_bytes[1])
                     seen.append(time.monotonic())
-        time.sleep(_LOOK_S)
+        time.sleep(_POLL_INTERVAL_S)
     return sizes, seen[-1] - seen[0] if seen else 0.0
 
 

@@ -33,7 +33,7 @@ def ask(node: Node, query: str) -> object:
 def wait_until_removed(node: Node) -> None:
     def knows() -> bool:
         status = node.try_status()
-        return status is not None and status.standing == "removed"
+        return status is not None and status.membership_state == "removed"
 
     wait_until(f"node {node.id} to know that it was removed", knows)
 

@@ -171,10 +171,10 @@ CASES = [
     AlertCase(
         "SamyamaUnknownOutcomes",
         True,
-        series("samyama_lane_unknown_outcomes_total", from_moment(3900, 1)),
+        series("samyama_writer_unknown_outcomes_total", from_moment(3900, 1)),
     ),
     AlertCase(
-        "SamyamaUnknownOutcomes", False, series("samyama_lane_unknown_outcomes_total", always(7))
+        "SamyamaUnknownOutcomes", False, series("samyama_writer_unknown_outcomes_total", always(7))
     ),
     AlertCase(
         "SamyamaDatabaseErrors",

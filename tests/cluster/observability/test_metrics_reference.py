@@ -21,7 +21,7 @@ def families(text: str) -> dict[str, tuple[str, str, set[str]]]:
     kinds = dict(re.findall(r"^# TYPE (\S+) (.*)$", text, re.MULTILINE))
     labels: defaultdict[str, set[str]] = defaultdict(set)
     for name, inside in re.findall(r"^(\w+)(?:\{(.*)\})? \S+$", text, re.MULTILINE):
-        family = name if name in kinds else re.sub(r"_(bucket|sum|count)$", "", name)
+        family = name if name in kinds else re.sub(r"_(bucket|sum|count|total)$", "", name)
         assert family in kinds, f"{name} belongs to nothing"
         labels[family] |= set(re.findall(r'(\w+)="', inside or "")) - {"le"}
     return {name: (kinds[name], helps[name], labels[name]) for name in kinds}
@@ -33,7 +33,11 @@ def test_the_table_and_a_live_node_agree() -> None:
         _, of_follower = fetch_text(cluster.followers()[0].http, "/metrics")
     exposed, elsewhere = families(of_leader), families(of_follower)
     table = {
-        f"samyama_{metric.name}": (metric.kind, metric.help, {name for name, _ in metric.labels})
+        f"samyama_{metric.name}".removesuffix("_total"): (
+            metric.kind,
+            metric.help,
+            {name for name, _ in metric.labels},
+        )
         for metric in METRICS
     }
     assert exposed == table
@@ -77,7 +81,7 @@ def test_what_happens_is_counted() -> None:
         assert grown("samyama_slow_statements_total") == 1
         now = node.metrics()
         assert now["samyama_statements_running"] == 0
-        assert now["samyama_lane_entries_in_flight"] == now["samyama_lane_bytes_in_flight"] == 0
+        assert now["samyama_writer_entries_in_flight"] == now["samyama_writer_bytes_in_flight"] == 0
         assert now["samyama_process_resident_memory_bytes"] > 10_000_000
         buckets = [v for k, v in now.items() if k.startswith("samyama_statement_seconds_bucket")]
         assert buckets == sorted(buckets), "buckets are cumulative"

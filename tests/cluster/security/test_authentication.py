@@ -66,6 +66,29 @@ def audit(node: Node) -> list[dict[str, Any]]:
     return [json.loads(line) for line in lines]
 
 
+def test_the_queries_of_procedures_have_the_privileges_of_their_caller(node: Node) -> None:
+    caller = ("caller", "the password of the caller")
+    ask(node, "CREATE USER caller SET PASSWORD $p CHANGE NOT REQUIRED", p=caller[1])
+    ask(node, "CREATE ROLE calling")
+    ask(node, "GRANT MATCH {*} ON GRAPH * NODES Shown TO calling")
+    ask(node, "GRANT ROLE calling TO caller")
+    ask(node, "CREATE (:Shown {k: 1}), (:Concealed {k: 1})")
+    assert ask(node, "CALL apoc.meta.data() YIELD label RETURN label", caller) == ["Shown"]
+    iterate = "CALL apoc.periodic.iterate('MATCH (n) RETURN n', 'DELETE n') YIELD operations RETURN operations"
+    (operations,) = ask(node, iterate, caller)
+    assert (operations["total"], operations["committed"]) == (1, 0)
+    for call in (
+        "apoc.cypher.doIt('MATCH (n:Shown) DELETE n', {})",
+        "apoc.cypher.doIt('SHOW USERS', {})",
+        "apoc.periodic.iterate('SHOW USERS', 'RETURN 1')",
+        "apoc.periodic.iterate('RETURN 1 AS i', 'CALL samyama.settings() YIELD name RETURN name')",
+        "samyama.aliases()",
+    ):
+        assert refusal(node, caller, f"CALL {call}") == "Forbidden", call
+    assert ask(node, "MATCH (n:Shown|Concealed) DELETE n RETURN count(*)") == [2]
+    ask(node, "DROP USER caller")
+
+
 def test_only_the_right_password_lets_a_client_in(node: Node) -> None:
     assert ask(node, WHO) == ["neo4j"]
     assert refusal(node, None) == "Unauthorized"
@@ -232,7 +255,7 @@ def test_three_nodes_have_the_same_users(tmp_path: Path, monkeypatch: pytest.Mon
         ask(first, "CREATE USER ada SET PASSWORD 'on one node' CHANGE NOT REQUIRED")
         ask(first, "GRANT ROLE publisher TO ada")
         assert ask(second, WHO, ("ada", "on one node")) == ["ada"], "at once on every node"
-        # The write is relayed, and the leader knows for whom.
+        # The write is forwarded, and the leader knows for whom.
         with (
             driver(first, ("ada", "on one node")) as own,
             own.session() as session,
@@ -313,11 +336,11 @@ def test_a_node_that_is_behind_does_not_show_what_was_just_denied(
             changes.execute_query("DENY TRAVERSE ON GRAPH * NODES B TO reader")
             ada.send((run, count, {}, {}))
             ada.summary()
-            assert other.run(count).value == 1, "a read that waits for its read point"
+            assert other.run(count).value == 1, "a read that waits for its read index"
             rows: list[list[int]] = []
             ada.send(pull)
             ada.summary(rows)
-            assert rows == [[1]], "a read that finds the read point of another"
+            assert rows == [[1]], "a read that finds the read index of another"
 
 
 def test_a_drawn_password_is_printed_once_and_has_to_be_changed(tmp_path: Path) -> None:

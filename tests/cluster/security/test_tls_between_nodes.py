@@ -17,7 +17,7 @@ from samyama.testing.bolt import BoltConnection
 
 pytestmark = pytest.mark.cluster
 
-#: Is in a statement that a follower relays, in the log, and in snapshots.
+#: Is in a statement that a follower forwards, in the log, and in snapshots.
 WORD = "unmistakable"
 #: The nodes build snapshots early, and a node that joins then gets one.
 SNAPSHOTS = {"snapshot_log_entries": 20, "snapshot_log_percent": 0}

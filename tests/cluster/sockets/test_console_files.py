@@ -14,6 +14,7 @@ import pytest
 from samyama._core import Node
 from samyama.config.schema import Listen, Settings
 from samyama.config.schema import Node as NodeSection
+from samyama.procedures import defined
 
 SCRIPT = b"console.log(1)"
 
@@ -23,7 +24,7 @@ def start(console: Path) -> Node:
     settings = Settings(
         node=NodeSection(data_directory=""), listen=Listen(bolt=nowhere, peer=nowhere, http=nowhere)
     )
-    return Node.start(msgspec.json.encode(settings).decode(), b"", console)
+    return Node.start(msgspec.json.encode(settings).decode(), defined.encode([]), console)
 
 
 @pytest.fixture(scope="module")

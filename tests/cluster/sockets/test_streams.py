@@ -115,7 +115,7 @@ def test_a_text_that_is_too_long_is_told_so(connection: BoltConnection) -> None:
 def test_writes_behind_a_long_one_keep_their_order_and_still_share_entries(
     cluster: Cluster,
 ) -> None:
-    """The lane refuses the writes behind one that runs on the pool. They once came back one by one."""
+    """The writer refuses the writes behind one that runs on the pool. They once came back one by one."""
     count, leader = 200, cluster.leader()
     append = "MATCH (l:List) SET l.items = l.items + $item + [row IN $rows WHERE row = []]"
     # So many rows in a parameter send a write to the pool at once.

@@ -27,7 +27,7 @@ __all__ = ["BrokenIsolation", "IsolationBench", "Race", "Skew", "StaleReadCase"]
 OUTDATED = "Neo.TransientError.Transaction.Outdated"
 ROWS_MAX, TIMEOUT_MS = 3_000, 2_000
 #: A statement that is still running after so long waits behind the other transaction.
-PATIENCE_S = 0.002
+TIMEOUT_S = 0.002
 
 
 class _Ids(dict[int, int]):
@@ -243,7 +243,7 @@ class IsolationBench:
             # The other one may have to wait until this one has ended.
             other = threading.Thread(target=self._step, args=(second, case.writes[1], ends))
             other.start()
-            other.join(PATIENCE_S)
+            other.join(TIMEOUT_S)
             self._commit(first, ends)
             other.join()
             self._commit(second, ends)
@@ -292,11 +292,11 @@ class IsolationBench:
 
     def _run_in_turn(self, case: Race) -> list[int]:
         """The places of those that were committed. A step that has to wait does so in a thread of its own."""
-        lanes = [_Lane(self._transaction(), list(writes)) for writes in case.writes]
-        while any(lane.goes_on for lane in lanes):
-            for lane in lanes:
-                lane.step()
-        return [at for at, lane in enumerate(lanes) if lane.is_committed]
+        writers = [_Writer(self._transaction(), list(writes)) for writes in case.writes]
+        while any(writer.goes_on for writer in writers):
+            for writer in writers:
+                writer.step()
+        return [at for at, writer in enumerate(writers) if writer.is_committed]
 
     def _one_by_one(self, graph: GraphSpec, all_writes: list[tuple[str, ...]]) -> GraphForm | None:
         """None: they fail."""
@@ -321,7 +321,7 @@ class IsolationBench:
 _RELATIONSHIPS = "MATCH ()-[r]->() RETURN r, id(startNode(r)), id(endNode(r))"
 
 
-class _Lane:
+class _Writer:
     """A transaction and the statements that it has not run yet; then it commits."""
 
     def __init__(self, transaction: samyama.Transaction, writes: list[str]) -> None:
@@ -336,7 +336,7 @@ class _Lane:
         if self._running is None:
             self._running = threading.Thread(target=self._next)
             self._running.start()
-        self._running.join(PATIENCE_S)
+        self._running.join(TIMEOUT_S)
         if not self._running.is_alive():
             self._running = None
 

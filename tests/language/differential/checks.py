@@ -41,7 +41,7 @@ class Risky(Reads):
 
 
 class Writes:
-    """Rows, counters, and the graph afterwards; in a transaction that is rolled back, or by the lane."""
+    """Rows, counters, and the graph afterwards; in a transaction that is rolled back, or by the writer."""
 
     name, weight = "differential_writes", 20
 

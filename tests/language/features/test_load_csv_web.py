@@ -193,7 +193,7 @@ def test_nobody_waits_for_a_slow_server(server: Web) -> None:
 
 
 @pytest.mark.cluster
-def test_the_leader_fetches_for_who_relays(server: Web) -> None:
+def test_the_leader_fetches_for_who_forwards(server: Web) -> None:
     settings = {"load": {"csv_web_allowed": [server.url("/data/")]}}
     with Cluster(3, settings=settings) as cluster:
         with cluster.driver(cluster.followers()[0]) as driver:

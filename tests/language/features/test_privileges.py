@@ -8,8 +8,9 @@ import pytest
 
 import samyama
 from samyama.cypher.compile import compile_plan
-from samyama.cypher.privileges import COMMANDS, PRIVILEGES, PROCEDURES, SHOWN, Privilege
-from samyama.cypher.procedures import catalog, shown
+from samyama.cypher.privileges import COMMANDS, PRIVILEGES, SHOWN, Privilege
+from samyama.cypher.procedures import shown
+from samyama.procedures import built_in
 
 #: What stands behind the words of a privilege, by what it takes. Some names need backticks.
 BEHIND = {
@@ -68,10 +69,9 @@ def test_every_privilege_is_shown_as_the_command_that_makes_it() -> None:
 def test_requirements_name_what_exists() -> None:
     """Each action can be granted, and each command and procedure of the tables exists."""
     granted = {one.action for one in PRIVILEGES} | {"show_connection"}
-    for table in (COMMANDS, PROCEDURES, SHOWN):
+    for table in (COMMANDS, {one.name: one.privileges for one in built_in().all()}, SHOWN):
         assert {action for actions in table.values() for action in actions} <= granted
     assert set(SHOWN) <= set(shown.SHOWN)
-    assert set(PROCEDURES) <= {one.name for one in catalog.ALL}
 
 
 @pytest.mark.parametrize(
@@ -92,9 +92,9 @@ def test_requirements_name_what_exists() -> None:
         ("ALTER USER a SET STATUS ACTIVE", [("set_user_status", "")]),
         (
             "CALL apoc.periodic.iterate('CALL db.labels() YIELD label RETURN label', 'CREATE ()', {})",
-            [("execute", "apoc.periodic.iterate"), ("execute", "db.labels")],
+            [("execute", "apoc.periodic.iterate")],
         ),
     ],
 )
 def test_plans_say_what_a_user_must_be_allowed(text: str, requires: list[tuple[str, str]]) -> None:
-    assert compile_plan(text).requires == requires
+    assert compile_plan(text, registry=built_in()).requires == requires

@@ -6,10 +6,9 @@ from tests.language.features.scripts import SETTINGS
 
 import samyama
 from samyama import _core
-from samyama.cypher.parser import parse
-from samyama.cypher.procedures.catalog import ALL
 from samyama.cypher.semantic.signatures import BY_NAME, Varies
 from samyama.errors import QueryError
+from samyama.procedures import built_in
 
 #: Read by the planner as something else than a function of the executor.
 REWRITTEN = {"exists"}
@@ -49,18 +48,6 @@ def test_every_function_runs() -> None:
                 assert count == 0 or found in OF_NULL, one.name
 
 
-def test_a_procedure_without_a_query_is_one_of_the_engine() -> None:
-    assert {one.name.lower() for one in ALL if one.body is None} == set(_core.procedures())
-
-
-def test_the_body_of_every_procedure_returns_its_columns() -> None:
-    for procedure in ALL:
-        if procedure.body is not None and procedure.columns:
-            last = parse(procedure.body).body.parts[-1].clauses[-1]  # type: ignore[union-attr]
-            returned = [item.name for item in last.items]  # type: ignore[attr-defined]
-            assert returned == procedure.column_names, procedure.name
-
-
 def test_every_procedure_answers() -> None:
     arguments = {
         "STRING": "'x'",
@@ -69,6 +56,7 @@ def test_every_procedure_answers() -> None:
         "LIST<STRING>": "[]",
         "LIST<FLOAT>": "[1.0]",
         "LIST<ANY>": "[]",
+        "LIST<MAP>": "[]",
         "LIST<NODE>": "[a]",
         "BOOLEAN": "false",
         "NODE": "a",
@@ -82,7 +70,7 @@ def test_every_procedure_answers() -> None:
             db.execute(
                 f"CREATE {kind} INDEX {kind}_relationships FOR ()-[r:T]-() {target % 'r'}"
             ).consume()
-        for procedure in ALL:
+        for procedure in built_in().all():
             given = ", ".join(
                 arguments[argument.type]
                 for argument in procedure.arguments
@@ -98,12 +86,12 @@ def test_every_procedure_answers() -> None:
                 given = "'file:///shops.json'"
             if procedure.name == "db.index.vector.createNodeIndex":
                 given = "'x', 'X', 'x', 3, 'cosine'"
-            if procedure.name == "apoc.cypher.run":
+            if procedure.name in ("apoc.cypher.run", "apoc.cypher.doIt"):
                 given = "'RETURN 1 AS one', {}"
             if procedure.name == "apoc.periodic.iterate":
                 given = "'RETURN 1 AS one', 'CREATE (:One)'"
             kinds = {one.type for one in procedure.arguments}
-            stands_alone = procedure.name == "apoc.periodic.iterate"
+            stands_alone = procedure.commits
             if not stands_alone and (procedure.mode == "WRITE" or kinds & {"ANY", "NODE"}):
                 given = given.replace("[]", "['A']")
                 columns = ", ".join(procedure.column_names)

@@ -9,10 +9,12 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 
 from tests.language.generators.unparse import unparse
 from tests.language.reference.tree import shape, walk
 
+from samyama import _core
 from samyama.cypher import ast
 from samyama.cypher.compile import compile as compile_text
 from samyama.cypher.errors import CypherError
@@ -36,11 +38,14 @@ class BrokenProperty(Exception):
         return f"{self.what}\n{shown!r}"
 
 
+_COMPILE = partial(compile_text, procedures=_core.built_in_procedures())
+
+
 def check_text(text: str) -> bool:
     """Does it parse? Raises: BrokenProperty."""
     began = time.process_time()
     tree = _guarded(text, parse, "parse")
-    _guarded(text, compile_text, "compile")
+    _guarded(text, _COMPILE, "compile")
     seconds = time.process_time() - began
     if seconds > SECONDS_AT_LEAST + SECONDS_PER_CHARACTER * len(text):
         raise BrokenProperty(f"{seconds:.1f} s for {len(text)} characters", text)

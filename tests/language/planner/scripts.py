@@ -24,6 +24,7 @@ from tests.markdown import Block
 from samyama.cypher.catalog import Catalog, IndexInfo
 from samyama.cypher.compile import compile_plan
 from samyama.cypher.explain import render
+from samyama.procedures import built_in
 
 __all__ = ["HERE", "plan_text", "run", "scripts"]
 
@@ -75,7 +76,9 @@ def catalog_of(text: str) -> Catalog:
 
 
 def plan_text(query: str, catalog: Catalog, *without: str) -> str:
-    return render(compile_plan(query, catalog=catalog, without=frozenset(without)).root)
+    return render(
+        compile_plan(query, catalog=catalog, registry=built_in(), without=frozenset(without)).root
+    )
 
 
 def run(path: Path) -> str:

@@ -11,6 +11,7 @@ from tests.paths import ROOT
 from samyama.cypher import plan
 from samyama.cypher.catalog import Catalog, IndexInfo
 from samyama.cypher.compile import compile_plan
+from samyama.procedures import built_in
 
 QUERIES = ROOT / "crates/exec/tests/fixtures/hidden.cypher"
 PLANS = QUERIES.with_suffix(".plans")
@@ -31,7 +32,10 @@ CATALOG = Catalog(
 
 
 def test_the_plans_are_what_the_front_end_makes_of_the_queries(update: bool) -> None:
-    made = [compile_plan(text, catalog=CATALOG) for text in QUERIES.read_text("utf-8").splitlines()]
+    made = [
+        compile_plan(text, catalog=CATALOG, registry=built_in())
+        for text in QUERIES.read_text("utf-8").splitlines()
+    ]
     if update:
         PLANS.write_text("".join(f"{plan.encode(one).hex()}\n" for one in made))
     kept = PLANS.read_text().splitlines()

@@ -11,7 +11,7 @@ from samyama.cypher.errors import Problem
 
 
 def test_every_status_has_a_description() -> None:
-    table = (ROOT / "crates" / "bolt" / "src" / "failure.rs").read_text("utf-8")
+    table = (ROOT / "crates" / "api" / "src" / "failure.rs").read_text("utf-8")
     described = set(re.findall(r'"([0-9A-Z]{5})",\s+"error: ', table))
     problems = {n: p for n, p in vars(errors).items() if isinstance(p, Problem)}
     assert len(problems) > 50

@@ -15,8 +15,8 @@ from tests.markdown import Block
 
 from samyama.cypher.errors import CypherError
 from samyama.cypher.parser import parse
-from samyama.cypher.procedures import Registry
 from samyama.cypher.semantic import analyse
+from samyama.procedures import built_in
 
 HERE = Path(__file__).parent
 SCRIPTS = sorted(HERE.glob("*.md"))
@@ -25,7 +25,7 @@ SCRIPTS = sorted(HERE.glob("*.md"))
 def answer(query: str) -> Block:
     try:
         statement = parse(query)
-        types = analyse(query, statement, Registry(), {}).types
+        types = analyse(query, statement, built_in(), {}).types
     except CypherError as error:
         words = f"{error.error_type} at {error.phase}: {error.detail} ({error.gql_status})"
         return Block("error", f"{words}\n{error.message}\n")

@@ -1,6 +1,6 @@
 """The adapter that speaks Bolt: Neo4j's driver, three real processes, a graph that is emptied for every scenario.
 
-Each scenario asks another node, so followers relay writes and answer reads, and the state is read from the next node
+Each scenario asks another node, so followers forward writes and answer reads, and the state is read from the next node
 after the bookmark. Procedures are configured where nodes start: scenarios with other procedures have another cluster.
 """
 
@@ -22,7 +22,7 @@ from tests.language.tck.steps import TableProcedure
 from tests.language.tck.suite import Scenario
 from tests.language.tck.values import Node, Path, Relationship, convert
 
-from samyama.cypher.procedures import defined
+from samyama.procedures import defined
 from samyama.testing import Cluster
 
 __all__ = ["Bolt", "parts_of"]

@@ -1,4 +1,4 @@
-"""Bulk writes take their own ways through the lane and the executor. ``samyama bench bulk`` measures them."""
+"""Bulk writes take their own ways through the writer and the executor. ``samyama bench bulk`` measures them."""
 
 from __future__ import annotations
 

@@ -25,7 +25,7 @@ LATER = pytest.mark.long  # compilers and many downloads
 def test_a_driver_finds_what_it_is_used_to(name: str, nodes: int) -> None:
     command = fetched(DRIVERS[name], "ordinary_use")
     with Cluster(nodes) as cluster:
-        # A follower, where there is one: routing and relaying are part of it.
+        # A follower, where there is one: routing and forwarding are part of it.
         node = cluster.followers()[0] if nodes > 1 else cluster.nodes[0]
         done = command(node.bolt)
         if nodes > 1:

@@ -35,8 +35,8 @@ def test_a_read_that_panics_ends_alone(monkeypatch: pytest.MonkeyPatch) -> None:
         assert db.execute("RETURN 1").value() == [1]
 
 
-def test_what_the_lane_has_computed_survives_its_panic(monkeypatch: pytest.MonkeyPatch) -> None:
-    with broken("lane", None, monkeypatch) as db:
+def test_what_the_writer_has_computed_survives_its_panic(monkeypatch: pytest.MonkeyPatch) -> None:
+    with broken("writer", None, monkeypatch) as db:
         db.execute("CREATE (:N {i: 1})")
         assert db.execute("MATCH (n:N) RETURN n.i").value() == [1]
 

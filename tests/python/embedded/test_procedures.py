@@ -8,8 +8,9 @@ import pytest
 
 import samyama
 from samyama.config.schema import Procedures, Settings
-from samyama.cypher.procedures.defined import parse_signature, read_file
+from samyama.cypher.procedures import Field
 from samyama.errors import QueryError
+from samyama.procedures.defined import parse_signature, read_file
 
 CODES = "codes(in :: INTEGER?) :: (out :: STRING?)"
 
@@ -30,6 +31,22 @@ def test_an_integer_will_do_for_a_float() -> None:
         db.define_procedure("half(x :: FLOAT) :: (y :: FLOAT)", "RETURN x / 2 AS y")
         for call in ("half(3)", "half($x)"):
             assert db.execute(f"CALL {call}", {"x": 3}).single(strict=True)[0] == 1.5
+
+
+def test_each_part_of_a_union_sees_the_arguments_and_columns_have_the_declared_order() -> None:
+    with samyama.open() as db:
+        body = (
+            "RETURN 0 AS y, x + 1 AS x UNION RETURN 1 AS y, (x + 2) AS x ORDER BY (x); // the end"
+        )
+        db.define_procedure("both(x :: INTEGER) :: (x :: INTEGER, y :: INTEGER)", body)
+        assert db.execute("CALL both(1)").values() == [[2, 0], [3, 1]]
+
+
+def test_merged_nodes_may_have_unique_values() -> None:
+    with samyama.open() as db:
+        db.execute("CREATE CONSTRAINT FOR (n:N) REQUIRE n.id IS UNIQUE").consume()
+        merge = "CREATE (a:N {id: 1}), (b:N {id: 2}) WITH * CALL apoc.refactor.mergeNodes([a, b]) YIELD node"
+        assert db.execute(f"{merge} RETURN node.id").value() == [2]
 
 
 def test_a_call_without_rows() -> None:
@@ -84,7 +101,9 @@ def test_a_body_may_call_an_earlier_procedure_and_write() -> None:
             "CREATE (n) RETURN n AS b",
             "whose mode is READ, cannot contain clauses that write",
         ),
-        ("p() :: (b :: ANY)", "CALL p() YIELD b RETURN b", "nests too deep"),
+        ("p() :: (b :: ANY)", "CALL p() YIELD b RETURN b", "no procedure with the name `p`"),
+        ("db.LABELS() :: (b :: ANY)", "RETURN 1 AS b", "already a procedure"),
+        ("p() :: VOID", "DROP USER x", "no command"),
     ],
 )
 def test_what_is_wrong_is_said_when_it_is_defined(signature: str, body: str, why: str) -> None:
@@ -109,7 +128,7 @@ def test_a_signature_in_its_parts() -> None:
     name, arguments, columns = parse_signature(
         "a.b (x :: INTEGER? , `y z` = 'd' :: STRING) :: (out :: LIST<ANY>) "
     )
-    assert (name, columns) == ("a.b", (("out", "LIST<ANY>"),))
+    assert (name, columns) == ("a.b", (Field("out", "LIST<ANY>"),))
     assert [(a.name, a.type, a.default) for a in arguments] == [
         ("x", "INTEGER?", None),
         ("y z", "STRING", "'d'"),

@@ -7,7 +7,7 @@ use std::sync::{Arc, LazyLock, Mutex, MutexGuard};
 use bytes::Bytes;
 use samyama_raft::Leadership;
 use samyama_raft::disk::{Disk, DiskFile};
-use samyama_raft::log::{EntryKind, FlushCallback, Log, LogEntry, LogId, LogOptions, Step, Vote};
+use samyama_raft::log::{EntryKind, FlushCallback, Log, LogEntry, LogId, LogOptions, WriteProgress, Vote};
 
 const OWNER: [u8; 24] = [7; 24];
 const OPTIONS: LogOptions = LogOptions { segment_bytes: 2_048, sync: true, memory_bytes_max: 0 };
@@ -28,7 +28,7 @@ static SAMPLE: LazyLock<Vec<(String, Vec<u8>)>> = LazyLock::new(|| {
             9 => log.save_committed(id),
             _ => {}
         }
-        while writer.step() == Step::Wrote {}
+        while writer.step() == WriteProgress::Wrote {}
     }
     let files = locked(&disk.0);
     files.iter().map(|(name, file)| (name.clone(), locked(&file.0).clone())).collect()

@@ -7,14 +7,27 @@
 mod log;
 mod samples;
 
+
+
+
 use std::sync::{Arc, LazyLock};
 
+use samyama_bolt::{Dialect, ProtocolLimits, Version};
 use samyama_bolt::client::RecordReader;
 use samyama_bolt::message::Request;
-use samyama_bolt::packstream::{Interner, NoEntities, write_record};
-use samyama_bolt::{Dialect, Limits, Version};
+use samyama_bolt::packstream::{Interner, write_record};
 use samyama_exec::fuzz as exec;
-use samyama_server::BundledZones;
+use samyama_graph::entity_records::NoEntities;
+use samyama_session::forward::zones::BundledZones;
+
+
+
+
+
+
+
+
+
 
 struct Target {
     name: &'static str,
@@ -35,7 +48,7 @@ const fn target(
 }
 
 static TARGETS: [Target; 11] = [
-    target("search", 256, |bytes| exec::search_text(&text(bytes)), samples::search),
+    target("search", 256, |bytes| samyama_procedures::fuzz_search_text(&text(bytes)), samples::search),
     target("regex", 1_024, |bytes| exec::regular_expression(&text(bytes)), samples::regex),
     target("date", 1_024, |bytes| exec::date_pattern(&text(bytes)), samples::date),
     target("json", 512, |bytes| exec::json(&text(bytes)), samples::json),
@@ -43,7 +56,7 @@ static TARGETS: [Target; 11] = [
     target("packstream", 1_024, packstream, samples::packstream),
     target("peer", 128, samyama_raft::fuzz::peer_frames, samples::peer),
     target("log", 256, log::open, log::samples),
-    target("entry", 256, samyama_server::fuzz::entry, samples::entry),
+    target("entry", 256, samyama_replica::fuzz::entry, samples::entry),
     target("snapshot", 256, snapshot, samples::snapshot),
     target("seed", 256, |mut bytes| drop(samyama_graph::read_snapshot(&mut bytes)), samples::seed),
 ];
@@ -86,7 +99,7 @@ fn packstream(bytes: &[u8]) {
             bytes,
             version,
             from_member,
-            &Limits::default(),
+            &ProtocolLimits::default(),
             &mut Interner::new(),
             &BundledZones,
         ));
@@ -101,5 +114,5 @@ fn packstream(bytes: &[u8]) {
 /// Reads the bytes as the head of a snapshot file, and as its content.
 fn snapshot(bytes: &[u8]) {
     samyama_raft::fuzz::snapshot_head(bytes);
-    samyama_server::fuzz::snapshot(bytes);
+    samyama_replica::fuzz::snapshot(bytes);
 }

@@ -13,7 +13,7 @@ use samyama_graph::{
 use samyama_raft::Leadership;
 use samyama_raft::fuzz::framed;
 use samyama_raft::log::{EntryKind, LogEntry, LogId, Vote};
-use samyama_raft::messages::{Answer, Request, SnapshotChunk};
+use samyama_raft::messages::{Response, Request, SnapshotChunk};
 
 fn texts(texts: &[&str]) -> Vec<Vec<u8>> {
     texts.iter().map(|text| text.as_bytes().to_vec()).collect()
@@ -80,7 +80,7 @@ pub fn peer() -> Vec<Vec<u8>> {
         Request::Vote { vote, last: Some(id), transfer: false },
         Request::SnapshotChunk(SnapshotChunk { vote, name: "name".into(), offset: 0, total: 24, data }),
     ];
-    let answers = [Answer::Refused("why".into()), Answer::AppendHigherVote(vote)];
+    let answers = [Response::Refused("why".into()), Response::AppendHigherVote(vote)];
     let requests = requests.iter().map(|request| framed(&request.encode(), false));
     requests.chain(answers.iter().map(|answer| framed(&answer.encode(), true))).collect()
 }
@@ -133,12 +133,12 @@ fn graph() -> View {
 }
 
 pub fn entry() -> Vec<Vec<u8>> {
-    vec![samyama_server::fuzz::sample_entry(&effects()).expect("the sample is small")]
+    vec![samyama_replica::fuzz::sample_entry(&effects()).expect("the sample is small")]
 }
 
 pub fn snapshot() -> Vec<Vec<u8>> {
     vec![
-        samyama_server::fuzz::sample_snapshot(graph()).expect("a vector takes it"),
+        samyama_replica::fuzz::sample_snapshot(graph()).expect("a vector takes it"),
         samyama_raft::fuzz::sample_snapshot_head(),
     ]
 }

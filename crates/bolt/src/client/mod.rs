@@ -1,7 +1,7 @@
 //! The client half of the protocol. A [`Client`] speaks one protocol version, sends requests and returns the
 //! answers one by one.
 //!
-//! Members use it to relay for their clients; the load generator and the tests use it too. It does not retry,
+//! Members use it to forward for their clients; the load generator and the tests use it too. It does not retry,
 //! route or pool connections. Requests are buffered until [`Client::flush`], so that several are sent in one
 //! write.
 
@@ -9,17 +9,17 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use samyama_api::{Auth, Failure, TransactionOptions};
 use samyama_graph::{Map, Value};
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::backend::{Auth, Failure, TransactionOptions};
 use crate::chunk::{Dechunker, begin_message, end_message};
 use crate::failure::read_failure;
 use crate::handshake;
 use crate::limits::{ANSWER_BYTES_MAX, RESULT_NESTING_DEPTH_MAX};
-use crate::message::{RELAY, Summary, tag, write_options, write_request_run};
+use crate::message::{FORWARD, Summary, tag, write_options, write_request_run};
 use crate::packstream::{DecodeError, Decoder, EncodeError, Encoder, Interner, UtcOnly, Zones};
 use crate::version::{Dialect, Version};
 
@@ -219,9 +219,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         self.send_plain(tag::COMMIT);
     }
 
-    /// Writes a COMMIT for another member, with the data that the relaying member adds.
-    pub fn send_commit_relayed(&mut self, relay: &Value) {
-        self.send_map(tag::COMMIT, &[(RELAY, relay.clone())]);
+    /// Writes a COMMIT for another member, with the data that the forwarding member adds.
+    pub fn send_commit_forwarded(&mut self, forward: &Value) {
+        self.send_map(tag::COMMIT, &[(FORWARD, forward.clone())]);
     }
 
     pub fn send_rollback(&mut self) {

@@ -33,7 +33,7 @@ use tokio::task::LocalSet;
 
 use self::connection::Driver;
 use self::request::Requests;
-use self::tally::Tally;
+use self::tally::LoadCounters;
 use crate::client::{Client, ClientError, Introduction};
 use crate::version::Version;
 
@@ -64,7 +64,7 @@ pub fn run<C: Connect>(spec: &Spec, connect: &C) -> Result<Report, LoadError> {
     spec.check().map_err(LoadError::Spec)?;
     let requests = Arc::new(Requests::new(spec).map_err(LoadError::Spec)?);
     let ready = Barrier::new(spec.threads);
-    let tallies: Result<Vec<Tally>, LoadError> = thread::scope(|scope| {
+    let tallies: Result<Vec<LoadCounters>, LoadError> = thread::scope(|scope| {
         let threads: Vec<_> = (0..spec.threads)
             .map(|number| {
                 let (requests, ready) = (Arc::clone(&requests), &ready);
@@ -73,7 +73,7 @@ pub fn run<C: Connect>(spec: &Spec, connect: &C) -> Result<Report, LoadError> {
             .collect();
         threads.into_iter().map(|thread| thread.join().unwrap_or_else(|_| Err(died()))).collect()
     });
-    Ok(Tally::report(tallies?, Duration::from_millis(spec.duration_ms), spec.requests_max.is_some()))
+    Ok(LoadCounters::report(tallies?, Duration::from_millis(spec.duration_ms), spec.requests_max.is_some()))
 }
 
 fn died() -> LoadError {
@@ -87,7 +87,7 @@ fn run_thread<C: Connect>(
     number: usize,
     requests: Arc<Requests>,
     ready: &Barrier,
-) -> Result<Tally, LoadError> {
+) -> Result<LoadCounters, LoadError> {
     let runtime = Builder::new_current_thread().enable_all().build();
     let connected = runtime.map(|runtime| {
         let connected = runtime.block_on(connect_all(spec, connect, number));
@@ -119,7 +119,7 @@ fn run_thread<C: Connect>(
                 return Err(died());
             }
         }
-        let mut tally = Tally::take_from(&tally);
+        let mut tally = LoadCounters::take_from(&tally);
         // If everything was answered before the warm-up was over, there is no CPU time to report.
         if warm.is_finished()
             && let Ok(cpu_before_ns) = warm.await

@@ -4,10 +4,10 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
+use samyama_api::TransactionOptions;
 use samyama_graph::{Map, Value};
 
 use super::spec::{Generator, Spec};
-use crate::backend::TransactionOptions;
 use crate::chunk::{begin_message, end_message};
 use crate::message::{Summary, tag, write_options};
 use crate::packstream::Encoder;
@@ -32,10 +32,10 @@ pub(super) struct Requests {
 struct Parameter {
     /// The encoded name.
     key: Vec<u8>,
-    source: Source,
+    source: ValueSource,
 }
 
-enum Source {
+enum ValueSource {
     Sequence(AtomicI64),
     Random {
         from: i64,
@@ -54,7 +54,7 @@ impl Requests {
         encoder.dictionary(spec.parameters.len());
         let parameters = spec.parameters.iter().map(|(name, generator)| Parameter {
             key: encoded(|encoder| encoder.string(name)),
-            source: Source::of(generator),
+            source: ValueSource::of(generator),
         });
         let parameters = parameters.collect();
         let mut options = TransactionOptions { read_only: spec.read_only, ..TransactionOptions::default() };
@@ -98,11 +98,13 @@ impl Requests {
         for parameter in &self.parameters {
             out.extend_from_slice(&parameter.key);
             match &parameter.source {
-                Source::Sequence(next) => Encoder::new(out).integer(next.fetch_add(1, Ordering::Relaxed)),
-                Source::Random { from, span } => {
+                ValueSource::Sequence(next) => {
+                    Encoder::new(out).integer(next.fetch_add(1, Ordering::Relaxed))
+                }
+                ValueSource::Random { from, span } => {
                     Encoder::new(out).integer(from.wrapping_add_unsigned(random.below(*span)));
                 }
-                Source::Constant(bytes) => out.extend_from_slice(bytes),
+                ValueSource::Constant(bytes) => out.extend_from_slice(bytes),
             }
         }
         out.extend_from_slice(&self.tails[connection % self.tails.len()]);
@@ -116,17 +118,17 @@ impl Requests {
     }
 }
 
-impl Source {
+impl ValueSource {
     fn of(generator: &Generator) -> Self {
         match generator {
-            Generator::Sequence { from } => Source::Sequence(AtomicI64::new(*from)),
+            Generator::Sequence { from } => ValueSource::Sequence(AtomicI64::new(*from)),
             Generator::Random { from, until } => {
-                Source::Random { from: *from, span: until.wrapping_sub(*from).cast_unsigned() }
+                ValueSource::Random { from: *from, span: until.wrapping_sub(*from).cast_unsigned() }
             }
-            Generator::Integer(value) => Source::Constant(encoded(|encoder| encoder.integer(*value))),
-            Generator::Text(text) => Source::Constant(encoded(|encoder| encoder.string(text))),
+            Generator::Integer(value) => ValueSource::Constant(encoded(|encoder| encoder.integer(*value))),
+            Generator::Text(text) => ValueSource::Constant(encoded(|encoder| encoder.string(text))),
             Generator::TextBytes(bytes) => {
-                Source::Constant(encoded(|encoder| encoder.string(&"x".repeat(*bytes))))
+                ValueSource::Constant(encoded(|encoder| encoder.string(&"x".repeat(*bytes))))
             }
         }
     }

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use samyama_api::Auth;
 use serde::Deserialize;
 
-use crate::backend::Auth;
 use crate::limits::{
     LOAD_CONNECTIONS_MAX, LOAD_DEPTH_MAX, LOAD_DURATION_MS_MAX, LOAD_TEXT_BYTES_MAX, LOAD_THREADS_MAX,
 };

@@ -11,11 +11,11 @@ use serde::Serialize;
 use super::Window;
 
 /// The counts of one thread, which its connections share.
-pub(super) type SharedTally = Rc<RefCell<Tally>>;
+pub(super) type SharedTally = Rc<RefCell<LoadCounters>>;
 
 /// The counts of one thread. Only what is answered within the window counts, except for `rows` and lost
 /// connections.
-pub(super) struct Tally {
+pub(super) struct LoadCounters {
     window: Window,
     operations: u64,
     pub rows: u64,
@@ -58,7 +58,7 @@ pub struct Latency {
 }
 
 pub(super) fn shared(window: Window, duration_ms: u64) -> SharedTally {
-    Rc::new(RefCell::new(Tally::new(window, duration_ms)))
+    Rc::new(RefCell::new(LoadCounters::new(window, duration_ms)))
 }
 
 /// Creates a histogram that covers a microsecond to a minute, with three significant digits.
@@ -69,7 +69,7 @@ fn histogram() -> Histogram<u32> {
     }
 }
 
-impl Tally {
+impl LoadCounters {
     fn counts(&self, now: Instant) -> bool {
         self.window.from <= now && now < self.window.until
     }
@@ -107,13 +107,13 @@ impl Tally {
     }
 
     /// Takes the counts out of `shared`, which is empty afterwards.
-    pub fn take_from(shared: &SharedTally) -> Tally {
-        let empty = Tally::new(shared.borrow().window, 0);
+    pub fn take_from(shared: &SharedTally) -> LoadCounters {
+        let empty = LoadCounters::new(shared.borrow().window, 0);
         shared.replace(empty)
     }
 
     fn new(window: Window, duration_ms: u64) -> Self {
-        Tally {
+        LoadCounters {
             window,
             operations: 0,
             rows: 0,
@@ -128,7 +128,7 @@ impl Tally {
 
     /// Computes the report from the counts of all threads. `is_counted` means that the number of requests was
     /// limited, so the load may have ended before `duration` was over.
-    pub fn report(tallies: Vec<Tally>, mut duration: Duration, is_counted: bool) -> Report {
+    pub fn report(tallies: Vec<LoadCounters>, mut duration: Duration, is_counted: bool) -> Report {
         let took = tallies.iter().filter_map(|tally| Some(tally.last_answer? - tally.window.from)).max();
         if let Some(took) = took.filter(|_| is_counted) {
             duration = took;
@@ -147,7 +147,7 @@ impl Tally {
                 *all += count;
             }
         }
-        let sum = |field: fn(&Tally) -> u64| tallies.iter().map(field).sum::<u64>();
+        let sum = |field: fn(&LoadCounters) -> u64| tallies.iter().map(field).sum::<u64>();
         let operations = sum(|tally| tally.operations);
         let quantile = |quantile| latency_us.value_at_quantile(quantile);
         Report {

@@ -4,8 +4,8 @@ mod options;
 mod request;
 mod write;
 
-pub(crate) use options::RELAY;
-pub use options::{Pull, RouteRequest};
+pub use self::options::Pull;
+pub(crate) use options::FORWARD;
 pub use request::{Rejected, Request};
 pub(crate) use write::{Summary, write_options, write_request_run};
 

@@ -3,13 +3,13 @@
 
 use std::sync::Arc;
 
+use samyama_api::{RouteRequest, TransactionOptions};
 use samyama_graph::{Map, Value};
 
-use crate::backend::TransactionOptions;
 use crate::packstream::{DecodeError, Decoder};
 
-/// The key under which a relaying member adds its own data to a request.
-pub(crate) const RELAY: &str = "samyama_relay";
+/// The key under which a forwarding member adds its own data to a request.
+pub(crate) const FORWARD: &str = "samyama_relay";
 
 /// The arguments of PULL and DISCARD.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,16 +18,6 @@ pub struct Pull {
     pub n: Option<u64>,
     /// The number of the result, or None for the result of the last RUN.
     pub qid: Option<i64>,
-}
-
-/// The arguments of ROUTE.
-#[derive(Clone, Debug)]
-pub struct RouteRequest {
-    pub routing: Arc<Map>,
-    pub bookmarks: Vec<Arc<str>>,
-    pub database: Option<Arc<str>>,
-    /// The user as whom the client will run its transactions, if that is another one.
-    pub impersonated_user: Option<Arc<str>>,
 }
 
 fn wrong(message: String) -> DecodeError {
@@ -54,23 +44,6 @@ impl Pull {
             None => return Err(wrong("'n', the number of records asked for, is missing".to_owned())),
         };
         Ok(Self { n, qid: qid.filter(|qid| *qid != -1) })
-    }
-}
-
-impl RouteRequest {
-    pub(super) fn read(decoder: &mut Decoder<'_, '_>) -> Result<Self, DecodeError> {
-        let routing = if decoder.take_null() { Map::new() } else { decoder.dictionary()? };
-        let bookmarks = read_strings(decoder, "bookmarks")?;
-        let (mut database, mut impersonated_user) = (None, None);
-        decoder.entries(|key, decoder| {
-            match key {
-                "db" => database = read_text(decoder, "db")?,
-                "imp_user" => impersonated_user = read_text(decoder, "imp_user")?,
-                _ => drop(decoder.value()?),
-            }
-            Ok(())
-        })?;
-        Ok(Self { routing: Arc::new(routing), bookmarks, database, impersonated_user })
     }
 }
 
@@ -110,7 +83,7 @@ pub(super) fn read_options(
             "notifications_disabled_categories" | "notifications_disabled_classifications" => {
                 options.notifications_disabled = read_strings(decoder, key)?;
             }
-            RELAY if from_member => options.relay = decoder.value()?,
+            FORWARD if from_member => options.forward = decoder.value()?,
             _ => drop(decoder.value()?),
         }
         Ok(())
@@ -120,15 +93,15 @@ pub(super) fn read_options(
 
 /// Reads the dictionary of a COMMIT from a member. A COMMIT from any other client has no fields.
 pub(super) fn read_commit(decoder: &mut Decoder<'_, '_>) -> Result<Value, DecodeError> {
-    let mut relay = Value::Null;
+    let mut forward = Value::Null;
     decoder.entries(|key, decoder| {
         match key {
-            RELAY => relay = decoder.value()?,
+            FORWARD => forward = decoder.value()?,
             _ => drop(decoder.value()?),
         }
         Ok(())
     })?;
-    Ok(relay)
+    Ok(forward)
 }
 
 fn read_text(decoder: &mut Decoder<'_, '_>, key: &str) -> Result<Option<Arc<str>>, DecodeError> {
@@ -153,4 +126,19 @@ fn read_strings(decoder: &mut Decoder<'_, '_>, key: &str) -> Result<Vec<Arc<str>
             }
         })
         .collect()
+}
+
+pub(super) fn read_route(decoder: &mut Decoder<'_, '_>) -> Result<RouteRequest, DecodeError> {
+    let routing = if decoder.take_null() { Map::new() } else { decoder.dictionary()? };
+    let bookmarks = read_strings(decoder, "bookmarks")?;
+    let (mut database, mut impersonated_user) = (None, None);
+    decoder.entries(|key, decoder| {
+        match key {
+            "db" => database = read_text(decoder, "db")?,
+            "imp_user" => impersonated_user = read_text(decoder, "imp_user")?,
+            _ => drop(decoder.value()?),
+        }
+        Ok(())
+    })?;
+    Ok(RouteRequest { routing: Arc::new(routing), bookmarks, database, impersonated_user })
 }

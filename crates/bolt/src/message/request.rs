@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use samyama_api::{Failure, RouteRequest, TransactionOptions};
 use samyama_graph::{Map, Value};
 
-use super::options::{Pull, RouteRequest, read_commit, read_options};
+use super::options::{Pull, read_commit, read_options, read_route};
 use super::tag;
-use crate::backend::{Failure, TransactionOptions};
-use crate::limits::Limits;
+use crate::limits::ProtocolLimits;
 use crate::packstream::{DecodeError, Decoder, Interner, Zones};
 use crate::state::RequestKind;
 use crate::version::Version;
@@ -29,7 +29,7 @@ pub enum Request {
     Pull(Pull),
     Discard(Pull),
     Begin(TransactionOptions),
-    /// Contains the data that a relaying member adds. Null if the client itself is connected.
+    /// Contains the data that a forwarding member adds. Null if the client itself is connected.
     Commit(Value),
     Rollback,
     Route(RouteRequest),
@@ -66,13 +66,13 @@ impl Request {
     }
 
     /// Decodes one message. An error means that the client has broken the protocol, and that the connection
-    /// cannot continue. `from_member` is true if another member relays for its client; it may send data that
+    /// cannot continue. `from_member` is true if another member forwards for its client; it may send data that
     /// clients may not.
     pub fn read(
         message: &[u8],
         version: Version,
         from_member: bool,
-        limits: &Limits,
+        limits: &ProtocolLimits,
         interner: &mut Interner,
         zones: &dyn Zones,
     ) -> Result<Request, DecodeError> {
@@ -123,7 +123,7 @@ fn known(tag: u8, version: Version, from_member: bool) -> Option<(RequestKind, u
 fn read_fields(
     kind: RequestKind,
     decoder: &mut Decoder<'_, '_>,
-    limits: &Limits,
+    limits: &ProtocolLimits,
     from_member: bool,
 ) -> Result<Request, DecodeError> {
     Ok(match kind {
@@ -140,13 +140,13 @@ fn read_fields(
         RequestKind::Commit if from_member => Request::Commit(read_commit(decoder)?),
         RequestKind::Commit => Request::Commit(Value::Null),
         RequestKind::Rollback => Request::Rollback,
-        RequestKind::Route => Request::Route(RouteRequest::read(decoder)?),
+        RequestKind::Route => Request::Route(read_route(decoder)?),
     })
 }
 
 fn read_run(
     decoder: &mut Decoder<'_, '_>,
-    limits: &Limits,
+    limits: &ProtocolLimits,
     from_member: bool,
 ) -> Result<Request, DecodeError> {
     let text = decoder.string()?;

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use samyama_api::TransactionOptions;
+use samyama_graph::entity_records::NoEntities;
 use samyama_graph::{Map, Value};
 
-use super::{RELAY, tag};
-use crate::backend::TransactionOptions;
+use super::{FORWARD, tag};
 use crate::chunk::{begin_message, end_message};
 use crate::limits::RESULT_NESTING_DEPTH_MAX;
-use crate::packstream::{EncodeError, Encoder, NoEntities, TINY_DICTIONARY, write_value};
+use crate::packstream::{EncodeError, Encoder, TINY_DICTIONARY, write_value};
 use crate::version::{Dialect, Version};
 
 /// Writes a message with one dictionary, whose number of pairs is not known in advance.
@@ -110,64 +111,30 @@ pub(crate) fn write_options(
     let has_notifications = version.is_at_least(5, 2);
     let severity = options.notifications_minimum_severity.as_ref().filter(|_| has_notifications);
     let has_disabled = has_notifications && !options.notifications_disabled.is_empty();
-    let pairs = [
-        !options.bookmarks.is_empty(),
-        options.timeout_ms.is_some(),
-        !options.metadata.is_empty(),
-        options.read_only,
-        options.database.is_some(),
-        options.impersonated_user.is_some(),
-        severity.is_some(),
-        has_disabled,
-        !options.relay.is_null(),
+    let strings =
+        |list: &[Arc<str>]| Value::from(list.iter().cloned().map(Value::String).collect::<Vec<_>>());
+    let disabled = if version.has_statuses() {
+        "notifications_disabled_classifications"
+    } else {
+        "notifications_disabled_categories"
+    };
+    let entries = [
+        ("bookmarks", (!options.bookmarks.is_empty()).then(|| strings(&options.bookmarks))),
+        ("tx_timeout", options.timeout_ms.map(|ms| Value::Integer(i64::try_from(ms).unwrap_or(i64::MAX)))),
+        ("mode", options.read_only.then(|| "r".into())),
+        ("db", options.database.clone().map(Value::String)),
+        ("imp_user", options.impersonated_user.clone().map(Value::String)),
+        ("notifications_minimum_severity", severity.cloned().map(Value::String)),
+        (disabled, has_disabled.then(|| strings(&options.notifications_disabled))),
+        ("tx_metadata", (!options.metadata.is_empty()).then(|| Value::Map(Arc::clone(&options.metadata)))),
+        (FORWARD, (!options.forward.is_null()).then(|| options.forward.clone())),
     ];
-    let mut encoder = Encoder::new(out);
-    encoder.dictionary(pairs.iter().filter(|set| **set).count());
-    if !options.bookmarks.is_empty() {
-        encoder.string("bookmarks");
-        write_strings(&mut encoder, &options.bookmarks);
-    }
-    if let Some(timeout_ms) = options.timeout_ms {
-        encoder.string("tx_timeout");
-        encoder.integer(i64::try_from(timeout_ms).unwrap_or(i64::MAX));
-    }
-    if options.read_only {
-        encoder.string("mode");
-        encoder.string("r");
-    }
-    let texts = [
-        ("db", options.database.as_ref()),
-        ("imp_user", options.impersonated_user.as_ref()),
-        ("notifications_minimum_severity", severity),
-    ];
-    for (key, text) in texts {
-        if let Some(text) = text {
-            encoder.string(key);
-            encoder.string(text);
-        }
-    }
-    if has_disabled {
-        let key = if version.has_statuses() { "classifications" } else { "categories" };
-        encoder.string(&format!("notifications_disabled_{key}"));
-        write_strings(&mut encoder, &options.notifications_disabled);
-    }
-    if !options.metadata.is_empty() {
-        encoder.string("tx_metadata");
-        let metadata = Value::Map(Arc::clone(&options.metadata));
-        write_value(out, &metadata, dialect, &NoEntities, RESULT_NESTING_DEPTH_MAX)?;
-    }
-    if !options.relay.is_null() {
-        Encoder::new(out).string(RELAY);
-        write_value(out, &options.relay, dialect, &NoEntities, RESULT_NESTING_DEPTH_MAX)?;
-    }
-    Ok(())
-}
-
-fn write_strings(encoder: &mut Encoder<'_>, strings: &[Arc<str>]) {
-    encoder.list(strings.len());
-    for string in strings {
-        encoder.string(string);
-    }
+    let given = || entries.iter().filter_map(|(key, value)| Some((key, value.as_ref()?)));
+    Encoder::new(out).dictionary(given().count());
+    given().try_for_each(|(key, value)| {
+        Encoder::new(out).string(key);
+        write_value(out, value, dialect, &NoEntities, RESULT_NESTING_DEPTH_MAX)
+    })
 }
 
 #[cfg(test)]
@@ -177,7 +144,7 @@ mod tests {
     use super::*;
     use crate::packstream::{Decoder, Interner, UtcOnly};
 
-    /// A relayed transaction must have the same options on the leader. Every field is named here, without
+    /// A forwarded transaction must have the same options on the leader. Every field is named here, without
     /// `..default()`, so that a new field does not compile until it has a value in this test.
     #[test]
     fn every_option_is_read_as_it_was_written() {
@@ -192,7 +159,7 @@ mod tests {
             notifications_minimum_severity: text("WARNING"),
             notifications_disabled: vec![Arc::from("HINT")],
             received: None,
-            relay: Value::Integer(7),
+            forward: Value::Integer(7),
         };
         let (mut bytes, mut interner, version) = (Vec::new(), Interner::new(), Version::new(5, 8));
         write_options(&mut bytes, &options, version, Dialect::of(version, true)).unwrap();

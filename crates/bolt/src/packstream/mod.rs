@@ -12,10 +12,10 @@ mod read_values;
 mod write_values;
 mod zones;
 
+pub use self::write_values::{EncodeError, write_record};
 pub use decode::{DecodeError, Decoder};
 pub use encode::Encoder;
 pub use intern::Interner;
-pub use write_values::{EncodeError, NoEntities, write_record};
 pub use zones::{UtcOnly, Zones};
 
 pub(crate) use marker::TINY_DICTIONARY;

@@ -244,9 +244,9 @@ mod tests {
     use samyama_graph::{NodeId, Path, PathStep, RelationshipId};
 
     use super::*;
-    use crate::backend::{Entities, NodeRecord, RelationshipRecord};
     use crate::packstream::{Encoder, Interner, UtcOnly, write_value};
     use crate::version::{Dialect, Version};
+    use samyama_graph::entity_records::{Entities, NodeRecord, RelationshipRecord};
 
     /// A graph with the nodes 1 and 2, and relationship 7 from 1 to 2. Relationship 8 has been deleted.
     struct Graph;

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use samyama_graph::entity_records::Entities;
 use samyama_graph::{
     Copied, CopiedNode, CopiedRelationship, DateTime, Map, NodeId, Path, Point, RelationshipId, Value,
     VirtualRelationship, Zone,
@@ -11,7 +12,6 @@ use thiserror::Error;
 
 use super::encode::Encoder;
 use super::marker::tag;
-use crate::backend::{Entities, NodeRecord, RelationshipRecord};
 use crate::limits::RESULT_NESTING_DEPTH_MAX;
 use crate::version::Dialect;
 
@@ -22,22 +22,6 @@ pub enum EncodeError {
         "a value is nested deeper than {depth_max} levels and cannot be sent over Bolt; return less of it at once"
     )]
     TooDeep { depth_max: usize },
-}
-
-/// For values without nodes and relationships: parameters, summaries and rows of plain values. A node or
-/// relationship would be written without its content.
-pub struct NoEntities;
-
-impl Entities for NoEntities {
-    fn node(&self, _id: NodeId) -> NodeRecord {
-        NodeRecord { labels: Vec::new(), properties: Vec::new() }
-    }
-    fn relationship(&self, _id: RelationshipId) -> Option<RelationshipRecord> {
-        None
-    }
-    fn database_uuid(&self) -> &str {
-        ""
-    }
 }
 
 /// Appends the content of a RECORD message: the list of its values.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use thiserror::Error;
 
 use super::received::{ReceiveMemory, Unlimited};
-use crate::limits::Limits;
+use crate::limits::ProtocolLimits;
 use crate::packstream::{UtcOnly, Zones};
 
 /// The settings of a Bolt server. All its connections share them.
@@ -24,7 +24,7 @@ pub struct ServerConfig {
     /// and the server sends one.
     pub receive_timeout_hint: Option<Duration>,
     pub zones: Arc<dyn Zones>,
-    pub limits: Limits,
+    pub limits: ProtocolLimits,
     /// Decides which web pages may connect.
     pub pages: Arc<dyn PagePolicy>,
     /// The memory for what clients send ahead, or have not sent completely.
@@ -34,7 +34,7 @@ pub struct ServerConfig {
 }
 
 impl ServerConfig {
-    pub fn new(http_url: String, limits: Limits) -> Self {
+    pub fn new(http_url: String, limits: ProtocolLimits) -> Self {
         Self {
             agent: "Neo4j/5.26.0".to_owned(),
             http_url,

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use samyama_api::{Backend, Failure, Session};
 use samyama_graph::Map;
 use tokio::io::{AsyncRead, AsyncWrite, ReadHalf, WriteHalf, split};
 use tokio::net::TcpStream;
@@ -13,20 +14,19 @@ use tracing::debug;
 use super::config::{ConnectionError, ServerConfig};
 use super::drive::{Watch, drive};
 use super::greeting::{Agreement, Greeted, greet};
-use super::input::{End, Input};
-use super::notifications::{Filter, Told};
+use super::input::{End, InputBuffer};
+use super::notifications::{NotificationFilter, NotificationTraits};
 use super::output::{Output, flush};
 use super::web_socket::AnyStream;
-use crate::backend::{Backend, Failure, Session};
 use crate::chunk::{begin_message, end_message};
 use crate::failure::write_failure;
 use crate::limits::{FLUSH_BYTES, LINGER_BYTES_MAX, LINGER_TIME_MAX};
 use crate::message::{Request, Summary, tag};
 use crate::packstream::{EncodeError, Encoder};
-use crate::state::{RequestKind, State, Verdict, after_success, verdict};
+use crate::state::{ConnectionState, RequestKind, Verdict, after_success, verdict};
 use crate::version::Dialect;
 
-/// Serves one connection until it ends. `forwarded_by` is the id of the member that relays for one of its
+/// Serves one connection until it ends. `forwarded_by` is the id of the member that forwards for one of its
 /// clients over this connection, if there is one. The caller must set `TCP_NODELAY` on the stream.
 ///
 /// Dropping the future drops the session in whatever state it is. The session's `Drop` must therefore release
@@ -61,7 +61,7 @@ where
         ConnectionError::Io(_) => ConnectionError::NeverLoggedOn,
         error => error,
     })?;
-    let caller = Caller { peer, forwarded_by };
+    let caller = ConnectionOrigin { peer, forwarded_by };
     match greeted {
         Greeted::Plain(stream) => serve_greeted(stream, caller, backend, config, agreement).await,
         // The future is boxed so that those of other connections stay small.
@@ -74,7 +74,7 @@ where
 /// Serves a connection after its handshake.
 async fn serve_greeted<S, B>(
     stream: S,
-    caller: Caller,
+    caller: ConnectionOrigin,
     backend: Arc<B>,
     config: Arc<ServerConfig>,
     agreement: Agreement,
@@ -84,7 +84,7 @@ where
     B: Backend,
 {
     let (reader, writer) = split(stream);
-    let mut input = Input::new(reader, Arc::clone(&config), caller.forwarded_by.is_some());
+    let mut input = InputBuffer::new(reader, Arc::clone(&config), caller.forwarded_by.is_some());
     input.version = agreement.version;
     let mut connection = Connection::new(input, writer, caller, backend, config, agreement);
     let result = connection.serve().await;
@@ -103,7 +103,7 @@ where
 
 /// Who opened the connection, as far as the listener knows.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Caller {
+pub(super) struct ConnectionOrigin {
     pub peer: Option<SocketAddr>,
     pub forwarded_by: Option<u64>,
 }
@@ -115,27 +115,27 @@ pub(super) struct Attached<S> {
 }
 
 pub(super) struct Connection<S, B: Backend> {
-    pub input: Input<ReadHalf<S>>,
+    pub input: InputBuffer<ReadHalf<S>>,
     pub output: Mutex<Output<WriteHalf<S>>>,
     /// Answers that have not been passed to `output` yet. The answers to requests that arrived together are
     /// sent together.
     pub messages: Vec<u8>,
-    pub caller: Caller,
+    pub caller: ConnectionOrigin,
     pub backend: Arc<B>,
     pub config: Arc<ServerConfig>,
     pub agreement: Agreement,
     pub dialect: Dialect,
     /// The session. It exists from HELLO on.
     pub attached: Option<Attached<B::Session>>,
-    pub state: State,
+    pub state: ConnectionState,
     pub open_results: usize,
     /// The number of statements in the queue that the session has been told about.
     pub announced: usize,
     /// The notification filter from HELLO.
-    pub filter: Filter,
+    pub filter: NotificationFilter,
     /// The notification filter of the running transaction.
-    pub transaction_filter: Filter,
-    pub told: Told,
+    pub transaction_filter: NotificationFilter,
+    pub told: NotificationTraits,
     /// Whether the client has authenticated at any time.
     has_logged_on: bool,
     /// The time by which the client must have authenticated.
@@ -157,9 +157,9 @@ where
     B: Backend,
 {
     fn new(
-        input: Input<ReadHalf<S>>,
+        input: InputBuffer<ReadHalf<S>>,
         writer: WriteHalf<S>,
-        caller: Caller,
+        caller: ConnectionOrigin,
         backend: Arc<B>,
         config: Arc<ServerConfig>,
         agreement: Agreement,
@@ -176,12 +176,12 @@ where
             agreement,
             dialect: Dialect::of(agreement.version, false),
             attached: None,
-            state: State::Negotiation,
+            state: ConnectionState::Negotiation,
             open_results: 0,
             announced: 0,
-            filter: Filter::default(),
-            transaction_filter: Filter::default(),
-            told: Told::default(),
+            filter: NotificationFilter::default(),
+            transaction_filter: NotificationFilter::default(),
+            told: NotificationTraits::default(),
         }
     }
 
@@ -308,7 +308,7 @@ where
         self.announced = 0;
         self.open_results = 0;
         if self.state.is_authenticated() {
-            self.state = State::Failed;
+            self.state = ConnectionState::Failed;
         }
         self.reset_session().await;
     }

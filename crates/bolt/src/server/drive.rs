@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, Sleep, sleep_until};
 
-use super::input::Input;
+use super::input::InputBuffer;
 use super::output::Output;
 
 /// Answers that wait to be sent together with others are sent after this time at the latest.
@@ -33,7 +33,7 @@ pub(super) struct Watch<'a> {
 /// Runs `call` to its end, and reads from the client meanwhile. The call is pinned where it was created,
 /// because moving a call of the backend costs more than most calls do.
 pub(super) async fn drive<R, W, T>(
-    input: &mut Input<R>,
+    input: &mut InputBuffer<R>,
     output: &Mutex<Output<W>>,
     watch: Watch<'_>,
     mut call: Pin<&mut impl Future<Output = T>>,
@@ -69,7 +69,7 @@ where
 
 /// Reads what has arrived and sends waiting output. Returns true if it has just interrupted the call.
 fn look<R, W>(
-    input: &mut Input<R>,
+    input: &mut InputBuffer<R>,
     output: &Mutex<Output<W>>,
     watch: &Watch<'_>,
     started: &mut bool,
@@ -95,7 +95,7 @@ where
 /// Sends waiting output when the wait takes long. Returns true if the connection has failed, or if the client
 /// has read nothing for so long that it is given up.
 fn poll_ticker<R, W>(
-    input: &mut Input<R>,
+    input: &mut InputBuffer<R>,
     output: &Mutex<Output<W>>,
     watch: &Watch<'_>,
     started: &mut bool,

@@ -8,7 +8,7 @@ use super::config::{ConnectionError, ServerConfig};
 use super::input::discard;
 use super::web_socket::{self, AnyStream, WebSocket};
 use crate::handshake::{
-    Caller, Choice, MAGIC, MANIFEST, NO_VERSION, TLS_ALERT, Varint, caller, choose, chosen, confirmation,
+    Choice, ClientKind, MAGIC, MANIFEST, NO_VERSION, TLS_ALERT, Varint, caller, choose, chosen, confirmation,
 };
 use crate::limits::{LINGER_BYTES_MAX, LINGER_TIME_MAX};
 use crate::version::Version;
@@ -39,12 +39,12 @@ where
     let mut first = [0; 4];
     stream.read_exact(&mut first).await?;
     match caller(first) {
-        Caller::Bolt => {
+        ClientKind::Bolt => {
             let agreement = shake_hands(&mut stream).await?;
             Ok((Greeted::Plain(stream), agreement))
         }
         // The future is boxed so that those of other connections stay small.
-        Caller::Http if first == *b"GET " && !from_member => {
+        ClientKind::Http if first == *b"GET " && !from_member => {
             let (socket, agreement) = Box::pin(greet_page(Box::new(stream), config)).await?;
             Ok((Greeted::WebSocket(socket), agreement))
         }
@@ -58,7 +58,7 @@ async fn greet_page(
     config: &ServerConfig,
 ) -> Result<(Box<WebSocket>, Agreement), ConnectionError> {
     let Some(response) = web_socket::answer_request(&mut stream, config).await? else {
-        return Err(turn_away(Caller::Http, &mut stream, config).await);
+        return Err(turn_away(ClientKind::Http, &mut stream, config).await);
     };
     stream.write_all(&response).await?;
     stream.flush().await?;
@@ -122,16 +122,16 @@ where
 /// Tells a client of another protocol that this is a Bolt port. If this fails, it is only logged, because the
 /// connection ends anyway.
 async fn turn_away<W: AsyncWrite + Unpin>(
-    stranger: Caller,
+    stranger: ClientKind,
     writer: &mut W,
     config: &ServerConfig,
 ) -> ConnectionError {
     let (answer, reason) = match stranger {
-        Caller::Http => (http_answer(config), "an HTTP client called the Bolt port"),
-        Caller::Tls => {
+        ClientKind::Http => (http_answer(config), "an HTTP client called the Bolt port"),
+        ClientKind::Tls => {
             (TLS_ALERT.to_vec(), "a client began TLS on a port without TLS; use bolt:// or neo4j://")
         }
-        Caller::Bolt | Caller::Unknown => (Vec::new(), "the first bytes are of no known protocol"),
+        ClientKind::Bolt | ClientKind::Unknown => (Vec::new(), "the first bytes are of no known protocol"),
     };
     if let Err(error) = writer.write_all(&answer).await {
         debug!(%error, reason, "the answer to a stranger was not sent");

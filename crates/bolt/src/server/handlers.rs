@@ -2,19 +2,20 @@
 
 use std::sync::Arc;
 
+use samyama_api::{
+    Auth, Backend, ConnectionInfo, Failure, PullReply, RouteRequest, RoutingTable, RunReply, Session,
+    TransactionOptions,
+};
 use samyama_graph::{Map, Value};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::connection::{Attached, Connection, RequestOutcome};
 use super::drive::{Watch, drive};
-use super::notifications::{Filter, write_done};
+use super::notifications::{NotificationFilter, write_done};
 use super::output::RecordWriter;
-use crate::backend::{
-    Auth, Backend, ConnectionInfo, Failure, PullReply, RoutingTable, RunReply, Session, TransactionOptions,
-};
-use crate::message::{Pull, Request, RouteRequest, Summary, tag};
+use crate::message::{Pull, Request, Summary, tag};
 use crate::packstream::EncodeError;
-use crate::state::State;
+use crate::state::ConnectionState;
 use crate::version::Dialect;
 
 /// Runs a call of the backend while the connection continues to read. `$session` is the name of the session
@@ -27,7 +28,7 @@ macro_rules! call {
         let $session = &mut attached.session;
         let watch = Watch {
             interrupter: Some(&*attached.interrupter),
-            // A member that relays needs signs of life to tell a leader that is working from one that hangs.
+            // A member that forwards needs signs of life to tell a leader that is working from one that hangs.
             sends_noops: $connection.config.receive_timeout_hint.is_some()
                 || $connection.caller.forwarded_by.is_some(),
             write_stall_timeout: $connection.config.limits.write_stall_timeout,
@@ -63,7 +64,7 @@ where
             Request::Pull(pull) => return self.pull(pull, false).await,
             Request::Discard(pull) => return self.pull(pull, true).await,
             Request::Begin(options) => self.begin(options).await,
-            Request::Commit(relay) => self.commit(relay).await,
+            Request::Commit(forward) => self.commit(forward).await,
             Request::Rollback => self.rollback().await,
             Request::Route(route) => self.route(route).await,
             Request::Rejected(rejected) => Err(rejected.failure),
@@ -124,7 +125,7 @@ where
         summary.text("server", &config.agent);
         summary.text("connection_id", &config.next_connection_id());
         let hint = config.receive_timeout_hint.map(|hint| hint.as_secs().max(1).cast_signed());
-        // Every member serves or relays every request. With this hint, drivers remember the home database.
+        // Every member serves or forwards every request. With this hint, drivers remember the home database.
         // Without it, they ask for it before each session, and they ask only the address they were given,
         // which may be that of the member that is down.
         let remembers_home = self.agreement.version.names_home_database();
@@ -213,7 +214,7 @@ where
 
     fn with_filter(&mut self, mut options: TransactionOptions) -> TransactionOptions {
         self.filter.complete(&mut options);
-        self.transaction_filter = Filter::of(&options);
+        self.transaction_filter = NotificationFilter::of(&options);
         options
     }
 
@@ -238,7 +239,7 @@ where
     /// Tells the session about the statements that have arrived behind the current one. Each statement is
     /// announced only once.
     fn announce(&mut self) {
-        if self.announced > 0 || self.state != State::Streaming {
+        if self.announced > 0 || self.state != ConnectionState::Streaming {
             return;
         }
         let Some(attached) = self.attached.as_mut().filter(|attached| attached.session.looks_ahead()) else {
@@ -296,8 +297,8 @@ where
         Ok(())
     }
 
-    async fn commit(&mut self, relay: Value) -> Result<(), Failure> {
-        let reply = call!(self, |session| session.commit(relay))?;
+    async fn commit(&mut self, forward: Value) -> Result<(), Failure> {
+        let reply = call!(self, |session| session.commit(forward))?;
         let mut summary = Summary::begin(&mut self.messages, tag::SUCCESS, self.dialect);
         summary.text("bookmark", &reply.bookmark);
         summary.end();
@@ -369,7 +370,7 @@ fn auth(fields: &Map) -> Result<Auth, Failure> {
     })
 }
 
-fn hello_filter(fields: &Map) -> Filter {
+fn hello_filter(fields: &Map) -> NotificationFilter {
     let keys = ["notifications_disabled_categories", "notifications_disabled_classifications"];
     let disabled = keys.iter().filter_map(|key| match fields.get(key) {
         Some(Value::List(list)) => Some(list),
@@ -379,5 +380,8 @@ fn hello_filter(fields: &Map) -> Filter {
         Value::String(name) => Some(Arc::clone(name)),
         _ => None,
     });
-    Filter { minimum_severity: text(fields, "notifications_minimum_severity"), disabled: names.collect() }
+    NotificationFilter {
+        minimum_severity: text(fields, "notifications_minimum_severity"),
+        disabled: names.collect(),
+    }
 }

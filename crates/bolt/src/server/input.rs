@@ -8,15 +8,15 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
+use samyama_api::PipelinedStatement;
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::time::Sleep;
 
 use super::config::ServerConfig;
 use super::received::Received;
 use super::web_socket::Misuse;
-use crate::backend::Announced;
 use crate::chunk::{Dechunker, MessageTooLong};
-use crate::limits::{ANNOUNCED_MAX, BUFFER_BYTES_KEPT, RELAY_BYTES_MAX};
+use crate::limits::{ANNOUNCED_MAX, BUFFER_BYTES_KEPT, FORWARD_BYTES_MAX};
 use crate::message::Request;
 use crate::packstream::Interner;
 use crate::version::Version;
@@ -35,13 +35,13 @@ pub(super) enum End {
     OutOfMemory,
 }
 
-pub(super) struct Input<R> {
+pub(super) struct InputBuffer<R> {
     reader: R,
     dechunker: Dechunker,
     interner: Interner,
     config: Arc<ServerConfig>,
     pub version: Version,
-    /// Whether another member relays for its client over this connection.
+    /// Whether another member forwards for its client over this connection.
     from_member: bool,
     /// Whether the client has authenticated. Before that, messages must be short and only one is decoded at a
     /// time.
@@ -77,7 +77,7 @@ pub(super) async fn discard<R: AsyncRead + Unpin>(reader: &mut R, bytes_max: usi
     drop(tokio::time::timeout(time_max, reading).await);
 }
 
-impl<R: AsyncRead + Unpin> Input<R> {
+impl<R: AsyncRead + Unpin> InputBuffer<R> {
     pub fn new(reader: R, config: Arc<ServerConfig>, from_member: bool) -> Self {
         Self {
             reader,
@@ -110,7 +110,7 @@ impl<R: AsyncRead + Unpin> Input<R> {
 
     /// Returns the auto-commit statements at the front of the queue that are each followed by PULL or
     /// DISCARD. Returns none if a RESET waits, because the statements will then not be run.
-    pub fn announced(&self) -> Vec<Announced> {
+    pub fn announced(&self) -> Vec<PipelinedStatement> {
         if self.resets_queued > 0 {
             return Vec::new();
         }
@@ -120,7 +120,7 @@ impl<R: AsyncRead + Unpin> Input<R> {
             (requests.next(), requests.next())
         {
             let Request::Run { query, parameters, options } = run else { break };
-            announced.push(Announced {
+            announced.push(PipelinedStatement {
                 query: Arc::clone(query),
                 parameters: Arc::clone(parameters),
                 options: options.clone(),
@@ -132,7 +132,7 @@ impl<R: AsyncRead + Unpin> Input<R> {
         announced
     }
 
-    /// Returns true if [`Input::next`] has a request without reading.
+    /// Returns true if [`InputBuffer::next`] has a request without reading.
     pub fn has_requests(&self) -> bool {
         !self.queue.is_empty()
     }
@@ -148,7 +148,7 @@ impl<R: AsyncRead + Unpin> Input<R> {
         self.end.is_some()
     }
 
-    /// Returns the reason why no more requests come. Call this when [`Input::next`] returns None.
+    /// Returns the reason why no more requests come. Call this when [`InputBuffer::next`] returns None.
     pub fn take_end(&mut self) -> Option<End> {
         self.end.take()
     }
@@ -225,7 +225,7 @@ impl<R: AsyncRead + Unpin> Input<R> {
                 return;
             }
             let bytes_max = if self.authenticated {
-                limits.message_bytes_max + if self.from_member { RELAY_BYTES_MAX } else { 0 }
+                limits.message_bytes_max + if self.from_member { FORWARD_BYTES_MAX } else { 0 }
             } else {
                 limits.message_bytes_max_before_authentication
             };

@@ -1,4 +1,4 @@
-//! The server half of the protocol: one future per connection, which calls a [`Backend`](crate::Backend).
+//! The server half of the protocol: one future per connection, which calls a [`Backend`](samyama_api::Backend).
 //!
 //! [`serve_connection`] performs the handshake, then reads, executes and answers requests until the
 //! connection ends. All of this is one task: while a call of the backend waits, the task continues to read,

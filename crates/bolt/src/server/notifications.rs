@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use samyama_api::TransactionOptions;
 use samyama_graph::{Map, Value};
 
-use crate::backend::TransactionOptions;
 use crate::message::Summary;
 use crate::packstream::EncodeError;
 use crate::version::Version;
@@ -15,12 +15,12 @@ const OWN_PREFIX: &str = "_samyama_";
 
 /// Selects notifications. HELLO sets a filter for the connection, and a transaction can set its own.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Filter {
+pub(super) struct NotificationFilter {
     pub minimum_severity: Option<Arc<str>>,
     pub disabled: Vec<Arc<str>>,
 }
 
-impl Filter {
+impl NotificationFilter {
     /// Copies this filter into those options that the transaction has not set.
     pub fn complete(&self, options: &mut TransactionOptions) {
         if options.notifications_minimum_severity.is_none() {
@@ -56,9 +56,9 @@ impl Filter {
 /// as nothing is written to the graph, a backend returns the same list (the same `Arc`) for all reads, so the
 /// bytes can be used again.
 #[derive(Default)]
-pub(super) struct Told(Option<(Arc<Vec<Value>>, Vec<u8>)>);
+pub(super) struct NotificationTraits(Option<(Arc<Vec<Value>>, Vec<u8>)>);
 
-impl Told {
+impl NotificationTraits {
     fn write(
         &mut self,
         summary: &mut Summary<'_>,
@@ -81,8 +81,8 @@ pub(super) fn write_done(
     summary: &mut Summary<'_>,
     done: &Map,
     version: Version,
-    filter: &Filter,
-    told: &mut Told,
+    filter: &NotificationFilter,
+    told: &mut NotificationTraits,
 ) -> Result<(), EncodeError> {
     for (key, value) in done.iter() {
         match (key.as_ref(), value) {
@@ -107,7 +107,7 @@ pub(super) fn write_done(
 /// never filtered.
 type Class = fn(&Map) -> Option<(Option<&str>, Option<&str>)>;
 
-fn filtered(list: &Value, filter: &Filter, class: Class) -> Value {
+fn filtered(list: &Value, filter: &NotificationFilter, class: Class) -> Value {
     let Value::List(entries) = list else { return list.clone() };
     if filter.is_open() {
         return list.clone();
@@ -175,7 +175,7 @@ mod tests {
         status.into()
     }
 
-    fn written(done: &Map, filter: &Filter, told: &mut Told) -> Vec<u8> {
+    fn written(done: &Map, filter: &NotificationFilter, told: &mut NotificationTraits) -> Vec<u8> {
         let mut out = Vec::new();
         let mut summary = Summary::begin(&mut out, tag::SUCCESS, Dialect::of(VERSION, false));
         write_done(&mut summary, done, VERSION, filter, told).expect("it can be encoded");
@@ -192,9 +192,12 @@ mod tests {
             Map::from_pairs([(Arc::from("statuses"), list.into()), (Arc::from("type"), Value::from("r"))])
         };
         let (plain, warned) = (done(&[&outcome]), done(&[&outcome, &warning]));
-        let open = Filter::default();
-        let closed = Filter { minimum_severity: Some(Arc::from("WARNING")), ..Filter::default() };
-        let mut told = Told::default();
+        let open = NotificationFilter::default();
+        let closed = NotificationFilter {
+            minimum_severity: Some(Arc::from("WARNING")),
+            ..NotificationFilter::default()
+        };
+        let mut told = NotificationTraits::default();
         for (done, filter) in [
             (&plain, &open),
             (&plain, &open),
@@ -204,7 +207,10 @@ mod tests {
             (&plain, &closed),
             (&plain, &open),
         ] {
-            assert_eq!(written(done, filter, &mut told), written(done, filter, &mut Told::default()));
+            assert_eq!(
+                written(done, filter, &mut told),
+                written(done, filter, &mut NotificationTraits::default())
+            );
         }
         assert_ne!(written(&warned, &open, &mut told), written(&warned, &closed, &mut told));
     }

@@ -7,10 +7,11 @@ use std::task::{Context, Poll, ready};
 use std::time::Instant;
 
 use parking_lot::Mutex;
+use samyama_api::RecordSink;
 use samyama_graph::Value;
+use samyama_graph::entity_records::Entities;
 use tokio::io::AsyncWrite;
 
-use crate::backend::{Entities, Records};
 use crate::chunk::{begin_message, end_message};
 use crate::limits::{BUFFER_BYTES_KEPT, FLUSH_BYTES};
 use crate::message::tag;
@@ -135,7 +136,7 @@ impl<'a, W> RecordWriter<'a, W> {
     }
 }
 
-impl<W: AsyncWrite + Unpin + Send> Records for RecordWriter<'_, W> {
+impl<W: AsyncWrite + Unpin + Send> RecordSink for RecordWriter<'_, W> {
     fn record(&mut self, values: &[Value], entities: &dyn Entities) {
         if self.failure.is_some() {
             return;

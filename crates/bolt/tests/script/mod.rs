@@ -4,10 +4,11 @@
 
 use std::sync::Arc;
 
-use samyama_bolt::{
-    Announced, Auth, Backend, CommitReply, ConnectionInfo, Entities, Failure, NodeRecord, PullReply, Records,
-    RelationshipRecord, RouteRequest, RoutingTable, RunReply, Session, TransactionOptions,
+use samyama_api::{
+    Auth, Backend, CommitReply, ConnectionInfo, Failure, PipelinedStatement, PullReply, RecordSink,
+    RouteRequest, RoutingTable, RunReply, Session, TransactionOptions,
 };
+use samyama_graph::entity_records::{Entities, NodeRecord, RelationshipRecord};
 use samyama_graph::{Map, NodeId, RelationshipId, Value};
 use tokio::sync::watch;
 
@@ -84,7 +85,7 @@ impl Session for ScriptSession {
         })
     }
 
-    async fn pull<R: Records>(
+    async fn pull<R: RecordSink>(
         &mut self,
         _: Option<i64>,
         n: Option<u64>,
@@ -121,7 +122,7 @@ impl Session for ScriptSession {
         ])))
     }
 
-    fn announce(&mut self, ahead: Vec<Announced>) {
+    fn announce(&mut self, ahead: Vec<PipelinedStatement>) {
         self.announced += ahead.len() as i64;
     }
 

@@ -4,14 +4,14 @@ use std::ops::Range;
 
 use samyama_graph::Value;
 
-use super::column::{Column, NULLS, pick};
+use super::column::{ChunkColumn, NULLS, pick};
 use crate::plan::SlotSet;
 
 /// A chunk that is passed on has at least one row. A slot without a column is null.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Chunk<'a> {
     pub(super) rows: usize,
-    pub(super) columns: Vec<(u32, Column<'a>)>,
+    pub(super) columns: Vec<(u32, ChunkColumn<'a>)>,
     /// How many equal rows each row stands for. None means one. An expansion whose relationships are only
     /// counted returns weights instead of rows.
     pub(super) weights: Option<Vec<u64>>,
@@ -40,17 +40,17 @@ impl<'a> Chunk<'a> {
         Chunk { rows, ..Chunk::default() }
     }
 
-    pub(super) fn column(&self, slot: u32) -> &Column<'a> {
+    pub(super) fn column(&self, slot: u32) -> &ChunkColumn<'a> {
         self.columns.iter().find(|(own, _)| *own == slot).map_or(&NULLS, |(_, column)| column)
     }
 
     /// Yields the columns that the chunk has for these slots.
     #[inline]
-    pub(super) fn columns_of(&self, slots: SlotSet) -> impl Iterator<Item = &(u32, Column<'a>)> {
+    pub(super) fn columns_of(&self, slots: SlotSet) -> impl Iterator<Item = &(u32, ChunkColumn<'a>)> {
         self.columns.iter().filter(move |(slot, _)| slots.has(*slot))
     }
 
-    pub(super) fn set(&mut self, slot: u32, column: Column<'a>) {
+    pub(super) fn set(&mut self, slot: u32, column: ChunkColumn<'a>) {
         self.columns.retain(|(own, _)| *own != slot);
         self.columns.push((slot, column));
     }
@@ -80,7 +80,12 @@ impl<'a> Chunk<'a> {
         self.weights = Some(factors);
     }
 
-    fn with_columns(&self, rows: &[u32], slots: SlotSet, make: impl Fn(&Column<'a>) -> Column<'a>) -> Self {
+    fn with_columns(
+        &self,
+        rows: &[u32],
+        slots: SlotSet,
+        make: impl Fn(&ChunkColumn<'a>) -> ChunkColumn<'a>,
+    ) -> Self {
         Chunk {
             rows: rows.len(),
             columns: self.columns_of(slots).map(|(slot, column)| (*slot, make(column))).collect(),
@@ -98,7 +103,7 @@ impl<'a> Chunk<'a> {
     pub(super) fn repeat(&self, rows: &[u32], slots: SlotSet) -> Self {
         match rows {
             [first, .., last] if first == last => {
-                self.with_columns(rows, slots, |column| Column::Same(column.value(*first as usize)))
+                self.with_columns(rows, slots, |column| ChunkColumn::Same(column.value(*first as usize)))
             }
             _ => self.pick(rows, slots),
         }
@@ -129,7 +134,10 @@ impl<'a> Chunk<'a> {
 
     /// Returns a chunk without rows, to which rows can be appended.
     pub(super) fn empty(slots: SlotSet) -> Self {
-        Chunk { columns: slots.iter().map(|slot| (slot, Column::default())).collect(), ..Chunk::default() }
+        Chunk {
+            columns: slots.iter().map(|slot| (slot, ChunkColumn::default())).collect(),
+            ..Chunk::default()
+        }
     }
 
     /// Appends some rows of another chunk, and returns their memory in bytes.
@@ -140,7 +148,7 @@ impl<'a> Chunk<'a> {
 }
 
 /// Appends some values of one column to another, and returns their memory in bytes.
-pub(super) fn append<'a>(own: &mut Column<'a>, other: &Column<'a>, rows: &[u32]) -> usize {
+pub(super) fn append<'a>(own: &mut ChunkColumn<'a>, other: &ChunkColumn<'a>, rows: &[u32]) -> usize {
     let mut bytes = 0;
     for row in rows {
         own.push_from(other, *row as usize);

@@ -8,7 +8,7 @@ use samyama_graph::Value;
 use smallvec::SmallVec;
 
 use super::cell::NONE;
-use super::column::Column;
+use super::column::ChunkColumn;
 
 /// The memory of a key in the map.
 const ENTRY_BYTES: usize = 24;
@@ -16,11 +16,11 @@ const ENTRY_BYTES: usize = 24;
 const MIXER: u64 = 0x9e37_79b9_7f4a_7c15;
 
 #[derive(Default)]
-pub(super) struct Keys<'a> {
+pub(super) struct KeyTable<'a> {
     /// The number for each code. A key whose code is taken by another key tries the `next_code`.
     numbers: FxHashMap<u64, u32>,
     /// The keys, by number.
-    pub(super) columns: Vec<Column<'a>>,
+    pub(super) columns: Vec<ChunkColumn<'a>>,
     /// The form that all keys have had so far, if their codes identify them.
     exact: Option<Form>,
 }
@@ -36,30 +36,36 @@ enum Plain {
 }
 
 /// Returns the form of the keys if different keys have different codes, so that no values have to be compared.
-fn exact_form(columns: &[&Column<'_>]) -> Option<Form> {
-    let plain = |column: &&Column<'_>| match column {
-        Column::Nodes(_) | Column::Same(Value::Node(_)) => Some(Plain::Node),
-        Column::Relationships(_) | Column::Same(Value::Relationship(_)) => Some(Plain::Relationship),
-        Column::Integers(_) | Column::Same(Value::Integer(_)) if columns.len() == 1 => Some(Plain::Integer),
+fn exact_form(columns: &[&ChunkColumn<'_>]) -> Option<Form> {
+    let plain = |column: &&ChunkColumn<'_>| match column {
+        ChunkColumn::Nodes(_) | ChunkColumn::Same(Value::Node(_)) => Some(Plain::Node),
+        ChunkColumn::Relationships(_) | ChunkColumn::Same(Value::Relationship(_)) => {
+            Some(Plain::Relationship)
+        }
+        ChunkColumn::Integers(_) | ChunkColumn::Same(Value::Integer(_)) if columns.len() == 1 => {
+            Some(Plain::Integer)
+        }
         _ => None,
     };
     if columns.len() <= 2 { columns.iter().map(plain).collect() } else { None }
 }
 
-fn codes(columns: &[&Column<'_>], rows: usize) -> Vec<u64> {
+fn codes(columns: &[&ChunkColumn<'_>], rows: usize) -> Vec<u64> {
     let mut codes = vec![0_u64; rows];
     let factor = if columns.len() <= 2 { 1 } else { MIXER };
     let add = |code: &mut u64, own: u64| *code = code.wrapping_mul(factor).rotate_left(32) ^ own;
     for column in columns {
         match column {
-            Column::Nodes(ids) => codes.iter_mut().zip(ids).for_each(|(code, id)| add(code, (*id).into())),
-            Column::Integers(numbers) => {
+            ChunkColumn::Nodes(ids) => {
+                codes.iter_mut().zip(ids).for_each(|(code, id)| add(code, (*id).into()))
+            }
+            ChunkColumn::Integers(numbers) => {
                 codes.iter_mut().zip(numbers).for_each(|(code, x)| add(code, *x as u64))
             }
-            Column::Cells(cells) => {
+            ChunkColumn::Cells(cells) => {
                 codes.iter_mut().zip(cells).for_each(|(code, cell)| add(code, cell.code()))
             }
-            Column::Same(_) => {
+            ChunkColumn::Same(_) => {
                 let own = column.cell(0).code();
                 codes.iter_mut().for_each(|code| add(code, own));
             }
@@ -74,13 +80,17 @@ fn next_code(code: u64) -> u64 {
 }
 
 #[inline(always)]
-fn is_same(known: &[Column<'_>], number: u32, columns: &[&Column<'_>], row: usize) -> bool {
+fn is_same(known: &[ChunkColumn<'_>], number: u32, columns: &[&ChunkColumn<'_>], row: usize) -> bool {
     for (at, column) in columns.iter().enumerate() {
         let is_equal = match (&known[at], column) {
-            (Column::Nodes(own), Column::Nodes(ids)) => own[number as usize] == ids[row],
-            (Column::Integers(own), Column::Integers(numbers)) => own[number as usize] == numbers[row],
-            (Column::Cells(own), Column::Cells(cells)) => own[number as usize].order(cells[row]).is_eq(),
-            (Column::Values(own), Column::Values(values))
+            (ChunkColumn::Nodes(own), ChunkColumn::Nodes(ids)) => own[number as usize] == ids[row],
+            (ChunkColumn::Integers(own), ChunkColumn::Integers(numbers)) => {
+                own[number as usize] == numbers[row]
+            }
+            (ChunkColumn::Cells(own), ChunkColumn::Cells(cells)) => {
+                own[number as usize].order(cells[row]).is_eq()
+            }
+            (ChunkColumn::Values(own), ChunkColumn::Values(values))
                 if let (Value::String(own), Value::String(text)) = (&own[number as usize], &values[row]) =>
             {
                 own == text
@@ -94,7 +104,7 @@ fn is_same(known: &[Column<'_>], number: u32, columns: &[&Column<'_>], row: usiz
     true
 }
 
-/// The result of [`Keys::insert`].
+/// The result of [`KeyTable::insert`].
 pub(super) struct Inserted {
     /// The number of the key of each row.
     pub(super) numbers: Vec<u32>,
@@ -104,15 +114,15 @@ pub(super) struct Inserted {
     pub(super) bytes: usize,
 }
 
-impl<'a> Keys<'a> {
+impl<'a> KeyTable<'a> {
     pub(super) fn len(&self) -> usize {
         self.numbers.len()
     }
 
-    pub(super) fn insert(&mut self, columns: &[&Column<'a>], rows: usize) -> Inserted {
+    pub(super) fn insert(&mut self, columns: &[&ChunkColumn<'a>], rows: usize) -> Inserted {
         let form = exact_form(columns);
         if self.numbers.is_empty() {
-            self.columns.resize_with(columns.len(), Column::default);
+            self.columns.resize_with(columns.len(), ChunkColumn::default);
             self.numbers.reserve(rows.min(256));
             self.exact = form;
         } else if self.exact != form {
@@ -145,7 +155,7 @@ impl<'a> Keys<'a> {
     }
 
     /// Returns the number of the key of each row, or [`NONE`] if the table does not have the key.
-    pub(super) fn find(&self, columns: &[&Column<'a>], rows: usize) -> Vec<u32> {
+    pub(super) fn find(&self, columns: &[&ChunkColumn<'a>], rows: usize) -> Vec<u32> {
         let is_exact = self.exact.is_some() && self.exact == exact_form(columns);
         let number = |(row, mut code)| loop {
             match self.numbers.get(&code) {
@@ -164,12 +174,12 @@ mod tests {
 
     #[test]
     fn keys_with_one_code_stay_apart_and_equivalent_keys_do_not() {
-        let mut keys = Keys::default();
-        let mut insert = |column: Column<'static>| keys.insert(&[&column], 2).numbers;
-        assert_eq!(insert(Column::Integers(vec![1, NONE.into()])), [0, 1]);
-        assert_eq!(insert(Column::Nodes(vec![1, NONE])), [2, 3]);
-        assert_eq!(insert(Column::Floats(vec![1.0, f64::NAN])), [0, 4]);
-        assert_eq!(insert(Column::Values(vec![Value::Null, Value::Float(-f64::NAN)])), [3, 4]);
-        assert_eq!(keys.find(&[&Column::Relationships(vec![1, NONE])], 2), [NONE, 3]);
+        let mut keys = KeyTable::default();
+        let mut insert = |column: ChunkColumn<'static>| keys.insert(&[&column], 2).numbers;
+        assert_eq!(insert(ChunkColumn::Integers(vec![1, NONE.into()])), [0, 1]);
+        assert_eq!(insert(ChunkColumn::Nodes(vec![1, NONE])), [2, 3]);
+        assert_eq!(insert(ChunkColumn::Floats(vec![1.0, f64::NAN])), [0, 4]);
+        assert_eq!(insert(ChunkColumn::Values(vec![Value::Null, Value::Float(-f64::NAN)])), [3, 4]);
+        assert_eq!(keys.find(&[&ChunkColumn::Relationships(vec![1, NONE])], 2), [NONE, 3]);
     }
 }

@@ -2,24 +2,24 @@
 //!
 //! It returns the same rows in the same order as the row runtime in `crate::operators`, on any number of threads.
 //! It reads ahead, so it can meet an error or a memory limit that the row runtime would not meet. The execution
-//! then runs the plan again row by row (`crate::runner`).
+//! then runs the plan again row by row (`crate::execution::runner`).
 //!
 //! - `cell`, `column` and `chunk` hold the data. Strings and lists are borrowed from the graph, not cloned.
 //! - `steps` decides which columns each operator has to return, and `pipeline` runs a chain of operators.
 //! - `stages` has the operators that pass chunks on, and `sinks` those that need all their input first.
-//! - `formula` evaluates expressions for whole chunks, and `keys` is the hash table of groups and joins.
+//! - `vectorized` evaluates expressions for whole chunks, and `keys` is the hash table of groups and joins.
 //!
 //! `docs/architecture/executor.md` describes the design.
 
 mod cell;
 mod chunk;
 mod column;
-mod formula;
 mod keys;
 mod pipeline;
 mod sinks;
 mod stages;
 mod steps;
+mod vectorized;
 
 use samyama_graph::{Graph, Value};
 
@@ -27,7 +27,7 @@ use self::chunk::Chunk;
 use self::pipeline::Pipeline;
 use self::steps::Need;
 use crate::expression::Context;
-use crate::plan::{Chunks, SlotSet};
+use crate::plan::{ChunkOptions, SlotSet};
 use crate::{ExecError, Plan, PlanMode};
 
 type Result<T> = std::result::Result<T, ExecError>;
@@ -41,7 +41,7 @@ struct Setting<'a> {
     graph: &'a Graph,
     /// The number of slots of a row.
     slots: usize,
-    chunks: Chunks,
+    chunks: ChunkOptions,
 }
 
 /// A plan that runs in the column runtime.
@@ -58,7 +58,7 @@ pub(crate) struct Columns<'a> {
 impl<'a> Columns<'a> {
     pub(crate) fn open(
         plan: &'a Plan,
-        chunks: Chunks,
+        chunks: ChunkOptions,
         graph: &'a Graph,
         context: &mut Context<'a>,
     ) -> Result<Self> {

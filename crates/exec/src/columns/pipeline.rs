@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use super::chunk::Chunk;
-use super::steps::{Need, Role, Step, chain};
+use super::steps::{Need, PlanStep, StepRole, chain};
 use super::{Result, Setting, stages};
 use crate::expression::Context;
 use crate::plan::Operator;
@@ -24,7 +24,7 @@ pub(super) trait Stage<'a> {
 }
 
 pub(super) struct Pipeline<'a> {
-    pub(super) steps: Vec<Step<'a>>,
+    pub(super) steps: Vec<PlanStep<'a>>,
     pub(super) setting: Setting<'a>,
     stages: Vec<Box<dyn Stage<'a> + 'a>>,
     /// The chunks that wait for the first stage.
@@ -43,7 +43,11 @@ impl<'a> Pipeline<'a> {
         Self::new(chain(operator, number, need, setting.graph), setting, context)
     }
 
-    pub(super) fn new(steps: Vec<Step<'a>>, setting: Setting<'a>, context: &mut Context<'a>) -> Result<Self> {
+    pub(super) fn new(
+        steps: Vec<PlanStep<'a>>,
+        setting: Setting<'a>,
+        context: &mut Context<'a>,
+    ) -> Result<Self> {
         let stages = steps.iter().map(|step| stages::build(step, setting, context)).collect::<Result<_>>()?;
         Ok(Pipeline { steps, setting, stages, input: VecDeque::new() })
     }
@@ -102,7 +106,7 @@ impl<'a> Pipeline<'a> {
     ) -> Result<Option<Chunk<'a>>> {
         let (step, stage) = (&self.steps[at], &mut *self.stages[at]);
         let Some(number) = step.number else { return work(stage, context) };
-        context.profile_of(number).excludes_input = step.role() != Role::Source;
+        context.profile_of(number).excludes_input = step.role() != StepRole::Source;
         context.measure(
             number,
             |context| work(stage, context),

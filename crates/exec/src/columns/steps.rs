@@ -18,7 +18,7 @@ pub(super) struct Need {
 
 /// An operator with everything that is needed to build its stage. Each thread builds its own stage from it.
 #[derive(Clone)]
-pub(super) struct Step<'a> {
+pub(super) struct PlanStep<'a> {
     pub(super) operator: &'a Operator,
     /// The number of the operator, if the plan is profiled.
     pub(super) number: Option<usize>,
@@ -29,7 +29,7 @@ pub(super) struct Step<'a> {
 
 /// How the stage of an operator depends on its input.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Role {
+pub(super) enum StepRole {
     /// The stage runs everything below it by itself, so a pipeline begins with it.
     Source,
     /// The stage treats each input row on its own, so several threads can share the rows.
@@ -38,7 +38,7 @@ pub(super) enum Role {
     Remembers,
 }
 
-fn role(operator: &Operator) -> Role {
+fn role(operator: &Operator) -> StepRole {
     use Operator as O;
     match operator {
         O::Argument(_)
@@ -47,27 +47,31 @@ fn role(operator: &Operator) -> Role {
         | O::Union(_)
         | O::SelectPaths(_)
         | O::RunOnGraph(_)
-        | O::LoadCsv(_) => Role::Source,
+        | O::LoadCsv(_) => StepRole::Source,
         O::Distinct(_) | O::Skip(_) | O::Limit(_) | O::HashJoin(_) | O::CartesianProduct(_) => {
-            Role::Remembers
+            StepRole::Remembers
         }
-        _ => Role::EachRow,
+        _ => StepRole::EachRow,
     }
 }
 
 /// Returns whether a subquery treats each row on its own, so that it can run for a whole chunk at once.
 pub(super) fn runs_for_chunks(operator: &Operator) -> bool {
     matches!(operator, Operator::Argument(_))
-        || (role(operator) == Role::EachRow && operator.input().is_some_and(runs_for_chunks))
+        || (role(operator) == StepRole::EachRow && operator.input().is_some_and(runs_for_chunks))
 }
 
-impl Step<'_> {
-    pub(super) fn role(&self) -> Role {
+impl PlanStep<'_> {
+    pub(super) fn role(&self) -> StepRole {
         match self.operator {
             // Such a DISTINCT runs as a grouping without aggregates, which several threads can share.
             Operator::Distinct(o) if self.need.takes_all => {
                 let others = self.slots_from(&o.input) - SlotSet::of(&o.slots);
-                if others == SlotSet::NONE && !o.slots.is_empty() { Role::Source } else { Role::Remembers }
+                if others == SlotSet::NONE && !o.slots.is_empty() {
+                    StepRole::Source
+                } else {
+                    StepRole::Remembers
+                }
             }
             operator => role(operator),
         }
@@ -122,15 +126,15 @@ pub(super) fn chain<'a>(
     number: Option<usize>,
     need: Need,
     graph: &Graph,
-) -> Vec<Step<'a>> {
+) -> Vec<PlanStep<'a>> {
     let mut conditions = Vec::new();
     if let Operator::Filter(filter) = operator {
         add_conjuncts(&filter.predicate, &mut conditions);
         conditions.retain(|condition| !is_certain(condition, &filter.input, graph));
     }
-    let step = Step { operator, number, need, conditions };
+    let step = PlanStep { operator, number, need, conditions };
     let mut steps = match operator.input() {
-        Some(input) if step.role() != Role::Source => {
+        Some(input) if step.role() != StepRole::Source => {
             chain(input, step.number_of(0), step.need_below(), graph)
         }
         _ => Vec::with_capacity(8),

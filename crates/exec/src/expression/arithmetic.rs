@@ -6,9 +6,9 @@ use std::sync::Arc;
 use samyama_graph::Value;
 
 use super::Context;
+use super::functions::{temporal, text};
+use super::statement::is_simple;
 use crate::ExecError;
-use crate::functions::{temporal, text};
-use crate::operators::is_simple;
 use crate::plan::BinaryOperator;
 
 /// Computes `a operator b` for an arithmetic operator.

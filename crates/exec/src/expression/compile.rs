@@ -2,19 +2,18 @@
 
 use std::sync::Arc;
 
-use super::{Expression, Labels, Node, Tokens};
-use crate::functions;
+use super::{Expression, ExpressionNode, Labels, TokenCache, functions};
 use crate::plan::{Expression as Plan, LabelExpression, Operator, SubplanKind, UnaryOperator};
 use crate::{ExecError, Parameters};
 
 /// Builds the operators of a subplan and returns its index in
 /// [`Context::subplans`](super::Context::subplans).
 pub type SubplanBinder<'b> =
-    dyn FnMut(SubplanKind, &Arc<Operator>, Option<u32>, &mut Tokens) -> Result<usize, ExecError> + 'b;
+    dyn FnMut(SubplanKind, &Arc<Operator>, Option<u32>, &mut TokenCache) -> Result<usize, ExecError> + 'b;
 
 /// Compiles the expressions of one execution.
 pub struct Compiler<'b> {
-    pub tokens: &'b mut Tokens,
+    pub tokens: &'b mut TokenCache,
     pub parameters: &'b Parameters,
     pub subplans: &'b mut SubplanBinder<'b>,
 }
@@ -28,119 +27,132 @@ impl Compiler<'_> {
         expressions.iter().map(|expression| self.compile(expression)).collect()
     }
 
-    fn boxed(&mut self, expression: &Plan) -> Result<Box<Node>, ExecError> {
+    fn boxed(&mut self, expression: &Plan) -> Result<Box<ExpressionNode>, ExecError> {
         self.node(expression).map(Box::new)
     }
 
-    fn optional(&mut self, expression: Option<&Plan>) -> Result<Option<Box<Node>>, ExecError> {
+    fn optional(&mut self, expression: Option<&Plan>) -> Result<Option<Box<ExpressionNode>>, ExecError> {
         expression.map(|expression| self.boxed(expression)).transpose()
     }
 
-    fn nodes(&mut self, expressions: &[Plan]) -> Result<Vec<Node>, ExecError> {
+    fn nodes(&mut self, expressions: &[Plan]) -> Result<Vec<ExpressionNode>, ExecError> {
         expressions.iter().map(|expression| self.node(expression)).collect()
     }
 
-    fn pairs(&mut self, whens: &[Plan], thens: &[Plan]) -> Result<Vec<(Node, Node)>, ExecError> {
+    fn pairs(
+        &mut self,
+        whens: &[Plan],
+        thens: &[Plan],
+    ) -> Result<Vec<(ExpressionNode, ExpressionNode)>, ExecError> {
         whens.iter().zip(thens).map(|(when, then)| Ok((self.node(when)?, self.node(then)?))).collect()
     }
 
-    fn node(&mut self, expression: &Plan) -> Result<Node, ExecError> {
+    fn node(&mut self, expression: &Plan) -> Result<ExpressionNode, ExecError> {
         Ok(match expression {
-            Plan::Literal { value } => Node::Constant(value.clone()),
+            Plan::Literal { value } => ExpressionNode::Constant(value.clone()),
             Plan::Parameter { name } => match self.parameters.named.get(name) {
-                Some(value) => Node::Constant(value.clone()),
+                Some(value) => ExpressionNode::Constant(value.clone()),
                 None => return Err(ExecError::missing_parameter(name)),
             },
             Plan::AutoParameter { index } => match self.parameters.literals.get(*index) {
-                Some(value) => Node::Constant(value.clone()),
+                Some(value) => ExpressionNode::Constant(value.clone()),
                 None => {
                     return Err(ExecError::internal(format!("stripped literal {index} was not handed in")));
                 }
             },
-            Plan::Slot { slot } => Node::Slot(*slot as usize),
+            Plan::Slot { slot } => ExpressionNode::Slot(*slot as usize),
             Plan::Property { entity, key } => {
                 let key = self.tokens.add_key(key);
                 match &**entity {
-                    Plan::Slot { slot } => Node::SlotProperty(*slot as usize, key),
-                    entity => Node::Property(self.boxed(entity)?, key),
+                    Plan::Slot { slot } => ExpressionNode::SlotProperty(*slot as usize, key),
+                    entity => ExpressionNode::Property(self.boxed(entity)?, key),
                 }
             }
-            Plan::Index { container, index } => Node::Index(self.boxed(container)?, self.boxed(index)?),
-            Plan::Slice { list, start, end } => Node::Slice(
+            Plan::Index { container, index } => {
+                ExpressionNode::Index(self.boxed(container)?, self.boxed(index)?)
+            }
+            Plan::Slice { list, start, end } => ExpressionNode::Slice(
                 self.boxed(list)?,
                 self.optional(start.as_deref())?,
                 self.optional(end.as_deref())?,
             ),
-            Plan::ListLiteral { items } => Node::List(self.nodes(items)?),
+            Plan::ListLiteral { items } => ExpressionNode::List(self.nodes(items)?),
             Plan::MapLiteral { keys, values } => {
-                Node::Map(keys.iter().cloned().zip(self.nodes(values)?).collect())
+                ExpressionNode::Map(keys.iter().cloned().zip(self.nodes(values)?).collect())
             }
             Plan::Unary { operator, operand } => match operator {
-                UnaryOperator::Not => Node::Not(self.boxed(operand)?),
-                UnaryOperator::Neg => Node::Negate(self.boxed(operand)?),
+                UnaryOperator::Not => ExpressionNode::Not(self.boxed(operand)?),
+                UnaryOperator::Neg => ExpressionNode::Negate(self.boxed(operand)?),
                 // Unary plus returns its operand unchanged, whatever the type.
                 UnaryOperator::Pos => self.node(operand)?,
-                UnaryOperator::IsNull => Node::IsNull(self.boxed(operand)?, true),
-                UnaryOperator::IsNotNull => Node::IsNull(self.boxed(operand)?, false),
+                UnaryOperator::IsNull => ExpressionNode::IsNull(self.boxed(operand)?, true),
+                UnaryOperator::IsNotNull => ExpressionNode::IsNull(self.boxed(operand)?, false),
             },
             Plan::Binary { operator, left, right } => {
-                Node::Binary(*operator, self.boxed(left)?, self.boxed(right)?)
+                ExpressionNode::Binary(*operator, self.boxed(left)?, self.boxed(right)?)
             }
-            Plan::And { operands } => Node::And(self.nodes(operands)?),
-            Plan::Or { operands } => Node::Or(self.nodes(operands)?),
+            Plan::And { operands } => ExpressionNode::And(self.nodes(operands)?),
+            Plan::Or { operands } => ExpressionNode::Or(self.nodes(operands)?),
             Plan::Comparison { operands, operators } => match (&operands[..], &operators[..]) {
                 ([left, right], [operator]) => {
-                    Node::Compare(*operator, self.boxed(left)?, self.boxed(right)?)
+                    ExpressionNode::Compare(*operator, self.boxed(left)?, self.boxed(right)?)
                 }
-                _ => Node::CompareChain(self.nodes(operands)?, operators.clone()),
+                _ => ExpressionNode::CompareChain(self.nodes(operands)?, operators.clone()),
             },
-            Plan::HasLabels { entity, labels } => Node::HasLabels(self.boxed(entity)?, self.labels(labels)),
+            Plan::HasLabels { entity, labels } => {
+                ExpressionNode::HasLabels(self.boxed(entity)?, self.labels(labels))
+            }
             Plan::Function { name, arguments } => self.function(name, arguments)?,
             Plan::Case { subject: None, whens, thens, otherwise } => {
-                Node::SearchedCase(self.pairs(whens, thens)?, self.optional(otherwise.as_deref())?)
+                ExpressionNode::SearchedCase(self.pairs(whens, thens)?, self.optional(otherwise.as_deref())?)
             }
-            Plan::Case { subject: Some(subject), whens, thens, otherwise } => Node::SimpleCase(
+            Plan::Case { subject: Some(subject), whens, thens, otherwise } => ExpressionNode::SimpleCase(
                 self.boxed(subject)?,
                 self.pairs(whens, thens)?,
                 self.optional(otherwise.as_deref())?,
             ),
-            Plan::ListComprehension { slot, list, predicate, projection } => Node::ListComprehension {
-                slot: *slot as usize,
-                list: self.boxed(list)?,
-                predicate: self.optional(predicate.as_deref())?,
-                projection: self.optional(projection.as_deref())?,
-            },
-            Plan::Quantifier { kind, slot, list, predicate } => Node::Quantifier {
+            Plan::ListComprehension { slot, list, predicate, projection } => {
+                ExpressionNode::ListComprehension {
+                    slot: *slot as usize,
+                    list: self.boxed(list)?,
+                    predicate: self.optional(predicate.as_deref())?,
+                    projection: self.optional(projection.as_deref())?,
+                }
+            }
+            Plan::Quantifier { kind, slot, list, predicate } => ExpressionNode::Quantifier {
                 kind: *kind,
                 slot: *slot as usize,
                 list: self.boxed(list)?,
                 predicate: self.boxed(predicate)?,
             },
-            Plan::Reduce { accumulator, initial, slot, list, body } => Node::Reduce {
+            Plan::Reduce { accumulator, initial, slot, list, body } => ExpressionNode::Reduce {
                 accumulator: *accumulator as usize,
                 initial: self.boxed(initial)?,
                 slot: *slot as usize,
                 list: self.boxed(list)?,
                 body: self.boxed(body)?,
             },
-            Plan::Once { slot, value } => Node::Once(*slot as usize, self.boxed(value)?),
-            Plan::PathBuild { slots } => Node::Path(slots.iter().map(|slot| *slot as usize).collect()),
+            Plan::Once { slot, value } => ExpressionNode::Once(*slot as usize, self.boxed(value)?),
+            Plan::PathBuild { slots } => {
+                ExpressionNode::Path(slots.iter().map(|slot| *slot as usize).collect())
+            }
             Plan::Subplan { kind, input, slot } => {
-                Node::Subplan((self.subplans)(*kind, input, *slot, self.tokens)?)
+                ExpressionNode::Subplan((self.subplans)(*kind, input, *slot, self.tokens)?)
             }
         })
     }
 
-    fn function(&mut self, name: &str, arguments: &[Plan]) -> Result<Node, ExecError> {
+    fn function(&mut self, name: &str, arguments: &[Plan]) -> Result<ExpressionNode, ExecError> {
         let arguments = self.nodes(arguments)?;
         if name == "coalesce" {
-            return Ok(Node::Coalesce(arguments)); // evaluates its arguments only until one is not null
+            return Ok(ExpressionNode::Coalesce(arguments)); // evaluates its arguments only until one is not null
         }
-        if let ("is ::", [value, Node::Constant(samyama_graph::Value::String(text))]) = (name, &arguments[..])
+        if let ("is ::", [value, ExpressionNode::Constant(samyama_graph::Value::String(text))]) =
+            (name, &arguments[..])
         {
             let unknown = || ExecError::syntax_error("UnexpectedSyntax", format!("Unknown type '{text}'"));
             let kind = samyama_graph::ValueType::parse(text).ok_or_else(unknown)?;
-            return Ok(Node::IsType(Box::new(value.clone()), Arc::new(kind)));
+            return Ok(ExpressionNode::IsType(Box::new(value.clone()), Arc::new(kind)));
         }
         let function = functions::lookup(name).ok_or_else(|| {
             ExecError::syntax_error("UnknownFunction", format!("Unknown function '{name}'"))
@@ -151,7 +163,7 @@ impl Compiler<'_> {
                 format!("Function '{name}' does not take {} arguments", arguments.len()),
             ));
         }
-        Ok(Node::Function(function, arguments))
+        Ok(ExpressionNode::Function(function, arguments))
     }
 
     fn labels(&mut self, labels: &LabelExpression) -> Labels {

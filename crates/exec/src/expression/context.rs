@@ -6,14 +6,14 @@ use std::time::Instant;
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use rustc_hash::FxHashMap;
-use samyama_graph::{Graph, KeyId, RelationshipEnds, RelationshipId, Value};
+use samyama_graph::{Graph, KeyId, Value};
 
 use super::membership::Lists;
 use super::memory::Memory;
-use super::tokens::{KeyRef, Tokens};
-use crate::shared_memory::Share;
-use crate::{Access, CancelFlag, ClockAndSeed, ExecError, Limits, Parameters, ServerServices, WaitLimits};
+use super::shared_memory::Share;
+use super::statement::Statement;
+use super::tokens::{KeyRef, TokenCache};
+use crate::{Access, Caller, CancelFlag, ClockAndSeed, ExecError, Limits, Parameters, WaitLimits};
 
 /// A plan inside an expression, which runs for one row. The operators implement this trait.
 pub trait RowSubplan {
@@ -29,20 +29,19 @@ pub struct Context<'a> {
     pub clock_and_seed: ClockAndSeed,
     pub limits: Limits,
     pub cancel: CancelFlag,
+    pub caller: Caller<'a>,
     pub memory: Memory<'a>,
-    pub tokens: Tokens,
+    pub tokens: TokenCache,
     /// The subplans of expressions. An entry is None while its subplan runs.
     pub subplans: Vec<Option<Box<dyn RowSubplan>>>,
-    /// End nodes and types of the relationships that this statement deleted. `type(r)` still works for them.
-    pub deleted_relationships: FxHashMap<RelationshipId, RelationshipEnds>,
     /// The state that only operators use.
-    pub statement: crate::operators::Statement<'a>,
+    pub statement: Statement<'a>,
     /// The statement's random numbers. Created at first use, because seeding takes longer than many queries.
     random: Option<Box<StdRng>>,
     /// The last pattern of `=~` with its compiled form.
     regex: Option<(Arc<str>, regex::Regex)>,
     /// The lists about which `IN` has asked last.
-    lists: Lists,
+    pub(crate) lists: Lists,
     /// On a helper thread, this flag says that its work is not needed any more.
     stop: Option<CancelFlag>,
 }
@@ -54,7 +53,7 @@ pub(crate) struct Fork<'a> {
     clock_and_seed: ClockAndSeed,
     limits: Limits,
     cancel: CancelFlag,
-    services: Option<&'a dyn ServerServices>,
+    caller: Caller<'a>,
     /// Raising this flag ends the work in all these contexts.
     pub(crate) stop: CancelFlag,
 }
@@ -68,11 +67,10 @@ impl<'a> Fork<'a> {
             clock_and_seed,
             limits,
             self.cancel.clone(),
+            self.caller,
         );
         context.stop = Some(self.stop.clone());
-        if let Some(services) = self.services {
-            context.use_services(services);
-        }
+
         context
     }
 }
@@ -84,15 +82,16 @@ impl<'a> Context<'a> {
         clock_and_seed: ClockAndSeed,
         limits: Limits,
         cancel: CancelFlag,
+        caller: Caller<'a>,
     ) -> Self {
-        Context {
+        let mut context = Context {
             access,
             parameters,
             memory: Memory::new(limits.memory_bytes_max),
-            tokens: Tokens::default(),
+            tokens: TokenCache::default(),
             subplans: Vec::new(),
-            deleted_relationships: FxHashMap::default(),
-            statement: crate::operators::Statement::default(),
+
+            statement: Statement::default(),
             random: None,
             regex: None,
             lists: Lists::default(),
@@ -100,14 +99,36 @@ impl<'a> Context<'a> {
             clock_and_seed,
             limits,
             cancel,
+            caller,
+        };
+        if let Some(memory) = &caller.resources.memory {
+            context.memory.join(Share::new(
+                &**memory,
+                context.wait_limits(),
+                context.limits.budget.is_some(),
+            ));
+        }
+        context
+    }
+
+    pub(crate) fn wait_limits(&self) -> WaitLimits {
+        WaitLimits {
+            may_wait: self.limits.may_wait,
+            until: self.limits.deadline,
+            cancel: self.cancel.clone(),
         }
     }
 
-    pub(crate) fn use_services(&mut self, services: &'a dyn ServerServices) {
-        self.statement.services = Some(services);
-        if let Some(memory) = services.shared_memory() {
-            self.memory.join(Share::new(memory, WaitLimits::of(self), self.limits.budget.is_some()));
-        }
+    /// Returns whether the statement belongs to a transaction that may write, so that a later run may be unable to wait.
+    pub(crate) fn may_run_on_writer(&self) -> bool {
+        self.statement.reads.is_some()
+    }
+
+    pub(crate) fn open_file(&self, url: &str) -> Result<Box<dyn std::io::Read + Send>, ExecError> {
+        let Some(files) = &self.caller.resources.files else {
+            return Err(ExecError::argument_error("InvalidArgumentValue", "No files can be read here"));
+        };
+        files.open(url, &self.wait_limits(), self.may_run_on_writer().then_some(&self.caller.waits.downloads))
     }
 
     /// Prepares further contexts. Together they may use half of the memory that this one has left.
@@ -119,7 +140,7 @@ impl<'a> Context<'a> {
             clock_and_seed: self.clock_and_seed.clone(),
             limits: Limits { memory_bytes_max: left_bytes / 2 / contexts, ..self.limits.clone() },
             cancel: self.cancel.clone(),
-            services: self.statement.services,
+            caller: self.caller,
             stop: CancelFlag::default(),
         }
     }
@@ -140,7 +161,7 @@ impl<'a> Context<'a> {
 
     /// Returns the database's UUID, which is part of every element id.
     pub fn database_uuid(&self) -> Arc<str> {
-        self.statement.services.map_or_else(|| Arc::from(""), |services| services.database_uuid())
+        Arc::clone(&self.caller.resources.database_uuid)
     }
 
     /// Returns the id of a property key in the graph as it is now, or None if the graph has no such key.

@@ -11,9 +11,9 @@ use std::sync::Arc;
 use samyama_graph::Value;
 use smallvec::SmallVec;
 
-use super::{Context, Expression, Node};
+use super::functions::{Range, SplitPieces, range_of};
+use super::{Context, Expression, ExpressionNode};
 use crate::ExecError;
-use crate::functions::{Parts, Range, range_of};
 
 /// An iterator over the elements of a value.
 pub(crate) enum Elements {
@@ -25,7 +25,7 @@ pub(crate) enum Elements {
     Owned(std::vec::IntoIter<Value>),
     Range(Range),
     /// The result of `split`, whose list is never created.
-    Parts(Parts),
+    Parts(SplitPieces),
     Single(Option<Value>),
 }
 
@@ -82,14 +82,14 @@ impl Iterator for Elements {
     }
 }
 
-impl Node {
+impl ExpressionNode {
     /// Evaluates the expression and returns its elements. Returns None if the value is null.
     pub(super) fn elements(
         &self,
         row: &mut [Value],
         context: &mut Context<'_>,
     ) -> Result<Option<Elements>, ExecError> {
-        if let Node::Function(function, arguments) = self
+        if let ExpressionNode::Function(function, arguments) = self
             && function.is_range()
         {
             let mut bounds: SmallVec<[Value; 3]> = SmallVec::new();

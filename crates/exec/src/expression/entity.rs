@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use samyama_graph::{Graph, Map, NodeId, RelationshipId, Value};
 
+use super::functions::temporal;
 use super::{Context, KeyRef, Labels};
 use crate::ExecError;
-use crate::functions::temporal;
 
 pub(crate) fn deleted_node(id: NodeId) -> ExecError {
     ExecError::deleted_entity("Node", id.0)
@@ -65,7 +65,7 @@ fn property_of_value(value: &Value, name: &str) -> Result<Value, ExecError> {
         Value::Copied(copied) if let Some(properties) = copied.properties() => {
             Ok(properties.get(name).cloned().unwrap_or_default())
         }
-        Value::Point(point) => Ok(crate::functions::point_component(point, name)),
+        Value::Point(point) => Ok(crate::expression::functions::point_component(point, name)),
         other => match temporal::component(other, name) {
             Some(found) => found,
             None => Err(ExecError::type_error(
@@ -126,7 +126,7 @@ pub(super) fn has_labels(
 /// Returns the type of a relationship, also if this statement deleted the relationship.
 fn relationship_type(id: RelationshipId, context: &Context<'_>) -> Option<samyama_graph::TypeId> {
     let ends = context.graph().relationship(id);
-    ends.or_else(|| context.deleted_relationships.get(&id).copied()).map(|ends| ends.type_id)
+    ends.or_else(|| context.statement.deleted_relationships.get(&id).copied()).map(|ends| ends.type_id)
 }
 
 fn test_labels(value: &Value, labels: &Labels, context: &mut Context<'_>) -> bool {

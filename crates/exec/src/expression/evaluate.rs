@@ -3,10 +3,10 @@
 use samyama_graph::{Map, Value, ValueType};
 use smallvec::SmallVec;
 
+use super::functions::Function;
 use super::memory::check_depth;
-use super::{Context, Expression, KeyRef, Labels, Node, arithmetic, entity, iterate, logic, path};
+use super::{Context, Expression, ExpressionNode, KeyRef, Labels, arithmetic, entity, iterate, logic, path};
 use crate::ExecError;
-use crate::functions::Function;
 use crate::plan::{BinaryOperator, ComparisonOperator};
 
 impl Expression {
@@ -23,73 +23,77 @@ impl Expression {
 
     /// Returns the value, if the expression is a constant.
     pub fn constant(&self) -> Option<&Value> {
-        if let Node::Constant(value) = &self.0 { Some(value) } else { None }
+        if let ExpressionNode::Constant(value) = &self.0 { Some(value) } else { None }
     }
 
     /// Returns the slot, if the expression is only a slot.
     pub fn slot(&self) -> Option<usize> {
-        if let Node::Slot(slot) = self.0 { Some(slot) } else { None }
+        if let ExpressionNode::Slot(slot) = self.0 { Some(slot) } else { None }
     }
 }
 
-impl Node {
+impl ExpressionNode {
     /// Each arm is a single call, so that this function needs little stack. It is called once per level of
     /// nesting, and an unoptimised build reserves separate stack space for the temporary values of every arm.
     pub(crate) fn evaluate(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
         match self {
-            Node::Constant(value) => Ok(value.clone()),
-            Node::Slot(slot) => Ok(row[*slot].clone()),
-            Node::SlotProperty(slot, key) => entity::property(&row[*slot], *key, context),
-            Node::Property(value, key) => property(value, *key, row, context),
-            Node::Compare(operator, a, b) => compare(*operator, a, b, row, context),
-            Node::CompareChain(operands, operators) => compare_chain(operands, operators, row, context),
-            Node::And(operands) => connective(operands, false, row, context),
-            Node::Or(operands) => connective(operands, true, row, context),
-            Node::Not(operand) => not(operand, row, context),
-            Node::IsNull(operand, wanted) => is_null(operand, *wanted, row, context),
-            Node::Negate(operand) => negate(operand, row, context),
-            Node::Binary(operator, a, b) => binary(*operator, a, b, row, context),
-            Node::Index(container, index) => indexed(container, index, row, context),
-            Node::Slice(list, start, end) => slice(list, start.as_deref(), end.as_deref(), row, context),
-            Node::List(items) => iterate::list_literal(items, row, context),
-            Node::Map(entries) => map_literal(entries, row, context),
-            Node::HasLabels(value, labels) => has_labels(value, labels, row, context),
-            Node::IsType(value, kind) => is_type(value, kind, row, context),
-            Node::Function(function, arguments) => call(function, arguments, row, context),
-            Node::Coalesce(arguments) => coalesce(arguments, row, context),
-            Node::SearchedCase(branches, otherwise) => {
+            ExpressionNode::Constant(value) => Ok(value.clone()),
+            ExpressionNode::Slot(slot) => Ok(row[*slot].clone()),
+            ExpressionNode::SlotProperty(slot, key) => entity::property(&row[*slot], *key, context),
+            ExpressionNode::Property(value, key) => property(value, *key, row, context),
+            ExpressionNode::Compare(operator, a, b) => compare(*operator, a, b, row, context),
+            ExpressionNode::CompareChain(operands, operators) => {
+                compare_chain(operands, operators, row, context)
+            }
+            ExpressionNode::And(operands) => connective(operands, false, row, context),
+            ExpressionNode::Or(operands) => connective(operands, true, row, context),
+            ExpressionNode::Not(operand) => not(operand, row, context),
+            ExpressionNode::IsNull(operand, wanted) => is_null(operand, *wanted, row, context),
+            ExpressionNode::Negate(operand) => negate(operand, row, context),
+            ExpressionNode::Binary(operator, a, b) => binary(*operator, a, b, row, context),
+            ExpressionNode::Index(container, index) => indexed(container, index, row, context),
+            ExpressionNode::Slice(list, start, end) => {
+                slice(list, start.as_deref(), end.as_deref(), row, context)
+            }
+            ExpressionNode::List(items) => iterate::list_literal(items, row, context),
+            ExpressionNode::Map(entries) => map_literal(entries, row, context),
+            ExpressionNode::HasLabels(value, labels) => has_labels(value, labels, row, context),
+            ExpressionNode::IsType(value, kind) => is_type(value, kind, row, context),
+            ExpressionNode::Function(function, arguments) => call(function, arguments, row, context),
+            ExpressionNode::Coalesce(arguments) => coalesce(arguments, row, context),
+            ExpressionNode::SearchedCase(branches, otherwise) => {
                 searched_case(branches, otherwise.as_deref(), row, context)
             }
-            Node::SimpleCase(subject, branches, otherwise) => {
+            ExpressionNode::SimpleCase(subject, branches, otherwise) => {
                 simple_case(subject, branches, otherwise.as_deref(), row, context)
             }
-            Node::ListComprehension { slot, list, predicate, projection } => {
+            ExpressionNode::ListComprehension { slot, list, predicate, projection } => {
                 iterate::comprehension(*slot, list, predicate.as_deref(), projection.as_deref(), row, context)
             }
-            Node::Quantifier { kind, slot, list, predicate } => {
+            ExpressionNode::Quantifier { kind, slot, list, predicate } => {
                 iterate::quantifier(*kind, *slot, list, predicate, row, context)
             }
-            Node::Reduce { accumulator, initial, slot, list, body } => {
+            ExpressionNode::Reduce { accumulator, initial, slot, list, body } => {
                 iterate::reduce((*accumulator, *slot), initial, list, body, row, context)
             }
-            Node::Path(slots) => path::build(slots, row, context),
-            Node::Subplan(number) => subplan(*number, row, context),
-            Node::Once(slot, value) => once(*slot, value, row, context),
+            ExpressionNode::Path(slots) => path::build(slots, row, context),
+            ExpressionNode::Subplan(number) => subplan(*number, row, context),
+            ExpressionNode::Once(slot, value) => once(*slot, value, row, context),
         }
     }
 }
 
 type Evaluated = Result<Value, ExecError>;
 
-fn property(value: &Node, key: KeyRef, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
+fn property(value: &ExpressionNode, key: KeyRef, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
     let value = value.evaluate(row, context)?;
     entity::property(&value, key, context)
 }
 
 fn compare(
     operator: ComparisonOperator,
-    a: &Node,
-    b: &Node,
+    a: &ExpressionNode,
+    b: &ExpressionNode,
     row: &mut [Value],
     context: &mut Context<'_>,
 ) -> Evaluated {
@@ -98,31 +102,36 @@ fn compare(
 }
 
 /// A null in the slot means that the value has not been computed, or that it is null. Then it is computed.
-fn once(slot: usize, value: &Node, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
+fn once(slot: usize, value: &ExpressionNode, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
     if row[slot].is_null() {
         row[slot] = value.evaluate(row, context)?;
     }
     Ok(row[slot].clone())
 }
 
-fn not(operand: &Node, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
+fn not(operand: &ExpressionNode, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
     let operand = operand.evaluate(row, context)?;
     Ok(logic::from_truth(logic::truth(&operand)?.map(|truth| !truth)))
 }
 
-fn is_null(operand: &Node, wanted: bool, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
+fn is_null(
+    operand: &ExpressionNode,
+    wanted: bool,
+    row: &mut [Value],
+    context: &mut Context<'_>,
+) -> Evaluated {
     Ok(Value::Boolean(operand.evaluate(row, context)?.is_null() == wanted))
 }
 
-fn negate(operand: &Node, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
+fn negate(operand: &ExpressionNode, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
     let operand = operand.evaluate(row, context)?;
     arithmetic::negate(&operand)
 }
 
 fn binary(
     operator: BinaryOperator,
-    a: &Node,
-    b: &Node,
+    a: &ExpressionNode,
+    b: &ExpressionNode,
     row: &mut [Value],
     context: &mut Context<'_>,
 ) -> Evaluated {
@@ -131,15 +140,20 @@ fn binary(
     apply_binary(operator, a, b, context)
 }
 
-fn indexed(container: &Node, index: &Node, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
+fn indexed(
+    container: &ExpressionNode,
+    index: &ExpressionNode,
+    row: &mut [Value],
+    context: &mut Context<'_>,
+) -> Evaluated {
     let (container, index) = (container.evaluate(row, context)?, index.evaluate(row, context)?);
     entity::index(&container, &index, context.graph())
 }
 
 fn slice(
-    list: &Node,
-    start: Option<&Node>,
-    end: Option<&Node>,
+    list: &ExpressionNode,
+    start: Option<&ExpressionNode>,
+    end: Option<&ExpressionNode>,
     row: &mut [Value],
     context: &mut Context<'_>,
 ) -> Evaluated {
@@ -149,16 +163,31 @@ fn slice(
     entity::slice(&list, start, end, context)
 }
 
-fn has_labels(value: &Node, labels: &Labels, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
+fn has_labels(
+    value: &ExpressionNode,
+    labels: &Labels,
+    row: &mut [Value],
+    context: &mut Context<'_>,
+) -> Evaluated {
     let value = value.evaluate(row, context)?;
     entity::has_labels(&value, labels, context)
 }
 
-fn is_type(value: &Node, kind: &ValueType, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
+fn is_type(
+    value: &ExpressionNode,
+    kind: &ValueType,
+    row: &mut [Value],
+    context: &mut Context<'_>,
+) -> Evaluated {
     Ok(Value::Boolean(kind.includes(&value.evaluate(row, context)?)))
 }
 
-fn call(function: &Function, arguments: &[Node], row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
+fn call(
+    function: &Function,
+    arguments: &[ExpressionNode],
+    row: &mut [Value],
+    context: &mut Context<'_>,
+) -> Evaluated {
     let mut values: SmallVec<[Value; 3]> = SmallVec::with_capacity(arguments.len());
     for argument in arguments {
         values.push(argument.evaluate(row, context)?);
@@ -166,7 +195,7 @@ fn call(function: &Function, arguments: &[Node], row: &mut [Value], context: &mu
     function.call(&values, context)
 }
 
-fn coalesce(arguments: &[Node], row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
+fn coalesce(arguments: &[ExpressionNode], row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
     for argument in arguments {
         let value = argument.evaluate(row, context)?;
         if !value.is_null() {
@@ -177,8 +206,8 @@ fn coalesce(arguments: &[Node], row: &mut [Value], context: &mut Context<'_>) ->
 }
 
 fn searched_case(
-    branches: &[(Node, Node)],
-    otherwise: Option<&Node>,
+    branches: &[(ExpressionNode, ExpressionNode)],
+    otherwise: Option<&ExpressionNode>,
     row: &mut [Value],
     context: &mut Context<'_>,
 ) -> Evaluated {
@@ -191,9 +220,9 @@ fn searched_case(
 }
 
 fn simple_case(
-    subject: &Node,
-    branches: &[(Node, Node)],
-    otherwise: Option<&Node>,
+    subject: &ExpressionNode,
+    branches: &[(ExpressionNode, ExpressionNode)],
+    otherwise: Option<&ExpressionNode>,
     row: &mut [Value],
     context: &mut Context<'_>,
 ) -> Evaluated {
@@ -210,7 +239,7 @@ fn simple_case(
 /// Evaluates AND (`decisive` is false) or OR (`decisive` is true). It stops at the first operand that equals
 /// `decisive`. Otherwise the result is null if an operand was null.
 fn connective(
-    operands: &[Node],
+    operands: &[ExpressionNode],
     decisive: bool,
     row: &mut [Value],
     context: &mut Context<'_>,
@@ -227,7 +256,7 @@ fn connective(
 }
 
 fn compare_chain(
-    operands: &[Node],
+    operands: &[ExpressionNode],
     operators: &[ComparisonOperator],
     row: &mut [Value],
     context: &mut Context<'_>,
@@ -279,7 +308,7 @@ pub(crate) fn apply_binary(
 }
 
 fn map_literal(
-    entries: &[(std::sync::Arc<str>, Node)],
+    entries: &[(std::sync::Arc<str>, ExpressionNode)],
     row: &mut [Value],
     context: &mut Context<'_>,
 ) -> Result<Value, ExecError> {

@@ -9,7 +9,7 @@ use std::mem::take;
 use samyama_graph::Value;
 
 use super::memory::check_depth;
-use super::{Context, Node, logic, value_bytes};
+use super::{Context, ExpressionNode, logic, value_bytes};
 use crate::ExecError;
 use crate::limits::LIST_LENGTH_MAX;
 use crate::plan::QuantifierKind;
@@ -23,7 +23,7 @@ fn turn(i: usize, context: &Context<'_>) -> Result<(), ExecError> {
 }
 
 pub(super) fn list_literal(
-    items: &[Node],
+    items: &[ExpressionNode],
     row: &mut [Value],
     context: &mut Context<'_>,
 ) -> Result<Value, ExecError> {
@@ -65,9 +65,9 @@ fn build(
 
 pub(super) fn comprehension(
     slot: usize,
-    list: &Node,
-    predicate: Option<&Node>,
-    projection: Option<&Node>,
+    list: &ExpressionNode,
+    predicate: Option<&ExpressionNode>,
+    projection: Option<&ExpressionNode>,
     row: &mut [Value],
     context: &mut Context<'_>,
 ) -> Result<Value, ExecError> {
@@ -97,8 +97,8 @@ pub(super) fn comprehension(
 pub(super) fn quantifier(
     kind: QuantifierKind,
     slot: usize,
-    list: &Node,
-    predicate: &Node,
+    list: &ExpressionNode,
+    predicate: &ExpressionNode,
     row: &mut [Value],
     context: &mut Context<'_>,
 ) -> Result<Value, ExecError> {
@@ -130,9 +130,9 @@ pub(super) fn quantifier(
 
 pub(super) fn reduce(
     (accumulator, slot): (usize, usize),
-    initial: &Node,
-    list: &Node,
-    body: &Node,
+    initial: &ExpressionNode,
+    list: &ExpressionNode,
+    body: &ExpressionNode,
     row: &mut [Value],
     context: &mut Context<'_>,
 ) -> Result<Value, ExecError> {

@@ -19,7 +19,7 @@ const LISTS_MAX: usize = 4;
 
 /// The lists about which `IN` has asked last.
 #[derive(Default)]
-pub(super) struct Lists {
+pub(crate) struct Lists {
     known: Vec<Known>,
     /// The place that the next new list takes.
     next: usize,

@@ -6,7 +6,7 @@
 //! charges are also counted per operator; `run_as` sets the operator that runs.
 //!
 //! What goes beyond a small amount is also taken from the memory that all statements share
-//! ([`crate::shared_memory`]). It is given back when the execution ends, because a value that was only checked
+//! ([`crate::expression::shared_memory`]). It is given back when the execution ends, because a value that was only checked
 //! with `ensure` may live as long.
 
 use std::cell::Cell;
@@ -14,9 +14,9 @@ use std::sync::Arc;
 
 use samyama_graph::{Copied, Value};
 
+use super::shared_memory::{BYTES_FREE, Share};
 use crate::ExecError;
 use crate::limits::{LIST_LENGTH_MAX, STRING_BYTES_MAX, VALUE_DEPTH_MAX};
-use crate::shared_memory::{BYTES_FREE, Share};
 
 /// The memory of one execution.
 pub struct Memory<'a> {

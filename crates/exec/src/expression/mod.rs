@@ -2,7 +2,7 @@
 //! computes the value for a row.
 //!
 //! The compiler replaces parameters and removed literals by constants, looks up functions, and turns names of
-//! labels, types and property keys into references to [`Tokens`], which follow changes of the graph. During
+//! labels, types and property keys into references to [`TokenCache`], which follow changes of the graph. During
 //! evaluation, a comprehension writes the slots of its variables into the row.
 //!
 //! All arithmetic and comparison of Cypher values is in this module and in `samyama_graph::compare`.
@@ -14,18 +14,24 @@ mod context;
 mod elements;
 mod entity;
 mod evaluate;
+pub mod functions;
 mod iterate;
 mod logic;
-mod membership;
+pub(crate) mod membership;
 mod memory;
 mod path;
 pub(crate) mod pattern;
 mod pattern_class;
+pub(crate) mod shared_memory;
+pub(crate) mod statement;
 mod tokens;
 
 use std::sync::Arc;
 
 use samyama_graph::Value;
+
+use self::functions::Function;
+use crate::plan::{BinaryOperator, ComparisonOperator, QuantifierKind};
 
 pub(crate) use arithmetic::floats as float_arithmetic;
 pub use compile::Compiler;
@@ -37,12 +43,9 @@ pub(crate) use logic::compare as compare_values;
 pub use logic::{is_true, truth};
 pub use memory::{Memory, value_bytes};
 pub(crate) use memory::{check_depth, check_new};
-pub use tokens::{KeyRef, LabelRef, Tokens, TypeRef};
+pub use tokens::{KeyRef, LabelRef, TokenCache, TypeRef};
 
 pub(crate) use entity::{as_list, deleted_node, deleted_relationship, entity_properties, property_by_name};
-
-use crate::functions::Function;
-use crate::plan::{BinaryOperator, ComparisonOperator, QuantifierKind};
 
 /// A condition on labels or types, with references instead of names. A name has a reference for both, because
 /// only the entity at run time decides whether it is a label or a type.
@@ -57,59 +60,59 @@ pub(crate) enum Labels {
 
 /// A compiled expression.
 #[derive(Clone, Debug)]
-pub struct Expression(pub(crate) Node);
+pub struct Expression(pub(crate) ExpressionNode);
 
 /// The kinds of compiled expressions. Most of them correspond to one in [`crate::plan::Expression`].
 #[derive(Clone, Debug)]
-pub(crate) enum Node {
+pub(crate) enum ExpressionNode {
     Constant(Value),
     Slot(usize),
     /// A property of a variable, which is the most frequent case of `Property`.
     SlotProperty(usize, KeyRef),
-    Property(Box<Node>, KeyRef),
-    Index(Box<Node>, Box<Node>),
-    Slice(Box<Node>, Option<Box<Node>>, Option<Box<Node>>),
-    List(Vec<Node>),
-    Map(Vec<(Arc<str>, Node)>),
-    Not(Box<Node>),
-    Negate(Box<Node>),
+    Property(Box<ExpressionNode>, KeyRef),
+    Index(Box<ExpressionNode>, Box<ExpressionNode>),
+    Slice(Box<ExpressionNode>, Option<Box<ExpressionNode>>, Option<Box<ExpressionNode>>),
+    List(Vec<ExpressionNode>),
+    Map(Vec<(Arc<str>, ExpressionNode)>),
+    Not(Box<ExpressionNode>),
+    Negate(Box<ExpressionNode>),
     /// `IS NULL` if the flag is true, else `IS NOT NULL`.
-    IsNull(Box<Node>, bool),
-    Binary(BinaryOperator, Box<Node>, Box<Node>),
-    And(Vec<Node>),
-    Or(Vec<Node>),
-    Compare(ComparisonOperator, Box<Node>, Box<Node>),
-    CompareChain(Vec<Node>, Vec<ComparisonOperator>),
-    HasLabels(Box<Node>, Labels),
+    IsNull(Box<ExpressionNode>, bool),
+    Binary(BinaryOperator, Box<ExpressionNode>, Box<ExpressionNode>),
+    And(Vec<ExpressionNode>),
+    Or(Vec<ExpressionNode>),
+    Compare(ComparisonOperator, Box<ExpressionNode>, Box<ExpressionNode>),
+    CompareChain(Vec<ExpressionNode>, Vec<ComparisonOperator>),
+    HasLabels(Box<ExpressionNode>, Labels),
     /// The operator `IS ::`.
-    IsType(Box<Node>, Arc<samyama_graph::ValueType>),
-    Function(&'static Function, Vec<Node>),
-    Coalesce(Vec<Node>),
-    SearchedCase(Vec<(Node, Node)>, Option<Box<Node>>),
-    SimpleCase(Box<Node>, Vec<(Node, Node)>, Option<Box<Node>>),
+    IsType(Box<ExpressionNode>, Arc<samyama_graph::ValueType>),
+    Function(&'static Function, Vec<ExpressionNode>),
+    Coalesce(Vec<ExpressionNode>),
+    SearchedCase(Vec<(ExpressionNode, ExpressionNode)>, Option<Box<ExpressionNode>>),
+    SimpleCase(Box<ExpressionNode>, Vec<(ExpressionNode, ExpressionNode)>, Option<Box<ExpressionNode>>),
     ListComprehension {
         slot: usize,
-        list: Box<Node>,
-        predicate: Option<Box<Node>>,
-        projection: Option<Box<Node>>,
+        list: Box<ExpressionNode>,
+        predicate: Option<Box<ExpressionNode>>,
+        projection: Option<Box<ExpressionNode>>,
     },
     Quantifier {
         kind: QuantifierKind,
         slot: usize,
-        list: Box<Node>,
-        predicate: Box<Node>,
+        list: Box<ExpressionNode>,
+        predicate: Box<ExpressionNode>,
     },
     Reduce {
         accumulator: usize,
-        initial: Box<Node>,
+        initial: Box<ExpressionNode>,
         slot: usize,
-        list: Box<Node>,
-        body: Box<Node>,
+        list: Box<ExpressionNode>,
+        body: Box<ExpressionNode>,
     },
     /// A path from the slots of its parts.
     Path(Vec<usize>),
     /// The index of the subplan in [`Context::subplans`].
     Subplan(usize),
     /// Keeps the value of the expression in a slot.
-    Once(usize, Box<Node>),
+    Once(usize, Box<ExpressionNode>),
 }

@@ -57,8 +57,10 @@ fn step(
     id: RelationshipId,
     context: &Context<'_>,
 ) -> Result<NodeId, ExecError> {
-    let ends: Option<RelationshipEnds> =
-        context.graph().relationship(id).or_else(|| context.deleted_relationships.get(&id).copied());
+    let ends: Option<RelationshipEnds> = context
+        .graph()
+        .relationship(id)
+        .or_else(|| context.statement.deleted_relationships.get(&id).copied());
     let ends = ends.ok_or_else(|| deleted_relationship(id))?;
     let forward = ends.start == here;
     if !forward && ends.end != here {

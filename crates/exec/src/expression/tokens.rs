@@ -1,6 +1,6 @@
 //! Resolves the names of labels, relationship types and property keys of a plan to their ids in the graph.
 //!
-//! Expressions and operators hold references to the tables in [`Tokens`]. The ids are looked up at first use,
+//! Expressions and operators hold references to the tables in [`TokenCache`]. The ids are looked up at first use,
 //! and again whenever the schema epoch of the graph has changed. This is necessary because a draft can get
 //! new names while the statement runs, so that a name without an id may have one for the next row.
 
@@ -8,19 +8,19 @@ use std::sync::Arc;
 
 use samyama_graph::{Graph, KeyId, LabelId, TypeId};
 
-/// A reference to a property key in [`Tokens`].
+/// A reference to a property key in [`TokenCache`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyRef(u32);
-/// A reference to a label in [`Tokens`].
+/// A reference to a label in [`TokenCache`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LabelRef(u32);
-/// A reference to a relationship type in [`Tokens`].
+/// A reference to a relationship type in [`TokenCache`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TypeRef(u32);
 
 /// The names of a plan with their ids. The id is None if the graph does not have the name.
 #[derive(Clone, Debug, Default)]
-pub struct Tokens {
+pub struct TokenCache {
     /// The schema epoch for which the ids are valid. None before the first look-up
     /// and after a name was added.
     epoch: Option<u64>,
@@ -39,7 +39,7 @@ fn place<T>(table: &mut Vec<(Arc<str>, Option<T>)>, name: &Arc<str>) -> u32 {
     at as u32
 }
 
-impl Tokens {
+impl TokenCache {
     pub fn add_key(&mut self, name: &Arc<str>) -> KeyRef {
         self.epoch = None;
         KeyRef(place(&mut self.keys, name))

@@ -8,10 +8,10 @@ use rustc_hash::FxHashMap;
 use samyama_graph::{Equivalent, Value};
 
 use super::sorter::{Sorter, should_spill};
-use super::{Operate, Source};
+use super::{RowOperator, Source};
 use crate::ExecError;
+use crate::expression::functions::aggregation::Accumulator;
 use crate::expression::{Context, Expression, value_bytes};
-use crate::functions::aggregation::Accumulator;
 use crate::plan::AggregateFunction;
 
 /// One aggregate function; see [`crate::plan::Aggregate`].
@@ -22,7 +22,7 @@ pub(super) struct Aggregate {
     pub(super) distinct: bool,
 }
 
-type Groups = FxHashMap<Vec<Equivalent>, usize>;
+type RowGroups = FxHashMap<Vec<Equivalent>, usize>;
 
 /// Runs [`crate::plan::Aggregation`].
 pub(super) struct Aggregation {
@@ -42,7 +42,7 @@ impl Aggregation {
         if let Some(count) = self.try_count(row, context)? {
             return Ok(vec![vec![count]]);
         }
-        let mut places = Groups::default();
+        let mut places = RowGroups::default();
         let mut groups: Vec<(Vec<Equivalent>, Vec<Accumulator>)> = Vec::new();
         let (mut charged, mut key, mut arguments) = (0, Vec::new(), Vec::new());
         let (mut others, mut number, used_bytes) = (None, 0, context.memory.used_bytes());
@@ -163,7 +163,7 @@ fn finished(
     Ok(values)
 }
 
-impl Operate for Aggregation {
+impl RowOperator for Aggregation {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
         self.results = None;

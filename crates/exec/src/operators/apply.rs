@@ -2,7 +2,7 @@
 
 use samyama_graph::Value;
 
-use super::{Operate, Source};
+use super::{RowOperator, Source};
 use crate::ExecError;
 use crate::expression::Context;
 
@@ -25,7 +25,7 @@ pub(super) struct Apply {
     pub(super) is_open: bool,
 }
 
-impl Operate for Apply {
+impl RowOperator for Apply {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
         self.is_open = false;

@@ -2,8 +2,8 @@
 
 use samyama_graph::{NodeId, Value};
 
-use super::walk::{Step, Walk, add_relationships, is_used, node_at};
-use super::{Operate, Source};
+use super::walk::{TraversalStep, Walk, add_relationships, is_used, node_at};
+use super::{RowOperator, Source};
 use crate::expression::Context;
 use crate::{ExecError, Read};
 
@@ -17,7 +17,7 @@ pub(super) struct Expand {
     pub(super) into: bool,
     pub(super) exclude: Vec<usize>,
     /// The relationships to return for the current input row. `at` is the next one.
-    pub(super) steps: Vec<Step>,
+    pub(super) steps: Vec<TraversalStep>,
     pub(super) at: usize,
 }
 
@@ -54,7 +54,9 @@ impl Expand {
         let graph = context.graph();
         sides.for_each_between(graph, from, to, |entries| {
             self.steps.extend(
-                entries.iter().map(|entry| Step { relationship: entry.relationship(), neighbour: to }),
+                entries
+                    .iter()
+                    .map(|entry| TraversalStep { relationship: entry.relationship(), neighbour: to }),
             );
         });
         // A change between the two nodes changes both. The one with fewer relationships causes fewer conflicts.
@@ -68,7 +70,7 @@ impl Expand {
     }
 }
 
-impl Operate for Expand {
+impl RowOperator for Expand {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
         self.steps.clear();

@@ -12,12 +12,12 @@ use rustc_hash::{FxHashMap, FxHasher};
 use samyama_graph::compare::equals;
 use samyama_graph::{Equivalent, Value};
 
-use super::{Operate, Source};
+use super::{RowOperator, Source};
 use crate::expression::{Context, Expression, value_bytes};
 use crate::{ErrorKind, ExecError};
 
 /// The join keys of both sides.
-pub(super) struct Keys {
+pub(super) struct JoinKeys {
     pub(super) left: Vec<Expression>,
     pub(super) right: Vec<Expression>,
 }
@@ -27,7 +27,7 @@ pub(super) struct Join {
     input: Source,
     right: Source,
     right_slots: Vec<usize>,
-    keys: Option<Keys>,
+    keys: Option<JoinKeys>,
     /// The rows of the right side. None before they are read.
     table: Option<Table>,
     /// The key of the current input row.
@@ -103,7 +103,7 @@ impl Table {
 }
 
 impl Join {
-    pub(super) fn new(input: Source, right: Source, right_slots: Vec<usize>, keys: Option<Keys>) -> Self {
+    pub(super) fn new(input: Source, right: Source, right_slots: Vec<usize>, keys: Option<JoinKeys>) -> Self {
         let (table, key, next, charged_bytes) = (None, Vec::new(), None, 0);
         let (is_large, is_open) = (false, false);
         Join { input, right, right_slots, keys, table, key, next, is_large, is_open, charged_bytes }
@@ -185,7 +185,7 @@ impl Join {
     }
 }
 
-impl Operate for Join {
+impl RowOperator for Join {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
         self.table = None;

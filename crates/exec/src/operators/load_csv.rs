@@ -5,9 +5,9 @@ use std::sync::Arc;
 use samyama_graph::{Map, Value};
 
 use super::csv::Reader;
-use super::{Operate, Source};
+use super::{RowOperator, Source};
+use crate::ExecError;
 use crate::expression::{Context, Expression};
-use crate::{ExecError, WaitLimits};
 
 /// Runs [`crate::plan::LoadCsv`].
 pub(super) struct LoadCsv {
@@ -43,13 +43,7 @@ impl LoadCsv {
                 }
             },
         };
-        let services = context.statement.services;
-        let wait_limits = WaitLimits::of(context);
-        let bytes = match services {
-            Some(services) => services.open_csv(&file, &wait_limits)?,
-            None => return Err(ExecError::internal("LOAD CSV without a place to read from")),
-        };
-        let mut reader = Reader::new(bytes, delimiter)?;
+        let mut reader = Reader::new(context.open_file(&file)?, delimiter)?;
         let names = if self.headers {
             let names = reader.record()?.unwrap_or_default();
             Some(names.into_iter().map(|name| Arc::from(name.unwrap_or_default())).collect())
@@ -83,7 +77,7 @@ fn over(context: &Context<'_>) -> Option<ExecError> {
     context.check().err()
 }
 
-impl Operate for LoadCsv {
+impl RowOperator for LoadCsv {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
         self.open = None;

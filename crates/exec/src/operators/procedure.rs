@@ -1,12 +1,13 @@
-//! CALL of a procedure. `procedure_table.rs` lists the services.
+//! CALL of a procedure.
 
+use std::cell::RefCell;
 use std::sync::Arc;
 
 use samyama_graph::Value;
 
-use super::procedure_table::{RowSource, find};
-use super::{Operate, Source};
-use crate::expression::{Context, Expression};
+use super::{RowOperator, Source};
+use crate::expression::{Context, Expression, value_bytes};
+use crate::interface::procedure::{Declaration, Procedure, ProcedureRows, RowCursor};
 use crate::{ExecError, Read};
 
 /// Runs [`crate::plan::ProcedureCall`].
@@ -16,63 +17,138 @@ pub(super) struct ProcedureCall {
     pub(super) arguments: Vec<Expression>,
     pub(super) columns: Vec<Arc<str>>,
     pub(super) slots: Vec<usize>,
-    /// The rows of the current call that are still to be returned. The next row is last.
-    pub(super) rows: Vec<Vec<Value>>,
+    /// The procedure, once it is looked up.
+    pub(super) callee: Option<Callee>,
+    /// The current call, if it may have more batches.
+    pub(super) cursor: Option<Box<dyn RowCursor>>,
+    /// The rest of the current batch.
+    pub(super) rows: std::vec::IntoIter<Vec<Value>>,
 }
 
-impl ProcedureCall {
-    fn call(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<Vec<Vec<Value>>, ExecError> {
-        let mut arguments = Vec::with_capacity(self.arguments.len());
-        for argument in &self.arguments {
-            arguments.push(argument.evaluate(row, context)?);
-        }
-        context.note(|| Read::Schema);
-        let unknown = || ExecError::procedure_not_found(&self.name);
-        let body = match find(&self.name.to_ascii_lowercase()).ok_or_else(unknown)? {
-            RowSource::Engine(body) => body,
-            RowSource::Server => {
-                let services = context.statement.services.ok_or_else(unknown)?;
-                return services.call(&self.name, &arguments, &self.columns).ok_or_else(unknown)?;
-            }
-        };
-        let (columns, rows) = body(&arguments, context)?;
-        let places: Option<Vec<_>> = self
-            .columns
-            .iter()
-            .map(|wanted| columns.iter().position(|column| *column == wanted.as_ref()))
-            .collect();
-        let Some(places) = places else {
-            let what = format!("`{}` has the columns {}", self.name, columns.join(", "));
-            return Err(ExecError::syntax_error("UndefinedVariable", what));
-        };
-        Ok(rows.into_iter().map(|row| places.iter().map(|place| row[*place].clone()).collect()).collect())
+pub(super) struct Callee {
+    procedure: Arc<dyn Procedure>,
+    /// The position of each yielded column among the declared ones.
+    positions: Vec<usize>,
+}
+
+/// The statement as one procedure sees it. `procedure_context.rs` has its methods.
+pub(crate) struct CallContext<'c, 'a> {
+    pub(crate) context: &'c mut Context<'a>,
+    pub(crate) declaration: &'c Declaration,
+    /// Reads that are not in the statement's read set yet, because the procedure still borrows the graph.
+    pub(crate) reads: RefCell<Vec<Read>>,
+}
+
+impl<'c, 'a> CallContext<'c, 'a> {
+    pub(crate) fn new(context: &'c mut Context<'a>, declaration: &'c Declaration) -> Self {
+        Self { context, declaration, reads: RefCell::default() }
+    }
+
+    pub(crate) fn record_reads(&mut self) {
+        self.reads.get_mut().drain(..).for_each(|read| self.context.note(|| read));
     }
 }
 
-impl Operate for ProcedureCall {
+impl Drop for CallContext<'_, '_> {
+    fn drop(&mut self) {
+        self.record_reads();
+    }
+}
+
+impl Callee {
+    fn find(name: &str, columns: &[Arc<str>], context: &Context<'_>) -> Result<Self, ExecError> {
+        let missing = || ExecError::procedure_not_found(name);
+        let procedure = context.caller.resources.procedures.find(name).ok_or_else(missing)?;
+        let position =
+            |wanted| procedure.declaration().columns.iter().position(|column| column.name.eq(wanted));
+        // A column is only missing if the procedure was replaced after the statement had been compiled.
+        let positions = columns.iter().map(position).collect::<Option<_>>().ok_or_else(missing)?;
+        Ok(Self { procedure, positions })
+    }
+}
+
+/// Reads a cursor to its end.
+pub(crate) fn all_rows(
+    mut cursor: Box<dyn RowCursor>,
+    call: &mut CallContext<'_, '_>,
+) -> Result<ProcedureRows, ExecError> {
+    let (mut rows, mut bytes) = (Vec::new(), 0);
+    while let Some(batch) = cursor.next(call)? {
+        bytes += batch.iter().flatten().map(value_bytes).sum::<usize>() + size_of_val(&*batch);
+        call.context.memory.ensure(bytes)?;
+        rows.extend(batch);
+    }
+    Ok(rows)
+}
+
+/// Records the nodes and relationships in a value as read, because the query can go on to use their properties.
+fn record_entities(value: &Value, context: &mut Context<'_>) {
+    match value {
+        Value::Node(id) if id.as_label().is_none() => context.depend_on(|| Read::Node(*id)),
+        Value::Relationship(id) if id.as_pattern().is_none() => context.depend_on(|| Read::Relationship(*id)),
+        Value::Path(path) => {
+            context.depend_on(|| Read::Node(path.start));
+            for step in &path.steps {
+                context.depend_on(|| Read::Relationship(step.relationship));
+                context.depend_on(|| Read::Node(step.node));
+            }
+        }
+        Value::List(items) => items.iter().for_each(|item| record_entities(item, context)),
+        Value::Map(map) => map.iter().for_each(|(_, item)| record_entities(item, context)),
+        _ => {}
+    }
+}
+
+impl RowOperator for ProcedureCall {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
-        self.rows.clear();
+        self.rows = Default::default();
+        if let (Some(mut cursor), Some(callee)) = (self.cursor.take(), &self.callee) {
+            cursor.close(&mut CallContext::new(context, callee.procedure.declaration()));
+        }
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
+        let Callee { procedure, positions } = match &mut self.callee {
+            Some(callee) => callee,
+            none => none.insert(Callee::find(&self.name, &self.columns, context)?),
+        };
+        let declaration = procedure.declaration();
         loop {
-            if let Some(values) = self.rows.pop() {
-                for (slot, value) in self.slots.iter().zip(values) {
-                    row[*slot] = value;
+            context.step()?;
+            if let Some(values) = self.rows.next() {
+                for (slot, position) in self.slots.iter().zip(&*positions) {
+                    row[*slot] = values[*position].clone();
+                    if context.statement.reads.is_some() {
+                        record_entities(&row[*slot], context);
+                    }
                 }
                 return Ok(true);
             }
-            context.step()?;
+            if let Some(cursor) = &mut self.cursor {
+                match cursor.next(&mut CallContext::new(context, declaration))? {
+                    Some(batch) => self.rows = batch.into_iter(),
+                    None => self.cursor = None,
+                }
+                continue;
+            }
             if !self.input.next(row, context)? {
                 return Ok(false);
             }
-            self.rows = self.call(row, context)?;
-            self.rows.reverse();
+            let arguments = self.arguments.iter().map(|argument| argument.evaluate(row, context));
+            let arguments = arguments.collect::<Result<Vec<_>, _>>()?;
+            context.note(|| Read::Schema);
+            let may_write = context.statement.writes;
+            let mut call = CallContext::new(context, declaration);
+            let cursor = procedure.open(&arguments, &mut call)?;
             if self.slots.is_empty() {
                 // A call without columns returns the input row once.
-                self.rows.clear();
-                return Ok(true);
+                return all_rows(cursor, &mut call).map(|_| true);
+            } else if may_write {
+                // A call must not be left half done, nor see what later clauses write for its first rows.
+                self.rows = all_rows(cursor, &mut call)?.into_iter();
+            } else {
+                self.cursor = Some(cursor);
             }
         }
     }

@@ -6,8 +6,8 @@ use std::collections::VecDeque;
 use rustc_hash::FxHashSet;
 use samyama_graph::{Equivalent, Value};
 
-use super::lookahead::{Lookahead, WINDOW};
-use super::{Operate, Source};
+use super::scans::lookahead::{Lookahead, WINDOW};
+use super::{RowOperator, Source};
 use crate::ExecError;
 use crate::expression::{Context, Elements, Expression, value_bytes};
 
@@ -16,7 +16,7 @@ pub(super) struct Argument {
     pub(super) is_given: bool,
 }
 
-impl Operate for Argument {
+impl RowOperator for Argument {
     fn restart(&mut self, _: &mut Context<'_>) {
         self.is_given = false;
     }
@@ -31,7 +31,7 @@ pub(super) struct Filter {
     pub(super) predicate: Expression,
 }
 
-impl Operate for Filter {
+impl RowOperator for Filter {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
     }
@@ -54,7 +54,7 @@ pub(super) struct Projection {
     pub(super) values: Vec<Value>,
 }
 
-impl Operate for Projection {
+impl RowOperator for Projection {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
     }
@@ -82,7 +82,7 @@ pub(super) struct Distinct {
     pub(super) charged_bytes: usize,
 }
 
-impl Operate for Distinct {
+impl RowOperator for Distinct {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
         self.seen.clear();
@@ -131,7 +131,7 @@ pub(super) struct Skip {
     pub(super) is_skipped: bool,
 }
 
-impl Operate for Skip {
+impl RowOperator for Skip {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
         self.is_skipped = false;
@@ -179,7 +179,7 @@ impl Limit {
     }
 }
 
-impl Operate for Limit {
+impl RowOperator for Limit {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
         self.left = None;
@@ -229,7 +229,7 @@ impl Unwind {
     }
 }
 
-impl Operate for Unwind {
+impl RowOperator for Unwind {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
         self.items = None;
@@ -271,7 +271,7 @@ pub(super) struct Union {
     pub(super) at: usize,
 }
 
-impl Operate for Union {
+impl RowOperator for Union {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.inputs.iter_mut().for_each(|input| input.restart(context));
         self.at = 0;
@@ -294,7 +294,7 @@ impl Operate for Union {
 
 /// Rows that were copied from the shared row. Their memory is charged, and they are returned in order.
 #[derive(Default)]
-pub(super) struct Buffer {
+pub(crate) struct Buffer {
     pub(super) rows: VecDeque<Vec<Value>>,
     charged_bytes: usize,
 }
@@ -324,7 +324,7 @@ pub(super) struct Eager {
     pub(super) is_full: bool,
 }
 
-impl Operate for Eager {
+impl RowOperator for Eager {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
         self.buffer.clear(context);

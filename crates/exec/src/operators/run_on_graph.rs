@@ -1,20 +1,20 @@
 //! Runs statements on other graphs, for a composite database. The server sends them there, and gets the rows back
-//! ([`crate::ServerServices::run_on_graph`]).
+//! ([`crate::Constituents::run`]).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 use samyama_graph::{Map, Value};
 
-use super::{Operate, Source};
+use super::{RowOperator, Source};
 use crate::expression::{Context, Expression, value_bytes};
-use crate::{ExecError, GraphQuery, GraphRows, NamePiece, Parameters, WaitLimits};
+use crate::{ExecError, GraphQuery, GraphRows, NamePiece, Parameters};
 
 /// How many input rows may wait for their answers at the same time. Different graphs answer in parallel.
 const ASKED_MAX: usize = 32;
 
 /// A statement for another graph, which may depend on the input row.
-pub(super) struct Question {
+pub(super) struct GraphQueryTemplate {
     pub(super) graph: Expression,
     pub(super) by_element_id: bool,
     pub(super) text: Arc<str>,
@@ -25,7 +25,7 @@ pub(super) struct Question {
     pub(super) writes: bool,
 }
 
-impl Question {
+impl GraphQueryTemplate {
     fn ask(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<Box<dyn GraphRows>, ExecError> {
         let Value::String(graph) = self.graph.evaluate(row, context)? else {
             let what = "USE needs the name of a graph, or an element id, as a String";
@@ -39,12 +39,12 @@ impl Question {
             }
             Arc::make_mut(&mut parameters).insert(Arc::clone(name), value);
         }
-        let Some(services) = context.statement.services else {
-            return Err(ExecError::internal("a statement for another graph without a server"));
+        let Some(constituents) = &context.caller.resources.constituents else {
+            return Err(ExecError::only_on_composite("USE of several graphs"));
         };
         let (text, by_element_id, writes) = (Arc::clone(&self.text), self.by_element_id, self.writes);
         let query = GraphQuery { graph, by_element_id, text, parameters, writes };
-        services.run_on_graph(query, &WaitLimits::of(context))
+        constituents.run(query, &context.wait_limits())
     }
 }
 
@@ -78,18 +78,18 @@ pub(super) fn with_literals(pieces: &[NamePiece], parameters: &Parameters) -> Re
 }
 
 /// The rows of an answer that have arrived, and what will bring the others.
-struct Answer {
+struct GraphResponse {
     rows: Box<dyn GraphRows>,
     ready: std::vec::IntoIter<Vec<Value>>,
 }
 
-impl Answer {
+impl GraphResponse {
     fn next(&mut self, context: &Context<'_>) -> Result<Option<Vec<Value>>, ExecError> {
         loop {
             if let Some(row) = self.ready.next() {
                 return Ok(Some(row));
             }
-            match self.rows.next(&WaitLimits::of(context))? {
+            match self.rows.next(&context.wait_limits())? {
                 Some(rows) => self.ready = rows.into_iter(),
                 None => return Ok(None),
             }
@@ -107,23 +107,23 @@ fn fill(row: &mut [Value], slots: &[usize], values: Vec<Value>) -> Result<(), Ex
 }
 
 /// An input row with the answer to its question.
-struct Asked {
+struct GraphRequest {
     row: Vec<Value>,
     charged_bytes: usize,
-    answer: Answer,
+    answer: GraphResponse,
 }
 
 /// Runs [`crate::plan::RunOnGraph`]. It asks for several input rows before it returns the first answer.
 pub(super) struct RunOnGraph {
     pub(super) input: Source,
-    pub(super) question: Question,
+    pub(super) question: GraphQueryTemplate,
     pub(super) slots: Vec<usize>,
-    asked: VecDeque<Asked>,
+    asked: VecDeque<GraphRequest>,
     is_over: bool,
 }
 
 impl RunOnGraph {
-    pub(super) fn new(input: Source, question: Question, slots: Vec<usize>) -> Self {
+    pub(super) fn new(input: Source, question: GraphQueryTemplate, slots: Vec<usize>) -> Self {
         Self { input, question, slots, asked: VecDeque::new(), is_over: false }
     }
 
@@ -138,15 +138,15 @@ impl RunOnGraph {
                 let rows = self.question.ask(row, context)?;
                 let charged_bytes = 24 + row.iter().map(value_bytes).sum::<usize>();
                 context.memory.charge(charged_bytes)?;
-                let answer = Answer { rows, ready: Vec::new().into_iter() };
-                self.asked.push_back(Asked { row: row.to_vec(), charged_bytes, answer });
+                let answer = GraphResponse { rows, ready: Vec::new().into_iter() };
+                self.asked.push_back(GraphRequest { row: row.to_vec(), charged_bytes, answer });
             }
         }
         Ok(())
     }
 }
 
-impl Operate for RunOnGraph {
+impl RowOperator for RunOnGraph {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
         let asked = std::mem::take(&mut self.asked);
@@ -182,9 +182,9 @@ impl Operate for RunOnGraph {
 /// input does anything, so that the graphs of several such operators answer at the same time.
 pub(super) struct RunOnGraphOnce {
     pub(super) input: Source,
-    pub(super) question: Question,
+    pub(super) question: GraphQueryTemplate,
     pub(super) slots: Vec<usize>,
-    answer: Option<Answer>,
+    answer: Option<GraphResponse>,
     /// The rows of the answer that have arrived.
     known: Vec<Vec<Value>>,
     charged_bytes: usize,
@@ -193,7 +193,7 @@ pub(super) struct RunOnGraphOnce {
 }
 
 impl RunOnGraphOnce {
-    pub(super) fn new(input: Source, question: Question, slots: Vec<usize>) -> Self {
+    pub(super) fn new(input: Source, question: GraphQueryTemplate, slots: Vec<usize>) -> Self {
         Self { input, question, slots, answer: None, known: Vec::new(), charged_bytes: 0, at: None }
     }
 
@@ -212,7 +212,7 @@ impl RunOnGraphOnce {
     }
 }
 
-impl Operate for RunOnGraphOnce {
+impl RowOperator for RunOnGraphOnce {
     fn restart(&mut self, context: &mut Context<'_>) {
         // The answer stays: it does not depend on the argument either.
         self.input.restart(context);
@@ -222,7 +222,7 @@ impl Operate for RunOnGraphOnce {
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
         if self.answer.is_none() {
             let rows = self.question.ask(row, context)?;
-            self.answer = Some(Answer { rows, ready: Vec::new().into_iter() });
+            self.answer = Some(GraphResponse { rows, ready: Vec::new().into_iter() });
         }
         loop {
             context.step()?;

@@ -4,7 +4,7 @@ use samyama_graph::Value;
 
 use super::rows::row_count;
 use super::sorter::Sorter;
-use super::{Operate, Source};
+use super::{RowOperator, Source};
 use crate::ExecError;
 use crate::expression::{Context, Expression};
 
@@ -50,7 +50,7 @@ impl Sort {
     }
 }
 
-impl Operate for Sort {
+impl RowOperator for Sort {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
         if let Some(mut sorter) = self.sorted.take() {

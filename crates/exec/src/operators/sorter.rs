@@ -19,7 +19,7 @@ const CUT_AT_LEAST: usize = 64;
 /// Runs are written and read in blocks of at most about this size.
 const BLOCK_BYTES_MAX: usize = 64 << 10;
 
-pub(super) type Record = Vec<Value>;
+pub(super) type SortRecord = Vec<Value>;
 
 pub(super) struct Sorter {
     /// The direction of each key.
@@ -27,7 +27,7 @@ pub(super) struct Sorter {
     /// How many records are still to be returned, at most.
     limit: usize,
     /// The records in memory, each with its size in bytes. After `finish`, the next one is the last.
-    records: Vec<(Record, usize)>,
+    records: Vec<(SortRecord, usize)>,
     charged_bytes: usize,
     file: Option<Box<dyn SpillFile>>,
     /// After `finish`, the runs are ordered by their heads, and the next one is the last.
@@ -41,7 +41,7 @@ struct Run {
     bytes: Vec<u8>,
     at: usize,
     /// The next record.
-    head: Record,
+    head: SortRecord,
 }
 
 fn compare(descending: &[bool], a: &[Value], b: &[Value]) -> Ordering {
@@ -70,7 +70,7 @@ fn can_be_written(value: &Value, depth: usize) -> bool {
 pub(super) fn should_spill(own_bytes: usize, context: &Context<'_>) -> Result<bool, ExecError> {
     let bytes_max = context.limits.memory_bytes_max;
     let is_over = context.memory.used_bytes() > bytes_max / 2 && own_bytes > bytes_max / 16;
-    if !is_over || context.statement.services.and_then(|services| services.spill_space()).is_none() {
+    if !is_over || context.caller.resources.spill.as_ref().is_none() {
         return Ok(false);
     }
     if context.limits.budget.is_some() { Err(ExecError::budget_spent()) } else { Ok(context.limits.may_wait) }
@@ -81,7 +81,7 @@ impl Sorter {
         Sorter { descending, limit, records: Vec::new(), charged_bytes: 0, file: None, runs: Vec::new() }
     }
 
-    pub(super) fn push(&mut self, record: Record, context: &mut Context<'_>) -> Result<(), ExecError> {
+    pub(super) fn push(&mut self, record: SortRecord, context: &mut Context<'_>) -> Result<(), ExecError> {
         let bytes = 72 + record.iter().map(value_bytes).sum::<usize>();
         context.memory.charge(bytes)?;
         self.charged_bytes += bytes;
@@ -109,7 +109,7 @@ impl Sorter {
 
     fn write_run(&mut self, context: &mut Context<'_>) -> Result<(), ExecError> {
         self.cut(context);
-        let Some(space) = context.statement.services.and_then(|services| services.spill_space()) else {
+        let Some(space) = context.caller.resources.spill.as_ref() else {
             return Err(ExecError::internal("records are written although there is no space for them"));
         };
         let file = match &mut self.file {
@@ -176,7 +176,7 @@ impl Sorter {
         Ok(bytes)
     }
 
-    pub(super) fn pop(&mut self) -> Result<Option<Record>, ExecError> {
+    pub(super) fn pop(&mut self) -> Result<Option<SortRecord>, ExecError> {
         let Some(left) = self.limit.checked_sub(1) else { return Ok(None) };
         self.limit = left;
         let Some(run) = self.runs.pop() else { return Ok(self.records.pop().map(|(record, _)| record)) };

@@ -6,20 +6,20 @@ use std::sync::Arc;
 use samyama_graph::{Direction, NodeId, RelationshipId, Value};
 
 use super::sides::{Sides, TypeIds, sorted_types};
-use crate::expression::{Context, Expression, Tokens, TypeRef};
+use crate::expression::{Context, Expression, TokenCache, TypeRef};
 use crate::plan::PatternDirection;
 use crate::{ExecError, Read, Side};
 
 /// The relationship types of a pattern. An empty list means any type.
 #[derive(Clone)]
-pub(super) struct Types {
+pub(crate) struct Types {
     refs: Vec<TypeRef>,
     /// The names, for the read set. None means any type.
     names: Option<Arc<[Arc<str>]>>,
 }
 
 impl Types {
-    pub(super) fn new(names: &[Arc<str>], tokens: &mut Tokens) -> Self {
+    pub(super) fn new(names: &[Arc<str>], tokens: &mut TokenCache) -> Self {
         let refs = names.iter().map(|name| tokens.add_type(name)).collect();
         Self { refs, names: (!names.is_empty()).then(|| names.into()) }
     }
@@ -46,14 +46,14 @@ impl Types {
 
 /// A relationship of a node, with the node at its other end.
 #[derive(Clone, Copy)]
-pub(super) struct Step {
+pub(super) struct TraversalStep {
     pub(super) relationship: RelationshipId,
     pub(super) neighbour: NodeId,
 }
 
 /// Which relationships of a node to follow: their types and direction.
 #[derive(Clone)]
-pub(super) struct Walk {
+pub(crate) struct Walk {
     pub(super) types: Types,
     pub(super) direction: PatternDirection,
 }
@@ -74,14 +74,13 @@ impl Walk {
 
     /// Appends the relationships of a node to `steps`. With direction `Both`, a
     /// self-loop is appended only once.
-    pub(super) fn steps_from(&self, from: NodeId, context: &mut Context<'_>, steps: &mut Vec<Step>) {
+    pub(super) fn steps_from(&self, from: NodeId, context: &mut Context<'_>, steps: &mut Vec<TraversalStep>) {
         self.note(from, self.direction.sides(), context);
         self.sides(context).for_each(context.graph(), from, |entries| {
-            steps.extend(
-                entries
-                    .iter()
-                    .map(|entry| Step { relationship: entry.relationship(), neighbour: entry.neighbour() }),
-            );
+            steps.extend(entries.iter().map(|entry| TraversalStep {
+                relationship: entry.relationship(),
+                neighbour: entry.neighbour(),
+            }));
         });
     }
 }
@@ -134,7 +133,7 @@ pub(super) fn relationship_list(ids: &[RelationshipId]) -> Value {
 
 /// A condition on every relationship of a path. The relationship is in `slot` while
 /// the condition is evaluated.
-pub(super) struct Hop {
+pub(crate) struct Hop {
     pub(super) slot: usize,
     pub(super) predicate: Expression,
 }

@@ -27,9 +27,12 @@ mod write;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
+use samyama_graph::Requirement;
 use serde::Deserialize;
 
-use samyama_graph::Requirement;
+use crate::limits::{PLAN_BYTES_MAX, PLAN_DEPTH_MAX, SHOWN_OPERATORS_MAX};
+use crate::stack::with_room;
+use crate::{ExecError, Parameters};
 
 pub(crate) use accounts::number;
 pub use accounts::*;
@@ -47,10 +50,6 @@ pub use rows::*;
 pub use schema::*;
 pub(crate) use slots::SlotSet;
 pub use write::*;
-
-use crate::limits::{PLAN_BYTES_MAX, PLAN_DEPTH_MAX, SHOWN_OPERATORS_MAX};
-use crate::stack::with_room;
-use crate::{ExecError, Parameters};
 
 /// Minimum number of bytes that one level of nesting takes in the document. So the document's length
 /// limits how deep it can nest.
@@ -87,16 +86,16 @@ pub enum PlanMode {
 /// How the column runtime runs a plan.
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Chunks {
+pub struct ChunkOptions {
     /// The number of rows of a full chunk.
     pub rows: NonZeroUsize,
-    pub threads: Threads,
+    pub threads: Parallelism,
 }
 
 /// When a read uses spare cores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Threads {
+pub enum Parallelism {
     One,
     IfLarge,
     AtOnce,
@@ -161,7 +160,7 @@ fn yes() -> bool {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Column {
+struct ResultColumn {
     name: Vec<NamePiece>,
 }
 
@@ -174,7 +173,7 @@ struct Document {
     kind: PlanKind,
     mode: PlanMode,
     slots: u32,
-    columns: Vec<Column>,
+    columns: Vec<ResultColumn>,
     parameters: Vec<Arc<str>>,
     root: Operator,
     #[serde(default)]
@@ -194,7 +193,7 @@ struct Document {
     #[serde(default)]
     graphs: Vec<UsedGraph>,
     #[serde(default)]
-    chunks: Option<Chunks>,
+    chunks: Option<ChunkOptions>,
 }
 
 /// A graph that a USE names, as the query writes it.
@@ -211,7 +210,7 @@ pub struct UsedGraph {
 #[serde(deny_unknown_fields)]
 struct BatchedDocument {
     outer: Document,
-    inner: Document,
+    inner: Option<Document>,
     rows: Expression,
     on_error: OnError,
     status: bool,
@@ -237,7 +236,8 @@ pub enum OnError {
 #[derive(Debug)]
 pub struct Batched {
     pub outer: Arc<Plan>,
-    pub inner: Arc<Plan>,
+    /// None if `outer` calls a procedure that commits transactions by itself. Its rows are then passed on as they are.
+    pub inner: Option<Arc<Plan>>,
     /// The number of rows per batch: a literal or a parameter.
     rows: Expression,
     pub on_error: OnError,
@@ -268,7 +268,7 @@ impl Batched {
 /// Only the version of a document. It is read first, so that a plan of another version is refused for its
 /// version and not for an unknown field.
 #[derive(Deserialize)]
-struct Version {
+struct PlanVersion {
     version: u64,
 }
 
@@ -293,7 +293,7 @@ pub struct Plan {
     batched: Option<Batched>,
     database: Option<Arc<str>>,
     graphs: Vec<UsedGraph>,
-    chunks: Option<Chunks>,
+    chunks: Option<ChunkOptions>,
 }
 
 impl Plan {
@@ -305,7 +305,7 @@ impl Plan {
                 bytes.len()
             )));
         }
-        let version = read::<Version>(bytes)?.version;
+        let version = read::<PlanVersion>(bytes)?.version;
         if version != IR_VERSION {
             return Err(refused(format!("version {version}; this executor reads version {IR_VERSION}")));
         }
@@ -356,11 +356,17 @@ impl Plan {
     fn batched_from(document: BatchedDocument) -> Result<Batched, ExecError> {
         let BatchedDocument { outer, inner, rows, on_error, status } = document;
         let outer = Arc::new(Self::from_document(outer)?);
-        let inner = Arc::new(Self::from_document(inner)?);
-        if inner.columns.len() < outer.columns.len() {
+        let inner = inner.map(Self::from_document).transpose()?.map(Arc::new);
+        if inner.as_ref().is_some_and(|inner| inner.columns.len() < outer.columns.len()) {
             return Err(refused("the inner plan of batches gives fewer columns than it takes".to_owned()));
         }
         Ok(Batched { outer, inner, rows, on_error, status })
+    }
+
+    /// Fails if a parameter that the plan uses is not given.
+    pub(crate) fn check_parameters(&self, given: &Parameters) -> Result<(), ExecError> {
+        let missing = self.parameters().iter().find(|name| !given.named.contains_key(name));
+        missing.map_or(Ok(()), |name| Err(ExecError::missing_parameter(name)))
     }
 
     /// Returns the plans that run before this one, if the query runs in several transactions.
@@ -369,7 +375,7 @@ impl Plan {
     }
 
     /// Returns None if the plan runs row by row.
-    pub fn chunks(&self) -> Option<Chunks> {
+    pub fn chunks(&self) -> Option<ChunkOptions> {
         self.chunks
     }
 

@@ -1,4 +1,4 @@
-//! The passwords in a statement. They are hashed before the statement runs, so that neither the lane nor the
+//! The passwords in a statement. They are hashed before the statement runs, so that neither the writer nor the
 //! log sees them.
 //!
 //! The session asks the plan for the passwords, hashes them, and runs the plan with the parameters that

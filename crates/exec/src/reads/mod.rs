@@ -1,7 +1,7 @@
 //! The read set: records what a statement read, in enough detail to decide whether the effects of another
 //! transaction change its result.
 //!
-//! It is used for optimistic transactions and claims (`docs/decisions/0501-reads-against-effects.md`). The
+//! It is used for optimistic transactions and locks (`docs/decisions/0501-reads-against-effects.md`). The
 //! effects of the transactions that were committed in the meantime are compared with the read set; the store
 //! keeps no version numbers for this. An effect only contains the new state. The old state, for example the
 //! labels of a deleted node, is looked up in the graph on which the statement ran.

@@ -1,12 +1,15 @@
 //! Helper functions that create plan expressions and evaluate them on a small graph.
 #![allow(clippy::unwrap_used, clippy::expect_used, dead_code)]
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
-use samyama_exec::expression::{Compiler, Context, Tokens};
-use samyama_exec::functions::to_text;
+use samyama_exec::expression::functions::to_text;
+use samyama_exec::expression::{Compiler, Context, TokenCache};
 use samyama_exec::plan::{BinaryOperator, ComparisonOperator, Expression as E, UnaryOperator};
-use samyama_exec::{Access, CancelFlag, ClockAndSeed, ExecError, Limits, Parameters};
+use samyama_exec::{
+    Access, Caller, CancelFlag, ClockAndSeed, CompletedWaits, ExecError, Limits, Parameters, Resources,
+    SecurityContext,
+};
 use samyama_graph::{Draft, Effect, LabelId, NodeId, RelationshipId, TokenKind, TypeId, Value, View};
 
 /// The statement's time: 2026-11-24T02:30:00.123456789Z.
@@ -83,7 +86,7 @@ pub fn clock_and_seed() -> ClockAndSeed {
 }
 
 pub fn context<'a>(access: Access<'a>, parameters: &'a Parameters) -> Context<'a> {
-    Context::new(access, parameters, clock_and_seed(), limits(), CancelFlag::default())
+    Context::new(access, parameters, clock_and_seed(), limits(), CancelFlag::default(), caller())
 }
 
 /// Evaluates an expression on [`graph`]. It can use the slots 3 to 9 for its own variables.
@@ -99,7 +102,7 @@ pub fn evaluate_in(expression: &E, context: &mut Context<'_>) -> Result<Value, E
     let compiled = Compiler {
         tokens: &mut tokens,
         parameters: context.parameters,
-        subplans: &mut |_, _, _, _: &mut Tokens| Err(ExecError::internal("no subplans here")),
+        subplans: &mut |_, _, _, _: &mut TokenCache| Err(ExecError::internal("no subplans here")),
     }
     .compile(expression);
     context.tokens = tokens;
@@ -123,4 +126,10 @@ pub fn golden(rows: impl IntoIterator<Item = (E, &'static str)>) {
     for (expression, expected) in rows {
         assert_eq!(text(&expression), expected, "of {expression:?}");
     }
+}
+
+/// Returns a caller without resources who may do everything.
+pub fn caller() -> Caller<'static> {
+    static PARTS: LazyLock<(Resources, SecurityContext, CompletedWaits)> = LazyLock::new(Default::default);
+    Caller { resources: &PARTS.0, security: &PARTS.1, waits: &PARTS.2 }
 }

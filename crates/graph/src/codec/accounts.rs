@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
 
+use crate::security::accounts::{Accounts, FIRST};
 use crate::{Effect, Privilege, Role, User};
 
 const REMOVED: u8 = 0;
@@ -88,6 +89,22 @@ pub(super) fn take_flag(bytes: &mut &[u8]) -> Result<bool, FormatError> {
         0 => Ok(false),
         1 => Ok(true),
         other => malformed(format!("{other} where 0 or 1 is expected")),
+    }
+}
+
+impl Accounts {
+    /// Returns the effects that make these users and roles out of the first ones.
+    pub(crate) fn changes(&self) -> Vec<Effect> {
+        let first = &FIRST.roles;
+        let removed = first.keys().filter(|name| !self.roles.contains_key(*name));
+        let removed = removed.map(|name| Effect::SetRole { name: Arc::clone(name), role: None });
+        let changed = self.roles.iter().filter(|(name, role)| first.get(*name) != Some(*role));
+        let changed = changed
+            .map(|(name, role)| Effect::SetRole { name: Arc::clone(name), role: Some(Arc::clone(role)) });
+        let users = self.users.iter();
+        let users = users
+            .map(|(name, user)| Effect::SetUser { name: Arc::clone(name), user: Some(Arc::clone(user)) });
+        removed.chain(changed).chain(users).collect()
     }
 }
 

@@ -7,7 +7,8 @@ use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
 
 use super::accounts::take_flag;
 use super::value::{decode_value, encode_value};
-use crate::{Alias, DatabaseRecord, Effect, Founder, Topology, Value};
+use crate::databases::Databases;
+use crate::{Alias, DatabaseRecord, Effect, InitialMember, Topology, Value};
 
 const REMOVED: u8 = 0;
 const PRESENT: u8 = 1;
@@ -19,10 +20,10 @@ pub(super) fn put_database(out: &mut Vec<u8>, name: &str, record: Option<&Databa
     out.push(PRESENT);
     out.put_uint(u64::from(record.group));
     out.put_text(&record.uuid);
-    out.put_uint(record.founders.len() as u64);
-    for founder in &record.founders {
-        out.put_uint(founder.node);
-        for address in [&founder.peer, &founder.bolt, &founder.http] {
+    out.put_uint(record.initial_members.len() as u64);
+    for initial_member in &record.initial_members {
+        out.put_uint(initial_member.node);
+        for address in [&initial_member.peer, &initial_member.bolt, &initial_member.http] {
             out.put_text(address);
         }
     }
@@ -42,9 +43,9 @@ pub(super) fn take_database(bytes: &mut &[u8]) -> Result<Effect, FormatError> {
         return Ok(Effect::SetDatabase { name, database: None });
     }
     let (group, uuid) = (bytes.take_small()?, bytes.take_text()?.into());
-    let mut founders = Vec::new();
+    let mut initial_members = Vec::new();
     for _ in 0..bytes.take_count()? {
-        founders.push(Founder {
+        initial_members.push(InitialMember {
             node: bytes.take_uint()?,
             peer: bytes.take_text()?.into(),
             bolt: bytes.take_text()?.into(),
@@ -59,7 +60,7 @@ pub(super) fn take_database(bytes: &mut &[u8]) -> Result<Effect, FormatError> {
     let record = DatabaseRecord {
         group,
         uuid,
-        founders,
+        initial_members,
         topology: (topology.primaries > 0).then_some(topology),
         is_composite: flags & 1 != 0,
         is_stopped: flags & 2 != 0,
@@ -96,4 +97,30 @@ pub(super) fn take_alias(bytes: &mut &[u8]) -> Result<Effect, FormatError> {
         _ => return malformed(format!("{kind} where an alias is set or removed")),
     };
     Ok(Effect::SetAlias { name, target: Some(Alias { database, properties }) })
+}
+
+impl Databases {
+    /// Returns the effects that make these databases and aliases out of none.
+    pub(crate) fn changes(&self) -> Vec<Effect> {
+        let mut effects = Vec::new();
+        if self.records.values().all(|record| record.group < self.last_group) && self.last_group > 0 {
+            // The database with the last group was dropped. Creating and dropping one again makes sure that the
+            // group is not used once more.
+            let dropped = DatabaseRecord { group: self.last_group, ..DatabaseRecord::default() };
+            for database in [Some(Arc::new(dropped)), None] {
+                effects.push(Effect::SetDatabase { name: "dropped".into(), database });
+            }
+        }
+        effects.extend(self.records.iter().map(|(name, record)| Effect::SetDatabase {
+            name: Arc::clone(name),
+            database: Some(Arc::clone(record)),
+        }));
+        effects.extend(
+            self.aliases.iter().map(|(name, target)| Effect::SetAlias {
+                name: Arc::clone(name),
+                target: Some(target.clone()),
+            }),
+        );
+        effects
+    }
 }

@@ -5,7 +5,7 @@ use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
 use super::accounts::{put_role, put_user, take_role, take_user};
 use super::databases::{put_alias, put_database, take_alias, take_database};
 use super::value::{decode_value, encode_value};
-use crate::vector::Similarity;
+use crate::schema::Similarity;
 use crate::{
     ConstraintDefinition, ConstraintKind, Effect, EntityKind, IndexDefinition, IndexId, IndexKind, KeyId,
     LabelId, NodeId, RelationshipId, TokenKind, TypeId, Value,

@@ -1,4 +1,4 @@
-//! Builds a graph from the sections of a snapshot, in two steps that can run on two threads: [`Records::decode`]
+//! Builds a graph from the sections of a snapshot, in two steps that can run on two threads: [`LoadedRecords::decode`]
 //! reads the bytes of a section, and [`Loader::load`] adds its records to the graph.
 
 use samyama_bytes::{FormatError, ReadBytes, malformed};
@@ -13,14 +13,14 @@ use crate::{
 /// The content of one section. The labels and properties of all records follow each other in two lists, so that a
 /// record needs no allocation.
 #[derive(Default)]
-pub(super) struct Records {
-    records: Vec<Record>,
+pub(super) struct LoadedRecords {
+    records: Vec<LoadedRecord>,
     labels: Vec<LabelId>,
     properties: Vec<(KeyId, Value)>,
 }
 
 /// The fields `labels` and `properties` say how many items of those lists belong to the record.
-enum Record {
+enum LoadedRecord {
     Token(TokenKind, Box<str>),
     Node {
         id: NodeId,
@@ -40,16 +40,16 @@ enum Record {
     Account(Box<Effect>),
 }
 
-impl Records {
+impl LoadedRecords {
     pub(super) fn decode(kind: u8, mut bytes: &[u8]) -> Result<Self, FormatError> {
-        let (mut all, bytes) = (Records::default(), &mut bytes);
+        let (mut all, bytes) = (LoadedRecords::default(), &mut bytes);
         while !bytes.is_empty() {
             let record = match kind {
-                TOKENS => Record::Token(take_token_kind(bytes)?, bytes.take_text()?.into()),
+                TOKENS => LoadedRecord::Token(take_token_kind(bytes)?, bytes.take_text()?.into()),
                 NODES => all.take_node(bytes)?,
                 RELATIONSHIPS => all.take_relationship(bytes)?,
-                SCHEMA => Record::Schema(Box::new(take_schema(bytes)?)),
-                ACCOUNTS => Record::Account(Box::new(take_account(bytes)?)),
+                SCHEMA => LoadedRecord::Schema(Box::new(take_schema(bytes)?)),
+                ACCOUNTS => LoadedRecord::Account(Box::new(take_account(bytes)?)),
                 _ => return malformed(format!("unknown section kind {kind}")),
             };
             all.records.push(record);
@@ -57,28 +57,28 @@ impl Records {
         Ok(all)
     }
 
-    fn take_node(&mut self, bytes: &mut &[u8]) -> Result<Record, FormatError> {
+    fn take_node(&mut self, bytes: &mut &[u8]) -> Result<LoadedRecord, FormatError> {
         let id = NodeId(bytes.take_uint()?);
         if bytes.take_u8()? == 0 {
-            return Ok(Record::DeletedNode(id));
+            return Ok(LoadedRecord::DeletedNode(id));
         }
         let labels = bytes.take_count()?;
         for _ in 0..labels {
             self.labels.push(LabelId(bytes.take_small()?));
         }
-        Ok(Record::Node { id, labels, properties: append_properties(bytes, &mut self.properties)? })
+        Ok(LoadedRecord::Node { id, labels, properties: append_properties(bytes, &mut self.properties)? })
     }
 
-    fn take_relationship(&mut self, bytes: &mut &[u8]) -> Result<Record, FormatError> {
+    fn take_relationship(&mut self, bytes: &mut &[u8]) -> Result<LoadedRecord, FormatError> {
         let id = RelationshipId(bytes.take_uint()?);
         if bytes.take_u8()? == 0 {
-            return Ok(Record::DeletedRelationship(id));
+            return Ok(LoadedRecord::DeletedRelationship(id));
         }
         let (start, end) = (NodeId(bytes.take_uint()?), NodeId(bytes.take_uint()?));
         let ends = RelationshipEnds { start, end, type_id: TypeId(bytes.take_small()?) };
         // A section has fewer than 2^32 bytes, and each property takes some of them.
         let properties = append_properties(bytes, &mut self.properties)? as u32;
-        Ok(Record::Relationship { id, ends, properties })
+        Ok(LoadedRecord::Relationship { id, ends, properties })
     }
 }
 
@@ -109,29 +109,29 @@ pub(super) struct Loader {
 }
 
 impl Loader {
-    pub(super) fn load(&mut self, section: Records) -> Result<(), ApplyError> {
+    pub(super) fn load(&mut self, section: LoadedRecords) -> Result<(), ApplyError> {
         let (graph, mut all_labels, mut all_properties) =
             (&mut self.graph, &section.labels[..], &section.properties[..]);
         for record in section.records {
             match record {
-                Record::Token(kind, name) => {
+                LoadedRecord::Token(kind, name) => {
                     let id = graph.tokens.of(kind).len();
                     graph.change(&Effect::CreateToken { kind, id, name: name.into() })?;
                 }
-                Record::Node { id, labels, properties } => {
+                LoadedRecord::Node { id, labels, properties } => {
                     graph.create_node(
                         id,
                         next(&mut all_labels, labels),
                         next(&mut all_properties, properties),
                     )?;
                 }
-                Record::DeletedNode(id) => graph.mark_deleted_node(id)?,
-                Record::Relationship { id, ends, properties } => {
+                LoadedRecord::DeletedNode(id) => graph.mark_deleted_node(id)?,
+                LoadedRecord::Relationship { id, ends, properties } => {
                     graph.record_relationship(id, ends, next(&mut all_properties, properties as usize))?;
                 }
-                Record::DeletedRelationship(id) => graph.mark_deleted_relationship(id)?,
-                Record::Schema(effect) => self.schema.push(*effect),
-                Record::Account(effect) => graph.change(&effect)?,
+                LoadedRecord::DeletedRelationship(id) => graph.mark_deleted_relationship(id)?,
+                LoadedRecord::Schema(effect) => self.schema.push(*effect),
+                LoadedRecord::Account(effect) => graph.change(&effect)?,
             }
         }
         Ok(())

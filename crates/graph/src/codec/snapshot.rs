@@ -12,8 +12,8 @@ use std::sync::{Arc, mpsc};
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes};
 
 use super::effect::*;
-use super::loader::{Loader, Records};
-use crate::entities::THREADS_FROM;
+use super::loader::{LoadedRecords, Loader};
+use crate::graph::entities::THREADS_FROM;
 use crate::{ApplyError, Graph, TokenKind, View};
 
 pub(super) const MAGIC: &[u8; 8] = b"SAMYGRPH";
@@ -219,7 +219,7 @@ fn read_header(input: &mut dyn Read) -> io::Result<Header> {
     Header::decode(&mut &header[..]).map_err(|error| damaged(format!("header: {error}")))
 }
 
-fn load(sections: impl Iterator<Item = io::Result<Records>>) -> io::Result<Loader> {
+fn load(sections: impl Iterator<Item = io::Result<LoadedRecords>>) -> io::Result<Loader> {
     let mut loader = Loader::default();
     for records in sections {
         loader.load(records?).map_err(refused)?;
@@ -228,7 +228,7 @@ fn load(sections: impl Iterator<Item = io::Result<Records>>) -> io::Result<Loade
 }
 
 /// Does the same as `load`. This thread reads and decodes the sections, and another one adds them to the graph.
-fn load_on_two_threads(sections: impl Iterator<Item = io::Result<Records>>) -> io::Result<Loader> {
+fn load_on_two_threads(sections: impl Iterator<Item = io::Result<LoadedRecords>>) -> io::Result<Loader> {
     std::thread::scope(|scope| {
         let (sender, receiver) = mpsc::sync_channel(1);
         let thread = std::thread::Builder::new().name("samyama-load".into());
@@ -248,10 +248,12 @@ fn load_on_two_threads(sections: impl Iterator<Item = io::Result<Records>>) -> i
 }
 
 /// Reads and decodes the next section. Returns None at the end of the snapshot.
-fn read_records(input: &mut dyn Read) -> io::Result<Option<Records>> {
+fn read_records(input: &mut dyn Read) -> io::Result<Option<LoadedRecords>> {
     match read_section(input)? {
         (END, _) => Ok(None),
-        (kind, bytes) => Records::decode(kind, &bytes).map(Some).map_err(|error| damaged(error.to_string())),
+        (kind, bytes) => {
+            LoadedRecords::decode(kind, &bytes).map(Some).map_err(|error| damaged(error.to_string()))
+        }
     }
 }
 

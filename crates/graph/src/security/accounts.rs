@@ -5,7 +5,6 @@ use std::sync::{Arc, LazyLock};
 
 use super::first_roles::first_roles;
 use super::privilege::Privilege;
-use crate::Effect;
 use crate::fingerprint::{Fact, FactHasher};
 
 /// A user.
@@ -33,14 +32,14 @@ pub struct Role {
 /// All users and roles. A new graph has no users, and the roles of [`first_roles`].
 #[derive(Clone, Debug)]
 pub struct Accounts {
-    users: Arc<BTreeMap<Arc<str>, Arc<User>>>,
-    roles: Arc<BTreeMap<Arc<str>, Arc<Role>>>,
+    pub(crate) users: Arc<BTreeMap<Arc<str>, Arc<User>>>,
+    pub(crate) roles: Arc<BTreeMap<Arc<str>, Arc<Role>>>,
     /// The sum of the hashes of all changes against the first users and roles. It is 0 for a new graph.
     fingerprint: u128,
 }
 
 /// Each statement creates an empty graph, so the first roles are built only once.
-static FIRST: LazyLock<Accounts> = LazyLock::new(|| {
+pub(crate) static FIRST: LazyLock<Accounts> = LazyLock::new(|| {
     let roles = first_roles().map(|(name, role)| (name, Arc::new(role))).collect();
     Accounts { users: Arc::default(), roles: Arc::new(roles), fingerprint: 0 }
 });
@@ -95,20 +94,6 @@ impl Accounts {
             None => Arc::make_mut(&mut self.roles).remove(name),
         };
         self.note(before.map(|role| role_fact(name, &role)), role.map(|role| role_fact(name, role)));
-    }
-
-    /// Returns the effects that make these users and roles out of the first ones.
-    pub(crate) fn changes(&self) -> Vec<Effect> {
-        let first = &FIRST.roles;
-        let removed = first.keys().filter(|name| !self.roles.contains_key(*name));
-        let removed = removed.map(|name| Effect::SetRole { name: Arc::clone(name), role: None });
-        let changed = self.roles.iter().filter(|(name, role)| first.get(*name) != Some(*role));
-        let changed = changed
-            .map(|(name, role)| Effect::SetRole { name: Arc::clone(name), role: Some(Arc::clone(role)) });
-        let users = self.users.iter();
-        let users = users
-            .map(|(name, user)| Effect::SetUser { name: Arc::clone(name), user: Some(Arc::clone(user)) });
-        removed.chain(changed).chain(users).collect()
     }
 
     fn note(&mut self, before: Option<u128>, after: Option<u128>) {

@@ -5,9 +5,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use super::accounts::Accounts;
 use super::actions::contains;
-use super::lens::Lens;
 use super::privilege::{Privilege, Requirement};
-use crate::Graph;
+use super::resolved::ResolvedPrivileges;
 use crate::tokens::Tokens;
 
 /// The privileges of a user on one database, from all roles of the user.
@@ -18,12 +17,12 @@ pub struct Rights {
     /// The name of the user, for messages.
     pub user: Arc<str>,
     /// The name of the database, for messages.
-    pub(super) database: Arc<str>,
+    pub(crate) database: Arc<str>,
     /// The names of the user's roles, with `PUBLIC`.
     roles: Vec<Arc<str>>,
     privileges: Vec<Privilege>,
-    /// The lens for the graph that was read last. Most statements run on graphs with the same names.
-    lens: Mutex<Option<Arc<Lens>>>,
+    /// The resolved privileges for the graph that was read last. Most statements run on graphs with the same names.
+    resolved: Mutex<Option<Arc<ResolvedPrivileges>>>,
 }
 
 impl Rights {
@@ -55,16 +54,11 @@ impl Rights {
             .collect();
         privileges.sort_unstable();
         privileges.dedup();
-        let lens = Mutex::new(None);
-        Self { user: user.into(), database: database.into(), roles, privileges, lens }
+        let resolved = Mutex::new(None);
+        Self { user: user.into(), database: database.into(), roles, privileges, resolved }
     }
 
-    /// Returns whether the user may see all of a graph.
-    pub fn show_all_of(&self, graph: &Graph) -> bool {
-        !self.lens(&graph.tokens).hides()
-    }
-
-    pub(super) fn privileges(&self) -> &[Privilege] {
+    pub(crate) fn privileges(&self) -> &[Privilege] {
         &self.privileges
     }
 
@@ -76,14 +70,14 @@ impl Rights {
     }
 
     /// Returns what the user may see and change in a graph with these names.
-    pub(crate) fn lens(&self, tokens: &Tokens) -> Arc<Lens> {
-        let mut kept = self.lens.lock().unwrap_or_else(PoisonError::into_inner);
+    pub(crate) fn resolved(&self, tokens: &Tokens) -> Arc<ResolvedPrivileges> {
+        let mut kept = self.resolved.lock().unwrap_or_else(PoisonError::into_inner);
         match &*kept {
-            Some(lens) if lens.fits(tokens) => Arc::clone(lens),
+            Some(resolved) if resolved.fits(tokens) => Arc::clone(resolved),
             _ => {
-                let lens = Arc::new(Lens::new(self, tokens));
-                *kept = Some(Arc::clone(&lens));
-                lens
+                let resolved = Arc::new(ResolvedPrivileges::new(self, tokens));
+                *kept = Some(Arc::clone(&resolved));
+                resolved
             }
         }
     }
@@ -126,7 +120,7 @@ fn is_about(privilege: &Privilege, requirement: &Requirement) -> bool {
 }
 
 /// Returns what stands between the parentheses of `kind(...)`. Returns None for another kind.
-pub(super) fn inside<'a>(text: &'a str, kind: &str) -> Option<&'a str> {
+pub(crate) fn inside<'a>(text: &'a str, kind: &str) -> Option<&'a str> {
     text.strip_prefix(kind)?.strip_prefix('(')?.strip_suffix(')')
 }
 

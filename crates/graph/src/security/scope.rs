@@ -6,14 +6,14 @@ use crate::KeyId;
 
 /// A set of labels or relationship types.
 #[derive(Debug)]
-struct Names<T> {
+struct NameSet<T> {
     /// Whether the set contains all of them, including those that are created later.
     all: bool,
     /// The members if `all` is false, sorted.
     some: Vec<T>,
 }
 
-impl<T: Copy + Ord> Names<T> {
+impl<T: Copy + Ord> NameSet<T> {
     fn add(&mut self, name: Option<T>) {
         match name {
             None => self.all = true,
@@ -42,48 +42,48 @@ impl<T: Copy + Ord> Names<T> {
 
 /// The labels (or relationship types) for which one action is granted, and those for which it is denied.
 #[derive(Debug)]
-pub(super) struct Scope<T> {
-    granted: Names<T>,
-    denied: Names<T>,
+pub(crate) struct Scope<T> {
+    granted: NameSet<T>,
+    denied: NameSet<T>,
 }
 
 impl<T> Default for Scope<T> {
     fn default() -> Self {
-        let none = || Names { all: false, some: Vec::new() };
+        let none = || NameSet { all: false, some: Vec::new() };
         Self { granted: none(), denied: none() }
     }
 }
 
 impl<T: Copy + Ord> Scope<T> {
     /// Adds a privilege for one name, or for all names if `name` is None.
-    pub(super) fn add(&mut self, is_denied: bool, name: Option<T>) {
+    pub(crate) fn add(&mut self, is_denied: bool, name: Option<T>) {
         let names = if is_denied { &mut self.denied } else { &mut self.granted };
         names.add(name);
     }
 
     /// Returns whether the action is granted for one of the names and denied for none. This is the rule for
     /// finding entities.
-    pub(super) fn allows_any(&self, names: &[T]) -> bool {
+    pub(crate) fn allows_any(&self, names: &[T]) -> bool {
         !self.denied.has_any(names) && self.granted.has_any(names)
     }
 
     /// Returns whether the action is granted for every name and denied for none. This is the rule for creating
     /// and deleting entities.
-    pub(super) fn allows_every(&self, names: &[T]) -> bool {
+    pub(crate) fn allows_every(&self, names: &[T]) -> bool {
         let is_granted =
             self.granted.all || (!names.is_empty() && names.iter().all(|name| self.granted.has(*name)));
         is_granted && !self.denied.has_any(names)
     }
 
     /// Returns whether the action is allowed for every entity.
-    pub(super) fn is_unlimited(&self) -> bool {
+    pub(crate) fn is_unlimited(&self) -> bool {
         self.granted.all && self.denied.is_empty()
     }
 }
 
 /// For which properties of which entities an action is allowed.
 #[derive(Debug)]
-pub(super) struct PropertyScope<T> {
+pub(crate) struct PropertyScope<T> {
     /// The privileges for all properties.
     all: Scope<T>,
     /// The privileges that name a property.
@@ -98,7 +98,7 @@ impl<T> Default for PropertyScope<T> {
 
 impl<T: Copy + Ord> PropertyScope<T> {
     /// Adds a privilege for one property, or for all properties if `key` is None.
-    pub(super) fn add(&mut self, is_denied: bool, name: Option<T>, key: Option<KeyId>) {
+    pub(crate) fn add(&mut self, is_denied: bool, name: Option<T>, key: Option<KeyId>) {
         let scope = match key {
             None => &mut self.all,
             Some(key) => self.by_key.entry(key).or_default(),
@@ -107,14 +107,14 @@ impl<T: Copy + Ord> PropertyScope<T> {
     }
 
     /// Returns whether the action is allowed for this property of an entity with these labels, or of this type.
-    pub(super) fn allows(&self, names: &[T], key: KeyId) -> bool {
+    pub(crate) fn allows(&self, names: &[T], key: KeyId) -> bool {
         let Some(one) = self.by_key.get(&key) else { return self.all.allows_any(names) };
         let is_denied = self.all.denied.has_any(names) || one.denied.has_any(names);
         !is_denied && (self.all.granted.has_any(names) || one.granted.has_any(names))
     }
 
     /// Returns whether there can be an entity for whose property the action is allowed.
-    pub(super) fn allows_somewhere(&self, key: KeyId) -> bool {
+    pub(crate) fn allows_somewhere(&self, key: KeyId) -> bool {
         let mut scopes = vec![&self.all];
         scopes.extend(self.by_key.get(&key));
         let is_denied = |name: T| scopes.iter().any(|scope| scope.denied.has(name));
@@ -124,7 +124,7 @@ impl<T: Copy + Ord> PropertyScope<T> {
     }
 
     /// Returns whether the action is allowed for every property of every entity.
-    pub(super) fn is_unlimited(&self) -> bool {
+    pub(crate) fn is_unlimited(&self) -> bool {
         self.all.is_unlimited() && self.by_key.values().all(|scope| scope.denied.is_empty())
     }
 }

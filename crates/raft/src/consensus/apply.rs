@@ -14,20 +14,22 @@ use openraft::entry::EntryPayload;
 use openraft::storage::{EntryResponder, RaftStateMachine, Snapshot, SnapshotMeta};
 use openraft::{AsyncRuntime, OptionalSend, RaftSnapshotBuilder};
 use parking_lot::Mutex;
+use samyama_base::failpoints::{self, Place};
+use samyama_base::panics::{self, PanicId};
+use samyama_base::watch;
 
 use super::convert::*;
 use super::snapshot_head::SnapshotHead;
 use super::snapshots::{SnapshotData, SnapshotFile, SnapshotStore};
 use super::types::*;
 use crate::disk::is_no_room;
-use crate::failpoints::{self, Place};
-use crate::journey::Journeys;
+use crate::entry_trace::EntryTraces;
 use crate::log::LogId;
-use crate::panics::{self, PanicId};
-use crate::roster::Roster;
+use crate::membership::ClusterMembership;
 use crate::runtime::{offloaded, pooled};
 use crate::starting::StartProgress;
-use crate::{Applied, CommittedEntry, LogIndex, SnapshotSource, StateMachine, watch};
+use crate::types::MemberRecord;
+use crate::{Applied, CommittedEntry, LogIndex, SnapshotSource, StateMachine};
 
 /// The maximum number of entries in one batch. One view is published for each batch.
 const BATCH_MAX: usize = 1_024;
@@ -111,10 +113,10 @@ pub(crate) struct Machine<T: Runtime> {
     /// Held while a snapshot is written, which keeps the state in memory.
     building: Arc<tokio::sync::Mutex<()>>,
     applied: Arc<watch::Sender<LogIndex>>,
-    roster: Arc<Roster>,
+    cluster_membership: Arc<ClusterMembership>,
     /// Counts the entries that are applied during the start.
     starting: Arc<StartProgress>,
-    journeys: Arc<Journeys>,
+    traces: Arc<EntryTraces>,
     runtime: PhantomData<T>,
 }
 
@@ -130,9 +132,9 @@ impl<T: Runtime> Machine<T> {
         inner: Box<dyn StateMachine>,
         snapshots: Option<SnapshotStore>,
         applied: Arc<watch::Sender<LogIndex>>,
-        roster: Arc<Roster>,
+        cluster_membership: Arc<ClusterMembership>,
         starting: Arc<StartProgress>,
-        journeys: Arc<Journeys>,
+        traces: Arc<EntryTraces>,
     ) -> io::Result<Self> {
         let (mut last_applied, mut membership, mut current) = (None, OMembership::<T>::default(), None);
         if let Some(store) = &snapshots
@@ -141,7 +143,7 @@ impl<T: Runtime> Machine<T> {
             let meta = meta_of::<T>(&head)?;
             last_applied = meta.last_log_id;
             membership = meta.last_membership.clone();
-            roster.restore(membership.membership(), head.ids_max);
+            cluster_membership.restore(membership.membership(), head.ids_max);
             applied.send_replace(head.last.map_or(0, |id| id.index));
             current = Some((meta, Some(file)));
         }
@@ -154,15 +156,15 @@ impl<T: Runtime> Machine<T> {
             current,
             building: Arc::default(),
             applied,
-            roster,
+            cluster_membership,
             starting,
-            journeys,
+            traces,
             runtime: PhantomData,
         })
     }
 
     fn note_installed(&mut self, meta: &Meta, file: Option<SnapshotFile>, ids_max: u64) {
-        self.roster.restore(meta.last_membership.membership(), ids_max);
+        self.cluster_membership.restore(meta.last_membership.membership(), ids_max);
         self.last_applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
         self.current = Some((meta.clone(), file));
@@ -193,7 +195,7 @@ pub(crate) fn meta_of<T: Runtime>(head: &SnapshotHead) -> io::Result<Meta> {
 
 impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
     type SnapshotData = SnapshotData;
-    type SnapshotBuilder = Builder<T>;
+    type SnapshotBuilder = SnapshotBuilder<T>;
 
     async fn applied_state(&mut self) -> Result<(Option<OLogId<T>>, OMembership<T>), io::Error> {
         Ok((self.last_applied, self.membership.clone()))
@@ -214,7 +216,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
                     EntryPayload::Normal(proposal) => proposal.0,
                     EntryPayload::Blank => bytes::Bytes::new(),
                     EntryPayload::Membership(membership) => {
-                        self.roster.note_committed(&membership);
+                        self.cluster_membership.note_committed(&membership);
                         self.membership = OMembership::<T>::new(Some(entry.log_id), membership);
                         bytes::Bytes::new()
                     }
@@ -243,7 +245,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
                 outcomes.len(),
                 responders.len()
             );
-            self.journeys.note_applied(last);
+            self.traces.note_applied(last);
             self.applied.send_replace(last);
             for (outcome, responder) in outcomes.into_iter().zip(responders) {
                 if let Some(responder) = responder {
@@ -256,17 +258,17 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
         }
     }
 
-    async fn try_create_snapshot_builder(&mut self, _force: bool) -> Option<Builder<T>> {
+    async fn try_create_snapshot_builder(&mut self, _force: bool) -> Option<SnapshotBuilder<T>> {
         Some(self.get_snapshot_builder().await).filter(|builder| builder.source.is_some())
     }
 
-    async fn get_snapshot_builder(&mut self) -> Builder<T> {
-        Builder {
+    async fn get_snapshot_builder(&mut self) -> SnapshotBuilder<T> {
+        SnapshotBuilder {
             source: self.inner.with(|machine| Arc::from(machine.snapshot_source())).ok(),
             snapshots: self.snapshots.clone(),
             building: Arc::clone(&self.building),
             meta: Meta { last_log_id: self.last_applied, last_membership: self.membership.clone() },
-            ids_max: self.roster.ids_max(),
+            ids_max: self.cluster_membership.ids_max(),
             runtime: PhantomData,
         }
     }
@@ -322,7 +324,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
 }
 
 /// Writes the state of one moment to a snapshot while writes go on.
-pub(crate) struct Builder<T: Runtime> {
+pub(crate) struct SnapshotBuilder<T: Runtime> {
     /// None if the database was closed, or the snapshot is written.
     source: Option<Arc<dyn SnapshotSource>>,
     snapshots: Option<SnapshotStore>,
@@ -332,7 +334,7 @@ pub(crate) struct Builder<T: Runtime> {
     runtime: PhantomData<T>,
 }
 
-impl<T: Runtime> RaftSnapshotBuilder<Cfg<T>> for Builder<T> {
+impl<T: Runtime> RaftSnapshotBuilder<Cfg<T>> for SnapshotBuilder<T> {
     type SnapshotData = SnapshotData;
 
     async fn build_snapshot(
@@ -346,7 +348,7 @@ impl<T: Runtime> RaftSnapshotBuilder<Cfg<T>> for Builder<T> {
     }
 }
 
-impl<T: Runtime> Builder<T> {
+impl<T: Runtime> SnapshotBuilder<T> {
     async fn write(
         &self,
         source: &Arc<dyn SnapshotSource>,

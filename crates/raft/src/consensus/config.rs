@@ -28,7 +28,7 @@ pub(crate) fn build(config: &NodeConfig) -> Result<Config, String> {
         // A node that was cut off must not depose the leader when it returns.
         enable_pre_vote: Some(true),
         // A restarted leader would continue in its old term with an older applied state. The fence would
-        // accept writes from a lane that opens in that state.
+        // accept writes from a writer that opens in that state.
         enable_leader_restore: Some(false),
         // The watcher does this itself, because openraft would count the time in which the node was idle or did not run.
         quorum_loss_probe_interval: None,

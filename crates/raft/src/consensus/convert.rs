@@ -11,6 +11,7 @@ use samyama_bytes::{ReadBytes, WriteBytes};
 
 use super::types::*;
 use crate::log::{EntryKind, LogEntry, LogId, Vote};
+use crate::types::MemberRecord;
 use crate::{Leadership, NodeAddress};
 
 const MEMBERSHIP_VERSION: u8 = 2;

@@ -1,6 +1,6 @@
 //! Gives the state machine the state with which a member starts: its newest snapshot, or a seed.
 //!
-//! A seed is a state that a new group has from its beginning. The only founder of the group writes it as a snapshot
+//! A seed is a state that a new group has from its beginning. The only initial member of the group writes it as a snapshot
 //! that stands for the start of the log. Every later member therefore gets it as a snapshot.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,9 +11,9 @@ use openraft::Membership;
 use super::convert::encode_membership;
 use super::snapshot_head::SnapshotHead;
 use super::snapshots::SnapshotStore;
-use super::types::MemberRecord;
 use crate::log::{Log, LogId};
 use crate::runtime::{Runtime, offloaded};
+use crate::types::MemberRecord;
 use crate::{GroupId, Leadership, NodeConfig, StateMachine};
 
 /// Returns the machine in the state of the newest snapshot, if there is one.
@@ -72,7 +72,7 @@ fn head_of_seed(config: &NodeConfig) -> io::Result<SnapshotHead> {
     let node = config.node_id;
     let is_alone = config.members.len() == 1 && config.joins.is_none();
     let Some(address) = config.members.get(&node).filter(|_| is_alone) else {
-        return Err(io::Error::other("only the sole founder of a database may begin it with a seed"));
+        return Err(io::Error::other("only the sole initial member of a database may begin it with a seed"));
     };
     let members = BTreeMap::from([(node, MemberRecord { address: address.clone(), incarnation: 0 })]);
     let membership = Membership::new(vec![BTreeSet::from([node])], members).map_err(io::Error::other)?;

@@ -20,18 +20,19 @@ use openraft::raft::{
 use openraft::storage::Snapshot;
 use openraft::{AnyError, OptionalSend, RPCTypes};
 use parking_lot::Mutex;
+use samyama_base::failpoints::{self, Place};
 
 use super::convert::*;
 use super::replicate::{AppendOutcome, replicate};
 use super::snapshots::{RECEIVED_DAMAGED, SnapshotData};
 use super::types::*;
-use crate::election_timer::ElectionTimer;
-use crate::failpoints::{self, Place};
-use crate::journey::Journeys;
+use crate::election::timer::ElectionTimer;
+use crate::entry_trace::EntryTraces;
 use crate::lease::Leases;
-use crate::messages::{Answer, Request, SnapshotChunk};
+use crate::messages::{Request, Response, SnapshotChunk};
 use crate::network::{CallError, Channel, GroupRequest, Transport};
 use crate::runtime::offloaded;
+use crate::types::MemberRecord;
 use crate::{GroupId, MemberId};
 
 /// For each peer to which a snapshot is being sent: the bytes that have arrived there, and the size of the
@@ -45,7 +46,7 @@ pub(crate) struct Network<T> {
     pub(crate) group: GroupId,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) snapshot_chunk_bytes: usize,
-    pub(crate) journeys: Arc<Journeys>,
+    pub(crate) traces: Arc<EntryTraces>,
     pub(crate) leases: Arc<Leases>,
     pub(crate) timer: Arc<ElectionTimer>,
     /// For each peer to which a snapshot is being sent: the bytes that have arrived there, and the size of
@@ -98,11 +99,11 @@ impl<T: Runtime> RaftNetworkFactory<Cfg<T>> for Network<T> {
 }
 
 impl<T: Runtime> Peer<T> {
-    async fn call(&self, channel: Channel, request: Request, ttl: Duration) -> Result<Answer, CallError> {
+    async fn call(&self, channel: Channel, request: Request, ttl: Duration) -> Result<Response, CallError> {
         let Network { transport, group, .. } = &self.network;
         let request = GroupRequest { group: *group, bytes: request.encode() };
         let answer = transport.call(self.to, channel, request, ttl).await?;
-        Answer::decode(answer).map_err(|error| CallError::Broken(error.to_string()))
+        Response::decode(answer).map_err(|error| CallError::Broken(error.to_string()))
     }
 
     fn rpc_error(&self, error: CallError, kind: RPCTypes, ttl: Duration) -> RPCError<Cfg<T>> {
@@ -124,9 +125,9 @@ impl<T: Runtime> Peer<T> {
         request: Request,
         kind: RPCTypes,
         ttl: Duration,
-    ) -> Result<Answer, RPCError<Cfg<T>>> {
+    ) -> Result<Response, RPCError<Cfg<T>>> {
         match self.call(channel, request, ttl).await {
-            Ok(Answer::Refused(why)) => Err(self.rpc_error(CallError::Broken(why), kind, ttl)),
+            Ok(Response::Refused(why)) => Err(self.rpc_error(CallError::Broken(why), kind, ttl)),
             Ok(answer) => Ok(answer),
             Err(error) => Err(self.rpc_error(error, kind, ttl)),
         }
@@ -142,7 +143,7 @@ impl<T: Runtime> Peer<T> {
         ttl: Duration,
     ) -> Result<VoteResponse<Cfg<T>>, RPCError<Cfg<T>>> {
         match self.ask(Channel::Heartbeat, request, RPCTypes::Vote, ttl).await? {
-            Answer::Vote { vote, granted, last } => Ok(VoteResponse {
+            Response::Vote { vote, granted, last } => Ok(VoteResponse {
                 vote: open_vote::<T>(vote),
                 vote_granted: granted,
                 last_log_id: last.map(open_log_id::<T>),
@@ -189,9 +190,9 @@ impl<T: Runtime> Peer<T> {
             let len = chunk.data.len() as u64;
             match self.call(Channel::Snapshot, Request::SnapshotChunk(chunk), ttl).await? {
                 // At the end of the snapshot, the next piece is empty: it asks whether the snapshot is installed.
-                Answer::SnapshotChunk { received } if received == offset + len => offset = received,
-                Answer::SnapshotDone { vote } => return Ok(vote),
-                Answer::Refused(why) => {
+                Response::SnapshotChunk { received } if received == offset + len => offset = received,
+                Response::SnapshotDone { vote } => return Ok(vote),
+                Response::Refused(why) => {
                     if why.starts_with(RECEIVED_DAMAGED) {
                         self.network.is_snapshot_damaged.store(true, Ordering::Relaxed);
                     }
@@ -237,21 +238,21 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
             wants_promise: begun.is_some(),
         };
         match self.ask(channel, request, RPCTypes::AppendEntries, ttl).await? {
-            Answer::AppendSuccess { promise_ms } => {
+            Response::AppendSuccess { promise_ms } => {
                 if let Some(begun) = begun.filter(|_| promise_ms > 0) {
                     let promised = Duration::from_millis(promise_ms.into());
                     lease.note_promise(self.to, vote.leader, begun, promised);
                 }
                 if let Some(last) = last {
-                    self.network.journeys.note_follower(self.to, last);
+                    self.network.traces.note_follower(self.to, last);
                 }
                 Ok(AppendEntriesResponse::Success)
             }
-            Answer::AppendPartial(last) => {
+            Response::AppendPartial(last) => {
                 Ok(AppendEntriesResponse::PartialSuccess(last.map(open_log_id::<T>)))
             }
-            Answer::AppendConflict => Ok(AppendEntriesResponse::Conflict),
-            Answer::AppendHigherVote(vote) => Ok(AppendEntriesResponse::HigherVote(open_vote::<T>(vote))),
+            Response::AppendConflict => Ok(AppendEntriesResponse::Conflict),
+            Response::AppendHigherVote(vote) => Ok(AppendEntriesResponse::HigherVote(open_vote::<T>(vote))),
             _ => Err(self.unexpected(RPCTypes::AppendEntries, ttl)),
         }
     }
@@ -326,14 +327,14 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
         let request =
             Request::Transfer { from, to: *rpc.to_node_id(), last: rpc.last_log_id().map(log_id::<T>) };
         match self.ask(Channel::Heartbeat, request, RPCTypes::TransferLeader, ttl).await? {
-            Answer::TransferTaken => Ok(Ok(())),
-            Answer::TransferVoteChanged { expected, actual } => {
+            Response::TransferTaken => Ok(Ok(())),
+            Response::TransferVoteChanged { expected, actual } => {
                 Ok(Err(openraft::raft::TransferLeaderError::VoteChanged {
                     expected: open_vote::<T>(expected),
                     actual: open_vote::<T>(actual),
                 }))
             }
-            Answer::TransferNotFlushed { expected, actual } => {
+            Response::TransferNotFlushed { expected, actual } => {
                 Ok(Err(openraft::raft::TransferLeaderError::LogNotFlushed {
                     expected: expected.map(open_log_id::<T>),
                     actual: actual.map(open_log_id::<T>),

@@ -10,6 +10,7 @@ use openraft::raft::{
 };
 use openraft::storage::Snapshot;
 use openraft::{AsyncRuntime, ReadPolicy};
+use samyama_base::failpoints::{self, Place};
 use tokio::sync::{Mutex, oneshot};
 
 use super::apply::meta_of;
@@ -17,16 +18,15 @@ use super::convert::*;
 use super::network::any_error;
 use super::snapshots::{Receiving, SnapshotData, SnapshotStore};
 use super::types::*;
-use crate::failpoints::{self, Place};
 use crate::lease::Leases;
 use crate::log::{EntryKind, Log, LogEntry, Vote};
-use crate::messages::{Answer, Request, SnapshotChunk};
+use crate::messages::{Request, Response, SnapshotChunk};
 use crate::runtime::offloaded;
 use crate::{Decode, FreesSpace};
 
 /// How long the leader waits for news of an installation before it asks again. It is far below the time limit of a request,
 /// because a large snapshot takes minutes to install.
-const INSTALLATION_LOOK: Duration = Duration::from_secs(5);
+const INSTALLATION_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A snapshot on its way to this node.
 #[derive(Default)]
@@ -37,7 +37,7 @@ enum Incoming {
     /// All pieces are here. A task reads the snapshot, puts it in place of the graph and sends the answer.
     Installing {
         name: String,
-        answer: oneshot::Receiver<io::Result<Answer>>,
+        answer: oneshot::Receiver<io::Result<Response>>,
     },
 }
 
@@ -76,14 +76,14 @@ impl<T: Runtime> Server<T> {
         }
     }
 
-    pub(crate) async fn answer(&self, request: Request) -> Answer {
+    pub(crate) async fn answer(&self, request: Request) -> Response {
         match self.try_answer(request).await {
             Ok(answer) => answer,
-            Err(why) => Answer::Refused(why),
+            Err(why) => Response::Refused(why),
         }
     }
 
-    async fn try_answer(&self, request: Request) -> Result<Answer, String> {
+    async fn try_answer(&self, request: Request) -> Result<Response, String> {
         match request {
             Request::Append { vote, previous, committed, entries, wants_promise } => {
                 // If the disk is full, entries are refused here. Accepted entries must be written in order,
@@ -104,15 +104,15 @@ impl<T: Runtime> Server<T> {
                 Ok(match response {
                     AppendEntriesResponse::Success if wants_promise => {
                         let promised = promises.give::<T>(vote.leader, before);
-                        Answer::AppendSuccess { promise_ms: promised.as_millis() as u32 }
+                        Response::AppendSuccess { promise_ms: promised.as_millis() as u32 }
                     }
-                    AppendEntriesResponse::Success => Answer::AppendSuccess { promise_ms: 0 },
+                    AppendEntriesResponse::Success => Response::AppendSuccess { promise_ms: 0 },
                     AppendEntriesResponse::PartialSuccess(last) => {
-                        Answer::AppendPartial(last.as_ref().map(log_id::<T>))
+                        Response::AppendPartial(last.as_ref().map(log_id::<T>))
                     }
-                    AppendEntriesResponse::Conflict => Answer::AppendConflict,
+                    AppendEntriesResponse::Conflict => Response::AppendConflict,
                     AppendEntriesResponse::HigherVote(higher) => {
-                        Answer::AppendHigherVote(vote_of::<T>(&higher))
+                        Response::AppendHigherVote(vote_of::<T>(&higher))
                     }
                 })
             }
@@ -120,7 +120,7 @@ impl<T: Runtime> Server<T> {
             Request::PreVote { vote, last, transfer } => self.answer_vote(vote, last, transfer, true).await,
             Request::Transfer { from, to, last } => self.answer_transfer(from, to, last).await,
             Request::SnapshotChunk(chunk) => self.receive(chunk).await.map_err(|error| error.to_string()),
-            Request::Room => Ok(Answer::Room { has_room: self.log.shortage().is_none() }),
+            Request::Room => Ok(Response::Room { has_room: self.log.shortage().is_none() }),
             // `Member::answerer` has handled it, because only the task for membership changes may do this.
             Request::Moved { .. } => Err("an address is not recorded here".into()),
             // `Member::answerer` has handled these, because they need what the node knows for all its groups.
@@ -136,7 +136,7 @@ impl<T: Runtime> Server<T> {
                     .get_read_linearizer(ReadPolicy::ReadIndex)
                     .await
                     .map_err(|error| error.to_string())?;
-                Ok(Answer::ReadIndex { index: linearizer.read_log_id().index() })
+                Ok(Response::ReadIndex { index: linearizer.read_log_id().index() })
             }
         }
     }
@@ -156,13 +156,13 @@ impl<T: Runtime> Server<T> {
         last: Option<crate::log::LogId>,
         transfer: bool,
         is_trial: bool,
-    ) -> Result<Answer, String> {
+    ) -> Result<Response, String> {
         let mut request = VoteRequest::new(open_vote::<T>(candidate), last.map(open_log_id::<T>));
         request.leadership_transfer = transfer;
         let response =
             if is_trial { self.raft.pre_vote(request).await } else { self.raft.vote(request).await };
         let response = response.map_err(|error| error.to_string())?;
-        Ok(Answer::Vote {
+        Ok(Response::Vote {
             vote: vote_of::<T>(&response.vote),
             granted: response.vote_granted,
             last: response.last_log_id.as_ref().map(log_id::<T>),
@@ -174,18 +174,18 @@ impl<T: Runtime> Server<T> {
         from: Vote,
         to: u64,
         last: Option<crate::log::LogId>,
-    ) -> Result<Answer, String> {
+    ) -> Result<Response, String> {
         // Before it sent this request, the leader has given up its lease.
         self.leases.promises.release(from.leader);
         let request = TransferLeaderRequest::new(open_vote::<T>(from), to, last.map(open_log_id::<T>));
         let response = self.raft.handle_transfer_leader(request).await.map_err(|error| error.to_string())?;
         Ok(match response {
-            Ok(()) => Answer::TransferTaken,
-            Err(TransferLeaderError::VoteChanged { expected, actual }) => Answer::TransferVoteChanged {
+            Ok(()) => Response::TransferTaken,
+            Err(TransferLeaderError::VoteChanged { expected, actual }) => Response::TransferVoteChanged {
                 expected: vote_of::<T>(&expected),
                 actual: vote_of::<T>(&actual),
             },
-            Err(TransferLeaderError::LogNotFlushed { expected, actual }) => Answer::TransferNotFlushed {
+            Err(TransferLeaderError::LogNotFlushed { expected, actual }) => Response::TransferNotFlushed {
                 expected: expected.as_ref().map(log_id::<T>),
                 actual: actual.as_ref().map(log_id::<T>),
             },
@@ -196,7 +196,7 @@ impl<T: Runtime> Server<T> {
     ///
     /// If the installation takes long, the answer is that all pieces are here. The leader then asks again with an empty piece
     /// behind the last one, until the snapshot is installed.
-    async fn receive(&self, chunk: SnapshotChunk) -> io::Result<Answer> {
+    async fn receive(&self, chunk: SnapshotChunk) -> io::Result<Response> {
         let Some(store) = &self.snapshots else {
             return Err(io::Error::other("this node keeps nothing on disk and takes no snapshot"));
         };
@@ -225,7 +225,7 @@ impl<T: Runtime> Server<T> {
         if current.received() < chunk.total {
             let received = current.received();
             *incoming = Incoming::Receiving(current);
-            return Ok(Answer::SnapshotChunk { received });
+            return Ok(Response::SnapshotChunk { received });
         }
         let (sender, answer) = oneshot::channel();
         *incoming = Incoming::Installing { name: chunk.name, answer };
@@ -236,12 +236,12 @@ impl<T: Runtime> Server<T> {
     }
 
     /// Waits a bounded time for the installation under way.
-    async fn installed(&self, incoming: &mut Incoming, total: u64) -> io::Result<Answer> {
+    async fn installed(&self, incoming: &mut Incoming, total: u64) -> io::Result<Response> {
         let Incoming::Installing { answer, .. } = incoming else {
             return Err(io::Error::other("no snapshot is being installed"));
         };
-        match T::Rt::timeout(INSTALLATION_LOOK, answer).await {
-            Err(_) => Ok(Answer::SnapshotChunk { received: total }),
+        match T::Rt::timeout(INSTALLATION_POLL_INTERVAL, answer).await {
+            Err(_) => Ok(Response::SnapshotChunk { received: total }),
             Ok(answer) => {
                 *incoming = Incoming::Nothing;
                 answer.unwrap_or_else(|_| Err(io::Error::other("the installation ended without an answer")))
@@ -256,7 +256,7 @@ async fn install<T: Runtime>(
     check: Decode,
     received: Receiving,
     leader: Vote,
-) -> io::Result<Answer> {
+) -> io::Result<Response> {
     // This is offloaded, because reading and flushing a large snapshot takes seconds.
     let (file, head) = offloaded::<T, _>(move || {
         failpoints::pass(Place::SnapshotInstall);
@@ -269,7 +269,7 @@ async fn install<T: Runtime>(
     };
     let response = raft.install_full_snapshot(open_vote::<T>(leader), snapshot).await;
     let response = response.map_err(|error| io::Error::other(any_error(error)))?;
-    Ok(Answer::SnapshotDone { vote: vote_of::<T>(&response.vote) })
+    Ok(Response::SnapshotDone { vote: vote_of::<T>(&response.vote) })
 }
 
 fn vote_of<T: Runtime>(open: &OVote<T>) -> Vote {

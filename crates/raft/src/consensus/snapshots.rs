@@ -238,7 +238,7 @@ impl SnapshotFile {
     /// # Errors
     /// When the snapshot is damaged.
     pub(crate) fn head(&self) -> io::Result<SnapshotHead> {
-        let mut input = Input::of(&self.content)?;
+        let mut input = SnapshotInput::of(&self.content)?;
         self.store.decode_head(&self.name, &mut input).map_err(|error| self.refuse(input.offset, error))
     }
 
@@ -247,7 +247,7 @@ impl SnapshotFile {
     /// # Errors
     /// When the snapshot is damaged.
     pub(crate) fn decode(&self, decode: Decode) -> io::Result<StagedState> {
-        let mut input = Input::of(&self.content)?;
+        let mut input = SnapshotInput::of(&self.content)?;
         let head = self.store.decode_head(&self.name, &mut input);
         let decoded = head.and_then(|_| decode(&mut input));
         decoded.map_err(|error| self.refuse(input.offset, error))
@@ -352,7 +352,7 @@ impl Receiving {
     }
 
     fn read(&self, decode: Decode) -> io::Result<SnapshotHead> {
-        let mut input = Input::of(&self.content)?;
+        let mut input = SnapshotInput::of(&self.content)?;
         let head = self.store.decode_head(&self.name, &mut input);
         let decoded = head.and_then(|head| decode(&mut input).map(|_| head));
         decoded.map_err(|error| {
@@ -412,7 +412,7 @@ impl Write for Sequential {
 }
 
 /// Reads a file from start to end in large pieces, and knows the current offset.
-struct Input {
+struct SnapshotInput {
     file: Arc<dyn DiskFile>,
     len: u64,
     offset: u64,
@@ -421,13 +421,13 @@ struct Input {
     used: usize,
 }
 
-impl Input {
-    fn of(file: &Arc<dyn DiskFile>) -> io::Result<Input> {
-        Ok(Input { len: file.len()?, file: Arc::clone(file), offset: 0, piece: Vec::new(), used: 0 })
+impl SnapshotInput {
+    fn of(file: &Arc<dyn DiskFile>) -> io::Result<SnapshotInput> {
+        Ok(SnapshotInput { len: file.len()?, file: Arc::clone(file), offset: 0, piece: Vec::new(), used: 0 })
     }
 }
 
-impl Read for Input {
+impl Read for SnapshotInput {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.used == self.piece.len() {
             self.piece.resize((Sequential::PIECE_BYTES as u64).min(self.len - self.offset) as usize, 0);

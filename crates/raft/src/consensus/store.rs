@@ -13,30 +13,35 @@ use futures_util::{Stream, TryStreamExt, stream};
 use openraft::entry::EntryPayload;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
+use samyama_base::failpoints::{self, Place};
 
 use super::convert::*;
 use super::types::*;
-use crate::failpoints::{self, Place};
-use crate::journey::Journeys;
+use crate::entry_trace::EntryTraces;
 use crate::lease::Leases;
 use crate::limits::APPEND_BYTES_MAX;
 use crate::log::{FlushCallback, Log};
-use crate::roster::Roster;
+use crate::membership::ClusterMembership;
 use crate::runtime::offloaded;
 
 /// Implements both openraft's log storage and its log reader. All clones use the same log.
 #[derive(Clone)]
 pub(crate) struct LogStore<T> {
     pub(crate) log: Log,
-    journeys: Arc<Journeys>,
-    roster: Arc<Roster>,
+    traces: Arc<EntryTraces>,
+    cluster_membership: Arc<ClusterMembership>,
     leases: Arc<Leases>,
     runtime: PhantomData<T>,
 }
 
 impl<T: Runtime> LogStore<T> {
-    pub(crate) fn new(log: Log, journeys: Arc<Journeys>, roster: Arc<Roster>, leases: Arc<Leases>) -> Self {
-        LogStore { log, journeys, roster, leases, runtime: PhantomData }
+    pub(crate) fn new(
+        log: Log,
+        traces: Arc<EntryTraces>,
+        cluster_membership: Arc<ClusterMembership>,
+        leases: Arc<Leases>,
+    ) -> Self {
+        LogStore { log, traces, cluster_membership, leases, runtime: PhantomData }
     }
 
     /// Returns the entries of the range that the log holds, up to about `bytes_max` bytes. Old ones are read
@@ -131,7 +136,7 @@ impl<T: Runtime> RaftLogStorage<Cfg<T>> for LogStore<T> {
 
     async fn save_committed(&mut self, committed: Option<OLogId<T>>) -> Result<(), io::Error> {
         if let Some(committed) = committed {
-            self.journeys.note_committed(committed.index());
+            self.traces.note_committed(committed.index());
             self.log.save_committed(log_id::<T>(&committed));
         }
         Ok(())
@@ -149,7 +154,7 @@ impl<T: Runtime> RaftLogStorage<Cfg<T>> for LogStore<T> {
         failpoints::pass(Place::Consensus);
         let note = |entry: OEntry<T>| {
             if let EntryPayload::Membership(membership) = &entry.payload {
-                self.roster.note_known(membership);
+                self.cluster_membership.note_known(membership);
                 self.leases.own.note_membership(log_id::<T>(&entry.log_id));
             }
             log_entry::<T>(entry)
@@ -157,12 +162,12 @@ impl<T: Runtime> RaftLogStorage<Cfg<T>> for LogStore<T> {
         let entries: Vec<_> = entries.into_iter().map(note).collect();
         let ends = entries.first().zip(entries.last()).map(|(first, last)| (first.id, last.id));
         if let Some((first, last)) = ends {
-            self.journeys.note_appended(first.index, last.index, last.leader.term);
+            self.traces.note_appended(first.index, last.index, last.leader.term);
         }
-        let journeys = Arc::clone(&self.journeys);
+        let traces = Arc::clone(&self.traces);
         let callback = FlushCallback::new(move |outcome| {
             if let (Some((_, last)), Ok(())) = (ends, &outcome) {
-                journeys.note_flushed(last.index);
+                traces.note_flushed(last.index);
             }
             callback.io_completed(outcome.map_err(io::Error::other));
         });

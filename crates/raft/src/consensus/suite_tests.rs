@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
+use samyama_base::watch;
 use tempfile::TempDir;
 
 use super::apply::Machine;
@@ -15,13 +16,13 @@ use super::snapshots::SnapshotStore;
 use super::store::LogStore;
 use super::types::Cfg;
 use crate::disk::RealDisk;
+use crate::entry_trace::EntryTraces;
 use crate::identity::{Identity, KnownPeers};
-use crate::journey::Journeys;
 use crate::lease::Leases;
 use crate::log::{Log, LogOptions};
-use crate::roster::Roster;
+use crate::membership::ClusterMembership;
 use crate::runtime::{Runtime, Tokio};
-use crate::{Applied, CommittedEntry, LogIndex, SnapshotSource, StagedState, StateMachine, watch};
+use crate::{Applied, CommittedEntry, LogIndex, SnapshotSource, StagedState, StateMachine};
 
 /// A state machine that keeps only the last index. That is enough, because the suite checks log ids and
 /// memberships, never content.
@@ -91,16 +92,23 @@ impl StoreBuilder<Cfg<Tokio>, LogStore<Tokio>, Machine<Tokio>, TempDir> for Suit
         };
         let disk = Arc::new(RealDisk::new(&directory.path().join("snapshots")).unwrap());
         let applied = Arc::new(watch::Sender::new(0));
-        let identity = Identity { cluster: [7; 16], node: 1, incarnation: 1, founder: true };
-        let roster = Arc::new(Roster::new(identity, Arc::new(KnownPeers::load(None).unwrap())));
+        let identity = Identity { cluster: [7; 16], node: 1, incarnation: 1, initial_member: true };
+        let cluster_membership =
+            Arc::new(ClusterMembership::new(identity, Arc::new(KnownPeers::load(None).unwrap())));
         let snapshots = Some(SnapshotStore::open(disk, [7; 16]).unwrap());
         let (inner, starting) = (Box::new(LastIndex(0)), Arc::default());
-        let journeys = Arc::new(Journeys::new(Tokio::now));
-        let machine =
-            Machine::open(inner, snapshots, applied, Arc::clone(&roster), starting, Arc::clone(&journeys))
-                .unwrap();
+        let traces = Arc::new(EntryTraces::new(Tokio::now));
+        let machine = Machine::open(
+            inner,
+            snapshots,
+            applied,
+            Arc::clone(&cluster_membership),
+            starting,
+            Arc::clone(&traces),
+        )
+        .unwrap();
         let leases = Leases::new::<Tokio>(1, Duration::ZERO, &log, Arc::default());
-        Ok((directory, LogStore::new(log, journeys, roster, leases), machine))
+        Ok((directory, LogStore::new(log, traces, cluster_membership, leases), machine))
     }
 }
 

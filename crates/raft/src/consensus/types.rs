@@ -8,23 +8,10 @@ use openraft::entry::EntryPayload;
 use openraft::{OptionalSend, RaftTypeConfig};
 use serde::{Deserialize, Serialize};
 
+use crate::types::MemberRecord;
+use crate::{Applied, MemberId};
+
 pub(crate) use crate::runtime::Runtime;
-use crate::{Applied, MemberId, NodeAddress};
-
-/// A member as it is stored in the membership in the log.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MemberRecord {
-    pub address: NodeAddress,
-    /// The incarnation of the member's data directory. It is 0 for a first member until another node is
-    /// added.
-    pub incarnation: u64,
-}
-
-impl Display for MemberRecord {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.address)
-    }
-}
 
 /// A proposal: bytes that are encoded once and shared by the log, the requests to peers, and the state
 /// machine.

@@ -5,8 +5,9 @@ use std::io;
 use std::sync::Arc;
 use std::time::Instant;
 
+use samyama_base::histogram::{Histogram, RecentHistogram};
+
 use super::{Disk, DiskFile};
-use crate::histogram::{Histogram, RecentHistogram};
 use crate::starting::StartProgress;
 
 /// What a [`MeasuredDisk`] reports to.

@@ -119,6 +119,12 @@ impl DiskFile for RealFile {
         self.0.sync_data()
     }
 
+    #[cfg(not(target_os = "linux"))]
+    fn reserve(&self, bytes: u64) -> io::Result<()> {
+        self.append_zeros(bytes)
+    }
+
+    #[cfg(target_os = "linux")]
     fn reserve(&self, bytes: u64) -> io::Result<()> {
         let keep = rustix::fs::FallocateFlags::KEEP_SIZE;
         match rustix::io::retry_on_intr(|| rustix::fs::fallocate(&self.0, keep, 0, bytes)) {

@@ -26,10 +26,10 @@ pub(crate) struct Lease {
     wanted_ns: AtomicU64,
     /// The highest index that this node has told others is committed.
     told: AtomicU64,
-    state: Mutex<State>,
+    state: Mutex<LeaseState>,
 }
 
-struct State {
+struct LeaseState {
     /// The leadership to which the promises belong. None if there can be no lease.
     leadership: Option<Leadership>,
     /// Each set of voters of which a majority has to promise. Empty if a membership was appended and is not known here yet.
@@ -46,7 +46,7 @@ struct State {
 
 impl Lease {
     pub(super) fn new(id: MemberId, is_allowed: bool, voted: Option<Leadership>, clock: Clock) -> Self {
-        let state = State {
+        let state = LeaseState {
             leadership: None,
             voters: Vec::new(),
             bound_ns: BTreeMap::new(),
@@ -62,9 +62,9 @@ impl Lease {
         (self.clock)().as_nanos() as u64
     }
 
-    /// Returns a read point if this node has a lease: an index at or after everything that was acknowledged or visible
+    /// Returns a read index if this node has a lease: an index at or after everything that was acknowledged or visible
     /// on any node before this call. Otherwise notes that a lease is wanted.
-    pub(crate) fn read_point(&self) -> Option<LogIndex> {
+    pub(crate) fn read_index(&self) -> Option<LogIndex> {
         if !self.is_allowed {
             return None;
         }
@@ -176,7 +176,7 @@ impl Lease {
     }
 }
 
-impl State {
+impl LeaseState {
     /// Returns until when a majority of each set of voters is bound. The leader itself is bound as long as it leads.
     fn end_ns(&self, leader: MemberId) -> u64 {
         let bound_ns = |id: &MemberId| match *id == leader {

@@ -15,7 +15,7 @@
 //! - The leader is a voter as well. Its lease ends before it stores a vote for another leadership.
 //! - A read asks for the lease after it has arrived. At that moment no other node leads, so all that was acknowledged
 //!   or visible anywhere was committed by this leader or before it. It is in the view that is read, because
-//!   [`Lease::read_point`] is at least the highest index that this leader has told others is committed. The view is
+//!   [`Lease::read_index`] is at least the highest index that this leader has told others is committed. The view is
 //!   taken after the question. If the process stands still in between, the view can only be newer.
 //! - A new leader has no lease before it has applied an entry of its own.
 //! - After a restart, a voter does not know whom it has promised something. So it waits as long as its longest promise
@@ -27,7 +27,7 @@
 //! # What it costs
 //!
 //! Promises are asked for only if a read wanted a lease within the last ten seconds. Without such reads, a leader whose
-//! process has ended is replaced at once ([`crate::failover`]); with them, after the promises. An idle group sends no
+//! process has ended is replaced at once ([`crate::member::failover`]); with them, after the promises. An idle group sends no
 //! heartbeats, so its leases end. The next read asks a majority, and the answers begin another lease.
 
 mod leader;

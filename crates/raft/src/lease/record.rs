@@ -20,11 +20,11 @@ const VERSION: u16 = 1;
 pub(crate) struct PromiseRecord {
     /// None for a database in memory, which has no other nodes.
     disk: Option<Arc<dyn Disk>>,
-    state: Mutex<State>,
+    state: Mutex<RecordState>,
 }
 
 #[derive(Default)]
-struct State {
+struct RecordState {
     /// It never becomes shorter, because a longer promise may still bind this node.
     longest: Duration,
     /// Whether a longer time is being written down, or could not be.
@@ -50,7 +50,7 @@ impl PromiseRecord {
                 io::Error::new(io::ErrorKind::InvalidData, text)
             })?);
         }
-        Ok(PromiseRecord { disk: Some(disk), state: Mutex::new(State { longest, is_writing: false }) })
+        Ok(PromiseRecord { disk: Some(disk), state: Mutex::new(RecordState { longest, is_writing: false }) })
     }
 
     pub(super) fn longest(&self) -> Duration {
@@ -75,7 +75,7 @@ impl PromiseRecord {
             });
             let written = written.await.and_then(|written| written);
             match written {
-                Ok(()) => *record.state.lock() = State { longest: length, is_writing: false },
+                Ok(()) => *record.state.lock() = RecordState { longest: length, is_writing: false },
                 Err(error) => {
                     tracing::warn!("this node gives leaders no leases until it is started again: {error}")
                 }

@@ -39,7 +39,7 @@ fn voters(sets: &[&[MemberId]]) -> Vec<BTreeSet<MemberId>> {
 /// Returns the lease of node 1, which leads these voters in term 3 and has applied index 10.
 fn leading(sets: &[&[MemberId]]) -> Lease {
     let lease = Lease::new(1, true, Some(leadership(3)), clock);
-    assert_eq!(lease.read_point(), None, "there is no lease before there is a leader");
+    assert_eq!(lease.read_index(), None, "there is no lease before there is a leader");
     lease.lead(leadership(3), 10, Some(id(1, 0)), || voters(sets));
     lease
 }
@@ -54,43 +54,43 @@ fn promise(lease: &Lease, from: MemberId) {
 fn a_lease_lasts_as_long_as_a_majority_is_bound() {
     let lease = leading(&[&[1, 2, 3, 4, 5]]);
     promise(&lease, 2);
-    assert_eq!(lease.read_point(), None, "two of five are no majority");
+    assert_eq!(lease.read_index(), None, "two of five are no majority");
     pass(50);
     promise(&lease, 3);
-    assert_eq!(lease.read_point(), Some(10));
+    assert_eq!(lease.read_index(), Some(10));
     pass(49);
-    assert_eq!(lease.read_point(), Some(10));
+    assert_eq!(lease.read_index(), Some(10));
     pass(1);
-    assert_eq!(lease.read_point(), None, "node 2 is bound for 110 ms on its clock, which may be 100 ms here");
+    assert_eq!(lease.read_index(), None, "node 2 is bound for 110 ms on its clock, which may be 100 ms here");
     promise(&lease, 4);
     lease.note_told(17);
-    assert_eq!(lease.read_point(), Some(17), "others may have seen that entry");
+    assert_eq!(lease.read_index(), Some(17), "others may have seen that entry");
 }
 
 #[test]
 fn old_and_new_voters_have_to_promise_while_the_members_change() {
     let lease = leading(&[&[1, 2, 3], &[1, 4, 5]]);
     promise(&lease, 2);
-    assert_eq!(lease.read_point(), None);
+    assert_eq!(lease.read_index(), None);
     promise(&lease, 5);
-    assert_eq!(lease.read_point(), Some(10));
+    assert_eq!(lease.read_index(), Some(10));
     lease.note_membership(id(3, 12));
-    assert_eq!(lease.read_point(), None, "another membership counts from now on");
+    assert_eq!(lease.read_index(), None, "another membership counts from now on");
     lease.lead(leadership(3), 12, Some(id(3, 11)), || voters(&[&[1, 2, 3]]));
     promise(&lease, 2);
-    assert_eq!(lease.read_point(), None, "the caller did not know the newest membership");
+    assert_eq!(lease.read_index(), None, "the caller did not know the newest membership");
     lease.lead(leadership(3), 12, Some(id(3, 12)), || voters(&[&[1, 4, 5]]));
     promise(&lease, 2);
-    assert_eq!(lease.read_point(), Some(10), "node 5 is still bound");
+    assert_eq!(lease.read_index(), Some(10), "node 5 is still bound");
 }
 
 #[test]
 fn a_leader_without_a_vote_needs_a_majority_of_others() {
     let lease = leading(&[&[2, 3]]);
     promise(&lease, 2);
-    assert_eq!(lease.read_point(), None);
+    assert_eq!(lease.read_index(), None);
     promise(&lease, 3);
-    assert_eq!(lease.read_point(), Some(10));
+    assert_eq!(lease.read_index(), Some(10));
 }
 
 #[test]
@@ -100,15 +100,15 @@ fn a_lease_ends_with_a_vote_for_another_or_when_it_is_given_up() {
     for ends in endings {
         let lease = leading(&[&[1, 2, 3]]);
         promise(&lease, 2);
-        assert_eq!(lease.read_point(), Some(10));
+        assert_eq!(lease.read_index(), Some(10));
         let begun = lease.begin_request(leadership(3)).unwrap();
         ends(&lease);
-        assert_eq!(lease.read_point(), None);
+        assert_eq!(lease.read_index(), None);
         // What comes late changes nothing.
         lease.note_promise(3, leadership(3), begun, Duration::from_secs(9));
         lease.lead(leadership(3), 10, Some(id(1, 0)), || voters(&[&[1, 2, 3]]));
         lease.note_promise(3, leadership(3), begun, Duration::from_secs(9));
-        assert_eq!(lease.read_point(), None);
+        assert_eq!(lease.read_index(), None);
     }
 }
 
@@ -116,12 +116,12 @@ fn a_lease_ends_with_a_vote_for_another_or_when_it_is_given_up() {
 fn promises_are_asked_for_only_while_reads_want_a_lease() {
     let lease = Lease::new(1, true, None, clock);
     assert!(lease.begin_request(leadership(3)).is_none());
-    assert_eq!(lease.read_point(), None);
+    assert_eq!(lease.read_index(), None);
     assert!(lease.begin_request(leadership(3)).is_some());
     pass(10_001);
     assert!(lease.begin_request(leadership(3)).is_none());
     let forbidden = Lease::new(1, false, None, clock);
-    assert_eq!(forbidden.read_point(), None);
+    assert_eq!(forbidden.read_index(), None);
     assert!(forbidden.begin_request(leadership(3)).is_none());
 }
 

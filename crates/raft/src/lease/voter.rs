@@ -20,12 +20,12 @@ pub(crate) struct Promises {
     length: Duration,
     record: Arc<PromiseRecord>,
     clock: Clock,
-    state: Mutex<State>,
+    state: Mutex<PromiseState>,
     /// Notified when a leader has released this node from its promise.
     released: Notify,
 }
 
-struct State {
+struct PromiseState {
     /// This node votes for nobody before this time.
     end: Duration,
     /// The leadership that has the last promise. None if it was given before the start of this node.
@@ -44,7 +44,7 @@ impl Promises {
     /// `has_voted` tells whether this member has existed before and may be bound by a promise that it does not remember.
     pub(super) fn new(length: Duration, has_voted: bool, record: Arc<PromiseRecord>, clock: Clock) -> Self {
         let forgotten = if has_voted { record.longest() } else { Duration::ZERO };
-        let state = State { end: clock() + forgotten, to: None, released_by: None, votes: 0 };
+        let state = PromiseState { end: clock() + forgotten, to: None, released_by: None, votes: 0 };
         Promises { length, record, clock, state: Mutex::new(state), released: Notify::new() }
     }
 

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use super::format::Record;
+use super::format::LogRecord;
 use super::ledger::Ledger;
 use super::types::{LogEntry, LogId, Vote};
 use crate::{GroupId, LogIndex};
@@ -29,7 +29,7 @@ pub trait RaftLogBackend: Send {
     /// # Errors
     /// [`WriteError::NoRoom`]: nothing is written, and the same call may succeed later.
     /// [`WriteError::Failed`]: it is not known what is on the disk, and there is no further call.
-    fn write(&mut self, records: &[(GroupId, Record)]) -> Result<(), WriteError>;
+    fn write(&mut self, records: &[(GroupId, LogRecord)]) -> Result<(), WriteError>;
 
     /// Returns what reads entries back. It may be used while `write` is called.
     fn reader(&self) -> Arc<dyn EntryReader>;

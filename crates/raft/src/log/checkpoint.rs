@@ -4,7 +4,7 @@
 
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes};
 
-use super::format::Record;
+use super::format::LogRecord;
 use super::types::{LogId, Vote};
 use crate::LogIndex;
 
@@ -26,30 +26,30 @@ impl Checkpoint {
     }
 
     /// Updates the state for one more record.
-    pub(super) fn note(&mut self, record: &Record) {
+    pub(super) fn note(&mut self, record: &LogRecord) {
         match record {
-            Record::Entry(entry) => self.last = Some(entry.id),
-            Record::Vote(vote) => self.vote = Some(*vote),
-            Record::TruncateAfter(keep) => {
+            LogRecord::Entry(entry) => self.last = Some(entry.id),
+            LogRecord::Vote(vote) => self.vote = Some(*vote),
+            LogRecord::TruncateAfter(keep) => {
                 if self.last.is_some_and(|last| keep.is_none_or(|keep| keep.index < last.index)) {
                     self.last = *keep;
                 }
             }
-            Record::PurgeUpTo(id) => {
+            LogRecord::PurgeUpTo(id) => {
                 self.purged = Some(*id);
                 if self.last.is_none_or(|last| last.index < id.index) {
                     self.last = Some(*id);
                 }
             }
-            Record::Committed(id) => self.committed = Some(*id),
-            Record::State { state, is_repeated } => {
+            LogRecord::Committed(id) => self.committed = Some(*id),
+            LogRecord::State { state, is_repeated } => {
                 *self = *state;
                 if *is_repeated {
                     // The entries follow.
                     self.last = self.purged;
                 }
             }
-            Record::Seal | Record::Forget => {}
+            LogRecord::Seal | LogRecord::Forget => {}
         }
     }
 

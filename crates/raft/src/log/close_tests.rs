@@ -94,7 +94,7 @@ pub(super) fn check_that_a_forgotten_group_begins_empty(open: impl Fn() -> (Node
     let group = GroupId(5);
     let finish = |writer: &mut WriterLoop, log: Log| {
         let closed = log.close();
-        while writer.step() == Step::Wrote {}
+        while writer.step() == WriteProgress::Wrote {}
         closed.now_or_never().unwrap();
     };
     let (node, mut writer) = open();
@@ -117,7 +117,7 @@ pub(super) fn check_that_a_forgotten_group_begins_empty(open: impl Fn() -> (Node
     append(&log, 1);
     log.save_committed(id(1));
     assert!(log.read(0..9, usize::MAX).unwrap() == [large.clone(), entry(1)]);
-    assert_eq!(writer.step(), Step::Wrote);
+    assert_eq!(writer.step(), WriteProgress::Wrote);
     drop((node, writer, log));
     let (node, mut writer) = open();
     let log = node.group(group).unwrap();
@@ -125,7 +125,7 @@ pub(super) fn check_that_a_forgotten_group_begins_empty(open: impl Fn() -> (Node
     assert!(log.read(0..9, usize::MAX).unwrap() == [large]);
     finish(&mut writer, log);
     drop(node.forget(group).unwrap());
-    while writer.step() == Step::Wrote {}
+    while writer.step() == WriteProgress::Wrote {}
     drop((node, writer));
     assert!(!open().0.groups().contains(&group));
 }

@@ -6,7 +6,7 @@ use std::io;
 use std::sync::Arc;
 
 use super::checkpoint::Checkpoint;
-use super::format::{Place, Record, seed, write_record};
+use super::format::{LogRecord, RecordPosition, seed, write_record};
 use super::locations::Locations;
 use super::segment::{self, HEADER_BYTES};
 use crate::disk::{Disk, DiskFile};
@@ -48,38 +48,40 @@ impl Contents {
     }
 
     /// Updates the contents for one more record, which begins at `offset` of the newest segment.
-    pub(super) fn note(&mut self, group: GroupId, record: &Record, offset: u64) {
+    pub(super) fn note(&mut self, group: GroupId, record: &LogRecord, offset: u64) {
         self.groups.entry(group).or_default().note(record);
         let mut located = self.locations.lock();
         match record {
-            Record::Entry(entry) => {
+            LogRecord::Entry(entry) => {
                 located.add(group, entry.id.index, offset, record.bytes_max());
                 if let Some(segment) = self.segments.last_mut() {
                     let newest = segment.newest.entry(group).or_default();
                     *newest = entry.id.index.max(*newest);
                 }
             }
-            Record::TruncateAfter(keep) => located.truncate(group, keep.map_or(0, |keep| keep.index + 1)),
-            Record::PurgeUpTo(id) => located.purge(group, id.index),
-            Record::State { is_repeated: true, .. } | Record::Forget => {
+            LogRecord::TruncateAfter(keep) => located.truncate(group, keep.map_or(0, |keep| keep.index + 1)),
+            LogRecord::PurgeUpTo(id) => located.purge(group, id.index),
+            LogRecord::State { is_repeated: true, .. } | LogRecord::Forget => {
                 // The entries in earlier segments are no longer needed.
                 located.forget(group);
                 for segment in &mut self.segments {
                     segment.newest.remove(&group);
                 }
-                if *record == Record::Forget {
+                if *record == LogRecord::Forget {
                     self.groups.remove(&group);
                 }
             }
-            Record::State { .. } | Record::Vote(_) | Record::Committed(_) | Record::Seal => {}
+            LogRecord::State { .. } | LogRecord::Vote(_) | LogRecord::Committed(_) | LogRecord::Seal => {}
         }
     }
 
     /// Returns the records with which every segment begins: the state of each group. That of the first group
     /// is in the header.
-    pub(super) fn states(&self) -> Vec<(GroupId, Record)> {
+    pub(super) fn states(&self) -> Vec<(GroupId, LogRecord)> {
         let others = self.groups.iter().filter(|(group, _)| **group != GroupId::FIRST);
-        others.map(|(group, state)| (*group, Record::State { state: *state, is_repeated: false })).collect()
+        others
+            .map(|(group, state)| (*group, LogRecord::State { state: *state, is_repeated: false }))
+            .collect()
     }
 
     /// Turns the spare file into a segment that begins with these records.
@@ -92,11 +94,11 @@ impl Contents {
         spare: &Arc<dyn DiskFile>,
         first_sequence: u64,
         owner: &[u8; 24],
-        records: &[(GroupId, Record)],
+        records: &[(GroupId, LogRecord)],
     ) -> io::Result<Begun> {
         let (mut bytes, mut offsets) = (Vec::new(), Vec::with_capacity(records.len()));
         for (count, (group, record)) in records.iter().enumerate() {
-            let place = Place {
+            let place = RecordPosition {
                 seed: seed(owner, first_sequence),
                 offset: HEADER_BYTES + bytes.len() as u64,
                 batch_first: first_sequence,

@@ -190,7 +190,7 @@ impl Run {
     }
 
     fn flush(&mut self) {
-        while self.writer.step() == Step::Wrote {
+        while self.writer.step() == WriteProgress::Wrote {
             self.note_time();
         }
     }
@@ -243,7 +243,7 @@ fn append_one(log: &Log, writer: &mut WriterLoop, fill: u8) {
         counter.store(1, Ordering::Relaxed);
     });
     log.append(vec![entry], callback).unwrap();
-    while writer.step() == Step::Wrote {}
+    while writer.step() == WriteProgress::Wrote {}
     assert_eq!(told.load(Ordering::Relaxed), 1, "an append was not acknowledged");
 }
 
@@ -355,11 +355,11 @@ fn a_commit_mark_never_stands_before_the_entry_it_names() {
         log.append(vec![entry(index, 5 << 20)], FlushCallback::new(|_| {})).unwrap();
     }
     log.save_committed(LogId { leader, index: 3 });
-    assert!(writer.step() == Step::Wrote, "there was something to write");
+    assert!(writer.step() == WriteProgress::Wrote, "there was something to write");
     let (half, ..) = Log::open(World::after(world.live()).disk("log"), OWNER, options).unwrap();
     assert_eq!(half.ends().1.unwrap().index, 1, "the first batch holds two entries");
     assert_eq!(half.committed(), None, "a mark is on disk before its entry");
-    while writer.step() == Step::Wrote {}
+    while writer.step() == WriteProgress::Wrote {}
     let (whole, ..) = Log::open(World::after(world.live()).disk("log"), OWNER, options).unwrap();
     assert_eq!(whole.committed(), Some(LogId { leader, index: 3 }));
 }

@@ -55,10 +55,10 @@ fn make(owner: [u8; 24], segment_bytes: u64, entries: u64) -> (World, Log, Write
         }
         // Every third entry is not flushed at once, and so shares a batch with the next.
         if number % 3 != 0 {
-            while writer.step() == Step::Wrote {}
+            while writer.step() == WriteProgress::Wrote {}
         }
     }
-    while writer.step() == Step::Wrote {}
+    while writer.step() == WriteProgress::Wrote {}
     (world, log, writer)
 }
 
@@ -194,7 +194,7 @@ fn an_older_block_put_back_is_refused() {
         let payload = Bytes::from(vec![number + 1; 200]);
         log.append(vec![LogEntry { id, kind: EntryKind::Normal, payload }], FlushCallback::new(|_| {}))
             .unwrap();
-        while writer.step() == Step::Wrote {}
+        while writer.step() == WriteProgress::Wrote {}
     }
     let image = world.live();
     let (before, _) = read(image.clone(), 64 << 10).unwrap();
@@ -235,7 +235,7 @@ fn swapped_and_repeated_records_are_refused() {
         let payload = Bytes::from(vec![number; 100]);
         log.append(vec![LogEntry { id, kind: EntryKind::Normal, payload }], FlushCallback::new(|_| {}))
             .unwrap();
-        while writer.step() == Step::Wrote {}
+        while writer.step() == WriteProgress::Wrote {}
     }
     let image = world.live();
     let name = segments(&image).pop().unwrap();
@@ -265,7 +265,7 @@ fn missing_segments_are_refused() {
         let payload = Bytes::from(vec![1; 400]);
         let entry = LogEntry { id, kind: EntryKind::Normal, payload };
         log.append(vec![entry], FlushCallback::new(|_| {})).unwrap();
-        while writer.step() == Step::Wrote {}
+        while writer.step() == WriteProgress::Wrote {}
     }
     let mut image = world.live();
     image.remove("log", "0000000000000000.wal");

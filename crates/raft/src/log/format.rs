@@ -68,7 +68,7 @@ impl RecordKind {
 
 /// A decoded record. [`RecordKind`] explains the variants.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Record {
+pub enum LogRecord {
     Entry(LogEntry),
     Vote(Vote),
     TruncateAfter(Option<LogId>),
@@ -83,24 +83,24 @@ pub enum Record {
     Forget,
 }
 
-impl Record {
+impl LogRecord {
     pub fn kind(&self) -> RecordKind {
         match self {
-            Record::Entry(_) => RecordKind::Entry,
-            Record::Vote(_) => RecordKind::Vote,
-            Record::TruncateAfter(_) => RecordKind::TruncateAfter,
-            Record::PurgeUpTo(_) => RecordKind::PurgeUpTo,
-            Record::Committed(_) => RecordKind::Committed,
-            Record::Seal => RecordKind::Seal,
-            Record::State { .. } => RecordKind::State,
-            Record::Forget => RecordKind::Forget,
+            LogRecord::Entry(_) => RecordKind::Entry,
+            LogRecord::Vote(_) => RecordKind::Vote,
+            LogRecord::TruncateAfter(_) => RecordKind::TruncateAfter,
+            LogRecord::PurgeUpTo(_) => RecordKind::PurgeUpTo,
+            LogRecord::Committed(_) => RecordKind::Committed,
+            LogRecord::Seal => RecordKind::Seal,
+            LogRecord::State { .. } => RecordKind::State,
+            LogRecord::Forget => RecordKind::Forget,
         }
     }
 
     /// Returns an upper bound for the size of a record on disk, unless it is a state.
     pub(super) fn bytes_max(&self) -> u64 {
         let payload = match self {
-            Record::Entry(entry) => entry.payload.len() + HEAD_BYTES,
+            LogRecord::Entry(entry) => entry.payload.len() + HEAD_BYTES,
             _ => HEAD_BYTES,
         };
         extent_of(payload) as u64
@@ -108,51 +108,51 @@ impl Record {
 
     fn write_payload(&self, out: &mut Vec<u8>) {
         match self {
-            Record::Entry(entry) => {
+            LogRecord::Entry(entry) => {
                 entry.id.put(out);
                 out.put_u8(entry.kind as u8);
                 out.put_slice(&entry.payload);
             }
-            Record::Vote(vote) => vote.put(out),
-            Record::TruncateAfter(last) => {
+            LogRecord::Vote(vote) => vote.put(out),
+            LogRecord::TruncateAfter(last) => {
                 if let Some(last) = last {
                     last.put(out);
                 }
             }
-            Record::PurgeUpTo(id) | Record::Committed(id) => id.put(out),
-            Record::State { state, is_repeated } => {
+            LogRecord::PurgeUpTo(id) | LogRecord::Committed(id) => id.put(out),
+            LogRecord::State { state, is_repeated } => {
                 out.put_u8(u8::from(*is_repeated));
                 state.write(out);
             }
-            Record::Seal | Record::Forget => {}
+            LogRecord::Seal | LogRecord::Forget => {}
         }
     }
 
-    fn read_payload(kind: RecordKind, mut bytes: &[u8]) -> Result<Record, FormatError> {
+    fn read_payload(kind: RecordKind, mut bytes: &[u8]) -> Result<LogRecord, FormatError> {
         let bytes = &mut bytes;
         Ok(match kind {
             RecordKind::Entry => {
                 let (id, kind) = (LogId::take(bytes)?, EntryKind::take(bytes)?);
-                Record::Entry(LogEntry { id, kind, payload: Bytes::copy_from_slice(bytes) })
+                LogRecord::Entry(LogEntry { id, kind, payload: Bytes::copy_from_slice(bytes) })
             }
-            RecordKind::Vote => Record::Vote(Vote::take(bytes)?),
-            RecordKind::TruncateAfter if bytes.is_empty() => Record::TruncateAfter(None),
-            RecordKind::TruncateAfter => Record::TruncateAfter(Some(LogId::take(bytes)?)),
-            RecordKind::PurgeUpTo => Record::PurgeUpTo(LogId::take(bytes)?),
-            RecordKind::Committed => Record::Committed(LogId::take(bytes)?),
-            RecordKind::Seal => Record::Seal,
+            RecordKind::Vote => LogRecord::Vote(Vote::take(bytes)?),
+            RecordKind::TruncateAfter if bytes.is_empty() => LogRecord::TruncateAfter(None),
+            RecordKind::TruncateAfter => LogRecord::TruncateAfter(Some(LogId::take(bytes)?)),
+            RecordKind::PurgeUpTo => LogRecord::PurgeUpTo(LogId::take(bytes)?),
+            RecordKind::Committed => LogRecord::Committed(LogId::take(bytes)?),
+            RecordKind::Seal => LogRecord::Seal,
             RecordKind::State => {
                 let is_repeated = bytes.take_u8()? != 0;
-                Record::State { state: Checkpoint::read(bytes)?, is_repeated }
+                LogRecord::State { state: Checkpoint::read(bytes)?, is_repeated }
             }
-            RecordKind::Forget => Record::Forget,
+            RecordKind::Forget => LogRecord::Forget,
         })
     }
 }
 
 /// The position of a record in the log.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Place {
+pub(super) struct RecordPosition {
     /// The [`seed`] of the segment.
     pub(super) seed: u32,
     /// The offset in the file. It decides which bytes share a block.
@@ -163,7 +163,7 @@ pub(super) struct Place {
 }
 
 /// Appends one record to `out`, whose length must be a multiple of 8.
-pub(super) fn write_record(record: &Record, group: GroupId, place: Place, out: &mut Vec<u8>) {
+pub(super) fn write_record(record: &LogRecord, group: GroupId, place: RecordPosition, out: &mut Vec<u8>) {
     let start = out.len();
     assert!(
         start.is_multiple_of(ALIGN_BYTES) && place.offset.is_multiple_of(ALIGN_BYTES as u64),
@@ -236,7 +236,7 @@ pub(super) fn checksum(seed: u32, bytes: &[u8]) -> u32 {
 
 /// The header of a record. Its checksum was correct.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Head {
+pub(super) struct RecordHeader {
     pub(super) body_crc: u32,
     pub(super) length: usize,
     pub(super) kind: u8,
@@ -248,20 +248,20 @@ pub(super) struct Head {
     pub(super) sequence: u64,
 }
 
-impl Head {
+impl RecordHeader {
     /// Returns None if the checksum is wrong.
-    pub(super) fn read(bytes: &[u8], seed: u32) -> Option<Head> {
+    pub(super) fn read(bytes: &[u8], seed: u32) -> Option<RecordHeader> {
         let mut fields = bytes.get(..HEAD_BYTES)?;
         let crc = fields.take_u32().ok()?;
         if crc == checksum(seed, fields) { Self::take(&mut fields).ok() } else { None }
     }
 
-    fn take(fields: &mut &[u8]) -> Result<Head, FormatError> {
+    fn take(fields: &mut &[u8]) -> Result<RecordHeader, FormatError> {
         let (body_crc, length) = (fields.take_u32()?, fields.take_u32()? as usize);
         let [kind, version, mask, _] = fields.take_array()?;
         let (group, back, sequence) = (GroupId(fields.take_u32()?), fields.take_u32()?, fields.take_u64()?);
         let batch_first = sequence.saturating_sub(back.into());
-        Ok(Head { body_crc, length, kind, version, mask, group, batch_first, sequence })
+        Ok(RecordHeader { body_crc, length, kind, version, mask, group, batch_first, sequence })
     }
 
     /// Returns the size of the whole record.
@@ -274,7 +274,7 @@ impl Head {
     }
 
     /// Returns the record if its payload, padding, kind and version are valid.
-    pub(super) fn read_body(&self, bytes: &[u8], seed: u32) -> Option<Record> {
+    pub(super) fn read_body(&self, bytes: &[u8], seed: u32) -> Option<LogRecord> {
         let payload = bytes.get(HEAD_BYTES..HEAD_BYTES + self.length)?;
         let padding = bytes.get(HEAD_BYTES + self.length..self.extent())?;
         if checksum(seed, payload) != self.body_crc || padding.iter().any(|byte| *byte != PADDING) {
@@ -285,10 +285,10 @@ impl Head {
         }
         let kind = RecordKind::from_byte(self.kind)?;
         if self.mask == 0 {
-            return Record::read_payload(kind, payload).ok();
+            return LogRecord::read_payload(kind, payload).ok();
         }
         let mut plain = payload.to_vec();
         unmask(&mut plain, self.mask);
-        Record::read_payload(kind, &plain).ok()
+        LogRecord::read_payload(kind, &plain).ok()
     }
 }

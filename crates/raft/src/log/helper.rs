@@ -2,7 +2,7 @@
 //! segments, so that the writer does not wait for these.
 //!
 //! Each file has one owner at a time (`docs/decisions/0307-one-owner-for-each-file.md`). The writer hands a file over with a
-//! [`Job`], and does not touch it until the answer has come, if ever. Only the current segment is shared, and its
+//! [`HelperJob`], and does not touch it until the answer has come, if ever. Only the current segment is shared, and its
 //! [`Frontier`] gives each byte one owner.
 
 use std::io;
@@ -22,7 +22,7 @@ const ZEROS_PIECE_BYTES: u64 = 256 << 10;
 pub(super) type SpareResult = Result<Arc<dyn DiskFile>, WriteError>;
 
 /// Work for the helper.
-pub(super) enum Job {
+pub(super) enum HelperJob {
     /// Fill a part of a segment, after the write position, with zeros.
     Zeros { file: Arc<dyn DiskFile>, from: u64, until: u64, frontier: Arc<Frontier> },
     /// Make a spare file of this size, and send it back.
@@ -35,7 +35,7 @@ pub(super) enum Job {
 pub(super) struct Helper {
     disk: Arc<dyn Disk>,
     gauges: Arc<Gauges>,
-    thread: Option<(Sender<Job>, JoinHandle<()>)>,
+    thread: Option<(Sender<HelperJob>, JoinHandle<()>)>,
 }
 
 impl Helper {
@@ -66,7 +66,7 @@ impl Helper {
         self.thread.is_some()
     }
 
-    pub(super) fn submit(&self, job: Job) {
+    pub(super) fn submit(&self, job: HelperJob) {
         match &self.thread {
             // This fails only after a panic of the thread, which ends the node.
             Some((sender, _)) => drop(sender.send(job)),
@@ -74,25 +74,25 @@ impl Helper {
         }
     }
 
-    fn run_all(&self, jobs: &Receiver<Job>) {
+    fn run_all(&self, jobs: &Receiver<HelperJob>) {
         while let Ok(job) = jobs.recv() {
             self.run(job);
         }
     }
 
-    fn run(&self, job: Job) {
+    fn run(&self, job: HelperJob) {
         match job {
             // Errors are ignored: without zeros a sync is slower, and nothing else changes.
-            Job::Zeros { file, from, until, frontier } => {
+            HelperJob::Zeros { file, from, until, frontier } => {
                 drop(fill_with_zeros(&*file, from, until, &frontier))
             }
-            Job::Remove(names) => {
+            HelperJob::Remove(names) => {
                 let removed = names.iter().try_for_each(|name| self.disk.remove(name));
                 if let Err(error) = removed.and_then(|()| self.disk.sync_directory()) {
                     tracing::warn!("{names:?}, not needed any more, could not be removed: {error}");
                 }
             }
-            Job::Spare { bytes, answer } => {
+            HelperJob::Spare { bytes, answer } => {
                 let made = segment::make_spare(&*self.disk, bytes);
                 let made = made.map_err(|error| classify(&*self.disk, "", &error));
                 match &made {

@@ -14,7 +14,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::backend::{EntryReader, RecoveredGroup, Repair};
-use super::format::Record;
+use super::format::LogRecord;
 use super::ledger::Ledger;
 use super::node::{NodeLog, NodeShared, awaited};
 use super::queue::{CommitMark, FlushCallback, LogError, Queued, WriterLoop};
@@ -164,7 +164,7 @@ impl Log {
     fn enqueue(
         &self,
         state: &GroupState,
-        records: Vec<Record>,
+        records: Vec<LogRecord>,
         callback: Option<FlushCallback>,
     ) -> io::Result<()> {
         if state.is_closed {
@@ -205,7 +205,7 @@ impl Log {
     pub fn save_vote(&self, vote: Vote, callback: FlushCallback) -> io::Result<()> {
         let mut state = self.shared.state.lock();
         state.vote = Some(vote);
-        self.enqueue(&state, vec![Record::Vote(vote)], Some(callback))
+        self.enqueue(&state, vec![LogRecord::Vote(vote)], Some(callback))
     }
 
     /// Appends entries. They can be read when this returns, and are durable when `callback` reports success.
@@ -242,7 +242,7 @@ impl Log {
             drop(flushed);
             callback.tell(outcome);
         });
-        self.enqueue(&state, entries.into_iter().map(Record::Entry).collect(), Some(noting))
+        self.enqueue(&state, entries.into_iter().map(LogRecord::Entry).collect(), Some(noting))
     }
 
     /// Removes old entries from memory if there are too many. They can then be read from disk.
@@ -299,7 +299,7 @@ impl Log {
         let mut flushed = self.shared.flushed.lock();
         *flushed = Flushed { until: flushed.until.min(keep), truncations: flushed.truncations + 1 };
         drop(flushed);
-        self.enqueue(&state, vec![Record::TruncateAfter(last)], None)
+        self.enqueue(&state, vec![LogRecord::TruncateAfter(last)], None)
     }
 
     /// Removes all entries up to and including `id`, which a snapshot covers. `id` may be later than the last
@@ -328,7 +328,7 @@ impl Log {
         let mut flushed = self.shared.flushed.lock();
         flushed.until = flushed.until.max(id.index + 1);
         drop(flushed);
-        self.enqueue(&state, vec![Record::PurgeUpTo(id)], None)
+        self.enqueue(&state, vec![LogRecord::PurgeUpTo(id)], None)
     }
 
     /// Notes that the entries up to and including `id` are committed. The mark is written with the next
@@ -354,8 +354,8 @@ impl Log {
 
     /// Begins to read the entries of the range that the log holds. The read stops after about `bytes_max` bytes
     /// of payload, but finds at least one entry if there is one.
-    pub fn begin_read(&self, range: Range<LogIndex>, bytes_max: usize) -> Read {
-        Read { log: self.clone(), range, bytes_left: bytes_max, entries: Vec::new(), failures: 0 }
+    pub fn begin_read(&self, range: Range<LogIndex>, bytes_max: usize) -> EntryRead {
+        EntryRead { log: self.clone(), range, bytes_left: bytes_max, entries: Vec::new(), failures: 0 }
     }
 
     /// Returns the entries that [`Log::begin_read`] finds. If some have to be read from disk, this blocks the
@@ -423,7 +423,7 @@ impl Log {
 
 /// A read that may need several parts, because old entries are on disk and new ones in memory. The caller chooses
 /// the thread that reads from disk.
-pub struct Read {
+pub struct EntryRead {
     log: Log,
     /// What is still to be read.
     range: Range<LogIndex>,
@@ -433,7 +433,7 @@ pub struct Read {
     failures: usize,
 }
 
-impl Read {
+impl EntryRead {
     /// Returns the part that has to be read from disk next. Returns None if the read is complete.
     pub fn next_part(&mut self) -> Option<DiskRead> {
         let SharedLog { node, group, state, .. } = &*self.log.shared;

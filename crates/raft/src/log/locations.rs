@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::backend::EntryReader;
-use super::format::{ALIGN_BYTES, HEAD_BYTES, Head, Record};
+use super::format::{ALIGN_BYTES, HEAD_BYTES, LogRecord, RecordHeader};
 use super::types::LogEntry;
 use crate::disk::DiskFile;
 use crate::threads::{Mutex, MutexGuard};
@@ -185,10 +185,11 @@ struct Window {
 impl Window {
     fn entry(&mut self, location: Location, segment: &OpenSegment) -> io::Result<LogEntry> {
         let changed = || io::Error::new(io::ErrorKind::InvalidData, "its bytes on disk have changed");
-        let head = Head::read(self.part(location, segment, HEAD_BYTES)?, segment.seed).ok_or_else(changed)?;
+        let head = RecordHeader::read(self.part(location, segment, HEAD_BYTES)?, segment.seed)
+            .ok_or_else(changed)?;
         let record = head.read_body(self.part(location, segment, head.extent())?, segment.seed);
         match record {
-            Some(Record::Entry(entry)) => Ok(entry),
+            Some(LogRecord::Entry(entry)) => Ok(entry),
             _ => Err(changed()),
         }
     }

@@ -56,11 +56,11 @@ mod types;
 
 pub use backend::{EntryReader, Gauges, RaftLogBackend, Recovered, RecoveredGroup, Repair, WriteError};
 pub use checkpoint::Checkpoint;
-pub use format::{Record, RecordKind};
-pub use index::{DiskRead, Log, LogStatus, Read};
+pub use format::{LogRecord, RecordKind};
+pub use index::{DiskRead, EntryRead, Log, LogStatus};
 pub use ledger::Ledger;
 pub use node::NodeLog;
-pub use queue::{FlushCallback, LogError, Step, WriterLoop};
+pub use queue::{FlushCallback, LogError, WriteProgress, WriterLoop};
 pub use recovery::DamageError;
 pub use segments::LogOptions;
 pub use types::{EntryKind, LogEntry, LogId, Vote};

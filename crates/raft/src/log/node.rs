@@ -10,7 +10,7 @@ use futures_util::FutureExt;
 use tokio::sync::{Notify, oneshot};
 
 use super::backend::{EntryReader, Gauges, RaftLogBackend, Recovered, Repair};
-use super::format::Record;
+use super::format::LogRecord;
 use super::index::{GroupState, Log};
 use super::queue::{CommitMarks, FlushCallback, Queued, WriterLoop};
 use super::recovery::{self, DamageError};
@@ -176,7 +176,7 @@ impl NodeLog {
                 self.shared.tail_bytes.fetch_sub(state.tail_bytes(), Ordering::Relaxed);
                 // A commit mark that was written after this record would bring the group back.
                 self.shared.marks.lock().remove(&group);
-                let records = vec![Record::Forget];
+                let records = vec![LogRecord::Forget];
                 self.shared.send(Queued { group, records, callback: Some(callback), is_last: false })?;
             }
             None => callback.tell(Ok(())),

@@ -12,15 +12,14 @@ use std::sync::mpsc::{RecvTimeoutError, TryRecvError};
 use std::time::Duration;
 
 use openraft::AsyncRuntime;
+use samyama_base::failpoints::{self, Place};
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::backend::{RaftLogBackend, WriteError};
-use super::format::Record;
+use super::format::LogRecord;
 use super::types::LogId;
 use crate::GroupId;
-use crate::failpoints::{self, Place};
-use crate::runtime::Runtime;
 use crate::threads::{self, Mutex, Receiver};
 
 /// A batch that has this many payload bytes takes no further messages.
@@ -31,18 +30,18 @@ const COMMIT_MARK_DELAY: Duration = Duration::from_millis(100);
 /// shortage has ended.
 const ROOM_RETRY: Duration = Duration::from_millis(250);
 /// How often an idle writer checks whether a shortage has begun.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The log has failed for good. The text gives the reason.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct LogError(pub Arc<str>);
 
-type Tell = Box<dyn FnOnce(Result<(), LogError>) + Send>;
+type FlushNotification = Box<dyn FnOnce(Result<(), LogError>) + Send>;
 
 /// A callback that is called once and learns whether its records are durable. If it is dropped without a
 /// call, it reports an error, because a lost callback would silently block every later commit.
-pub struct FlushCallback(Option<Tell>);
+pub struct FlushCallback(Option<FlushNotification>);
 
 impl FlushCallback {
     pub fn new(tell: impl FnOnce(Result<(), LogError>) + Send + 'static) -> Self {
@@ -83,7 +82,7 @@ impl Flushed {
 /// One message to the writer.
 pub(super) struct Queued {
     pub(super) group: GroupId,
-    pub(super) records: Vec<Record>,
+    pub(super) records: Vec<LogRecord>,
     pub(super) callback: Option<FlushCallback>,
     /// True for the last message. The writer writes nothing after it, even if handles of logs still exist.
     pub(super) is_last: bool,
@@ -104,14 +103,14 @@ pub(super) type CommitMarks = Arc<Mutex<BTreeMap<GroupId, CommitMark>>>;
 
 /// Records that go to the backend with one call, and their callbacks.
 #[derive(Default)]
-struct Batch {
-    records: Vec<(GroupId, Record)>,
+struct QueuedBatch {
+    records: Vec<(GroupId, LogRecord)>,
     callbacks: Vec<FlushCallback>,
 }
 
 /// What [`WriterLoop::step`] did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum WriteProgress {
     /// A batch was written.
     Wrote,
     /// There was nothing to write, or no room for it.
@@ -130,7 +129,7 @@ pub struct WriterLoop {
     /// The number of messages that were taken from the queue.
     taken: u64,
     /// A batch for which there was no room. It is written before anything else.
-    held: Option<Batch>,
+    held: Option<QueuedBatch>,
     /// Whether the last message was taken.
     is_over: bool,
     /// Set when the log is being closed. A batch without room then fails instead of waiting.
@@ -168,21 +167,21 @@ impl WriterLoop {
 
     /// Runs until the log is closed or dropped. This blocks and needs a thread of its own.
     pub(crate) fn run(mut self) {
-        let mut patience = COMMIT_MARK_DELAY;
+        let mut timeout = COMMIT_MARK_DELAY;
         while !self.is_over || self.held.is_some() {
             if let Some(held) = self.held.take() {
                 threads::sleep(ROOM_RETRY);
                 self.write(held);
                 continue;
             }
-            match self.queue.recv_timeout(patience) {
+            match self.queue.recv_timeout(timeout) {
                 Ok(first) => {
                     self.write_batch(Some(first));
-                    patience = COMMIT_MARK_DELAY;
+                    timeout = COMMIT_MARK_DELAY;
                 }
                 Err(RecvTimeoutError::Timeout) => {
                     self.write_mark();
-                    patience = self.idle_patience();
+                    timeout = self.idle_timeout();
                 }
                 Err(RecvTimeoutError::Disconnected) => {
                     self.write_batch(None);
@@ -201,51 +200,51 @@ impl WriterLoop {
 
     /// Runs as a task, whose thread is blocked during each flush. Awaits `goes_on` before each batch; what queues in
     /// that time joins the batch. Returns the writer if `goes_on` says no, and None when the log is closed or dropped.
-    pub async fn run_as_task<T: Runtime, F: Future<Output = bool>>(
+    pub async fn run_as_task<Rt: AsyncRuntime, F: Future<Output = bool>>(
         mut self,
         goes_on: impl Fn() -> F,
     ) -> Option<Self> {
-        let mut patience = COMMIT_MARK_DELAY;
+        let mut timeout = COMMIT_MARK_DELAY;
         loop {
-            if T::Rt::timeout(patience, self.bell.notified()).await.is_err() {
+            if Rt::timeout(timeout, self.bell.notified()).await.is_err() {
                 self.write_mark();
-                patience = self.idle_patience();
+                timeout = self.idle_timeout();
             }
             loop {
                 if !goes_on().await {
                     return Some(self);
                 }
                 match self.step() {
-                    Step::Wrote => patience = COMMIT_MARK_DELAY,
-                    Step::Idle if self.held.is_some() => {
-                        patience = ROOM_RETRY;
+                    WriteProgress::Wrote => timeout = COMMIT_MARK_DELAY,
+                    WriteProgress::Idle if self.held.is_some() => {
+                        timeout = ROOM_RETRY;
                         break;
                     }
-                    Step::Idle => break,
-                    Step::Ended => return None,
+                    WriteProgress::Idle => break,
+                    WriteProgress::Ended => return None,
                 }
             }
         }
     }
 
     /// Writes what has queued, as one batch, without waiting.
-    pub fn step(&mut self) -> Step {
+    pub fn step(&mut self) -> WriteProgress {
         if let Some(held) = self.held.take() {
             self.write(held);
-            return if self.held.is_none() { Step::Wrote } else { Step::Idle };
+            return if self.held.is_none() { WriteProgress::Wrote } else { WriteProgress::Idle };
         }
         if self.is_over {
-            return Step::Ended;
+            return WriteProgress::Ended;
         }
         match self.queue.try_recv() {
             Ok(first) => {
                 self.write_batch(Some(first));
-                if self.held.is_none() { Step::Wrote } else { Step::Idle }
+                if self.held.is_none() { WriteProgress::Wrote } else { WriteProgress::Idle }
             }
-            Err(TryRecvError::Empty) => Step::Idle,
+            Err(TryRecvError::Empty) => WriteProgress::Idle,
             Err(TryRecvError::Disconnected) => {
                 self.write_batch(None);
-                Step::Ended
+                WriteProgress::Ended
             }
         }
     }
@@ -260,8 +259,8 @@ impl WriterLoop {
     }
 
     /// Returns how long a writer that has found nothing to do waits before it looks again.
-    fn idle_patience(&self) -> Duration {
-        if self.backend.gauges().shortage().is_some() { ROOM_RETRY } else { LOOK_EVERY }
+    fn idle_timeout(&self) -> Duration {
+        if self.backend.gauges().shortage().is_some() { ROOM_RETRY } else { POLL_INTERVAL }
     }
 
     /// Checks whether a shortage of disk space has ended.
@@ -276,12 +275,12 @@ impl WriterLoop {
 
     /// Writes `first` and what has queued behind it as one batch, with the commit marks that are due.
     fn write_batch(&mut self, first: Option<Queued>) {
-        let (mut batch, mut bytes) = (Batch::default(), 0);
+        let (mut batch, mut bytes) = (QueuedBatch::default(), 0);
         let mut next = first;
         while let Some(queued) = next {
             self.taken += 1;
             for record in &queued.records {
-                if let Record::Entry(entry) = record {
+                if let LogRecord::Entry(entry) = record {
                     bytes += entry.payload.len();
                 }
             }
@@ -293,7 +292,7 @@ impl WriterLoop {
         self.marks.lock().retain(|group, mark| {
             let is_early = self.taken < mark.behind;
             if !is_early {
-                batch.records.push((*group, Record::Committed(mark.id)));
+                batch.records.push((*group, LogRecord::Committed(mark.id)));
             }
             is_early
         });
@@ -302,7 +301,7 @@ impl WriterLoop {
         }
     }
 
-    fn write(&mut self, batch: Batch) {
+    fn write(&mut self, batch: QueuedBatch) {
         failpoints::pass(Place::Log);
         if self.failed.is_none() {
             match self.backend.gauges().while_writing(|| self.backend.write(&batch.records)) {

@@ -10,7 +10,7 @@ use std::io;
 
 use super::backend::EntryReader;
 use super::contents::Contents;
-use super::format::Record;
+use super::format::LogRecord;
 use super::locations::Extent;
 use crate::GroupId;
 
@@ -37,7 +37,7 @@ impl Contents {
     ///
     /// # Errors
     /// When these entries cannot be read.
-    pub(super) fn first_records(&self, segment_bytes: u64) -> io::Result<Vec<(GroupId, Record)>> {
+    pub(super) fn first_records(&self, segment_bytes: u64) -> io::Result<Vec<(GroupId, LogRecord)>> {
         let (mut extents, mut room) = (self.extents(), segment_bytes / REPEATED_SHARE);
         // If there is not room for all groups, they take turns.
         extents.sort_by_key(|(_, extent)| Reverse(extent.oldest_age));
@@ -52,8 +52,8 @@ impl Contents {
         let mut records = self.states();
         records.retain(|(group, _)| !repeated.contains_key(group));
         for (group, entries) in repeated {
-            records.push((group, Record::State { state: self.groups[&group], is_repeated: true }));
-            records.extend(entries.into_iter().map(|entry| (group, Record::Entry(entry))));
+            records.push((group, LogRecord::State { state: self.groups[&group], is_repeated: true }));
+            records.extend(entries.into_iter().map(|entry| (group, LogRecord::Entry(entry))));
         }
         Ok(records)
     }

@@ -29,7 +29,7 @@ use std::sync::Arc;
 use super::backend::{Recovered, Repair};
 use super::checkpoint::Checkpoint;
 use super::contents::{Begun, Contents};
-use super::format::{Record, seed};
+use super::format::{LogRecord, seed};
 use super::replay::Replay;
 use super::segment::{self, HEADER_BYTES};
 use super::segments::{LogOptions, Segments, WritePosition};
@@ -192,7 +192,7 @@ impl Reading {
         self.damaged_at_end(disk, what)
     }
 
-    fn apply(&mut self, group: GroupId, record: Record, offset: usize) {
+    fn apply(&mut self, group: GroupId, record: LogRecord, offset: usize) {
         if !self.contents.groups.contains_key(&group) {
             self.begins_in
                 .insert(group, self.contents.segments.last().map_or(0, |segment| segment.first_sequence));
@@ -225,10 +225,10 @@ impl Reading {
             if head.batch_first == head.sequence {
                 batch_offset = at;
             }
-            is_sealed = record == Record::Seal;
+            is_sealed = record == LogRecord::Seal;
             match (&record, unconfirmed.remove(&head.group)) {
-                (Record::State { state, .. }, true) => self.bridge(head.group, state),
-                (_, true) => self.apply(head.group, Record::Forget, at),
+                (LogRecord::State { state, .. }, true) => self.bridge(head.group, state),
+                (_, true) => self.apply(head.group, LogRecord::Forget, at),
                 (_, false) => {}
             }
             let state = self.contents.groups.get(&head.group);
@@ -238,7 +238,7 @@ impl Reading {
             self.apply(head.group, record, at);
         }
         let offset = scan.offset();
-        unconfirmed.into_iter().for_each(|group| self.apply(group, Record::Forget, offset));
+        unconfirmed.into_iter().for_each(|group| self.apply(group, LogRecord::Forget, offset));
         self.sequence = scan.sequence();
         self.newest = Newest { offset, torn: 0, is_sealed, batch_offset, batch: Vec::new() };
         if is_newest {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::backend::RecoveredGroup;
 use super::checkpoint::Checkpoint;
-use super::format::Record;
+use super::format::LogRecord;
 use super::types::{LogEntry, LogId, Vote};
 use crate::{GroupId, LogIndex};
 
@@ -33,14 +33,15 @@ impl Replay {
     ///
     /// If the last entry of `state` was read, all before it are right too, because equal log ids mean equal logs. Otherwise it
     /// was in a removed segment, and nothing that was read is needed any more.
-    pub(super) fn bridge(&self, group: GroupId, state: &Checkpoint) -> Vec<Record> {
+    pub(super) fn bridge(&self, group: GroupId, state: &Checkpoint) -> Vec<LogRecord> {
         let continues = self.groups.get(&group).zip(state.last).is_some_and(|(replay, last)| {
             let ledger = &replay.found.ledger;
             ledger.id_at(last.index) == Some(last) && ledger.purged() <= state.purged
         });
-        let mut records = vec![if continues { Record::TruncateAfter(state.last) } else { Record::Forget }];
-        records.push(Record::State { state: *state, is_repeated: false });
-        records.extend(state.purged.map(Record::PurgeUpTo));
+        let mut records =
+            vec![if continues { LogRecord::TruncateAfter(state.last) } else { LogRecord::Forget }];
+        records.push(LogRecord::State { state: *state, is_repeated: false });
+        records.extend(state.purged.map(LogRecord::PurgeUpTo));
         records
     }
 
@@ -50,20 +51,20 @@ impl Replay {
         &self,
         group: GroupId,
         state: Option<&Checkpoint>,
-        record: &Record,
+        record: &LogRecord,
         is_after_gap: bool,
     ) -> Result<(), String> {
         let so_far = state.copied().unwrap_or_default();
         match record {
-            Record::Entry(entry) => check_entry(&so_far, entry),
-            Record::Vote(vote) => {
+            LogRecord::Entry(entry) => check_entry(&so_far, entry),
+            LogRecord::Vote(vote) => {
                 let order = |vote: &Vote| (vote.leader, vote.committed);
                 match so_far.vote {
                     Some(old) if order(&old) > order(vote) => Err("a vote goes back".into()),
                     _ => Ok(()),
                 }
             }
-            Record::State { state: told, .. } => match state {
+            LogRecord::State { state: told, .. } => match state {
                 Some(known) if known == told => Ok(()),
                 None if is_after_gap => Ok(()),
                 _ => Err(format!("the state of Raft group {group} disagrees with the segments before it")),
@@ -72,13 +73,13 @@ impl Replay {
         }
     }
 
-    pub(super) fn apply(&mut self, group: GroupId, record: Record) {
-        if record == Record::Forget {
+    pub(super) fn apply(&mut self, group: GroupId, record: LogRecord) {
+        if record == LogRecord::Forget {
             self.groups.remove(&group);
             return;
         }
         let replay = self.groups.entry(group).or_insert_with(|| match &record {
-            Record::State { state, .. } => GroupReplay::beginning_with(*state),
+            LogRecord::State { state, .. } => GroupReplay::beginning_with(*state),
             _ => GroupReplay::default(),
         });
         replay.apply(record, self.memory_bytes_max);
@@ -137,11 +138,11 @@ impl GroupReplay {
         replay
     }
 
-    fn apply(&mut self, record: Record, memory_bytes_max: usize) {
+    fn apply(&mut self, record: LogRecord, memory_bytes_max: usize) {
         let found = &mut self.found;
         match record {
-            Record::Entry(entry) => found.push(entry, memory_bytes_max),
-            Record::TruncateAfter(keep) => {
+            LogRecord::Entry(entry) => found.push(entry, memory_bytes_max),
+            LogRecord::TruncateAfter(keep) => {
                 let from = keep.map_or(0, |keep| keep.index + 1);
                 self.missing_until = self.missing_until.min(from);
                 found.ledger.truncate(from);
@@ -149,20 +150,23 @@ impl GroupReplay {
                     found.tail_bytes -= newest.payload.len();
                 }
             }
-            Record::PurgeUpTo(id) => {
+            LogRecord::PurgeUpTo(id) => {
                 found.ledger.purge(id);
                 while let Some(oldest) = found.tail.pop_front_if(|entry| entry.id.index <= id.index) {
                     found.tail_bytes -= oldest.payload.len();
                 }
             }
-            Record::State { is_repeated: true, .. } => {
+            LogRecord::State { is_repeated: true, .. } => {
                 self.missing_until = 0;
                 found.ledger.clear();
                 found.tail.clear();
                 found.tail_bytes = 0;
             }
-            Record::State { .. } | Record::Vote(_) | Record::Committed(_) | Record::Seal | Record::Forget => {
-            }
+            LogRecord::State { .. }
+            | LogRecord::Vote(_)
+            | LogRecord::Committed(_)
+            | LogRecord::Seal
+            | LogRecord::Forget => {}
         }
     }
 

@@ -23,8 +23,8 @@ use rocksdb::{
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes};
 
 use super::backend::{EntryReader, Gauges, RaftLogBackend, Recovered, RecoveredGroup, WriteError};
-use super::format::Record;
-use super::rocks_room::Room;
+use super::format::LogRecord;
+use super::rocks_room::FreeSpace;
 use super::rocks_witness::Witness;
 use super::types::{EntryKind, LogEntry, LogId, Vote};
 use crate::{GroupId, Leadership, LogIndex};
@@ -41,7 +41,7 @@ pub(crate) struct RocksLog {
     gauges: Arc<Gauges>,
     sync: bool,
     witness: Witness,
-    room: Room,
+    room: FreeSpace,
     /// The number of batches so far. RocksDB's own sequence number can go back after a column family was dropped.
     batches: u64,
 }
@@ -112,7 +112,7 @@ impl RocksLog {
         memory_bytes_max: usize,
     ) -> io::Result<(Recovered, RocksLog)> {
         // RocksDB writes files when it opens a database.
-        let (room, gauges) = (Room(path.to_owned()), Arc::<Gauges>::default());
+        let (room, gauges) = (FreeSpace(path.to_owned()), Arc::<Gauges>::default());
         if let Err(WriteError::NoRoom(why) | WriteError::Failed(why)) = room.check(0, &gauges) {
             return Err(io::Error::new(
                 io::ErrorKind::StorageFull,
@@ -182,7 +182,7 @@ impl RocksLog {
         self.db.cf_handle(&name).ok_or_else(|| other("a new column family is missing"))
     }
 
-    fn put(&self, batch: &mut WriteBatch, group: GroupId, record: &Record) -> io::Result<()> {
+    fn put(&self, batch: &mut WriteBatch, group: GroupId, record: &LogRecord) -> io::Result<()> {
         let family = self.family(group)?;
         let put_id = |batch: &mut WriteBatch, key: &str, id: &LogId| {
             let mut bytes = Vec::new();
@@ -190,35 +190,35 @@ impl RocksLog {
             batch.put_cf(&family, key, bytes);
         };
         match record {
-            Record::Entry(entry) => {
+            LogRecord::Entry(entry) => {
                 batch.put_cf(&family, entry_key(entry.id.index), encode_entry(entry));
             }
-            Record::Vote(vote) => {
+            LogRecord::Vote(vote) => {
                 let mut bytes = Vec::new();
                 vote.put(&mut bytes);
                 batch.put_cf(&family, "vote", bytes);
                 batch.put(format!("{GROUP_KEY}{group}"), b"");
             }
-            Record::TruncateAfter(keep) => {
+            LogRecord::TruncateAfter(keep) => {
                 let from = keep.map_or(0, |keep| keep.index + 1);
                 batch.delete_range_cf(&family, entry_key(from), entry_key(u64::MAX));
             }
-            Record::PurgeUpTo(id) => {
+            LogRecord::PurgeUpTo(id) => {
                 put_id(batch, "purged", id);
                 batch.delete_range_cf(&family, entry_key(0), entry_key(id.index + 1));
             }
-            Record::Committed(id) => put_id(batch, "committed", id),
+            LogRecord::Committed(id) => put_id(batch, "committed", id),
             // These are about segment files. A group is forgotten after the batch.
-            Record::Seal | Record::State { .. } | Record::Forget => {}
+            LogRecord::Seal | LogRecord::State { .. } | LogRecord::Forget => {}
         }
         Ok(())
     }
 
     /// Writes one batch. Only its last record may be a `Forget`.
-    fn write_batch(&mut self, records: &[(GroupId, Record)]) -> io::Result<()> {
+    fn write_batch(&mut self, records: &[(GroupId, LogRecord)]) -> io::Result<()> {
         let mut batch = WriteBatch::default();
         for (group, record) in records {
-            if *record == Record::Forget {
+            if *record == LogRecord::Forget {
                 batch.delete(format!("{GROUP_KEY}{group}"));
                 // The column family is dropped after the batch, and a crash may come between the two.
                 batch.delete_range_cf(&self.family(*group)?, [0], [u8::MAX]);
@@ -231,7 +231,7 @@ impl RocksLog {
         count.put_u64(self.batches);
         batch.put("batches", count);
         let mut options = WriteOptions::default();
-        let is_urgent = records.iter().any(|(_, record)| !matches!(record, Record::Committed(_)));
+        let is_urgent = records.iter().any(|(_, record)| !matches!(record, LogRecord::Committed(_)));
         options.set_sync(self.sync && is_urgent);
         self.gauges.note_write(batch.size_in_bytes());
         self.db.write_opt(batch, &options).map_err(other)?;
@@ -239,7 +239,7 @@ impl RocksLog {
             self.witness.note(self.batches)?;
         }
         self.gauges.note_fsync();
-        for (group, _) in records.iter().filter(|(_, record)| *record == Record::Forget) {
+        for (group, _) in records.iter().filter(|(_, record)| *record == LogRecord::Forget) {
             if self.db.cf_handle(&group.to_string()).is_some() {
                 self.db.drop_cf(&group.to_string()).map_err(other)?;
             }
@@ -266,14 +266,14 @@ fn entries<'a>(
 }
 
 impl RaftLogBackend for RocksLog {
-    fn write(&mut self, records: &[(GroupId, Record)]) -> Result<(), WriteError> {
-        let payload_bytes = |(_, record): &(GroupId, Record)| match record {
-            Record::Entry(entry) => entry.payload.len() as u64,
+    fn write(&mut self, records: &[(GroupId, LogRecord)]) -> Result<(), WriteError> {
+        let payload_bytes = |(_, record): &(GroupId, LogRecord)| match record {
+            LogRecord::Entry(entry) => entry.payload.len() as u64,
             _ => 0,
         };
         self.room.check(records.iter().map(payload_bytes).sum(), &self.gauges)?;
         // Records after a `Forget` may be those of the same group, which was opened again.
-        let mut batches = records.split_inclusive(|(_, record)| *record == Record::Forget);
+        let mut batches = records.split_inclusive(|(_, record)| *record == LogRecord::Forget);
         batches.try_for_each(|batch| self.write_batch(batch)).map_err(|error| {
             WriteError::Failed(format!(
                 "{error}: the node must stop. If the disk is full, make room and start it again"
@@ -333,10 +333,14 @@ mod tests {
         let path = directory.path().join("log");
         let vote = Vote { leader: Leadership { term: 1, node: 1 }, committed: true };
         let records = [
-            vec![Record::Vote(vote), Record::Entry(entry(0, 10)), Record::Entry(entry(1, 20))],
-            vec![Record::Entry(entry(2, 30)), Record::Entry(entry(3, 40)), Record::Committed(entry(1, 0).id)],
-            vec![Record::TruncateAfter(Some(entry(2, 0).id)), Record::Entry(entry(3, 5))],
-            vec![Record::PurgeUpTo(entry(0, 0).id)],
+            vec![LogRecord::Vote(vote), LogRecord::Entry(entry(0, 10)), LogRecord::Entry(entry(1, 20))],
+            vec![
+                LogRecord::Entry(entry(2, 30)),
+                LogRecord::Entry(entry(3, 40)),
+                LogRecord::Committed(entry(1, 0).id),
+            ],
+            vec![LogRecord::TruncateAfter(Some(entry(2, 0).id)), LogRecord::Entry(entry(3, 5))],
+            vec![LogRecord::PurgeUpTo(entry(0, 0).id)],
         ];
         let (_, mut log) = RocksLog::open(&path, &OWNER, true, 40).unwrap();
         for batch in records {
@@ -345,7 +349,7 @@ mod tests {
                 both.iter().flat_map(|group| batch.iter().map(|record| (*group, record.clone()))).collect();
             log.write(&batch).unwrap();
         }
-        log.write(&[(GroupId(9), Record::Forget)]).unwrap();
+        log.write(&[(GroupId(9), LogRecord::Forget)]).unwrap();
         drop(log);
         assert!(RocksLog::open(&path, &[8; 24], true, 40).is_err(), "it belongs to another node");
         let (mut recovered, log) = RocksLog::open(&path, &OWNER, true, 40).unwrap();

@@ -8,7 +8,7 @@ use std::{fs, io};
 use bytes::Bytes;
 
 use super::backend::RaftLogBackend;
-use super::format::Record;
+use super::format::LogRecord;
 use super::rocks::RocksLog;
 use super::rocks_witness;
 use super::types::{EntryKind, LogEntry, LogId, Vote};
@@ -38,12 +38,12 @@ fn files_in(directory: &Path) -> Files {
 fn history(directory: &Path) -> Vec<(Files, Content)> {
     let vote = |term| Vote { leader: Leadership { term, node: 1 }, committed: true };
     let (first, lost, second) = (entry(1, 0), entry(1, 1), entry(2, 1));
-    let put = |entry: &LogEntry| Record::Entry(entry.clone());
+    let put = |entry: &LogEntry| LogRecord::Entry(entry.clone());
     let steps = [
-        (vec![Record::Vote(vote(1))], 1, vec![]),
+        (vec![LogRecord::Vote(vote(1))], 1, vec![]),
         (vec![put(&first), put(&lost)], 1, vec![first.clone(), lost]),
-        (vec![Record::Vote(vote(2)), Record::TruncateAfter(Some(first.id))], 2, vec![first.clone()]),
-        (vec![put(&second), Record::PurgeUpTo(first.id)], 2, vec![second]),
+        (vec![LogRecord::Vote(vote(2)), LogRecord::TruncateAfter(Some(first.id))], 2, vec![first.clone()]),
+        (vec![put(&second), LogRecord::PurgeUpTo(first.id)], 2, vec![second]),
     ];
     let (_, mut log) = RocksLog::open(directory, &OWNER, true, usize::MAX).unwrap();
     let mut states = Vec::new();

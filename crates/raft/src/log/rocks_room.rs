@@ -14,9 +14,9 @@ const FREE_BYTES_MIN: u64 = 64 << 20;
 const MARGIN_BYTES: u64 = 4 << 20;
 
 /// The free space of the directory of the log.
-pub(super) struct Room(pub(super) PathBuf);
+pub(super) struct FreeSpace(pub(super) PathBuf);
 
-impl Room {
+impl FreeSpace {
     /// Sets or clears the shortage in `gauges`.
     ///
     /// # Errors

@@ -38,7 +38,7 @@ fn a_log_that_fails_while_its_disk_is_full_no_longer_reports_a_shortage() {
     world.set_capacity(Some(world.used()));
     while log.shortage().is_none() {
         append(&log, 500, &Arc::default());
-        while writer.step() == Step::Wrote {}
+        while writer.step() == WriteProgress::Wrote {}
     }
     // The writer tries to make the spare file. No write waits for that, so none is told of the failure.
     world.set_capacity(None);
@@ -65,7 +65,7 @@ fn a_full_disk_is_met_before_anything_is_accepted_that_does_not_fit() {
         append(&log, 500, &acknowledged);
         appended += 1;
         assert!(appended < 100, "a full disk was not noticed");
-        while writer.step() == Step::Wrote {}
+        while writer.step() == WriteProgress::Wrote {}
     }
     assert!(log.shortage().unwrap().contains("no room for the log"), "{:?}", log.shortage());
     assert_eq!(acknowledged.load(Ordering::Relaxed), appended, "what was accepted has its place");
@@ -78,7 +78,7 @@ fn a_full_disk_is_met_before_anything_is_accepted_that_does_not_fit() {
             counter.fetch_add(1, Ordering::Relaxed);
         });
         log.save_vote(Vote { leader: Leadership { term, node: 1 }, committed: false }, callback).unwrap();
-        while writer.step() == Step::Wrote {}
+        while writer.step() == WriteProgress::Wrote {}
     }
     assert_eq!(told.load(Ordering::Relaxed), 19, "votes found no room");
     assert_eq!(world.writes_refused(), 0, "something was written that had no room");
@@ -89,14 +89,14 @@ fn a_full_disk_is_met_before_anything_is_accepted_that_does_not_fit() {
     assert_eq!(log.read(0..u64::MAX, usize::MAX).unwrap().len(), appended);
     // The log notices without a new append that there is room again.
     append(&log, 10, &acknowledged);
-    while writer.step() == Step::Wrote {}
+    while writer.step() == WriteProgress::Wrote {}
     assert!(log.shortage().is_some(), "there is still no room");
     world.set_capacity(None);
     writer.write_mark();
     assert!(log.shortage().is_none(), "{:?}", log.shortage());
     for _ in 0..50 {
         append(&log, 500, &acknowledged);
-        while writer.step() == Step::Wrote {}
+        while writer.step() == WriteProgress::Wrote {}
     }
     assert_eq!(acknowledged.load(Ordering::Relaxed), appended + 51);
 }
@@ -120,11 +120,11 @@ fn what_is_forced_upon_a_full_log_waits_in_order_and_is_written_later() {
         FlushCallback::new(|_| {}),
     )
     .unwrap();
-    assert!(writer.step() == Step::Idle && acknowledged.load(Ordering::Relaxed) == before);
+    assert!(writer.step() == WriteProgress::Idle && acknowledged.load(Ordering::Relaxed) == before);
     let (held, ..) = Log::open(World::after(world.live()).disk("log"), OWNER, OPTIONS).unwrap();
     assert_eq!((held.read(0..u64::MAX, usize::MAX).unwrap().len(), held.vote()), (before, None));
     world.set_capacity(None);
-    while writer.step() == Step::Wrote {}
+    while writer.step() == WriteProgress::Wrote {}
     assert_eq!(acknowledged.load(Ordering::Relaxed), 60);
     let (after, ..) = Log::open(World::after(world.live()).disk("log"), OWNER, OPTIONS).unwrap();
     assert_eq!(after.read(0..u64::MAX, usize::MAX).unwrap(), log.read(0..u64::MAX, usize::MAX).unwrap());

@@ -16,9 +16,9 @@ use std::sync::Arc;
 use super::backend::{EntryReader, Gauges, RaftLogBackend, WriteError};
 use super::contents::{Begun, Contents};
 use super::errors::{classify, failed};
-use super::format::{Place, Record, seed, write_record};
+use super::format::{LogRecord, RecordPosition, seed, write_record};
 use super::frontier::Frontier;
-use super::helper::{Helper, Job, SpareResult};
+use super::helper::{Helper, HelperJob, SpareResult};
 use super::segment::{self, HEADER_BYTES};
 use crate::GroupId;
 use crate::disk::{Disk, DiskFile};
@@ -142,8 +142,8 @@ impl Segments {
         }
     }
 
-    fn place(&self) -> Place {
-        Place {
+    fn place(&self) -> RecordPosition {
+        RecordPosition {
             seed: self.seed,
             offset: self.position.offset + self.buffer.len() as u64,
             batch_first: self.batch_first,
@@ -177,7 +177,7 @@ impl Segments {
         let name = self.name();
         if !self.is_sealed {
             self.buffer.clear();
-            write_record(&Record::Seal, GroupId::FIRST, self.place(), &mut self.buffer);
+            write_record(&LogRecord::Seal, GroupId::FIRST, self.place(), &mut self.buffer);
             self.position.sequence += 1;
             let sealed = self.put_buffer().and_then(|()| self.position.file.sync_data());
             sealed.map_err(|error| failed(&*self.disk, &name, &error))?;
@@ -209,7 +209,7 @@ impl Segments {
         Ok(())
     }
 
-    fn put_records(&mut self, records: &[(GroupId, Record)]) -> io::Result<()> {
+    fn put_records(&mut self, records: &[(GroupId, LogRecord)]) -> io::Result<()> {
         self.buffer.clear();
         for (group, record) in records {
             let place = self.place();
@@ -218,7 +218,7 @@ impl Segments {
             self.position.contents.note(*group, record, place.offset);
         }
         self.put_buffer()?;
-        let needs_flush = records.iter().any(|(_, record)| !matches!(record, Record::Committed(_)));
+        let needs_flush = records.iter().any(|(_, record)| !matches!(record, LogRecord::Committed(_)));
         if needs_flush && self.options.sync {
             self.position.file.sync_data()?;
             self.gauges.note_fsync();
@@ -240,14 +240,14 @@ impl Segments {
     fn remove_superfluous(&mut self) {
         let names = self.position.contents.take_superfluous();
         if !names.is_empty() {
-            self.helper.submit(Job::Remove(names));
+            self.helper.submit(HelperJob::Remove(names));
         }
     }
 
     /// Asks the helper for the spare file, and returns the channel for its answer.
     fn request_spare(&self) -> Receiver<SpareResult> {
         let (answer, answers) = channel();
-        self.helper.submit(Job::Spare { bytes: self.options.segment_bytes, answer });
+        self.helper.submit(HelperJob::Spare { bytes: self.options.segment_bytes, answer });
         answers
     }
 
@@ -290,17 +290,17 @@ impl Segments {
             // where there are no zeros yet, which is slower but just as correct.
             self.zeros_until = until;
             let (file, frontier) = (Arc::clone(file), Arc::clone(&self.frontier));
-            self.helper.submit(Job::Zeros { file, from, until, frontier });
+            self.helper.submit(HelperJob::Zeros { file, from, until, frontier });
         }
         Ok(())
     }
 }
 
 impl RaftLogBackend for Segments {
-    fn write(&mut self, records: &[(GroupId, Record)]) -> Result<(), WriteError> {
+    fn write(&mut self, records: &[(GroupId, LogRecord)]) -> Result<(), WriteError> {
         self.make_room(records.iter().map(|(_, record)| record.bytes_max()).sum())?;
         self.put_records(records).map_err(|error| failed(&*self.disk, &self.name(), &error))?;
-        if records.iter().any(|(_, record)| matches!(record, Record::PurgeUpTo(_) | Record::Forget)) {
+        if records.iter().any(|(_, record)| matches!(record, LogRecord::PurgeUpTo(_) | LogRecord::Forget)) {
             self.remove_superfluous();
         }
         self.note_room();

@@ -35,7 +35,7 @@ impl Logs {
             let payload = Bytes::from(vec![index as u8 + 1; len]);
             log.append(vec![LogEntry { id, kind: EntryKind::Normal, payload }], FlushCallback::new(|_| {}))
                 .unwrap();
-            while self.writer.step() == Step::Wrote {}
+            while self.writer.step() == WriteProgress::Wrote {}
         }
     }
 
@@ -43,7 +43,7 @@ impl Logs {
     fn fill(&mut self, segments: u64) {
         self.append(GroupId::FIRST, segments * 30, 500);
         self.first.purge(self.first.ends().1.unwrap()).unwrap();
-        while self.writer.step() == Step::Wrote {}
+        while self.writer.step() == WriteProgress::Wrote {}
     }
 
     fn segments(&self) -> usize {
@@ -123,7 +123,7 @@ fn a_log_with_gaps_is_recovered_exactly() {
                 (6..8, Some(id), _) => log.truncate_after(Some(id)).unwrap(),
                 (8, ..) if at > 0 => {
                     let closed = log.close();
-                    while writer.step() == Step::Wrote {}
+                    while writer.step() == WriteProgress::Wrote {}
                     closed.now_or_never().unwrap();
                     drop(node.forget(GroupId(at as u32)).unwrap());
                     logs[at] = node.group(GroupId(at as u32)).unwrap();
@@ -135,7 +135,7 @@ fn a_log_with_gaps_is_recovered_exactly() {
                     log.append(vec![entry], FlushCallback::new(|_| {})).unwrap();
                 }
             }
-            while writer.step() == Step::Wrote {}
+            while writer.step() == WriteProgress::Wrote {}
             if step % 10 == 0 {
                 let (before, mut lacking) = (content(&logs), world.live());
                 (node, writer, _) =

@@ -1,6 +1,6 @@
 //! Reads the records of one segment in order, and decides what the bytes after the last valid record mean.
 
-use super::format::{ALIGN_BYTES, BLOCK_BYTES, HEAD_BYTES, Head, Record};
+use super::format::{ALIGN_BYTES, BLOCK_BYTES, HEAD_BYTES, LogRecord, RecordHeader};
 use super::segment::HEADER_BYTES;
 
 /// Reads records as long as they are valid.
@@ -33,9 +33,9 @@ impl<'a> Scan<'a> {
     }
 
     /// Returns the next record if it is valid and has the expected sequence number.
-    pub(super) fn next_record(&mut self) -> Option<(Head, Record)> {
+    pub(super) fn next_record(&mut self) -> Option<(RecordHeader, LogRecord)> {
         let rest = self.bytes.get(self.offset..)?;
-        let head = Head::read(rest, self.seed).filter(|head| head.sequence == self.sequence)?;
+        let head = RecordHeader::read(rest, self.seed).filter(|head| head.sequence == self.sequence)?;
         let record = head.read_body(rest, self.seed)?;
         self.offset += head.extent();
         self.sequence += 1;
@@ -56,7 +56,7 @@ impl<'a> Scan<'a> {
             ));
         }
         let is_head_empty = rest.iter().take(HEAD_BYTES).all(|byte| *byte == 0);
-        let extent = match Head::read(rest, self.seed) {
+        let extent = match RecordHeader::read(rest, self.seed) {
             Some(head) if head.sequence != due => {
                 return Err(format!("record {} stands where {due} is due", head.sequence));
             }
@@ -97,9 +97,9 @@ impl<'a> Scan<'a> {
     /// Looks for a record whose batch begins after the record that cannot be read. If there is one, the
     /// unreadable record had already been flushed, because a batch begins only after the flush of the one
     /// before.
-    fn record_of_a_later_batch(&self, rest: &[u8]) -> Option<(usize, Head)> {
+    fn record_of_a_later_batch(&self, rest: &[u8]) -> Option<(usize, RecordHeader)> {
         (ALIGN_BYTES..rest.len().saturating_sub(HEAD_BYTES)).step_by(ALIGN_BYTES).find_map(|at| {
-            let head = Head::read(&rest[at..], self.seed)?;
+            let head = RecordHeader::read(&rest[at..], self.seed)?;
             (head.batch_first > self.sequence).then_some((at, head))
         })
     }

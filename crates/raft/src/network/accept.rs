@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
+use samyama_base::log_throttle::LogThrottle;
 use tokio::net::{TcpListener, TcpStream};
-
-use crate::Repeated;
 
 /// The pause after an error.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -14,12 +13,12 @@ pub struct Acceptor {
     listener: TcpListener,
     /// What is accepted, for messages: "a Bolt connection", for example.
     what: &'static str,
-    failures: Repeated,
+    failures: LogThrottle,
 }
 
 impl Acceptor {
     pub fn new(listener: TcpListener, what: &'static str) -> Self {
-        Self { listener, what, failures: Repeated::default() }
+        Self { listener, what, failures: LogThrottle::default() }
     }
 
     /// Waits for the next connection.
@@ -30,8 +29,8 @@ impl Acceptor {
                 Err(error) => {
                     // For example, the process has no file descriptors left. Open connections are not
                     // affected.
-                    if let Some(unsaid) = self.failures.due() {
-                        tracing::warn!(unsaid, %error, "{} could not be accepted", self.what);
+                    if let Some(suppressed) = self.failures.due() {
+                        tracing::warn!(suppressed, %error, "{} could not be accepted", self.what);
                     }
                     tokio::time::sleep(PAUSE).await;
                 }

@@ -10,9 +10,9 @@ use tokio_rustls::rustls;
 
 use super::hello::{Credentials, Introduced, refused};
 use super::stream::{self, PeerStream};
-use super::tls::PeerTls;
 use super::{Channel, version2};
 use crate::MemberId;
+use crate::config::tls::PeerTls;
 
 impl Credentials {
     /// Connects to a node, introduces this node there, and checks who answers.

@@ -21,13 +21,13 @@ use parking_lot::Mutex;
 use samyama_bytes::{ENVELOPE_BYTES, FormatError, ReadBytes, SealError, WriteBytes, open_sealed, sealed};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-use super::proof::{Exchange, NONCE_BYTES, Nonce, PROOF_BYTES, Side, open_key};
+use super::proof::{Exchange, HandshakeSide, NONCE_BYTES, Nonce, PROOF_BYTES, open_key};
+use super::secrets::Secrets;
 use super::stream::HelloStream;
-use super::tls::PeerTls;
 use super::{Channel, version2};
+use crate::config::tls::PeerTls;
 use crate::identity::Identity;
-use crate::roster::{Roster, Stranger};
-use crate::secrets::Secrets;
+use crate::membership::{ClusterMembership, PeerRejection};
 use crate::{ClusterId, MemberId};
 
 /// The version of the protocol between nodes that this program speaks. It also speaks version 2.
@@ -50,7 +50,7 @@ const ANSWER_BYTES: usize = 1 + 8 + 2;
 /// What this node needs to introduce itself and to check its peers.
 #[derive(Clone)]
 pub(crate) struct Credentials {
-    pub(crate) roster: Arc<Roster>,
+    pub(crate) cluster_membership: Arc<ClusterMembership>,
     pub(crate) secrets: Arc<Secrets>,
     pub(crate) versions: Arc<PeerVersions>,
     /// None if this node speaks without TLS.
@@ -168,8 +168,8 @@ impl Credentials {
         };
         let binding = stream.binding()?;
         let exchange = Exchange { version: PEER_PROTOCOL_VERSION, is_proof_wanted, caller, called, binding };
-        let introduction = Introduction::of(self.roster.identity(), to, channel).encode();
-        let proof = exchange.prove(&key, Side::Caller, &[&introduction]);
+        let introduction = Introduction::of(self.cluster_membership.identity(), to, channel).encode();
+        let proof = exchange.prove(&key, HandshakeSide::Caller, &[&introduction]);
         say(stream, &[introduction.as_slice(), &proof].concat()).await?;
         self.read_answer(stream, to, &exchange, &introduction).await?;
         self.versions.note(to, PEER_PROTOCOL_VERSION);
@@ -200,7 +200,7 @@ impl Credentials {
         stream.read_exact(&mut proof).await?;
         let said: [&[u8]; 3] = [introduction, &answer, &text];
         let keys = self.secrets.current().accepted(exchange.is_proof_wanted);
-        if !keys.iter().any(|key| exchange.is_proven(key, Side::Called, &said, &proof)) {
+        if !keys.iter().any(|key| exchange.is_proven(key, HandshakeSide::Called, &said, &proof)) {
             return Err(refused(no_proof(to, "does not prove that it has the cluster's secret")));
         }
         self.take_verdict(to, verdict, incarnation, &String::from_utf8_lossy(&text))
@@ -215,12 +215,12 @@ impl Credentials {
         text: &str,
     ) -> io::Result<()> {
         if verdict == REMOVED {
-            self.roster.note_told(text);
+            self.cluster_membership.note_told(text);
         }
         if verdict != WELCOME {
             return Err(refused(text));
         }
-        self.roster.check(to, incarnation).map_err(|stranger| refused(stranger.why()))
+        self.cluster_membership.check(to, incarnation).map_err(|stranger| refused(stranger.why()))
     }
 
     /// Checks a connection that was accepted, and answers it. A peer that has proven itself and is refused is
@@ -274,19 +274,19 @@ impl Credentials {
         let binding = stream.binding()?;
         let exchange = Exchange { version: PEER_PROTOCOL_VERSION, is_proof_wanted, caller, called, binding };
         let mut accepted = keys.accepted(is_proof_wanted).into_iter();
-        let key = accepted.find(|key| exchange.is_proven(key, Side::Caller, &[introduction], proof));
+        let key = accepted.find(|key| exchange.is_proven(key, HandshakeSide::Caller, &[introduction], proof));
         let read = Introduction::decode(introduction)?;
         // What this node said to another one may have been sent back to it.
-        let is_reflected = read.from == self.roster.identity().node && read.to != read.from;
+        let is_reflected = read.from == self.cluster_membership.identity().node && read.to != read.from;
         let Some(key) = key.filter(|_| !is_reflected) else {
             say(stream, &[NOT_PROVEN]).await?;
             return Err(refused("the proof is wrong"));
         };
         let verdict = self.judge(&read);
         let (kind, text) = verdict_of(&verdict);
-        let answer = encode_answer(kind, self.roster.identity().incarnation, text);
+        let answer = encode_answer(kind, self.cluster_membership.identity().incarnation, text);
         let (head, text) = answer.split_at(ANSWER_BYTES);
-        let proof = exchange.prove(&key, Side::Called, &[introduction, head, text]);
+        let proof = exchange.prove(&key, HandshakeSide::Called, &[introduction, head, text]);
         say(stream, &[answer.as_slice(), &proof].concat()).await?;
         let (from, channel) = verdict.map_err(|stranger| refused(stranger.why()))?;
         if !is_proof_wanted {
@@ -297,10 +297,10 @@ impl Credentials {
     }
 
     /// Checks that the introduction is meant for this node, and that the caller may speak to it.
-    pub(super) fn judge(&self, introduction: &Introduction) -> Result<(MemberId, Channel), Stranger> {
+    pub(super) fn judge(&self, introduction: &Introduction) -> Result<(MemberId, Channel), PeerRejection> {
         let Introduction { cluster, from, to, incarnation, channel } = *introduction;
-        let me = self.roster.identity();
-        let other = |why: String| Err(Stranger::Other(why));
+        let me = self.cluster_membership.identity();
+        let other = |why: String| Err(PeerRejection::Other(why));
         if cluster != me.cluster {
             return other(format!(
                 "node {from} belongs to another cluster: check cluster.members and the data directories"
@@ -315,10 +315,10 @@ impl Credentials {
         let Some(channel) = Channel::from_byte(channel) else {
             return other(format!("channel {channel} is unknown"));
         };
-        self.roster.admit(from, incarnation)?;
-        if channel == Channel::Stream && !self.roster.is_member(from) {
+        self.cluster_membership.admit(from, incarnation)?;
+        if channel == Channel::Stream && !self.cluster_membership.is_member(from) {
             return other(format!(
-                "node {from} is no member yet, so it has no clients whose writes it could relay"
+                "node {from} is no member yet, so it has no clients whose writes it could forward"
             ));
         }
         Ok((from, channel))
@@ -326,11 +326,11 @@ impl Credentials {
 }
 
 /// Returns the verdict's number and text.
-pub(super) fn verdict_of<A>(verdict: &Result<A, Stranger>) -> (u8, &str) {
+pub(super) fn verdict_of<A>(verdict: &Result<A, PeerRejection>) -> (u8, &str) {
     match verdict {
         Ok(_) => (WELCOME, ""),
-        Err(Stranger::Removed(why)) => (REMOVED, why),
-        Err(Stranger::Other(why)) => (REFUSED, why),
+        Err(PeerRejection::Removed(why)) => (REMOVED, why),
+        Err(PeerRejection::Other(why)) => (REFUSED, why),
     }
 }
 

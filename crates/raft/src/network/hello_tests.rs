@@ -11,13 +11,13 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::hello::{Credentials, HELLO_BYTES, Introduction, MAGIC, REFUSED, encode_answer};
+use super::secrets::Secrets;
 use super::stream::HelloStream;
 use super::{Channel, PEER_PROTOCOL_VERSION, PeerStream, version2};
 use crate::MemberId;
-use crate::consensus::types::MemberRecord;
 use crate::identity::{Identity, KnownPeers};
-use crate::roster::Roster;
-use crate::secrets::Secrets;
+use crate::membership::ClusterMembership;
+use crate::types::MemberRecord;
 
 const CLUSTER: [u8; 16] = [7; 16];
 
@@ -26,12 +26,12 @@ type Setup = (&'static [&'static str], bool);
 
 /// Returns the credentials of a member of the cluster {1, 2}.
 pub(super) fn node(id: MemberId, secrets: &[&str], unproven_allowed: bool) -> Credentials {
-    let identity = Identity { cluster: CLUSTER, node: id, incarnation: 100 + id, founder: true };
-    let roster = Roster::new(identity, Arc::new(KnownPeers::load(None).unwrap()));
+    let identity = Identity { cluster: CLUSTER, node: id, incarnation: 100 + id, initial_member: true };
+    let cluster_membership = ClusterMembership::new(identity, Arc::new(KnownPeers::load(None).unwrap()));
     let nodes = BTreeMap::from([1, 2].map(|id| (id, MemberRecord::default())));
-    roster.note_committed(&Membership::new(vec![[1, 2].into()], nodes).unwrap());
+    cluster_membership.note_committed(&Membership::new(vec![[1, 2].into()], nodes).unwrap());
     Credentials {
-        roster: Arc::new(roster),
+        cluster_membership: Arc::new(cluster_membership),
         secrets: Secrets::of(secrets, unproven_allowed),
         versions: Arc::default(),
         tls: None,
@@ -103,11 +103,15 @@ async fn who_has_a_secret_speaks_only_with_those_who_prove_it() {
             "{caller:?} {called:?}: {told}"
         );
         if why.is_empty() {
-            assert_eq!(one.roster.incarnation(2), Some(102));
+            assert_eq!(one.cluster_membership.incarnation(2), Some(102));
             assert!(received.iter().all(|received| matches!(received, Ok((1, Channel::Append)))));
             assert_eq!(one.versions.lowest([2].into_iter()), PEER_PROTOCOL_VERSION);
         }
-        assert_eq!(two.roster.incarnation(1), why.is_empty().then_some(101), "{caller:?} {called:?}");
+        assert_eq!(
+            two.cluster_membership.incarnation(1),
+            why.is_empty().then_some(101),
+            "{caller:?} {called:?}"
+        );
     }
 }
 
@@ -131,7 +135,7 @@ async fn a_node_of_the_version_before_is_spoken_to_unless_a_secret_forbids_it() 
         assert_eq!(new.versions.lowest([1].into_iter()), if is_welcome { 2 } else { 3 });
         if let Err(told) = told {
             assert!(told.to_string().contains("peer protocol 2 has no proof"), "{told}");
-            assert_eq!(new.roster.incarnation(1), None, "nothing is remembered");
+            assert_eq!(new.cluster_membership.incarnation(1), None, "nothing is remembered");
         }
     }
 }
@@ -183,7 +187,11 @@ async fn send(bytes: &[u8]) -> (Vec<u8>, bool) {
     drop(there);
     let mut answer = Vec::new();
     here.read_to_end(&mut answer).await.unwrap();
-    assert_eq!(two.roster.incarnation(1), None, "nothing is remembered of a caller that has proven nothing");
+    assert_eq!(
+        two.cluster_membership.incarnation(1),
+        None,
+        "nothing is remembered of a caller that has proven nothing"
+    );
     (answer, heard.is_ok())
 }
 
@@ -223,7 +231,7 @@ async fn what_a_node_says_cannot_be_sent_back_to_it() {
         overhear(attacker, other)
     );
     assert!(welcome.is_err() && heard.is_err());
-    assert_eq!(one.roster.incarnation(2), None);
+    assert_eq!(one.cluster_membership.incarnation(2), None);
 }
 
 #[tokio::test]
@@ -234,19 +242,20 @@ async fn a_called_node_that_cannot_prove_itself_is_not_believed() {
     here.write_all(&answered).await.unwrap();
     let error = one.introduce_on(&mut there, 2).await.unwrap_err();
     assert!(error.to_string().contains("does not prove"), "{error}");
-    assert_eq!(one.roster.incarnation(2), None);
+    assert_eq!(one.cluster_membership.incarnation(2), None);
 }
 
 #[tokio::test]
 async fn a_proven_node_is_told_why_it_is_refused() {
-    let stranger = |cluster, node| Identity { cluster, node, incarnation: 9, founder: true };
+    let stranger = |cluster, node| Identity { cluster, node, incarnation: 9, initial_member: true };
     for (me, to, why) in [
         (stranger([8; 16], 1), 2, "belongs to another cluster"),
         (stranger(CLUSTER, 1), 3, "node 3 was called and this is node 2"),
         (stranger(CLUSTER, 2), 2, "a second node calls itself 2"),
     ] {
-        let roster = Arc::new(Roster::new(me, Arc::new(KnownPeers::load(None).unwrap())));
-        let caller = Credentials { roster, ..node(1, &["a"], false) };
+        let cluster_membership =
+            Arc::new(ClusterMembership::new(me, Arc::new(KnownPeers::load(None).unwrap())));
+        let caller = Credentials { cluster_membership, ..node(1, &["a"], false) };
         let called = node(2, &["a"], false);
         let (mut here, mut there) = duplex(1_000);
         let (told, heard) = tokio::join!(caller.introduce_on(&mut here, to), called.receive(&mut there));

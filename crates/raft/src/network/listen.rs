@@ -9,16 +9,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use samyama_base::panics;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex, mpsc};
 
 use super::accept::Acceptor;
+use super::connection_limits::{ConnectionSlot, ConnectionSlots};
 use super::frame::{Frame, FrameKind, put_frame, read_frame};
 use super::hello::{Credentials, say};
-use super::places::{Place, Places};
 use super::stream::{self, PeerStream, PeerWriter};
 use super::{Answerer, Channel};
-use crate::{MemberId, StreamHandler, panics};
+use crate::{MemberId, StreamHandler};
 
 /// How long a node may take to prove itself. That takes two round trips, and one more with TLS.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(1);
@@ -31,7 +32,7 @@ pub(crate) type Lost = Arc<dyn Fn(MemberId) + Send + Sync>;
 
 /// Everything that is needed to serve an accepted connection.
 #[derive(Clone)]
-pub(crate) struct Reception {
+pub(crate) struct PeerListener {
     pub(crate) credentials: Credentials,
     pub(crate) answerer: Answerer,
     pub(crate) streams: Arc<dyn StreamHandler>,
@@ -39,9 +40,9 @@ pub(crate) struct Reception {
 }
 
 /// Accepts connections until the task is aborted.
-pub(crate) async fn listen(listener: TcpListener, reception: Reception) {
+pub(crate) async fn listen(listener: TcpListener, reception: PeerListener) {
     let acceptor = Acceptor::new(listener, "a peer connection");
-    let places = Arc::new(Places::default());
+    let places = Arc::new(ConnectionSlots::default());
     loop {
         let (stream, reception) = (acceptor.next().await, reception.clone());
         // The address is only unknown if the connection has ended already.
@@ -61,7 +62,7 @@ pub(crate) async fn listen(listener: TcpListener, reception: Reception) {
     }
 }
 
-async fn welcome(stream: TcpStream, mut place: Place, reception: Reception) -> io::Result<()> {
+async fn welcome(stream: TcpStream, mut place: ConnectionSlot, reception: PeerListener) -> io::Result<()> {
     if !place.wait.is_zero() {
         tokio::select! {
             () = tokio::time::sleep(place.wait) => {}
@@ -79,7 +80,7 @@ async fn welcome(stream: TcpStream, mut place: Place, reception: Reception) -> i
         reception.streams.accept(from, stream);
         return Ok(());
     }
-    if !place.settle(from, channel, reception.credentials.roster.is_member(from)) {
+    if !place.settle(from, channel, reception.credentials.cluster_membership.is_member(from)) {
         return Err(too_many());
     }
     let done = converse(stream, from, channel, &mut place, &reception).await;
@@ -114,12 +115,12 @@ async fn converse(
     stream: PeerStream,
     from: MemberId,
     channel: Channel,
-    place: &mut Place,
-    reception: &Reception,
+    place: &mut ConnectionSlot,
+    reception: &PeerListener,
 ) -> io::Result<()> {
     let (mut read, write) = stream::split(stream);
     let (answerer, write) = (Arc::clone(&reception.answerer), Mutex::new(write));
-    let desk = Arc::new(Desk { from, answerer, unsent: parking_lot::Mutex::default(), write });
+    let handler = Arc::new(RequestHandler { from, answerer, unsent: parking_lot::Mutex::default(), write });
     let (mut first_group, mut groups) = (None, BTreeMap::new());
     loop {
         // The connection is closed between two requests only, so that no request is left half done.
@@ -131,7 +132,7 @@ async fn converse(
         if frame.kind != FrameKind::Request {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "an answer came where a request was due"));
         }
-        if reception.credentials.roster.was_removed(from) {
+        if reception.credentials.cluster_membership.was_removed(from) {
             // The peer learns the reason when it connects again.
             return Err(io::Error::new(
                 io::ErrorKind::PermissionDenied,
@@ -139,11 +140,11 @@ async fn converse(
             ));
         }
         if groups.is_empty() && *first_group.get_or_insert(frame.group) == frame.group {
-            desk.answer(frame).await;
-            desk.send().await?;
+            handler.answer(frame).await;
+            handler.send().await?;
             continue;
         }
-        let group = groups.entry(frame.group).or_insert_with(|| desk.open());
+        let group = groups.entry(frame.group).or_insert_with(|| handler.open());
         if group.send(frame).await.is_err() {
             return Err(io::ErrorKind::BrokenPipe.into());
         }
@@ -151,7 +152,7 @@ async fn converse(
 }
 
 /// Answers requests on one connection.
-struct Desk {
+struct RequestHandler {
     from: MemberId,
     answerer: Answerer,
     /// The answers that the next write takes. There is at most one of each group.
@@ -159,7 +160,7 @@ struct Desk {
     write: Mutex<PeerWriter>,
 }
 
-impl Desk {
+impl RequestHandler {
     async fn answer(&self, frame: Frame) {
         let answer = (self.answerer)(self.from, frame.group, frame.body).await;
         put_frame(&mut self.unsent.lock(), frame.group, FrameKind::Answer, frame.request, &answer);
@@ -175,14 +176,14 @@ impl Desk {
     /// Starts a task that answers the requests for one group. It ends with the connection, after what it has begun.
     fn open(self: &Arc<Self>) -> mpsc::Sender<Frame> {
         let (sender, mut requests) = mpsc::channel(GROUP_REQUESTS_MAX);
-        let desk = Arc::clone(self);
+        let handler = Arc::clone(self);
         // The answerer contains panics. Another one would end this task, and with it the connection.
         tokio::spawn(async move {
             while let Some(frame) = requests.recv().await {
-                desk.answer(frame).await;
+                handler.answer(frame).await;
                 // One flush of the log lets many groups answer.
                 tokio::task::yield_now().await;
-                if desk.send().await.is_err() {
+                if handler.send().await.is_err() {
                     return;
                 }
             }

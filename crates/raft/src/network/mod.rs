@@ -7,19 +7,19 @@
 //! its own.
 
 mod accept;
+mod connection_limits;
 mod dial;
 pub(crate) mod frame;
 pub(crate) mod hello;
 #[cfg(test)]
 mod hello_tests;
 pub(crate) mod listen;
-mod places;
 pub(crate) mod proof;
 mod refusals;
+pub(crate) mod secrets;
 mod socket;
-mod stream;
+pub(crate) mod stream;
 pub(crate) mod tcp;
-mod tls;
 #[cfg(test)]
 mod tls_tests;
 mod version2;
@@ -40,7 +40,7 @@ pub use self::hello::PEER_PROTOCOL_VERSION;
 pub use self::refusals::Refusals;
 pub use self::socket::TlsSocket;
 pub use self::stream::{MaybeTls, PeerStream};
-pub use self::tls::{PeerTls, TlsConfigurations};
+pub use crate::config::tls::{PeerTls, TlsConfigurations};
 
 /// The kinds of connections between two nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -51,7 +51,7 @@ pub enum Channel {
     Append = 1,
     /// Pieces of snapshots.
     Snapshot = 2,
-    /// Requests of followers for a read point.
+    /// Requests of followers for a read index.
     Read = 3,
     /// A plain byte stream after the greeting. The peer passes it to its `StreamHandler`.
     Stream = 4,

@@ -26,7 +26,7 @@ pub(crate) type Proof = [u8; PROOF_BYTES];
 
 /// The side of a connection that makes a proof.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Side {
+pub(crate) enum HandshakeSide {
     /// The node that has opened the connection.
     Caller = 1,
     /// The node that was called.
@@ -47,7 +47,7 @@ pub(crate) struct Exchange {
 
 impl Exchange {
     /// Returns the proof of one side for `said`, which is everything that this side says beside its nonce.
-    pub(crate) fn prove(&self, key: &hmac::Key, side: Side, said: &[&[u8]]) -> Proof {
+    pub(crate) fn prove(&self, key: &hmac::Key, side: HandshakeSide, said: &[&[u8]]) -> Proof {
         let mut proof = [0; PROOF_BYTES];
         proof.copy_from_slice(hmac::sign(key, &self.text(side, said)).as_ref());
         proof
@@ -55,11 +55,17 @@ impl Exchange {
 
     /// Returns whether this is the proof of that side for `said`. The time that this takes does not depend on
     /// how much of the proof is right.
-    pub(crate) fn is_proven(&self, key: &hmac::Key, side: Side, said: &[&[u8]], proof: &[u8]) -> bool {
+    pub(crate) fn is_proven(
+        &self,
+        key: &hmac::Key,
+        side: HandshakeSide,
+        said: &[&[u8]],
+        proof: &[u8],
+    ) -> bool {
         hmac::verify(key, &self.text(side, said), proof).is_ok()
     }
 
-    fn text(&self, side: Side, said: &[&[u8]]) -> Vec<u8> {
+    fn text(&self, side: HandshakeSide, said: &[&[u8]]) -> Vec<u8> {
         let mut text = PURPOSE.to_vec();
         text.put_u16(self.version);
         text.put_u8(side as u8);

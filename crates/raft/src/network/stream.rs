@@ -5,6 +5,7 @@ use std::os::fd::AsFd;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll};
 
+use samyama_base::panics;
 use tokio::io::{AsyncRead, AsyncWrite, BufReader, ReadBuf, ReadHalf, WriteHalf};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
@@ -14,8 +15,8 @@ use tokio_rustls::rustls::pki_types::{IpAddr, Ipv4Addr, ServerName};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use super::socket::TlsSocket;
-use super::tls::PeerTls;
-use crate::panics;
+use crate::config::tls::PeerTls;
+use crate::types::MemberId;
 
 /// The first byte of a node that begins TLS. Without TLS, the first byte is that of the hello.
 const TLS: u8 = 0x16;
@@ -81,7 +82,7 @@ pub(crate) async fn accept(stream: TcpStream, tls: Option<&PeerTls>) -> io::Resu
 }
 
 fn prepare(stream: &TcpStream) -> io::Result<()> {
-    crate::polling::watch(stream);
+    samyama_base::polling::watch(stream);
     // Small messages must not wait until there is more to send.
     stream.set_nodelay(true)
 }
@@ -193,4 +194,10 @@ impl<P: AsyncWrite + Unpin, T: AsyncWrite + Unpin> AsyncWrite for MaybeTls<P, T>
             MaybeTls::Tls(stream) => Pin::new(stream).poll_shutdown(cx),
         }
     }
+}
+
+/// Receives the byte streams that other nodes open to this one. The server uses them to forward writes to the
+/// leader.
+pub trait StreamHandler: Send + Sync + 'static {
+    fn accept(&self, from: MemberId, stream: PeerStream);
 }

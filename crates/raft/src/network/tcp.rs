@@ -18,28 +18,29 @@ use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
+use samyama_base::failpoints::{self, Place};
+use samyama_base::panics;
 use tokio::sync::{Notify, mpsc, oneshot};
 
 use super::frame::{FrameKind, put_frame, read_frame};
 use super::hello::{Credentials, say};
 use super::stream::{self, PeerReader, PeerStream, PeerWriter};
 use super::{CallError, CallFuture, Channel, GroupRequest, Transport};
-use crate::failpoints::{self, Place};
 use crate::limits::{REQUESTS_QUEUED_MAX, SMALL_FRAME_BYTES_MAX};
-use crate::{GroupId, MemberId, NodeAddress, panics};
+use crate::{GroupId, MemberId, NodeAddress};
 
 /// The pause after a failed connection, before the next attempt.
 const REDIAL_AFTER: Duration = Duration::from_millis(20);
 /// A connection with an unanswered request is closed after this time even if the peer answers on other
 /// connections, because only this one may have been interrupted. It is longer than any request waits for its
 /// answer.
-const LANE_SILENCE_MAX: Duration = Duration::from_secs(70);
+const CHANNEL_SILENCE_MAX: Duration = Duration::from_secs(70);
 /// How often a connection checks whether the peer is silent.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// An attempt to connect that follows one that took too long may take this many times as long. Otherwise an overloaded
 /// peer would only ever get new connections, and finish none.
-const CONNECT_PATIENCE_FACTOR: u32 = 4;
+const CONNECT_TIMEOUT_FACTOR: u32 = 4;
 
 /// A request in the queue of a connection.
 struct QueuedCall {
@@ -56,7 +57,7 @@ pub(crate) struct TcpTransport {
     /// address, because it may have moved. Names in them are resolved at each attempt.
     configured: BTreeMap<MemberId, String>,
     /// See [`TcpTransport::new`].
-    patience: Duration,
+    timeout: Duration,
     peers: Mutex<BTreeMap<MemberId, Link>>,
     /// The members of each group, as `keep` was last told.
     members: Mutex<BTreeMap<GroupId, BTreeSet<MemberId>>>,
@@ -90,11 +91,11 @@ impl Addresses {
         credentials: &Credentials,
         to: MemberId,
         channel: Channel,
-        patience: Duration,
+        timeout: Duration,
     ) -> io::Result<PeerStream> {
         let mut last = io::Error::from(io::ErrorKind::NotFound);
         for address in &self.0 {
-            let connected = tokio::time::timeout(patience, credentials.connect(address, to, channel)).await;
+            let connected = tokio::time::timeout(timeout, credentials.connect(address, to, channel)).await;
             match connected.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
                 Ok(stream) => return Ok(stream),
                 Err(error) => last = error,
@@ -133,19 +134,19 @@ impl Heard {
 impl TcpTransport {
     /// Creates a transport without connections.
     ///
-    /// `patience` is how long connecting may take, including the hello (three round trips, and one more with TLS). It is also how
+    /// `timeout` is how long connecting may take, including the hello (three round trips, and one more with TLS). It is also how
     /// long a peer that owes an answer may be silent on all connections. Both need more time over longer
     /// distances, like an election, so the caller passes the longest election timeout.
     pub(crate) fn new(
         credentials: Credentials,
         dial: BTreeMap<MemberId, String>,
         configured: &BTreeMap<MemberId, NodeAddress>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Self {
         let configured = configured.iter().map(|(id, address)| (*id, address.peer.clone())).collect();
         let (peers, members) = (Mutex::default(), Mutex::default());
         let is_listening = AtomicBool::new(false);
-        TcpTransport { credentials, dial, configured, patience, peers, members, is_listening }
+        TcpTransport { credentials, dial, configured, timeout, peers, members, is_listening }
     }
 
     /// Notes that this node listens for others.
@@ -176,7 +177,7 @@ impl TcpTransport {
             channel,
             addresses,
             heard,
-            patience: self.patience,
+            timeout: self.timeout,
             refused: Mutex::default(),
             has_timed_out: AtomicBool::new(false),
         };
@@ -191,7 +192,7 @@ impl TcpTransport {
         let addresses = self.peers.lock().get(&peer).map(|link| link.addresses.clone());
         let Some(Addresses(addresses)) = addresses else { return false };
         for address in addresses {
-            let dialled = tokio::time::timeout(self.patience, stream::connect(&address)).await;
+            let dialled = tokio::time::timeout(self.timeout, stream::connect(&address)).await;
             if !matches!(dialled, Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused) {
                 return false;
             }
@@ -209,7 +210,7 @@ impl TcpTransport {
             io::Error::new(io::ErrorKind::NotFound, format!("no address is known for node {to}"))
         })?;
         // A client can wait a little longer than consensus.
-        addresses.connect(&self.credentials, to, Channel::Stream, self.patience * 2).await
+        addresses.connect(&self.credentials, to, Channel::Stream, self.timeout * 2).await
     }
 }
 
@@ -219,7 +220,7 @@ impl Transport for TcpTransport {
     }
 
     fn meet(&self, id: MemberId, address: &NodeAddress) {
-        if id == self.credentials.roster.identity().node {
+        if id == self.credentials.cluster_membership.identity().node {
             return;
         }
         let addresses = self.addresses_of(id, address);
@@ -267,7 +268,7 @@ struct ConnectionTask {
     channel: Channel,
     addresses: Addresses,
     heard: Arc<Heard>,
-    patience: Duration,
+    timeout: Duration,
     /// The last refusal that was logged. A peer that repeats the same refusal is reported once.
     refused: Mutex<String>,
     /// Whether the last attempt to connect took too long.
@@ -308,11 +309,11 @@ impl Pending {
 
     /// Returns whether the connection must be closed because the peer is silent. Also removes requests whose
     /// callers have given up, so that they do not accumulate.
-    fn is_silent(&self, heard: &Heard, patience: Duration) -> bool {
+    fn is_silent(&self, heard: &Heard, timeout: Duration) -> bool {
         let mut calls = self.calls.lock();
         calls.open.retain(|_, asker| !asker.is_closed());
         let Some(owed) = calls.owed_since.map(|since| since.elapsed()) else { return false };
-        owed > LANE_SILENCE_MAX || (owed > patience && u128::from(heard.silent_ms()) > patience.as_millis())
+        owed > CHANNEL_SILENCE_MAX || (owed > timeout && u128::from(heard.silent_ms()) > timeout.as_millis())
     }
 
     fn fail_all(&self, why: &str) {
@@ -339,9 +340,9 @@ impl ConnectionTask {
 
     /// Connects, and serves requests until the connection ends.
     async fn converse(&self, first: QueuedCall, queue: &mut mpsc::Receiver<QueuedCall>) {
-        let factor = if self.has_timed_out.load(Ordering::Relaxed) { CONNECT_PATIENCE_FACTOR } else { 1 };
+        let factor = if self.has_timed_out.load(Ordering::Relaxed) { CONNECT_TIMEOUT_FACTOR } else { 1 };
         let dialled =
-            self.addresses.connect(&self.credentials, self.to, self.channel, self.patience * factor).await;
+            self.addresses.connect(&self.credentials, self.to, self.channel, self.timeout * factor).await;
         let has_timed_out = dialled.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::TimedOut);
         self.has_timed_out.store(has_timed_out, Ordering::Relaxed);
         match dialled {
@@ -391,7 +392,7 @@ impl ConnectionTask {
         let pending = Arc::new(Pending::default());
         let reader = tokio::spawn(read_answers(read, Arc::clone(&pending), Arc::clone(&self.heard)));
         // This is created outside the loop, so that a busy connection is checked too.
-        let mut look = tokio::time::interval(LOOK_EVERY);
+        let mut look = tokio::time::interval(POLL_INTERVAL);
         look.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let (mut number, mut buffer, mut next) = (0_u64, BytesMut::new(), Some(first));
         let result = loop {
@@ -423,7 +424,7 @@ impl ConnectionTask {
             tokio::select! {
                 biased;
                 () = pending.broken.notified() => break Err(io::ErrorKind::ConnectionReset.into()),
-                _ = look.tick() => if pending.is_silent(&self.heard, self.patience) {
+                _ = look.tick() => if pending.is_silent(&self.heard, self.timeout) {
                     break Err(io::Error::new(io::ErrorKind::TimedOut, "the peer has gone silent"));
                 },
                 call = queue.recv() => match call {
@@ -451,7 +452,7 @@ impl ConnectionTask {
             tokio::select! {
                 biased;
                 written = &mut writing => return written,
-                _ = look.tick() => if pending.is_silent(&self.heard, self.patience) {
+                _ = look.tick() => if pending.is_silent(&self.heard, self.timeout) {
                     return Err(io::Error::new(io::ErrorKind::TimedOut, "the peer has gone silent"));
                 },
             }

@@ -5,18 +5,20 @@ use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt;
 
+use samyama_base::watch;
 use samyama_tls::{Certificates, Files, Issued, make_authority, make_certificate};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, copy_bidirectional};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 
+use super::Channel;
 use super::hello::{Credentials, say};
 use super::hello_tests::node;
 use super::listen::greet;
 use super::stream::{self, PeerStream};
-use super::{Channel, PeerTls};
-use crate::{MemberId, watch};
+use crate::MemberId;
+use crate::config::tls::PeerTls;
 
 /// Returns what a node needs that has a certificate of this authority, and accepts only such certificates.
 fn tls(authority: &Issued, is_optional: bool) -> PeerTls {

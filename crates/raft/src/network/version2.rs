@@ -31,7 +31,7 @@ pub(super) async fn introduce(
     if !credentials.secrets.is_unproven_accepted() {
         return Err(refused(no_proof(to, "runs an earlier version of Samyama, which has no secrets")));
     }
-    let hello = Introduction::of(credentials.roster.identity(), to, channel).encode();
+    let hello = Introduction::of(credentials.cluster_membership.identity(), to, channel).encode();
     say(stream, &sealed(MAGIC, VERSION, &hello)).await?;
     let mut answer = [0; 11];
     stream.read_exact(&mut answer).await?;
@@ -62,7 +62,7 @@ pub(super) async fn receive(
     let content = open_sealed(MAGIC, VERSION, hello).map_err(|_| io::ErrorKind::InvalidData)?;
     let verdict = credentials.judge(&Introduction::decode(content)?);
     let (kind, text) = verdict_of(&verdict);
-    let answer = encode_answer(kind, credentials.roster.identity().incarnation, text);
+    let answer = encode_answer(kind, credentials.cluster_membership.identity().incarnation, text);
     say(stream, &answer).await?;
     let (from, channel) = verdict.map_err(|stranger| refused(stranger.why()))?;
     credentials.secrets.note_unproven(from);

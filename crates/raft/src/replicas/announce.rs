@@ -10,19 +10,19 @@ use openraft::AsyncRuntime;
 
 use super::{ANSWER_TIMEOUT, Replicas};
 use crate::LogIndex;
-use crate::inner::Inner;
-use crate::messages::{Answer, Request};
+use crate::member::state::MemberState;
+use crate::messages::{Request, Response};
 use crate::network::Channel;
 use crate::runtime::Runtime;
 
-impl<T: Runtime> Inner<T> {
+impl<T: Runtime> MemberState<T> {
     /// Answers [`Request::Applied`].
-    pub(crate) async fn answer_when_applied(&self, index: LogIndex) -> Answer {
+    pub(crate) async fn answer_when_applied(&self, index: LogIndex) -> Response {
         let mut applied = self.watched.applied.subscribe();
         let waiting = async move { applied.wait_for(move |at| *at >= index).await.is_ok() };
         match T::Rt::timeout(ANSWER_TIMEOUT, waiting).await {
-            Ok(true) => Answer::ReadIndex { index },
-            _ => Answer::Refused(format!("entry {index} is not applied here yet")),
+            Ok(true) => Response::ReadIndex { index },
+            _ => Response::Refused(format!("entry {index} is not applied here yet")),
         }
     }
 }
@@ -34,7 +34,7 @@ impl<T: Runtime> Replicas<T> {
         let first = Arc::clone(&self.0.first.inner);
         Box::pin(async move {
             let ask = |node| first.call(node, Channel::Read, &Request::Applied { index }, ANSWER_TIMEOUT);
-            join_all(first.roster.others().into_iter().map(ask)).await;
+            join_all(first.cluster_membership.others().into_iter().map(ask)).await;
         })
     }
 }

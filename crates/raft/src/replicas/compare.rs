@@ -10,10 +10,10 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use openraft::AsyncRuntime;
 
-use super::{ANSWER_TIMEOUT, IDLE_INTERVAL, Node, ReplicaState};
-use crate::inner::metrics;
+use super::{ANSWER_TIMEOUT, IDLE_INTERVAL, ReplicaManager, ReplicaStatus};
 use crate::member::Member;
-use crate::messages::{Answer, Request};
+use crate::member::state::metrics;
+use crate::messages::{Request, Response};
 use crate::network::Channel;
 use crate::runtime::Runtime;
 use crate::{GroupId, LogIndex};
@@ -29,14 +29,14 @@ enum Comparison {
     Undecided,
 }
 
-pub(super) async fn run<T: Runtime>(node: Arc<Node<T>>) {
+pub(super) async fn run<T: Runtime>(node: Arc<ReplicaManager<T>>) {
     // The index up to which each open replica is known to be equal. An idle group therefore causes no requests.
     let mut equal_at: BTreeMap<GroupId, LogIndex> = BTreeMap::new();
     loop {
         T::Rt::sleep(IDLE_INTERVAL).await;
         let mut members = node.members();
         members.push(node.first.clone());
-        members.retain(|member| node.state(member.group()) == Some(ReplicaState::Online));
+        members.retain(|member| node.state(member.group()) == Some(ReplicaStatus::Online));
         equal_at.retain(|group, _| members.iter().any(|member| member.group() == *group));
         let sample = |member: Member<T>| {
             let index = *member.inner.watched.applied.borrow();
@@ -75,7 +75,7 @@ async fn compare<T: Runtime>(member: &Member<T>, index: LogIndex, own: u128) -> 
     let ask = |voter: &_| inner.call(*voter, Channel::Read, &Request::Fingerprint { index }, ANSWER_TIMEOUT);
     let mut counts: BTreeMap<u128, usize> = BTreeMap::new();
     for answer in join_all(others.iter().map(ask)).await {
-        if let Ok(Ok(Answer::Fingerprint(fingerprint))) = answer.map(Answer::decode) {
+        if let Ok(Ok(Response::Fingerprint(fingerprint))) = answer.map(Response::decode) {
             *counts.entry(fingerprint).or_default() += 1;
         }
     }
@@ -88,7 +88,7 @@ async fn compare<T: Runtime>(member: &Member<T>, index: LogIndex, own: u128) -> 
     }
 }
 
-impl<T: Runtime> Node<T> {
+impl<T: Runtime> ReplicaManager<T> {
     fn quarantine(&self, group: GroupId, why: String) {
         let name = self.wanted().groups.get(&group).map(|one| Arc::clone(&one.name));
         tracing::error!(database = name.as_deref(), %group, "this copy is quarantined, because {why}");

@@ -3,8 +3,8 @@
 
 use futures_util::future::{BoxFuture, join_all};
 
-use super::{Node, Replicas, Wanted};
-use crate::change::{Change, ChangeError};
+use super::{ReplicaManager, Replicas, Wanted};
+use crate::member::change::{Change, ChangeError};
 use crate::runtime::Runtime;
 use crate::{MemberId, Role};
 
@@ -17,7 +17,7 @@ impl<T: Runtime> Replicas<T> {
     }
 }
 
-impl<T: Runtime> Node<T> {
+impl<T: Runtime> ReplicaManager<T> {
     async fn change_cluster(&self, change: Change) -> Result<(), ChangeError> {
         let first = &self.first;
         let leaving = match &change {

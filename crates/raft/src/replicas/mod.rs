@@ -4,7 +4,7 @@
 //! like this, whatever the list says and in whatever order:
 //!
 //! ```text
-//! absent --a new group names this node as a founder--> founder --its first entry is durable--> member
+//! absent --a new group names this node as an initial member--> initial member --its first entry is durable--> member
 //! absent or tombstone --wanted here--> member, empty, until the group's leader adds it as a learner
 //! member --the group's leader confirms that this node is no member--> tombstone, files deleted
 //! member --its fingerprint differs, or it fails to open or apply--> quarantined, files kept
@@ -27,7 +27,6 @@ mod compare;
 mod leaving;
 mod rebalance;
 mod reconcile;
-pub(crate) mod records;
 pub(crate) mod reports;
 pub(crate) mod tombstone;
 
@@ -40,16 +39,19 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use openraft::AsyncRuntime;
 use parking_lot::Mutex;
+use samyama_base::watch;
 
 use crate::disk::Disk;
-use crate::environment::MemberEnvironment;
 use crate::groups::Groups;
-use crate::limits::LOG_CLOSE_PATIENCE;
+use crate::limits::LOG_CLOSE_TIMEOUT;
 use crate::member::Member;
+use crate::member::environment::MemberEnvironment;
 use crate::runtime::{Runtime, offloaded};
-use crate::{GroupId, MemberId, NodeAddress, RaftStatus, StateMachine, watch};
+use crate::types::InitialMembers;
+use crate::{GroupId, MemberId, RaftStatus, StateMachine};
 
-pub use self::reports::{NodeReport, ReplicaReport, ReplicaState, Reports};
+pub use self::reports::Reports;
+pub use crate::messages::reports::{NodeReport, ReplicaReport, ReplicaStatus};
 
 /// The pause between two rounds of each task while nothing changes.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
@@ -57,9 +59,6 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 const BUSY_INTERVAL: Duration = Duration::from_millis(50);
 /// How long another node may take to answer one of these tasks.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// The first members of a group, with their addresses. All of them must be given the same ones.
-pub type Founders = BTreeMap<MemberId, NodeAddress>;
 
 /// The list of databases, as far as this node has applied it.
 #[derive(Clone, Debug, Default)]
@@ -74,8 +73,8 @@ pub struct Wanted {
 pub struct WantedGroup {
     pub name: Arc<str>,
     /// They never change. There are none if the group begins with a seed.
-    pub founders: Founders,
-    /// Whether this node has the seed, which makes it the only founder.
+    pub initial_members: InitialMembers,
+    /// Whether this node has the seed, which makes it the only initial member.
     pub has_seed: bool,
     pub is_stopped: bool,
     /// The nodes that should vote. The first one should lead.
@@ -122,7 +121,7 @@ pub trait GroupDisks: Send + Sync + 'static {
 }
 
 /// A handle of the replicas of one node. It is cheap to clone.
-pub struct Replicas<T: Runtime>(Arc<Node<T>>);
+pub struct Replicas<T: Runtime>(Arc<ReplicaManager<T>>);
 
 impl<T: Runtime> Clone for Replicas<T> {
     fn clone(&self) -> Self {
@@ -131,7 +130,7 @@ impl<T: Runtime> Clone for Replicas<T> {
 }
 
 /// What the tasks share.
-struct Node<T: Runtime> {
+struct ReplicaManager<T: Runtime> {
     /// This node's member of the first group.
     first: Member<T>,
     environment: MemberEnvironment,
@@ -142,7 +141,7 @@ struct Node<T: Runtime> {
     /// The members of the open replicas. Only the reconciler changes this.
     open: Mutex<BTreeMap<GroupId, Member<T>>>,
     /// The state of each replica that this node has. Only the reconciler changes this.
-    states: Mutex<BTreeMap<GroupId, ReplicaState>>,
+    states: Mutex<BTreeMap<GroupId, ReplicaStatus>>,
     /// What other tasks want the reconciler to do.
     requests: Mutex<Requests>,
     /// Changes when there is a new request.
@@ -174,7 +173,7 @@ impl<T: Runtime> Replicas<T> {
         disks: Arc<dyn GroupDisks>,
         host: Arc<dyn ReplicaHost<T>>,
     ) -> Self {
-        let node = Arc::new(Node {
+        let node = Arc::new(ReplicaManager {
             first,
             environment,
             router,
@@ -203,7 +202,7 @@ impl<T: Runtime> Replicas<T> {
     }
 
     /// Returns the state of this node's replica of a group, or None if it has none.
-    pub fn state(&self, group: GroupId) -> Option<ReplicaState> {
+    pub fn state(&self, group: GroupId) -> Option<ReplicaStatus> {
         self.0.state(group)
     }
 
@@ -211,7 +210,7 @@ impl<T: Runtime> Replicas<T> {
     /// lock, so every statement can ask.
     pub fn quarantined(&self, group: GroupId) -> Option<Arc<str>> {
         match self.state(group)? {
-            ReplicaState::Quarantined(why) => Some(why),
+            ReplicaStatus::Quarantined(why) => Some(why),
             _ => None,
         }
     }
@@ -244,11 +243,11 @@ impl<T: Runtime> Replicas<T> {
     pub async fn shutdown(&self) {
         self.0.is_stopping.store(true, Ordering::Release);
         join_all(self.members().iter().map(Member::shutdown)).await;
-        drop(T::Rt::timeout(LOG_CLOSE_PATIENCE, Arc::clone(&self.0.disk_work).lock_owned()).await);
+        drop(T::Rt::timeout(LOG_CLOSE_TIMEOUT, Arc::clone(&self.0.disk_work).lock_owned()).await);
     }
 }
 
-impl<T: Runtime> Node<T> {
+impl<T: Runtime> ReplicaManager<T> {
     fn id(&self) -> MemberId {
         self.first.inner.id
     }
@@ -257,11 +256,11 @@ impl<T: Runtime> Node<T> {
         self.open.lock().values().cloned().collect()
     }
 
-    fn state(&self, group: GroupId) -> Option<ReplicaState> {
+    fn state(&self, group: GroupId) -> Option<ReplicaStatus> {
         if group != GroupId::FIRST {
             return self.states.lock().get(&group).cloned();
         }
-        Some(self.first_differs.get().cloned().map_or(ReplicaState::Online, ReplicaState::Quarantined))
+        Some(self.first_differs.get().cloned().map_or(ReplicaStatus::Online, ReplicaStatus::Quarantined))
     }
 
     /// Runs work on the data directory on another thread, unless the node stops.

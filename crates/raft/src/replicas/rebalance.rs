@@ -10,9 +10,9 @@ use std::time::Duration;
 use openraft::AsyncRuntime;
 use parking_lot::Mutex;
 
-use super::{BUSY_INTERVAL, IDLE_INTERVAL, Node, ReplicaState, Reports, Wanted, WantedGroup};
-use crate::change::{Change, ChangeError};
+use super::{BUSY_INTERVAL, IDLE_INTERVAL, ReplicaManager, ReplicaStatus, Reports, Wanted, WantedGroup};
 use crate::member::Member;
+use crate::member::change::{Change, ChangeError};
 use crate::runtime::Runtime;
 use crate::{GroupId, MemberId, MemberStatus, NodeAddress};
 
@@ -27,7 +27,7 @@ const OFFERS_EXPECTED: Duration = Duration::from_millis(500);
 
 /// A step towards the wanted placement of a group.
 #[derive(Debug, PartialEq)]
-enum Step {
+enum RebalanceStep {
     Change(Change),
     HandOver(MemberId),
 }
@@ -35,7 +35,7 @@ enum Step {
 /// The groups in which a step is being taken.
 type Busy = Arc<Mutex<BTreeSet<GroupId>>>;
 
-pub(super) async fn run<T: Runtime>(node: Arc<Node<T>>) {
+pub(super) async fn run<T: Runtime>(node: Arc<ReplicaManager<T>>) {
     let (mut changes, busy) = (node.host.changes(), Busy::default());
     let mut changed_at = T::now();
     loop {
@@ -54,7 +54,7 @@ pub(super) async fn run<T: Runtime>(node: Arc<Node<T>>) {
 }
 
 /// Begins at most one step for each group that this node leads.
-async fn begin_steps<T: Runtime>(node: &Node<T>, busy: &Busy) {
+async fn begin_steps<T: Runtime>(node: &ReplicaManager<T>, busy: &Busy) {
     let reports = node.ask_for_reports().await;
     if due_steps(node, &node.wanted(), &reports, busy).is_empty() {
         return;
@@ -72,40 +72,41 @@ async fn begin_steps<T: Runtime>(node: &Node<T>, busy: &Busy) {
 }
 
 fn due_steps<T: Runtime>(
-    node: &Node<T>,
+    node: &ReplicaManager<T>,
     wanted: &Wanted,
     reports: &Reports,
     busy: &Busy,
-) -> Vec<(Member<T>, Step)> {
+) -> Vec<(Member<T>, RebalanceStep)> {
     let (own, cluster) = (node.id(), node.first.status().members);
-    let lateness =
-        reports.0.iter().map(|(id, report)| (*id, Duration::from_micros(report.lateness_us.into())));
-    let lateness: BTreeMap<_, _> = lateness.collect();
+    let lag = reports.0.iter().map(|(id, report)| (*id, Duration::from_micros(report.lag_us.into())));
+    let lag: BTreeMap<_, _> = lag.collect();
     let due = |member: Member<T>| {
         let group = member.group();
         let leads = member.leader_now() == Some(own) && !busy.lock().contains(&group);
         let wanted = wanted.groups.get(&group).filter(|one| leads && !one.is_stopped)?;
         let can_be_added = |id| {
             let is_open =
-                matches!(reports.state(id, group), Some(ReplicaState::Starting | ReplicaState::Online));
+                matches!(reports.state(id, group), Some(ReplicaStatus::Starting | ReplicaStatus::Online));
             cluster.iter().find(|node| is_open && node.id == id).map(|node| node.address.clone())
         };
         let members = member.status().members;
         let step = next_step(own, &members, wanted, can_be_added);
         let can_lead = |id: &MemberId| {
-            reports.state(*id, group) == Some(&ReplicaState::Online)
+            reports.state(*id, group) == Some(&ReplicaStatus::Online)
                 && members.iter().any(|member| member.id == *id && member.voter)
         };
         let heirs: Vec<_> = wanted.primaries.iter().copied().filter(can_lead).collect();
-        Some((member, avoid_slow_nodes(step, own, &heirs, &lateness)?))
+        Some((member, avoid_slow_nodes(step, own, &heirs, &lag)?))
     };
     node.members().into_iter().filter_map(due).collect()
 }
 
-async fn take<T: Runtime>(member: &Member<T>, step: Step) {
+async fn take<T: Runtime>(member: &Member<T>, step: RebalanceStep) {
     let is_refused = match step {
-        Step::Change(change) => matches!(member.change_members(change).await, Err(ChangeError::Refused(_))),
-        Step::HandOver(to) => member.transfer_leadership(Some(to), TRANSFER_TIMEOUT).await.is_err(),
+        RebalanceStep::Change(change) => {
+            matches!(member.change_members(change).await, Err(ChangeError::Refused(_)))
+        }
+        RebalanceStep::HandOver(to) => member.transfer_leadership(Some(to), TRANSFER_TIMEOUT).await.is_err(),
     };
     if is_refused {
         // The same step would be refused again at once.
@@ -119,51 +120,55 @@ fn next_step(
     members: &[MemberStatus],
     wanted: &WantedGroup,
     can_be_added: impl Fn(MemberId) -> Option<NodeAddress>,
-) -> Option<Step> {
+) -> Option<RebalanceStep> {
     let WantedGroup { primaries, secondaries, .. } = wanted;
     let first = *primaries.first()?;
     let member = |id: MemberId| members.iter().find(|member| member.id == id);
     let missing =
         |ids: &[MemberId]| -> Vec<_> { ids.iter().copied().filter(|id| member(*id).is_none()).collect() };
-    let add = |id| Some(Step::Change(Change::Add { id, address: can_be_added(id)? }));
+    let add = |id| Some(RebalanceStep::Change(Change::Add { id, address: can_be_added(id)? }));
     if let Some(step) = missing(primaries).into_iter().chain(missing(secondaries)).find_map(add) {
         return Some(step);
     }
     if let Some(id) = primaries.iter().copied().find(|id| member(*id).is_some_and(|member| !member.voter)) {
-        return Some(Step::Change(Change::Promote { id, instead_of: None }));
+        return Some(RebalanceStep::Change(Change::Promote { id, instead_of: None }));
     }
     // A voter loses its vote only when all primaries have theirs. The leader is the last, so that it hands over to one of them.
     let superfluous = members.iter().filter(|member| member.voter && !primaries.contains(&member.id));
     if let Some(voter) = superfluous.min_by_key(|voter| voter.id == leader) {
-        return missing(primaries).is_empty().then_some(Step::Change(Change::Demote { id: voter.id }));
+        return missing(primaries)
+            .is_empty()
+            .then_some(RebalanceStep::Change(Change::Demote { id: voter.id }));
     }
     let has_all_copies = missing(primaries).is_empty() && missing(secondaries).is_empty();
     if let Some(learner) = members.iter().find(|member| has_all_copies && !wanted.includes(member.id)) {
-        return Some(Step::Change(Change::Remove { id: learner.id }));
+        return Some(RebalanceStep::Change(Change::Remove { id: learner.id }));
     }
     let first = member(first)?;
     let is_able =
         first.lag_entries == Some(0) && first.answered_ms_ago.is_some_and(|ago_ms| ago_ms <= ANSWERED_MS_MAX);
-    (first.id != leader && is_able).then_some(Step::HandOver(first.id))
+    (first.id != leader && is_able).then_some(RebalanceStep::HandOver(first.id))
 }
 
 /// Changes the step of a leader so that a slow node neither keeps nor gets a leadership. A node gets its groups back only when
 /// it is clearly faster than when it gave them away, so that they do not move back and forth. `heirs` are the primaries that
 /// could lead.
 fn avoid_slow_nodes(
-    step: Option<Step>,
+    step: Option<RebalanceStep>,
     leader: MemberId,
     heirs: &[MemberId],
-    lateness: &BTreeMap<MemberId, Duration>,
-) -> Option<Step> {
-    let own = lateness.get(&leader).copied().unwrap_or_default();
+    lag: &BTreeMap<MemberId, Duration>,
+) -> Option<RebalanceStep> {
+    let own = lag.get(&leader).copied().unwrap_or_default();
     let is_below = |id: &MemberId, limit: Duration| {
-        heirs.contains(id) && lateness.get(id).is_some_and(|other| *other < limit)
+        heirs.contains(id) && lag.get(id).is_some_and(|other| *other < limit)
     };
     match &step {
-        Some(Step::Change(_)) => step,
-        Some(Step::HandOver(first)) if is_below(first, (SLOW / 2).max(2 * own)) => step,
-        _ if own >= SLOW => heirs.iter().copied().find(|id| is_below(id, own / FASTER)).map(Step::HandOver),
+        Some(RebalanceStep::Change(_)) => step,
+        Some(RebalanceStep::HandOver(first)) if is_below(first, (SLOW / 2).max(2 * own)) => step,
+        _ if own >= SLOW => {
+            heirs.iter().copied().find(|id| is_below(id, own / FASTER)).map(RebalanceStep::HandOver)
+        }
         _ => None,
     }
 }
@@ -174,15 +179,15 @@ mod tests {
 
     #[test]
     fn a_slow_node_gives_its_groups_away_and_gets_them_back_when_it_has_recovered() {
-        let step = |leader, lateness_ms: [u64; 3]| {
-            let lateness = (1..).zip(lateness_ms.map(Duration::from_millis)).collect();
-            avoid_slow_nodes((leader != 1).then_some(Step::HandOver(1)), leader, &[1, 2, 3], &lateness)
+        let step = |leader, lag_ms: [u64; 3]| {
+            let lag = (1..).zip(lag_ms.map(Duration::from_millis)).collect();
+            avoid_slow_nodes((leader != 1).then_some(RebalanceStep::HandOver(1)), leader, &[1, 2, 3], &lag)
         };
         assert_eq!(step(1, [40, 1, 1]), None);
         assert_eq!(step(1, [90, 60, 70]), None, "all nodes are overloaded");
-        assert_eq!(step(1, [90, 60, 1]), Some(Step::HandOver(3)));
+        assert_eq!(step(1, [90, 60, 1]), Some(RebalanceStep::HandOver(3)));
         assert_eq!(step(3, [40, 1, 1]), None);
-        assert_eq!(step(3, [20, 1, 1]), Some(Step::HandOver(1)));
+        assert_eq!(step(3, [20, 1, 1]), Some(RebalanceStep::HandOver(1)));
     }
 
     #[test]
@@ -203,7 +208,7 @@ mod tests {
             next_step(leader, &members, &wanted, |id| (id != down).then(NodeAddress::default))
         };
         let step = |leader, members: &[(MemberId, bool)]| without(0, leader, members);
-        let change = |change| Some(Step::Change(change));
+        let change = |change| Some(RebalanceStep::Change(change));
         let added = |id| change(Change::Add { id, address: NodeAddress::default() });
         assert_eq!(step(1, &[(1, true), (2, true)]), added(3));
         assert_eq!(step(1, &[(1, true), (2, true), (3, false)]), added(4));
@@ -218,6 +223,6 @@ mod tests {
             change(Change::Remove { id: 1 })
         );
         let all = [(2, true), (3, true), (4, false)];
-        assert_eq!((step(3, &all), step(2, &all)), (Some(Step::HandOver(2)), None));
+        assert_eq!((step(3, &all), step(2, &all)), (Some(RebalanceStep::HandOver(2)), None));
     }
 }

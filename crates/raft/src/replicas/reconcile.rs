@@ -14,13 +14,12 @@ use openraft::AsyncRuntime;
 use tokio::sync::oneshot;
 use tracing::Instrument;
 
-use super::records::{Phase, Record, Records};
-use super::tombstone::Tombstone;
-use super::{BUSY_INTERVAL, IDLE_INTERVAL, Node, ReplicaState, Wanted, WantedGroup};
+use super::{BUSY_INTERVAL, IDLE_INTERVAL, ReplicaManager, ReplicaStatus, Wanted, WantedGroup};
 use crate::consensus::apply::not_applied;
 use crate::disk::is_no_room;
 use crate::log::{FlushCallback, Vote};
 use crate::member::Member;
+use crate::replica_records::{Phase, ReplicaRecord, ReplicaRecords, Tombstone};
 use crate::runtime::Runtime;
 use crate::{GroupId, Leadership};
 
@@ -30,23 +29,23 @@ const RETRY_INTERVAL_MAX: Duration = Duration::from_secs(300);
 const JOINS_SOON: Duration = Duration::from_secs(10);
 
 struct Reconciler<T: Runtime> {
-    node: Arc<Node<T>>,
+    node: Arc<ReplicaManager<T>>,
     /// What the file contains.
-    records: Records,
-    open: BTreeMap<GroupId, Open<T>>,
+    records: ReplicaRecords,
+    open: BTreeMap<GroupId, OpenReplica<T>>,
     failures: BTreeMap<GroupId, Failure>,
     /// The removed replicas of which no file is left.
     erased: BTreeSet<GroupId>,
 }
 
-struct Open<T: Runtime> {
+struct OpenReplica<T: Runtime> {
     member: Member<T>,
     since: Instant,
     /// Whether clients may use it.
     is_served: bool,
 }
 
-impl<T: Runtime> Open<T> {
+impl<T: Runtime> OpenReplica<T> {
     /// Returns why the member has stopped. The host ends the node after a fatal error of a member that it serves.
     fn failure(&self) -> Option<String> {
         let watched = &self.member.inner.watched;
@@ -67,7 +66,7 @@ struct Failure {
     retry_at: Instant,
 }
 
-pub(super) async fn run<T: Runtime>(node: Arc<Node<T>>) {
+pub(super) async fn run<T: Runtime>(node: Arc<ReplicaManager<T>>) {
     let (mut changes, mut requests) = (node.host.changes(), node.requested.subscribe());
     let records = node.environment.records.at_start.clone();
     let (open, failures, erased) = Default::default();
@@ -76,7 +75,7 @@ pub(super) async fn run<T: Runtime>(node: Arc<Node<T>>) {
         changes.mark_seen();
         requests.mark_seen();
         reconciler.round().await;
-        let joins_soon = |open: &Open<T>| !open.is_served && T::now() - open.since < JOINS_SOON;
+        let joins_soon = |open: &OpenReplica<T>| !open.is_served && T::now() - open.since < JOINS_SOON;
         let pause = if reconciler.open.values().any(joins_soon) { BUSY_INTERVAL } else { IDLE_INTERVAL };
         tokio::select! {
             biased;
@@ -124,7 +123,7 @@ impl<T: Runtime> Reconciler<T> {
     }
 
     /// Changes the records, durably or not at all.
-    async fn record(&mut self, change: impl FnOnce(&mut Records)) -> io::Result<()> {
+    async fn record(&mut self, change: impl FnOnce(&mut ReplicaRecords)) -> io::Result<()> {
         let mut records = self.records.clone();
         change(&mut records);
         if records != self.records {
@@ -138,24 +137,26 @@ impl<T: Runtime> Reconciler<T> {
         self.record(|records| records.groups.entry(group).or_default().phase = phase).await
     }
 
-    /// Records of which new groups this node is a founder, and which founders have begun their log.
+    /// Records of which new groups this node is an initial member, and which initial members have begun their log.
     async fn record_new_groups(&mut self, wanted: &Wanted) -> io::Result<()> {
         let (node, in_log) = (self.node.id(), self.node.environment.log.groups());
-        let has_begun = |(_, open): &(&GroupId, &Open<T>)| open.member.log().status().flushed_index > 0;
+        let has_begun =
+            |(_, open): &(&GroupId, &OpenReplica<T>)| open.member.log().status().flushed_index > 0;
         let begun: Vec<GroupId> = self.open.iter().filter(has_begun).map(|(group, _)| *group).collect();
         self.record(|records| {
             // A directory that is older than the file may have had any of the listed groups.
             let decided = records.last_group.unwrap_or(wanted.last_group);
             records.last_group = Some(decided.max(wanted.last_group));
             for (group, one) in &wanted.groups {
-                let is_founder = group.0 > decided && (one.has_seed || one.founders.contains_key(&node));
-                if is_founder || in_log.binary_search(group).is_ok() {
-                    let phase = if is_founder { Phase::Founder } else { Phase::Member };
-                    records.groups.entry(*group).or_insert(Record { phase, tombstone: None });
+                let is_initial_member =
+                    group.0 > decided && (one.has_seed || one.initial_members.contains_key(&node));
+                if is_initial_member || in_log.binary_search(group).is_ok() {
+                    let phase = if is_initial_member { Phase::InitialMember } else { Phase::Member };
+                    records.groups.entry(*group).or_insert(ReplicaRecord { phase, tombstone: None });
                 }
             }
             for (group, record) in &mut records.groups {
-                if record.phase == Phase::Founder && begun.binary_search(group).is_ok() {
+                if record.phase == Phase::InitialMember && begun.binary_search(group).is_ok() {
                     record.phase = Phase::Member;
                 }
             }
@@ -172,11 +173,11 @@ impl<T: Runtime> Reconciler<T> {
             self.node.requests.lock().quarantine.remove(&group);
         }
         match self.phase(group) {
-            Some(Phase::Founder | Phase::Member) if wanted.is_stopped => {
+            Some(Phase::InitialMember | Phase::Member) if wanted.is_stopped => {
                 self.failures.remove(&group);
                 self.close(group).await;
             }
-            Some(Phase::Founder | Phase::Member) => self.open_unless_waiting(group, wanted).await,
+            Some(Phase::InitialMember | Phase::Member) => self.open_unless_waiting(group, wanted).await,
             Some(Phase::Removed) => self.erase(group).await?,
             Some(Phase::Quarantined(_)) | None => {}
         }
@@ -209,24 +210,26 @@ impl<T: Runtime> Reconciler<T> {
         let snapshots = self.node.on_disk(move || disks.open(group)).await?;
         let machine = node.host.create(group);
         let mut config = node.first.inner.config.clone();
-        let is_listed = wanted.founders.contains_key(&config.node_id);
-        let is_founder = self.phase(group) == Some(&Phase::Founder) && (is_listed || machine.is_seeded());
-        // `members` also has this node's present address, which may differ from the one among the founders.
+        let is_listed = wanted.initial_members.contains_key(&config.node_id);
+        let is_initial_member =
+            self.phase(group) == Some(&Phase::InitialMember) && (is_listed || machine.is_seeded());
+        // `members` also has this node's present address, which may differ from the one among the initial members.
         let own = config.members.remove_entry(&config.node_id);
         config.members = own.into_iter().collect();
         config.joins = None;
-        let mut environment = node.environment.of_group(Some(snapshots), is_founder);
-        environment.founders = (is_founder && is_listed).then(|| wanted.founders.clone());
+        let mut environment = node.environment.of_group(Some(snapshots), is_initial_member);
+        environment.initial_members =
+            (is_initial_member && is_listed).then(|| wanted.initial_members.clone());
         environment.removed_by = self.tombstone(group).map(|tombstone| tombstone.removed_by);
         let member = Member::open(config, group, machine, environment).await?;
         node.open.lock().insert(group, member.clone());
         node.router.add(&member);
-        self.open.insert(group, Open { member: member.clone(), since: T::now(), is_served: false });
+        self.open.insert(group, OpenReplica { member: member.clone(), since: T::now(), is_served: false });
         member.form_cluster().await
     }
 
     async fn close(&mut self, group: GroupId) {
-        let Some(Open { member, .. }) = self.open.remove(&group) else { return };
+        let Some(OpenReplica { member, .. }) = self.open.remove(&group) else { return };
         self.node.host.withdraw(group);
         self.node.router.remove(group);
         self.node.open.lock().remove(&group);
@@ -240,9 +243,9 @@ impl<T: Runtime> Reconciler<T> {
         let removed_at = self.tombstone(group).map_or(0, |tombstone| tombstone.removed_by.index);
         if let Some(open) = self.open.get_mut(&group).filter(|open| !open.is_served) {
             let inner = &open.member.inner;
-            let is_added =
-                inner.roster.is_committed_member() && *inner.watched.applied.borrow() >= removed_at;
-            if is_added || inner.roster.identity().founder {
+            let is_added = inner.cluster_membership.is_committed_member()
+                && *inner.watched.applied.borrow() >= removed_at;
+            if is_added || inner.cluster_membership.identity().initial_member {
                 open.is_served = true;
                 self.node.host.serve(group, open.member.clone());
                 tracing::info!(database = %wanted.name, "the database is open");
@@ -250,13 +253,13 @@ impl<T: Runtime> Reconciler<T> {
         }
         let state = match (self.phase(group), self.failures.get(&group)) {
             (None | Some(Phase::Removed), _) => None,
-            (Some(Phase::Quarantined(why)), _) => Some(ReplicaState::Quarantined(why.as_str().into())),
+            (Some(Phase::Quarantined(why)), _) => Some(ReplicaStatus::Quarantined(why.as_str().into())),
             (_, Some(failure)) if !self.open.contains_key(&group) => {
-                Some(ReplicaState::Quarantined(Arc::clone(&failure.why)))
+                Some(ReplicaStatus::Quarantined(Arc::clone(&failure.why)))
             }
-            _ if self.open.get(&group).is_some_and(|open| open.is_served) => Some(ReplicaState::Online),
-            _ if wanted.is_stopped => Some(ReplicaState::Stopped),
-            _ => Some(ReplicaState::Starting),
+            _ if self.open.get(&group).is_some_and(|open| open.is_served) => Some(ReplicaStatus::Online),
+            _ if wanted.is_stopped => Some(ReplicaStatus::Stopped),
+            _ => Some(ReplicaStatus::Starting),
         };
         let mut states = self.node.states.lock();
         match state {
@@ -313,7 +316,7 @@ impl<T: Runtime> Reconciler<T> {
     async fn delete_removed(&mut self, wanted: &Wanted) {
         let node = Arc::clone(&self.node);
         let is_quarantined =
-            |group: &GroupId| matches!(node.state(*group), Some(ReplicaState::Quarantined(_)));
+            |group: &GroupId| matches!(node.state(*group), Some(ReplicaStatus::Quarantined(_)));
         node.requests.lock().rebuild.retain(is_quarantined);
         let given_up = node.requests.lock().rebuild.clone();
         let may_go = |(group, one): &(&GroupId, &WantedGroup)| {
@@ -347,7 +350,7 @@ impl<T: Runtime> Reconciler<T> {
         log.close().await;
         let removed_by = confirmed.committed;
         let vote = own_vote.map_or(removed_by.leader, |own| own.leader.max(removed_by.leader));
-        let record = Record { phase: Phase::Removed, tombstone: Some(Tombstone { vote, removed_by }) };
+        let record = ReplicaRecord { phase: Phase::Removed, tombstone: Some(Tombstone { vote, removed_by }) };
         self.record(|records| drop(records.groups.insert(group, record))).await?;
         self.failures.remove(&group);
         self.node.requests.lock().quarantine.remove(&group);

@@ -18,43 +18,27 @@ use futures_util::stream::FuturesUnordered;
 use openraft::{ReadPolicy, ServerState};
 use samyama_bytes::FormatError;
 
-use super::{ANSWER_TIMEOUT, Node};
-use crate::change::Change;
+use super::{ANSWER_TIMEOUT, ReplicaManager};
 use crate::consensus::convert::{log_id, vote};
-use crate::inner::Inner;
 use crate::log::LogId;
-use crate::messages::{Answer, Request};
+use crate::member::change::Change;
+use crate::member::state::MemberState;
+use crate::messages::reports::ConfirmedMembers;
+use crate::messages::{Request, Response};
 use crate::network::{Channel, GroupRequest};
+use crate::replica_records::Tombstone;
 use crate::runtime::Runtime;
 use crate::{GroupId, Leadership, MemberId};
 
-/// What a deleted replica leaves behind.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Tombstone {
-    /// The next replica accepts no earlier leader or candidate.
-    pub(super) vote: Leadership,
-    /// A committed entry at or after the one that removed the replica.
-    pub(super) removed_by: LogId,
-}
-
 impl Tombstone {
-    pub(super) fn put(&self, out: &mut Vec<u8>) {
+    pub(crate) fn put(&self, out: &mut Vec<u8>) {
         self.vote.put(out);
         self.removed_by.put(out);
     }
 
-    pub(super) fn take(input: &mut &[u8]) -> Result<Self, FormatError> {
+    pub(crate) fn take(input: &mut &[u8]) -> Result<Self, FormatError> {
         Ok(Tombstone { vote: Leadership::take(input)?, removed_by: LogId::take(input)? })
     }
-}
-
-/// The members of a group as its leader has confirmed them with a majority. No change of them was under way.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConfirmedMembers {
-    /// The last committed entry, which is one of that leader's own.
-    pub committed: LogId,
-    /// Each with whether it votes.
-    pub members: Vec<(MemberId, bool)>,
 }
 
 impl ConfirmedMembers {
@@ -63,7 +47,7 @@ impl ConfirmedMembers {
     }
 }
 
-impl<T: Runtime> Inner<T> {
+impl<T: Runtime> MemberState<T> {
     /// Returns whether this member replaces a deleted replica, and its log does not contain that replica's removal yet.
     pub(crate) fn is_behind_tombstone(&self) -> bool {
         self.removed_by.is_some_and(|removed_by| self.log.ends().1 < Some(removed_by))
@@ -80,7 +64,7 @@ impl<T: Runtime> Inner<T> {
         if *self.watched.leader.borrow() != Some(self.id) {
             return Err("this node does not lead".into());
         }
-        if let Some(id) = leaving.filter(|id| self.roster.is_member(*id)) {
+        if let Some(id) = leaving.filter(|id| self.cluster_membership.is_member(*id)) {
             self.change_members(Change::Remove { id }).await.map_err(|error| error.to_string())?;
         }
         let confirmed = self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await;
@@ -107,7 +91,7 @@ impl<T: Runtime> Inner<T> {
     }
 }
 
-impl<T: Runtime> Node<T> {
+impl<T: Runtime> ReplicaManager<T> {
     /// Asks the leader of a group for its members. All nodes are asked, because a replica that was removed hears of no later
     /// leader. With `leave`, the leader removes this node first. Returns None if no leader confirms anything.
     pub(super) async fn confirmed_members(&self, group: GroupId, leave: bool) -> Option<ConfirmedMembers> {
@@ -121,9 +105,9 @@ impl<T: Runtime> Node<T> {
         let ask =
             |node| self.environment.transport.call(node, Channel::Read, request.clone(), ANSWER_TIMEOUT);
         let mut answers: FuturesUnordered<_> =
-            self.environment.roster.others().into_iter().map(ask).collect();
+            self.environment.cluster_membership.others().into_iter().map(ask).collect();
         while let Some(answer) = answers.next().await {
-            if let Ok(Ok(Answer::Members(confirmed))) = answer.map(Answer::decode) {
+            if let Ok(Ok(Response::Members(confirmed))) = answer.map(Response::decode) {
                 return Some(confirmed);
             }
         }

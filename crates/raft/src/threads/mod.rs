@@ -10,8 +10,8 @@ pub(crate) mod scheduler;
 
 #[cfg(not(test))]
 pub(crate) use {
-    crate::panics::spawn_thread,
     parking_lot::{Condvar, Mutex, MutexGuard},
+    samyama_base::panics::spawn_thread,
     std::sync::mpsc::{Receiver, Sender, channel},
     std::thread::{JoinHandle, sleep},
 };

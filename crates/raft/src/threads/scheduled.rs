@@ -149,7 +149,7 @@ pub(crate) fn spawn_thread<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<JoinHandle<T>> {
     let (sender, result) = channel();
-    crate::panics::spawn_thread(name, scheduled(move || drop(sender.send(work()))))?;
+    samyama_base::panics::spawn_thread(name, scheduled(move || drop(sender.send(work()))))?;
     Ok(JoinHandle(result))
 }
 

@@ -25,12 +25,12 @@ thread_local! {
 }
 
 struct Scheduler {
-    state: Mutex<State>,
+    state: Mutex<SchedulerState>,
     /// Notified when another thread may run, or the run is over.
     changed: Condvar,
 }
 
-struct State {
+struct SchedulerState {
     random: SmallRng,
     threads: Vec<Thread>,
     running: usize,
@@ -46,7 +46,7 @@ struct Thread {
     has_ended: bool,
 }
 
-impl State {
+impl SchedulerState {
     fn add_thread(&mut self) -> usize {
         let priority = self.random.random_range(1..1_000);
         self.threads.push(Thread { priority, waits_for: None, has_ended: false });
@@ -69,7 +69,7 @@ impl State {
 
 impl Scheduler {
     /// Changes the state, and returns when it is the turn of thread `own` again. After a failure it never is.
-    fn switch(&self, own: usize, change: impl FnOnce(&mut State)) {
+    fn switch(&self, own: usize, change: impl FnOnce(&mut SchedulerState)) {
         let mut state = self.state.lock();
         state.steps += 1;
         change(&mut state);
@@ -161,7 +161,7 @@ pub(crate) fn explore(runs: u64, test: fn()) {
         let mut random = SmallRng::seed_from_u64(seed);
         let change_every = 2 << random.random_range(0..7);
         let mut state =
-            State { random, threads: Vec::new(), running: 0, steps: 0, change_every, outcome: None };
+            SchedulerState { random, threads: Vec::new(), running: 0, steps: 0, change_every, outcome: None };
         let own = state.add_thread();
         let scheduler = Arc::new(Scheduler { state: Mutex::new(state), changed: Condvar::new() });
         let first = Arc::clone(&scheduler);

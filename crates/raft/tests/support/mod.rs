@@ -217,10 +217,10 @@ impl Cluster {
         self.members.remove(&id).unwrap().crash();
     }
 
-    /// Waits for a leader whose lane may open, and returns its id.
+    /// Waits for a leader whose writer may open, and returns its id.
     pub fn leader(&self) -> MemberId {
-        wait("a leader whose lane is ready", || {
-            self.members.iter().find(|(_, m)| m.node.lane_ready().borrow().is_some()).map(|(id, _)| *id)
+        wait("a leader whose writer is ready", || {
+            self.members.iter().find(|(_, m)| m.node.writer_ready().borrow().is_some()).map(|(id, _)| *id)
         })
     }
 

@@ -14,39 +14,37 @@ use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::header::{AUTHORIZATION, HOST, HeaderName, HeaderValue, ORIGIN, WWW_AUTHENTICATE};
-use hyper::{Method, Request, Response, StatusCode};
-use samyama_bolt::Auth;
+use hyper::{Request, Response, StatusCode};
+use samyama_api::Auth;
 use samyama_graph::Requirement;
-use samyama_raft::Standing;
+use samyama_raft::MembershipState;
+use samyama_session::security::principal::Principal;
+use samyama_session::security::{CATCH_UP_TIMEOUT, DatabaseScope, Identity, LogonOrigin};
 
-use super::{Pages, console, text};
-use crate::principal::Principal;
-use crate::security::{Client, Identity, NEWS_TIMEOUT, Place};
+use super::routes::Route;
+use super::{Handlers, text};
 use crate::web_pages::is_own_name;
 
-/// The pages that need no user. The files of the console need none either, because its users log on over Bolt.
-const OPEN: [&str; 5] = ["/", "/console", "/metrics", "/health/live", "/health/ready"];
-
 /// The parts of a request that tell who asks.
-pub struct Asked {
+pub struct RequestOrigin {
     is_change: bool,
-    is_open: bool,
+    /// None if no user is needed.
+    action: Option<&'static str>,
     host: Option<String>,
     origin: Option<String>,
     authorization: Option<String>,
     peer: Option<SocketAddr>,
 }
 
-impl Asked {
-    pub fn of(request: &Request<Incoming>, peer: Option<SocketAddr>) -> Self {
+impl RequestOrigin {
+    pub fn of(request: &Request<Incoming>, route: Route, peer: Option<SocketAddr>) -> Self {
         let header = |name: HeaderName| {
             let value = request.headers().get(name)?;
             Some(String::from_utf8_lossy(value.as_bytes()).into_owned())
         };
-        let (is_change, path) = (request.method() == Method::POST, request.uri().path());
         Self {
-            is_change,
-            is_open: !is_change && (OPEN.contains(&path) || path.starts_with(console::PATH)),
+            is_change: matches!(route, Route::Post(_)),
+            action: route.action(),
             host: header(HOST),
             origin: header(ORIGIN),
             authorization: header(AUTHORIZATION),
@@ -56,60 +54,61 @@ impl Asked {
 
     /// Returns the name of the user who asks, which is empty if nobody has to log on. Returns the answer to the
     /// request if it is refused.
-    pub async fn check(&self, pages: &Pages) -> Result<String, Response<Full<Bytes>>> {
-        if let Some(why) = self.not_trusted(pages) {
+    pub async fn check(&self, handlers: &Handlers) -> Result<String, Response<Full<Bytes>>> {
+        if let Some(why) = self.not_trusted(handlers) {
             return Err(text(StatusCode::FORBIDDEN, format!("{why}\n")));
         }
-        let (home, security) = (pages.process.home(), &pages.process.security);
+        let (home, security) = (handlers.node_context.home(), &handlers.node_context.security);
         let requires_logon =
-            home.shared.with_published(|published| security.requires_logon(published.view.accounts()));
+            home.replica.with_published(|published| security.requires_logon(published.view.accounts()));
         // A node that waits to be added to a cluster knows no users. It has no data either, and whoever adds it has
         // to read its status.
-        let is_waiting = home.raft.status().standing == Standing::Waiting;
-        if self.is_open || !requires_logon || (is_waiting && !self.is_change) {
+        let is_waiting = home.raft.status().membership_state == MembershipState::Waiting;
+        let Some(action) = self.action.filter(|_| requires_logon && (self.is_change || !is_waiting)) else {
             return Ok(String::new());
-        }
+        };
         let header = self.authorization.as_deref();
         let Some(auth) = header.and_then(|header| basic(header).or_else(|| bearer(header))) else {
             return Err(log_on("this page needs the name and the password of a user, or a token"));
         };
-        let client = Client { address: self.peer, is_relayed: false };
+        let client = LogonOrigin { address: self.peer, is_forwarded: false };
         let logged_on = security.log_on(home, &auth, client).await;
         let principal = logged_on.map_err(|failure| log_on(&failure.message))?.principal;
         let name = principal.name().to_owned();
-        let mut checked = self.check_privilege(pages, principal.clone());
+        let mut checked = Self::check_privilege(action, handlers, principal.clone());
         // The user may have got the privilege on another node a moment ago.
-        if checked.is_err() && home.catch_up(NEWS_TIMEOUT).await {
-            checked = self.check_privilege(pages, principal);
+        if checked.is_err() && home.catch_up(CATCH_UP_TIMEOUT).await {
+            checked = Self::check_privilege(action, handlers, principal);
         }
         checked.map_err(|why| text(StatusCode::FORBIDDEN, format!("{why}\n")))?;
         Ok(name)
     }
 
-    fn check_privilege(&self, pages: &Pages, principal: Principal) -> Result<(), String> {
-        let (home, security) = (pages.process.home(), &pages.process.security);
-        let clearance = home.shared.with_published(|published| {
-            let place = Place { database: &home.name, is_first: true, all: published.view.databases() };
-            Identity::new(principal, false).clearance(security, published.view.accounts(), place, None)
+    fn check_privilege(action: &str, handlers: &Handlers, principal: Principal) -> Result<(), String> {
+        let (home, security) = (handlers.node_context.home(), &handlers.node_context.security);
+        let security_context = home.replica.with_published(|published| {
+            let place =
+                DatabaseScope { database: &home.name, is_first: true, all: published.view.databases() };
+            Identity::new(principal, false).security_context(security, published.view.accounts(), place, None)
         });
-        let clearance = clearance.map_err(|failure| failure.message)?;
-        if clearance.must_change_password {
-            return Err(crate::failures::credentials_expired().message);
+        let security_context = security_context.map_err(|failure| failure.message)?;
+        if security_context.must_change_password {
+            return Err(samyama_session::failures::credentials_expired().message);
         }
-        let action = if self.is_change { "server_management" } else { "show_server" };
+
         let requirement = Requirement { action: action.into(), name: "".into() };
-        clearance.authority.demand(&requirement).map_err(|failure| failure.message)
+        security_context.demand(&requirement).map_err(|forbidden| forbidden.0)
     }
 
     /// Returns why the request is not trusted, whoever asks. Returns None if it is.
-    fn not_trusted(&self, pages: &Pages) -> Option<&'static str> {
+    fn not_trusted(&self, handlers: &Handlers) -> Option<&'static str> {
         let named = match &self.host {
             Some(host) => host.as_str(),
             // Browsers always send the header. Some health checks do not.
             None if !self.is_change => return None,
             None => "",
         };
-        if !is_own_name(named, &pages.process.home().raft.status().address.http) {
+        if !is_own_name(named, &handlers.node_context.home().raft.status().address.http) {
             return Some("the request names another host: use this node's IP address or its advertise.http");
         }
         let is_own = |origin: &String| origin.split_once("://").is_some_and(|(_, host)| host == named);

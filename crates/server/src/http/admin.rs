@@ -9,58 +9,50 @@ use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::{Request, Response, StatusCode};
-use samyama_raft::{GroupId, ReadError, failpoints};
+use samyama_base::failpoints;
+use samyama_raft::{GroupId, ReadError};
 use serde_json::json;
 
-use super::{Pages, json, members, refused, seed, text};
+use super::routes::PostRoute;
+use super::{Handlers, json, members, refused, seed, text};
 use crate::limits::TRANSFER_TIMEOUT;
 
 /// The header that says that the request was made on purpose.
 const PURPOSE: &str = "x-samyama-request";
-const REBUILD: &str = "/rebuild/";
-const TRANSFER: &str = "/leadership/transfer";
-/// This path is served only in a process that was started with failpoints (`samyama_raft::failpoints`).
-const FAILPOINTS: &str = "/failpoints/";
 
-pub async fn answer(pages: &Pages, request: Request<Incoming>) -> Response<Full<Bytes>> {
+pub async fn answer(
+    handlers: &Handlers,
+    route: Option<PostRoute>,
+    variable: &str,
+    request: Request<Incoming>,
+) -> Response<Full<Bytes>> {
     if !request.headers().contains_key(PURPOSE) {
         let why = "this changes the cluster: send the header X-Samyama-Request: 1 if it is meant\n";
         return text(StatusCode::FORBIDDEN, why.into());
     }
-    if request.uri().path() == seed::PATH {
-        return seed::answer(pages, request.into_body()).await;
-    }
-    if let Some(step) = request.uri().path().strip_prefix(members::PATH) {
-        let step = step.to_owned();
-        return members::answer(pages, &step, request.into_body()).await;
-    }
-    if let Some(name) = request.uri().path().strip_prefix(REBUILD) {
-        return rebuild(pages, name);
-    }
-    if let Some(name) = request.uri().path().strip_prefix(FAILPOINTS)
-        && failpoints::arm(name)
-    {
-        return text(StatusCode::OK, format!("{name} panics once\n"));
-    }
-    match request.uri().path().strip_prefix(TRANSFER) {
-        Some("" | "/") => transfer(pages, None).await,
-        Some(rest) => match rest.strip_prefix('/').and_then(|id| id.parse().ok()) {
-            Some(id) => transfer(pages, Some(id)).await,
-            None => refused(StatusCode::BAD_REQUEST, "a member's id is a number", None),
+    match route {
+        Some(PostRoute::Seed) => seed::answer(handlers, request.into_body()).await,
+        Some(PostRoute::Members) => members::answer(handlers, variable, request.into_body()).await,
+        Some(PostRoute::Rebuild) => rebuild(handlers, variable),
+        Some(PostRoute::TransferLeadership) if variable.is_empty() => transfer(handlers, None).await,
+        Some(PostRoute::TransferLeadership) => match variable.parse() {
+            Ok(id) => transfer(handlers, Some(id)).await,
+            Err(_) => refused(StatusCode::BAD_REQUEST, "a member's id is a number", None),
         },
-        None => text(
-            StatusCode::NOT_FOUND,
-            format!(
-                "POST is answered at /seed, {REBUILD}DATABASE, {TRANSFER}, {TRANSFER}/ID and {}add, promote, remove only\n",
-                members::PATH
-            ),
-        ),
+        // Only a process that was started with failpoints can arm one.
+        Some(PostRoute::Failpoint) if failpoints::arm(variable) => {
+            text(StatusCode::OK, format!("{variable} panics once\n"))
+        }
+        Some(PostRoute::Failpoint) | None => {
+            let all = "/leadership/transfer, /members/STEP, /rebuild/DATABASE and /seed";
+            text(StatusCode::NOT_FOUND, format!("POST has {all}\n"))
+        }
     }
 }
 
 /// Gives up this node's quarantined copy of a database. The node then gets a new one, in the background.
-fn rebuild(pages: &Pages, name: &str) -> Response<Full<Bytes>> {
-    let home = pages.process.home();
+fn rebuild(handlers: &Handlers, name: &str) -> Response<Full<Bytes>> {
+    let home = handlers.node_context.home();
     let listed = home.published().view.databases().get(name).filter(|record| !record.is_composite).cloned();
     let group = match listed {
         _ if name == &*home.name => GroupId::FIRST,
@@ -68,15 +60,15 @@ fn rebuild(pages: &Pages, name: &str) -> Response<Full<Bytes>> {
         Some(_) => return refused(StatusCode::BAD_REQUEST, "it is stopped: START DATABASE first", None),
         None => return refused(StatusCode::BAD_REQUEST, "there is no such database", None),
     };
-    match pages.process.replicas().map(|replicas| replicas.rebuild(group)) {
+    match handlers.node_context.replicas().map(|replicas| replicas.rebuild(group)) {
         Some(Ok(())) => json(json!({ "done": true }).to_string()),
         Some(Err(error)) => refused(StatusCode::BAD_REQUEST, &error.to_string(), None),
         None => refused(StatusCode::BAD_REQUEST, "this node keeps nothing on disk", None),
     }
 }
 
-async fn transfer(pages: &Pages, to: Option<u64>) -> Response<Full<Bytes>> {
-    let raft = &pages.process.home().raft;
+async fn transfer(handlers: &Handlers, to: Option<u64>) -> Response<Full<Bytes>> {
+    let raft = &handlers.node_context.home().raft;
     let status = raft.status();
     if status.leader != Some(status.id) {
         let leader = status.members.iter().find(|member| Some(member.id) == status.leader);

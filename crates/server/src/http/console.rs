@@ -13,13 +13,12 @@ use hyper::header::{
     HeaderName, HeaderValue, LOCATION, REFERRER_POLICY, VARY, X_CONTENT_TYPE_OPTIONS,
 };
 use hyper::{Request, Response, StatusCode};
+use samyama_config::TlsUse;
 use serde_json::json;
 
-use super::{Pages, json, text};
-use crate::config::TlsUse;
+use super::{Handlers, json, text};
 use crate::web_pages::host_of;
 
-pub const PATH: &str = "/console/";
 const SETTINGS: &str = "settings.json";
 const INDEX: &str = "index.html";
 /// The files in this folder have a hash of their content in their names, so browsers may keep them.
@@ -63,8 +62,8 @@ pub fn entrance(request: &Request<Incoming>) -> Response<Full<Bytes>> {
     let mut response = if accepted.contains("text/html") {
         redirect()
     } else {
-        let pages = "/console/ /status /metrics /health/live /health/ready /fingerprints /log/INDEX";
-        text(StatusCode::OK, format!("Samyama. Pages: {pages}; Bolt is on another port.\n"))
+        let handlers = "/console/ /status /metrics /health/live /health/ready /fingerprints /log/INDEX";
+        text(StatusCode::OK, format!("Samyama. Pages: {handlers}; Bolt is on another port.\n"))
     };
     response.headers_mut().insert(VARY, HeaderValue::from_static("accept"));
     response
@@ -77,13 +76,13 @@ pub fn redirect() -> Response<Full<Bytes>> {
     response
 }
 
-/// Answers a request for a path below [`PATH`].
-pub async fn answer(pages: &Pages, request: &Request<Incoming>, name: &str) -> Response<Full<Bytes>> {
+/// Answers a request for a path below `/console/`.
+pub async fn answer(handlers: &Handlers, request: &Request<Incoming>, name: &str) -> Response<Full<Bytes>> {
     if name == SETTINGS {
-        return json(settings(pages, header(request, HOST)));
+        return json(settings(handlers, header(request, HOST)));
     }
     let name = if name.is_empty() { INDEX } else { name };
-    let mut response = match &pages.console {
+    let mut response = match &handlers.console {
         Some(directory) if is_file_name(name) => {
             file(directory, name, header(request, ACCEPT_ENCODING)).await
         }
@@ -99,7 +98,7 @@ pub async fn answer(pages: &Pages, request: &Request<Incoming>, name: &str) -> R
         "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data: blob:; \
          font-src 'self' data:; worker-src 'self' blob:; manifest-src 'self'; connect-src 'self' {}; \
          base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
-        bolt_sources(pages, header(request, HOST))
+        bolt_sources(handlers, header(request, HOST))
     );
     if let Ok(policy) = HeaderValue::from_str(&policy) {
         headers.insert(CONTENT_SECURITY_POLICY, policy);
@@ -113,15 +112,15 @@ pub async fn answer(pages: &Pages, request: &Request<Incoming>, name: &str) -> R
 }
 
 /// Tells the page where Bolt is, and how it has to connect.
-fn settings(pages: &Pages, host: &str) -> String {
-    let (home, security) = (pages.process.home(), &pages.process.security);
-    let logon = home.shared.with_published(|published| security.requires_logon(published.view.accounts()));
+fn settings(handlers: &Handlers, host: &str) -> String {
+    let (home, security) = (handlers.node_context.home(), &handlers.node_context.security);
+    let logon = home.replica.with_published(|published| security.requires_logon(published.view.accounts()));
     json!({
         "version": env!("CARGO_PKG_VERSION"),
-        "node": pages.process.settings.node,
-        "bolt": bolt_address(pages, host),
+        "node": handlers.node_context.settings.node,
+        "bolt": bolt_address(handlers, host),
         "logon": logon,
-        "tls": match pages.encryption.for_clients() {
+        "tls": match handlers.encryption.for_clients() {
             TlsUse::Required => "required",
             TlsUse::Optional => "optional",
             TlsUse::Off => "off",
@@ -132,8 +131,8 @@ fn settings(pages: &Pages, host: &str) -> String {
 
 /// Returns the address of Bolt on the host by which the page was reached. That host works for this browser, which is
 /// not certain of the address that the node has among its members.
-fn bolt_address(pages: &Pages, host: &str) -> String {
-    let own = pages.process.home().raft.status().address.bolt;
+fn bolt_address(handlers: &Handlers, host: &str) -> String {
+    let own = handlers.node_context.home().raft.status().address.bolt;
     match (host_of(host), own.rsplit_once(':')) {
         (host, Some((_, port))) if !host.is_empty() => format!("{host}:{port}"),
         _ => own,
@@ -141,10 +140,10 @@ fn bolt_address(pages: &Pages, host: &str) -> String {
 }
 
 /// Returns the addresses of all members as the Content-Security-Policy names them.
-fn bolt_sources(pages: &Pages, host: &str) -> String {
-    let members = pages.process.home().raft.status().members;
+fn bolt_sources(handlers: &Handlers, host: &str) -> String {
+    let members = handlers.node_context.home().raft.status().members;
     let mut addresses: Vec<String> = members.into_iter().map(|member| member.address.bolt).collect();
-    addresses.push(bolt_address(pages, host));
+    addresses.push(bolt_address(handlers, host));
     // The policy has no way to write an IPv6 address.
     if addresses.iter().any(|address| address.contains('[')) {
         return "ws: wss:".into();

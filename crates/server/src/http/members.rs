@@ -15,7 +15,7 @@ use samyama_raft::{Change, ChangeError, NodeAddress};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{Pages, json, refused, text};
+use super::{Handlers, json, refused, text};
 
 pub const PATH: &str = "/members/";
 /// A longer body is certainly not one of these requests.
@@ -44,7 +44,7 @@ struct Remove {
     id: u64,
 }
 
-pub async fn answer(pages: &Pages, step: &str, body: Incoming) -> Response<Full<Bytes>> {
+pub async fn answer(handlers: &Handlers, step: &str, body: Incoming) -> Response<Full<Bytes>> {
     let reading = Limited::new(body, BODY_BYTES_MAX).collect();
     let body = match tokio::time::timeout(BODY_TIMEOUT, reading).await {
         Ok(Ok(body)) => body.to_bytes(),
@@ -68,8 +68,8 @@ pub async fn answer(pages: &Pages, step: &str, body: Incoming) -> Response<Full<
             );
         }
     };
-    let raft = &pages.process.home().raft;
-    let taking = match pages.process.replicas() {
+    let raft = &handlers.node_context.home().raft;
+    let taking = match handlers.node_context.replicas() {
         Some(replicas) => replicas.change_cluster(change),
         None => raft.change_members(change),
     };

@@ -1,18 +1,17 @@
-//! The HTTP server of a node. It answers GET for `/metrics`, `/health/live`, `/health/ready`, `/status`,
-//! `/fingerprints`, `/log/INDEX` and the console (`console.rs`), and POST for what operators may do (`admin.rs`).
-//! `access.rs` decides who may ask for what. It has no state of its own.
+//! The HTTP server of a node. `routes.rs` lists what it answers, and `access.rs` decides who may ask for it. It has no state of
+//! its own.
 
 mod access;
 mod admin;
 mod console;
+mod exposition;
 mod members;
 mod metrics;
+mod routes;
 mod seed;
-mod starting;
 mod status;
-pub mod usage;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -26,20 +25,25 @@ use hyper::body::Incoming;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper::{Method, Request, Response, StatusCode};
+use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use samyama_base::failpoints::{self, Place};
+use samyama_base::log_throttle::LogThrottle;
+use samyama_base::panics;
 use samyama_bolt::handshake::TLS_ALERT;
-use samyama_raft::failpoints::{self, Place};
+use samyama_config::Config;
+use samyama_raft::MemberStatus;
 use samyama_raft::network::Acceptor;
-use samyama_raft::{MemberStatus, Repeated, panics};
+use samyama_session::node::NodeContext;
+use samyama_session::security::Event;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::AbortHandle;
 
-use self::access::Asked;
-use crate::encryption::{Encryption, Opened, Unopened, end_with};
-use crate::process::Process;
-use crate::security::Event;
+use self::access::RequestOrigin;
+use self::exposition::Exposition;
+use self::routes::{GetRoute, Route};
+use crate::encryption::{AcceptedStream, Encryption, Unopened, end_with};
 use crate::starting::Starting;
 use crate::statements::StatementMetrics;
 
@@ -55,8 +59,8 @@ const TLS_REQUIRED: &str = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain
     Content-Length: 43\r\nConnection: close\r\n\r\nThis port requires TLS: ask with https://.\n";
 
 /// What the pages need.
-pub struct Pages {
-    pub process: Arc<Process>,
+pub struct Handlers {
+    pub node_context: Arc<NodeContext>,
     pub statements: Arc<StatementMetrics>,
     pub encryption: Arc<Encryption>,
     /// The directory with the files of the console. None if there is none.
@@ -64,28 +68,33 @@ pub struct Pages {
 }
 
 /// What HTTP shows: first how the node starts, then its pages.
-pub struct Front {
+pub struct HttpState {
     pub starting: Starting,
     pub encryption: Arc<Encryption>,
-    pages: OnceLock<Pages>,
+    metric_help: Arc<BTreeMap<String, String>>,
+    handlers: OnceLock<Handlers>,
 }
 
-impl Front {
-    pub fn new(starting: Starting, encryption: Arc<Encryption>) -> Self {
-        Self { starting, encryption, pages: OnceLock::new() }
+impl HttpState {
+    pub fn new(config: &Config, starting: Starting, encryption: Arc<Encryption>) -> Self {
+        Self { starting, encryption, metric_help: Arc::clone(&config.metric_help), handlers: OnceLock::new() }
+    }
+
+    fn exposition(&self) -> Exposition {
+        Exposition::new(Arc::clone(&self.metric_help))
     }
 
     /// Shows the pages from now on, because the node has started.
-    pub fn open(&self, pages: Pages) {
+    pub fn open(&self, handlers: Handlers) {
         // A node starts once.
-        drop(self.pages.set(pages));
+        drop(self.handlers.set(handlers));
     }
 }
 
 /// Serves requests until the runtime ends.
-pub async fn serve(listener: TcpListener, front: Arc<Front>) {
+pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
     let acceptor = Acceptor::new(listener, "an HTTP connection");
-    let refusals = Arc::new(Repeated::default());
+    let refusals = Arc::new(LogThrottle::default());
     let mut open: VecDeque<AbortHandle> = VecDeque::new();
     loop {
         let stream = acceptor.next().await;
@@ -95,12 +104,12 @@ pub async fn serve(listener: TcpListener, front: Arc<Front>) {
         {
             oldest.abort();
         }
-        let (front, refusals) = (Arc::clone(&front), Arc::clone(&refusals));
+        let (http_state, refusals) = (Arc::clone(&http_state), Arc::clone(&refusals));
         let serving = async move {
-            if let Err(error) = serve_client(stream, &front).await {
-                let unsaid = matches!(error, Unopened::Refused(_)).then(|| refusals.due()).flatten();
-                match unsaid {
-                    Some(unsaid) => tracing::info!(unsaid, %error, "an HTTP connection was ended"),
+            if let Err(error) = serve_client(stream, &http_state).await {
+                let suppressed = matches!(error, Unopened::Refused(_)).then(|| refusals.due()).flatten();
+                match suppressed {
+                    Some(suppressed) => tracing::info!(suppressed, %error, "an HTTP connection was ended"),
                     None => tracing::debug!(%error, "an HTTP connection was ended"),
                 }
             }
@@ -109,45 +118,35 @@ pub async fn serve(listener: TcpListener, front: Arc<Front>) {
     }
 }
 
-/// Does what an operator asks for, and writes it into the audit log.
-async fn administer(
-    pages: &Pages,
-    request: Request<Incoming>,
-    user: &str,
-    peer: Option<SocketAddr>,
-) -> Response<Full<Bytes>> {
-    let path = request.uri().path().to_owned();
-    let response = admin::answer(pages, request).await;
-    let what = format!("POST {path}: {}", response.status());
-    pages.process.security.audit.note(Event::Administration, user, peer, &what);
-    response
-}
-
 /// Answers the requests of one client, inside TLS if the client begins it.
-async fn serve_client(stream: TcpStream, front: &Arc<Front>) -> Result<(), Unopened> {
+async fn serve_client(stream: TcpStream, http_state: &Arc<HttpState>) -> Result<(), Unopened> {
     let peer = stream.peer_addr().ok();
     // While the node starts, nobody is slowed.
-    let strangers = front.pages.get().map(|pages| &pages.process.security.strangers);
-    if let Some(strangers) = strangers {
-        strangers.pause(peer).await;
+    let throttle = http_state.handlers.get().map(|handlers| &handlers.node_context.security.throttle);
+    if let Some(throttle) = throttle {
+        throttle.pause(peer).await;
     }
-    let served = converse(stream, peer, front).await;
-    if let (Some(strangers), Ok(false) | Err(_)) = (strangers, &served) {
-        strangers.note(peer);
+    let served = converse(stream, peer, http_state).await;
+    if let (Some(throttle), Ok(false) | Err(_)) = (throttle, &served) {
+        throttle.note(peer);
     }
     served.map(drop)
 }
 
 /// Returns whether the client has spoken HTTP.
-async fn converse(stream: TcpStream, peer: Option<SocketAddr>, front: &Arc<Front>) -> Result<bool, Unopened> {
-    match front.encryption.open(stream, HEAD_TIMEOUT).await? {
-        Opened::Plain(stream) => Ok(serve_requests(stream, peer, front).await),
-        Opened::Encrypted(stream) => Ok(serve_requests(stream, peer, front).await),
-        Opened::NoTls(stream) => {
+async fn converse(
+    stream: TcpStream,
+    peer: Option<SocketAddr>,
+    http_state: &Arc<HttpState>,
+) -> Result<bool, Unopened> {
+    match http_state.encryption.open(stream, HEAD_TIMEOUT).await? {
+        AcceptedStream::Plain(stream) => Ok(serve_requests(stream, peer, http_state).await),
+        AcceptedStream::Encrypted(stream) => Ok(serve_requests(stream, peer, http_state).await),
+        AcceptedStream::NoTls(stream) => {
             end_with(stream, &TLS_ALERT).await?;
             Err(Unopened::Refused("a client began TLS, and this node has none; use http://".into()))
         }
-        Opened::TlsMissing(stream) => {
+        AcceptedStream::TlsMissing(stream) => {
             end_with(stream, TLS_REQUIRED.as_bytes()).await?;
             let why = "a client came without TLS, which this node requires; use https://";
             Err(Unopened::Refused(why.into()))
@@ -159,24 +158,14 @@ async fn converse(stream: TcpStream, peer: Option<SocketAddr>, front: &Arc<Front
 async fn serve_requests(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     peer: Option<SocketAddr>,
-    front: &Arc<Front>,
+    http_state: &Arc<HttpState>,
 ) -> bool {
     let service = service_fn(|request| {
-        let front = Arc::clone(front);
+        let http_state = Arc::clone(http_state);
         async move {
             let answering = pin!(async {
                 failpoints::pass(Place::Http);
-                let Some(pages) = front.pages.get() else {
-                    return starting::answer(&front.starting, request.method(), request.uri().path());
-                };
-                let asked = Asked::of(&request, peer);
-                match asked.check(pages).await {
-                    Ok(user) if request.method() == Method::POST => {
-                        administer(pages, request, &user, peer).await
-                    }
-                    Ok(_) => answer(pages, &request).await,
-                    Err(refusal) => refusal,
-                }
+                answer(&http_state, request, peer).await
             });
             // A panic can be contained here, because a page has no state of its own.
             let answered = panics::contained_future(answering).await;
@@ -192,49 +181,87 @@ async fn serve_requests(
     served.err().is_none_or(|error| !error.is_parse())
 }
 
-async fn answer(pages: &Pages, request: &Request<Incoming>) -> Response<Full<Bytes>> {
-    if request.method() != Method::GET && request.method() != Method::HEAD {
-        return text(StatusCode::METHOD_NOT_ALLOWED, "GET, HEAD and POST are answered here\n".into());
+async fn answer(
+    http_state: &HttpState,
+    request: Request<Incoming>,
+    peer: Option<SocketAddr>,
+) -> Response<Full<Bytes>> {
+    let (route, variable) = Route::of(request.method(), request.uri().path());
+    let Some(handlers) = http_state.handlers.get() else {
+        // A node that starts is alive, so that nobody kills it, and it is not ready.
+        return match route {
+            Route::Get(Some(GetRoute::Live)) => text(StatusCode::OK, "live\n".into()),
+            Route::Get(Some(GetRoute::Metrics)) => {
+                metrics_text(metrics::starting_page(&http_state.starting, http_state.exposition()))
+            }
+            _ => {
+                let why = format!("not ready: the node starts: {}\n", http_state.starting.describe());
+                text(StatusCode::SERVICE_UNAVAILABLE, why)
+            }
+        };
+    };
+    let user = match RequestOrigin::of(&request, route, peer).check(handlers).await {
+        Ok(user) => user,
+        Err(refusal) => return refusal,
+    };
+    match route {
+        Route::Get(Some(route)) => get(http_state, handlers, route, &variable, &request).await,
+        Route::Get(None) => {
+            let all =
+                "/console/, /status, /metrics, /health/live, /health/ready, /fingerprints and /log/INDEX";
+            text(StatusCode::NOT_FOUND, format!("there are {all}\n"))
+        }
+        Route::Post(route) => {
+            let path = request.uri().path().to_owned();
+            let response = admin::answer(handlers, route, &variable, request).await;
+            let what = format!("POST {path}: {}", response.status());
+            handlers.node_context.security.audit.note(Event::Administration, &user, peer, &what);
+            response
+        }
+        Route::OtherMethod => {
+            text(StatusCode::METHOD_NOT_ALLOWED, "GET, HEAD and POST are answered here\n".into())
+        }
     }
+}
+
+async fn get(
+    http_state: &HttpState,
+    handlers: &Handlers,
+    route: GetRoute,
+    variable: &str,
+    request: &Request<Incoming>,
+) -> Response<Full<Bytes>> {
     // The names of databases have no characters that a URL would have to escape.
     let database = request
         .uri()
         .query()
         .and_then(|query| query.split('&').find_map(|one| one.strip_prefix("database=")));
-    match request.uri().path() {
-        "/metrics" => metrics_text(metrics::page(pages)),
-        "/health/live" => text(StatusCode::OK, "live\n".into()),
-        "/health/ready" => match status::not_ready(pages, database).await {
+    let found =
+        |page: Option<String>, why: &str| page.map_or_else(|| text(StatusCode::NOT_FOUND, why.into()), json);
+    match route {
+        GetRoute::Metrics => metrics_text(metrics::page(handlers, http_state.exposition())),
+        GetRoute::Live => text(StatusCode::OK, "live\n".into()),
+        GetRoute::Ready => match status::not_ready(handlers, database).await {
             None => text(StatusCode::OK, "ready\n".into()),
             Some(why) => text(StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {why}\n")),
         },
-        "/status" => json(status::page(pages)),
-        "/fingerprints" => match status::fingerprints(pages, database) {
-            Some(page) => json(page),
-            None => text(StatusCode::NOT_FOUND, "this node does not serve that database\n".into()),
-        },
-        path if path.starts_with("/log/") => match status::journey(pages, &path["/log/".len()..]) {
-            Some(page) => json(page),
-            None => text(
-                StatusCode::NOT_FOUND,
-                "this node knows nothing of that entry: ask the leader of its term, for a recent index\n".into(),
-            ),
-        },
-        "/" => console::entrance(request),
-        "/console" => console::redirect(),
-        path => match path.strip_prefix(console::PATH) {
-            Some(name) => console::answer(pages, request, name).await,
-            None => text(
-                StatusCode::NOT_FOUND,
-                "there are /console/, /status, /metrics, /health/live, /health/ready, /fingerprints and /log/INDEX\n".into(),
-            ),
-        },
+        GetRoute::Status => json(status::page(handlers)),
+        GetRoute::Fingerprints => {
+            found(status::fingerprints(handlers, database), "this node does not serve that database\n")
+        }
+        GetRoute::LogEntry => found(
+            status::trace(handlers, variable),
+            "this node knows nothing of that entry: ask the leader of its term, for a recent index\n",
+        ),
+        GetRoute::Root => console::entrance(request),
+        GetRoute::ConsoleRedirect => console::redirect(),
+        GetRoute::Console => console::answer(handlers, request, variable).await,
     }
 }
 
 fn metrics_text(page: String) -> Response<Full<Bytes>> {
     let mut response = text(StatusCode::OK, page);
-    let kind = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
+    let kind = HeaderValue::from_static(exposition::CONTENT_TYPE);
     response.headers_mut().insert(CONTENT_TYPE, kind);
     response
 }

@@ -8,27 +8,26 @@ use bytes::{Buf, Bytes};
 use http_body_util::{BodyExt, Full};
 use hyper::body::{Body, Incoming};
 use hyper::{Response, StatusCode};
-use samyama_raft::panics;
+use samyama_base::panics;
+use samyama_session::node::databases::seeds;
 use tokio::sync::mpsc;
 
-use super::{Pages, json, refused};
-use crate::databases::seeds;
+use super::{Handlers, json, refused};
 
-pub const PATH: &str = "/seed";
 /// A client that sends nothing for this long is given up.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 const PIECES_QUEUED_MAX: usize = 16;
 
-pub async fn answer(pages: &Pages, mut body: Incoming) -> Response<Full<Bytes>> {
+pub async fn answer(handlers: &Handlers, mut body: Incoming) -> Response<Full<Bytes>> {
     if body.is_end_stream() {
         // The client only wants to know whether it may send a seed.
         return json("{}".into());
     }
     let (sender, pieces) = mpsc::channel(PIECES_QUEUED_MAX);
-    let memory = Arc::clone(&pages.process.memory);
+    let memory = Arc::clone(&handlers.node_context.memory);
     // A panic can be contained here, because nothing else knows the graph yet.
     let reading = tokio::task::spawn_blocking(move || {
-        panics::contained(|| seeds::read(Arriving { pieces, piece: Bytes::new() }, &memory))
+        panics::contained(|| seeds::read(BodyReader { pieces, piece: Bytes::new() }, &memory))
     });
     // If the body breaks off, the reader finds the graph cut short.
     while let Ok(Some(Ok(frame))) = tokio::time::timeout(SILENCE_MAX, body.frame()).await {
@@ -37,7 +36,9 @@ pub async fn answer(pages: &Pages, mut body: Incoming) -> Response<Full<Bytes>> 
     }
     drop(sender);
     match reading.await {
-        Ok(Ok(Ok(seed))) => json(serde_json::json!({ "seed": pages.process.seeds.keep(seed) }).to_string()),
+        Ok(Ok(Ok(seed))) => {
+            json(serde_json::json!({ "seed": handlers.node_context.seeds.keep(seed) }).to_string())
+        }
         Ok(Ok(Err(error))) => {
             refused(StatusCode::BAD_REQUEST, &format!("the seed is refused: {error}"), None)
         }
@@ -46,12 +47,12 @@ pub async fn answer(pages: &Pages, mut body: Incoming) -> Response<Full<Bytes>> 
 }
 
 /// The body of the request, for a thread that may block.
-struct Arriving {
+struct BodyReader {
     pieces: mpsc::Receiver<Bytes>,
     piece: Bytes,
 }
 
-impl Read for Arriving {
+impl Read for BodyReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while self.piece.is_empty() {
             let Some(piece) = self.pieces.blocking_recv() else { return Ok(0) };

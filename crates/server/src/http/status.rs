@@ -4,20 +4,20 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use samyama_graph::DatabaseRecord;
-use samyama_raft::replicas::ReplicaState;
-use samyama_raft::{GroupId, MemberStatus, RaftStatus, Standing};
+use samyama_raft::replicas::ReplicaStatus;
+use samyama_raft::{GroupId, MemberStatus, MembershipState, RaftStatus};
+use samyama_replica::consensus::role_name;
+use samyama_session::database::Database;
+use samyama_session::node::NodeContext;
+use samyama_session::node::databases::{DatabaseLookup, is_part_of, placement};
 use serde_json::{Value, json};
 
-use super::Pages;
-use crate::consensus::role_name;
-use crate::database::Database;
-use crate::databases::{Named, is_part_of, placement};
+use super::Handlers;
 use crate::limits::READY_TIMEOUT;
-use crate::process::Process;
 
 /// Returns what the node says about itself, as one JSON object. `python/samyama/cluster/client.py` reads it.
-pub fn page(pages: &Pages) -> String {
-    let (database, progress) = (pages.process.home(), &pages.process.progress);
+pub fn page(handlers: &Handlers) -> String {
+    let (database, lifecycle) = (handlers.node_context.home(), &handlers.node_context.lifecycle);
     let status = database.raft.status();
     let published = database.published();
     let view = &published.view;
@@ -41,15 +41,15 @@ pub fn page(pages: &Pages) -> String {
         "quorum_acked_ms_ago": status.quorum_acked_ms_ago,
         // Why this node accepts no writes at present. It still serves reads.
         "shortage": status.shortage,
-        "memory_is_full": pages.process.memory.is_full(),
+        "memory_is_full": handlers.node_context.memory.is_full(),
         "sync_pending_ms": status.sync_pending_ms,
-        "fatal": progress.failure().map(|why| why.to_string()).or_else(|| status.fatal.clone()),
-        "draining": progress.is_draining(),
-        "quarantined": pages.process.quarantined(GroupId::FIRST).as_deref(),
+        "fatal": lifecycle.failure().map(|why| why.to_string()).or_else(|| status.fatal.clone()),
+        "draining": lifecycle.is_draining(),
+        "quarantined": handlers.node_context.quarantined(GroupId::FIRST).as_deref(),
         "members": members(&status),
-        "databases": databases(pages),
-        "listed": listed(pages, &status),
-        "standing": standing_name(&status.standing),
+        "databases": databases(handlers),
+        "listed": listed(handlers, &status),
+        "membership_state": membership_state_name(&status.membership_state),
         "bolt": status.address.bolt,
         "peer": status.address.peer,
         "http": status.address.http,
@@ -79,16 +79,16 @@ fn members(status: &RaftStatus) -> Vec<Value> {
 }
 
 /// Describes every database of the list that has a log: where it should be, and what this node has of it.
-fn listed(pages: &Pages, cluster: &RaftStatus) -> Vec<Value> {
-    let Some(replicas) = pages.process.replicas() else { return Vec::new() };
-    let (published, open) = (pages.process.home().published(), replicas.members());
+fn listed(handlers: &Handlers, cluster: &RaftStatus) -> Vec<Value> {
+    let Some(replicas) = handlers.node_context.replicas() else { return Vec::new() };
+    let (published, open) = (handlers.node_context.home().published(), replicas.members());
     let describe = |(name, record): (&Arc<str>, &Arc<DatabaseRecord>)| {
         let (group, wanted) = (GroupId(record.group), placement::wanted(record, cluster));
         let state = replicas.state(group).map(|state| match state {
-            ReplicaState::Starting => "starting",
-            ReplicaState::Online => "online",
-            ReplicaState::Stopped => "stopped",
-            ReplicaState::Quarantined(_) => "quarantined",
+            ReplicaStatus::Starting => "starting",
+            ReplicaStatus::Online => "online",
+            ReplicaStatus::Stopped => "stopped",
+            ReplicaStatus::Quarantined(_) => "quarantined",
         });
         json!({
             "name": &**name,
@@ -104,10 +104,10 @@ fn listed(pages: &Pages, cluster: &RaftStatus) -> Vec<Value> {
     published.view.databases().iter().filter(|(_, record)| !record.is_composite).map(describe).collect()
 }
 
-/// Describes the databases besides the home database that this node serves.
-fn databases(pages: &Pages) -> Vec<Value> {
-    let others = pages
-        .process
+/// Describes the databases besides the first database that this node serves.
+fn databases(handlers: &Handlers) -> Vec<Value> {
+    let others = handlers
+        .node_context
         .databases()
         .into_iter()
         .filter(|one| one.group != GroupId::FIRST && !one.is_composite());
@@ -135,64 +135,70 @@ fn databases(pages: &Pages) -> Vec<Value> {
 
 /// Returns the page `/fingerprints`: the fingerprint of a database's graph after each of the newest entries, oldest first.
 /// Returns None if this node does not serve the database.
-pub fn fingerprints(pages: &Pages, name: Option<&str>) -> Option<String> {
-    let process = &pages.process;
-    let Named::Open(database) = process.database(name.unwrap_or(&process.home().name)) else { return None };
+pub fn fingerprints(handlers: &Handlers, name: Option<&str>) -> Option<String> {
+    let node_context = &handlers.node_context;
+    let DatabaseLookup::Open(database) = node_context.database(name.unwrap_or(&node_context.home().name))
+    else {
+        return None;
+    };
     let entry = |(index, fingerprint): (u64, u128)| json!([index, format!("{fingerprint:032x}")]);
-    let entries: Vec<Value> = database.shared.fingerprints().into_iter().map(entry).collect();
-    Some(json!({ "id": process.settings.node, "entries": entries }).to_string())
+    let entries: Vec<Value> = database.replica.fingerprints().into_iter().map(entry).collect();
+    Some(json!({ "id": node_context.settings.node, "entries": entries }).to_string())
 }
 
 /// Returns the page `/log/INDEX`: when the entry was flushed, replicated, committed and applied, in
 /// microseconds since it was handed to the leader's log. Returns None if this node does not know that.
-pub fn journey(pages: &Pages, index: &str) -> Option<String> {
-    let journey = pages.process.home().raft.journey(index.parse().ok()?)?;
+pub fn trace(handlers: &Handlers, index: &str) -> Option<String> {
+    let trace = handlers.node_context.home().raft.trace(index.parse().ok()?)?;
     let followers: serde_json::Map<String, Value> =
-        journey.followers_us.iter().map(|(id, us)| (id.to_string(), json!(us))).collect();
+        trace.followers_us.iter().map(|(id, us)| (id.to_string(), json!(us))).collect();
     let page = json!({
-        "index": journey.index,
-        "term": journey.term,
-        "flushed_us": journey.flushed_us,
+        "index": trace.index,
+        "term": trace.term,
+        "flushed_us": trace.flushed_us,
         "followers_us": followers,
-        "committed_us": journey.committed_us,
-        "applied_us": journey.applied_us,
+        "committed_us": trace.committed_us,
+        "applied_us": trace.applied_us,
     });
     Some(page.to_string())
 }
 
-fn standing_name(standing: &Standing) -> &'static str {
-    match standing {
-        Standing::Member => "member",
-        Standing::Waiting => "waiting",
-        Standing::Removed(_) => "removed",
+fn membership_state_name(membership_state: &MembershipState) -> &'static str {
+    match membership_state {
+        MembershipState::Member => "member",
+        MembershipState::Waiting => "waiting",
+        MembershipState::Removed(_) => "removed",
     }
 }
 
 /// Returns why the node should not get any clients, or None if it is ready. That is judged by every running database that
 /// the node has or should have, or by the one that is named.
-pub async fn not_ready(pages: &Pages, only: Option<&str>) -> Option<String> {
-    let (process, progress) = (&pages.process, &pages.process.progress);
-    let failure = progress.failure().map(|why| format!("the node has failed: {why}"));
-    let stopping = || progress.is_draining().then(|| "the node is stopping".to_owned());
-    if let Some(reason) = failure.or_else(|| process.no_member()).or_else(stopping) {
+pub async fn not_ready(handlers: &Handlers, only: Option<&str>) -> Option<String> {
+    let (node_context, lifecycle) = (&handlers.node_context, &handlers.node_context.lifecycle);
+    let failure = lifecycle.failure().map(|why| format!("the node has failed: {why}"));
+    let stopping = || lifecycle.is_draining().then(|| "the node is stopping".to_owned());
+    if let Some(reason) = failure.or_else(|| node_context.no_member()).or_else(stopping) {
         return Some(reason);
     }
     if let Some(name) = only {
-        return match process.database(name) {
-            Named::Missing => Some("there is no such database".into()),
-            Named::Stopped => Some("the database is stopped".into()),
-            Named::Elsewhere(_) => Some("other nodes keep the database".into()),
-            Named::Open(database) if database.is_composite() => unusable_part(process, &database.name).await,
-            named => unusable(process, named).await,
+        return match node_context.database(name) {
+            DatabaseLookup::Missing => Some("there is no such database".into()),
+            DatabaseLookup::Stopped => Some("the database is stopped".into()),
+            DatabaseLookup::Elsewhere(_) => Some("other nodes keep the database".into()),
+            DatabaseLookup::Open(database) if database.is_composite() => {
+                unusable_part(node_context, &database.name).await
+            }
+            named => unusable(node_context, named).await,
         };
     }
     // After this, the list of databases is up to date.
-    if let Some(reason) = unusable(process, Named::Open(Arc::clone(process.home()))).await {
+    if let Some(reason) = unusable(node_context, DatabaseLookup::Open(Arc::clone(node_context.home()))).await
+    {
         return Some(reason);
     }
-    let published = process.home().published();
+    let published = node_context.home().published();
     let judge = async |name: &Arc<str>| {
-        Some(format!("database {name}: {}", unusable(process, process.database(name)).await?))
+        Some(format!("database {name}: {}", unusable(node_context, node_context.database(name)).await?))
     };
     let reasons = join_all(published.view.databases().iter().map(|(name, _)| judge(name))).await;
     let mut reasons = reasons.into_iter().flatten();
@@ -201,12 +207,12 @@ pub async fn not_ready(pages: &Pages, only: Option<&str>) -> Option<String> {
 }
 
 /// Returns why a part of a composite database cannot be used. Parts that only other nodes keep are judged there.
-async fn unusable_part(process: &Process, composite: &str) -> Option<String> {
-    let view = process.home().published().view.clone();
+async fn unusable_part(node_context: &NodeContext, composite: &str) -> Option<String> {
+    let view = node_context.home().published().view.clone();
     for (part, _) in view.databases().aliases().filter(|(alias, _)| is_part_of(alias, composite)) {
-        let reason = match process.database(part) {
-            Named::Stopped => Some("the database is stopped".into()),
-            named => unusable(process, named).await,
+        let reason = match node_context.database(part) {
+            DatabaseLookup::Stopped => Some("the database is stopped".into()),
+            named => unusable(node_context, named).await,
         };
         if let Some(reason) = reason {
             return Some(format!("part {part}: {reason}"));
@@ -216,16 +222,16 @@ async fn unusable_part(process: &Process, composite: &str) -> Option<String> {
 }
 
 /// Returns why this node cannot answer linearizable reads of a database that it has or should have.
-async fn unusable(process: &Process, named: Named) -> Option<String> {
+async fn unusable(node_context: &NodeContext, named: DatabaseLookup) -> Option<String> {
     let quarantined = |why| format!("the copy here is quarantined, because {why}");
     let database = match named {
-        Named::Open(database) => database,
-        Named::Opening(_) => return Some("this node is opening or receiving it".into()),
-        Named::Quarantined(_, why) => return Some(quarantined(why)),
-        Named::Elsewhere(_) | Named::Stopped | Named::Missing => return None,
+        DatabaseLookup::Open(database) => database,
+        DatabaseLookup::Opening(_) => return Some("this node is opening or receiving it".into()),
+        DatabaseLookup::Quarantined(_, why) => return Some(quarantined(why)),
+        DatabaseLookup::Elsewhere(_) | DatabaseLookup::Stopped | DatabaseLookup::Missing => return None,
     };
     let (status, applied) = (database.raft.status(), database.published().index);
-    if let Some(why) = process.quarantined(database.group) {
+    if let Some(why) = node_context.quarantined(database.group) {
         return Some(quarantined(why));
     }
     if let Some(fatal) = &status.fatal {
@@ -238,6 +244,6 @@ async fn unusable(process: &Process, named: Named) -> Option<String> {
         return Some(format!("log index {applied} of {} is applied", status.committed_index));
     }
     // A node that is cut off from the others may still believe that it knows the leader, or that it leads.
-    let reading = database.read_point_within(READY_TIMEOUT).await;
+    let reading = database.read_index_within(READY_TIMEOUT).await;
     reading.err().map(|error| format!("linearizable reads are not possible: {error}"))
 }

@@ -3,7 +3,7 @@
 
 use samyama_raft::{Leadership, LogIndex, MemberId};
 
-use crate::oracle::{DurableLog, Event, Invariant};
+use super::{DurableLog, Event, Invariant};
 
 pub struct CommitDurable {
     majority: usize,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use samyama_raft::{Applied, LogIndex};
 
-use crate::oracle::{Event, Invariant, OracleEntry};
+use super::{Event, Invariant, OracleEntry};
 
 #[derive(Default)]
 pub struct CommittedStable {

@@ -1,12 +1,12 @@
 //! Checks that all nodes that have applied the same index have the same graph, the same transaction number
-//! and the same table of keys. It does not matter how a node got there: with the view that its lane has
+//! and the same table of keys. It does not matter how a node got there: with the view that its writer has
 //! built, by applying effects, with a snapshot, or by reading its log after a restart.
 
 use std::collections::BTreeMap;
 
 use samyama_raft::LogIndex;
 
-use crate::oracle::{Event, Invariant};
+use super::{Event, Invariant};
 
 #[derive(Default)]
 pub struct EqualStates {

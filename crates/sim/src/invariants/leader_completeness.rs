@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use samyama_raft::{Leadership, LogIndex};
 
-use crate::oracle::{Event, Invariant};
+use super::{Event, Invariant};
 
 #[derive(Default)]
 pub struct LeaderCompleteness {

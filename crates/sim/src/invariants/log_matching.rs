@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use samyama_raft::MemberId;
 use samyama_raft::log::{Log, LogId};
 
-use crate::oracle::{Event, Invariant};
+use super::{Event, Invariant};
 
 #[derive(Default)]
 pub struct LogMatching {

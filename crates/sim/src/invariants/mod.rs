@@ -10,7 +10,8 @@ mod log_matching;
 mod order_of_marks;
 mod votes_forward;
 
-use crate::oracle::Invariant;
+use samyama_raft::log::{Log, LogId, Vote};
+use samyama_raft::{Applied, Leadership, LogIndex, MemberId, RaftStatus};
 
 /// Returns all invariants, for a cluster with this number of voters.
 pub fn all(nodes: usize) -> Vec<Box<dyn Invariant>> {
@@ -24,4 +25,78 @@ pub fn all(nodes: usize) -> Vec<Box<dyn Invariant>> {
         Box::new(order_of_marks::OrderOfMarks::default()),
         Box::new(votes_forward::VotesForward::default()),
     ]
+}
+
+/// Something that has happened in a cluster, or a look at its state.
+pub enum Event<'a> {
+    /// A life begins, with the log that was on its disk.
+    Began {
+        node: MemberId,
+        log: &'a Log,
+    },
+    /// A node has accepted the vote of a candidate or of a leader.
+    Promised {
+        node: MemberId,
+        vote: Vote,
+    },
+    Applied {
+        node: MemberId,
+        entry: OracleEntry,
+        outcome: Applied,
+    },
+    /// A snapshot has replaced the state of a node. `last` is None if the state is empty.
+    Installed {
+        node: MemberId,
+        last: Option<LogIndex>,
+    },
+    /// The state of a node after it has applied this index or installed a snapshot.
+    State {
+        node: MemberId,
+        index: LogIndex,
+        fingerprint: u128,
+        number: u64,
+        /// CRC32C of the table of keys.
+        keys: u32,
+    },
+    /// A look at a running node.
+    Looked {
+        node: MemberId,
+        log: &'a Log,
+        status: &'a RaftStatus,
+        leads: Option<Leadership>,
+    },
+    /// The logs that would be left if the power failed on all nodes now.
+    Durable {
+        logs: &'a [(MemberId, DurableLog)],
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OracleEntry {
+    pub index: LogIndex,
+    pub leader: Leadership,
+    /// CRC32C of the payload.
+    pub crc: u32,
+}
+
+/// A log as it would be read from its disk.
+#[derive(Clone, Debug, Default)]
+pub struct DurableLog {
+    pub vote: Option<Vote>,
+    pub purged: Option<LogId>,
+    /// All entries after `purged`, in order.
+    pub entries: Vec<LogId>,
+    /// The index that the newest snapshot covers.
+    pub snapshot: Option<LogIndex>,
+}
+
+/// One property that must hold at every moment.
+pub trait Invariant: Send {
+    /// Returns the name of the property for reports.
+    fn name(&self) -> &'static str;
+    /// Checks an event.
+    ///
+    /// # Errors
+    /// When the property is violated. The message says what was seen.
+    fn see(&mut self, event: &Event) -> Result<(), String>;
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use samyama_raft::{Leadership, MemberId};
 
-use crate::oracle::{Event, Invariant};
+use super::{Event, Invariant};
 
 #[derive(Default)]
 pub struct VotesForward {

@@ -3,6 +3,8 @@
 The clauses before the CALL become the outer plan, whose rows are cut into batches. The inner plan
 gets one batch, runs the subquery for each of its rows, and is one transaction. The clauses after
 the CALL become the root of the statement's plan. It gets the rows of all batches.
+
+The call of a procedure that commits transactions by itself is an outer plan without an inner one.
 """
 
 from __future__ import annotations
@@ -27,8 +29,17 @@ DEFAULT_ROWS = 1_000
 _ROW = "\0row"
 
 
-def find_batched(query: ast.Query) -> int | None:
+def find_batched(context: Context, query: ast.Query) -> int | None:
     """Returns the position of the CALL among the clauses of the query, or None."""
+    first, *others = query.parts[0].clauses
+    procedure = context.registry.find(first.name) if isinstance(first, ast.ProcedureCall) else None
+    if procedure and procedure.commits and len(query.parts) == 1:
+        for clause in others:
+            if isinstance(clause, ast.CallSubquery) and clause.in_transactions:
+                context.not_supported(
+                    clause, f"CALL {{ }} IN TRANSACTIONS behind {procedure.name} is not supported"
+                )
+        return 0
     for at, clause in enumerate(query.parts[0].clauses):
         if isinstance(clause, ast.CallSubquery) and clause.in_transactions:
             return at
@@ -41,6 +52,8 @@ def plan_batches(
     """Plans the query. Returns the root's operator and columns, and the two plans that run before it."""
     clauses = query.parts[0].clauses
     call, behind = clauses[at], clauses[at + 1 :]
+    if isinstance(call, ast.ProcedureCall):
+        return _committing_call(context, call, behind)
     assert isinstance(call, ast.CallSubquery), "what was found"
     assert call.batches is not None, "what was found"
     used = _used([call, *behind])
@@ -65,6 +78,21 @@ def plan_batches(
         message = "A write behind CALL { } IN TRANSACTIONS is not supported"
         context.not_supported(behind[0], message)
     return part.source, part.columns, batched
+
+
+def _committing_call(
+    context: Context, call: ast.ProcedureCall, behind: list[ast.Clause]
+) -> tuple[p.Operator, list[Column], p.Batched]:
+    outer, names = _outer(context, [call], call, {variable for _, variable in call.yields or []})
+    part = _over_rows(context, names)
+    part.run(behind)
+    if context.writes:
+        context.not_supported(behind[0], f"A write behind {call.name} is not supported")
+    yielded: list[Column] = (
+        [] if behind else [(name, part.names[name], None) for _, name in call.yields or []]
+    )
+    batched = p.Batched(outer=outer, inner=None, rows=p.Literal(1), on_error="fail", status=False)
+    return part.source, yielded or part.columns, batched
 
 
 def _used(clauses: list[ast.Clause]) -> set[str]:
@@ -97,10 +125,11 @@ def _separate(context: Context) -> Context:
 
 
 def _outer(
-    context: Context, clauses: list[ast.Clause], call: ast.CallSubquery, used: set[str]
+    context: Context, clauses: list[ast.Clause], call: ast.Clause, used: set[str]
 ) -> tuple[p.Plan, list[str]]:
     """Returns the plan of the clauses before the CALL, and the variables it returns, in the order of its columns."""
     own = _separate(context)
+    own.committing_call = call if isinstance(call, ast.ProcedureCall) else None
     part = Part(own, p.Argument(), {}, top=True)
     for clause in clauses:
         part.clause(clause)

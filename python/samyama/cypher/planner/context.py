@@ -55,16 +55,18 @@ class Context:
         self.notifications: list[p.Notification] = []
         #: What a user must be allowed to do; see ``Plan.requires``.
         self.requires: list[tuple[str, str]] = []
-        #: The planner is inside the body of a procedure. The user needs the privilege to call the procedure, and
-        #: none for what its body calls.
-        self.is_in_body = False
+        #: The one call that may commit transactions of its own.
+        self.committing_call: ast.ProcedureCall | None = None
+        #: The planner is inside the query of a SHOW command. The user needs the privilege for the command, and none for
+        #: what its query calls.
+        self.is_in_show = False
 
     def require(self, *actions: str, name: str = "") -> None:
         """Notes that a user needs the privileges for these actions.
 
         ``name`` is the procedure or function that is called, if the actions are about one.
         """
-        if not self.is_in_body:
+        if not self.is_in_show:
             found = [(action, name) for action in actions]
             self.requires += [one for one in found if one not in self.requires]
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from samyama.cypher import ast
 from samyama.cypher import plan as p
+from samyama.cypher.lexer import quoted_name
 from samyama.cypher.planner.context import Context, Names
 from samyama.cypher.planner.expressions import Lowering
 from samyama.cypher.planner.patterns import Patterns
@@ -103,21 +104,17 @@ def _columns(context: Context, part: ast.SingleQuery, *, top: bool) -> list[Colu
     return []
 
 
-def _quoted(name: str) -> str:
-    return "`" + name.replace("`", "``") + "`"
-
-
 def _text(context: Context, part: ast.SingleQuery, columns: list[str]) -> list[str | int]:
     """Returns the text of the statement, in pieces. A number stands for a literal that was stripped."""
     body = _body(context, part)
     if not part.imports:
         return body
     names = [shown(name) for name in part.imports]
-    bound = ", ".join(f"$`@@{name.replace('`', '``')}` AS {_quoted(name)}" for name in names)
+    bound = ", ".join(f"$`@@{name.replace('`', '``')}` AS {quoted_name(name)}" for name in names)
     if not part.keeps_imports:
         return [f"WITH {bound} ", *body]
-    ended = f" }} RETURN {', '.join(map(_quoted, columns))}" if columns else " }"
-    return [f"WITH {bound} CALL ({', '.join(map(_quoted, names))}) {{ ", *body, ended]
+    ended = f" }} RETURN {', '.join(map(quoted_name, columns))}" if columns else " }"
+    return [f"WITH {bound} CALL ({', '.join(map(quoted_name, names))}) {{ ", *body, ended]
 
 
 def _body(context: Context, part: ast.SingleQuery) -> list[str | int]:

@@ -6,15 +6,16 @@ from typing import Any
 
 from samyama.cypher import ast
 from samyama.cypher import plan as p
+from samyama.cypher.parser import parse
 from samyama.cypher.planner.context import Context
 from samyama.cypher.planner.expressions import Lowering
 from samyama.cypher.planner.patterns import Patterns
-from samyama.cypher.planner.procedures import expand_body
 from samyama.cypher.planner.projection import Column
-from samyama.cypher.planner.query import Part
+from samyama.cypher.planner.query import Part, plan_inner
 from samyama.cypher.privileges import SHOWN as REQUIRED
 from samyama.cypher.procedures.shown import KINDS, SHOWN, Shown, split_words
 from samyama.cypher.procedures.tables import rows
+from samyama.cypher.semantic import analyse_body, scope
 
 __all__ = ["plan_show"]
 
@@ -33,7 +34,7 @@ def plan_show(context: Context, command: ast.Show) -> tuple[p.Operator, list[Col
     else:
         kinds = p.ListLiteral([p.Literal(kind) for kind in selected])
         given: list[p.Expression] = [_names(context, command), kinds]
-        source, found = expand_body(context, p.Argument(), shown.procedure, given)
+        source, found = _query(context, shown, given)
     bound: list[Column] = [(variable, found[column], None) for column, variable in command.yields]
     part = Part(context, source, {name: slot for name, slot, _ in bound}, top=True)
     if command.where is not None:
@@ -45,6 +46,27 @@ def plan_show(context: Context, command: ast.Show) -> tuple[p.Operator, list[Col
     if part.columns:
         return part.source, part.columns
     return part.source, [(name, part.names[name], None) for name, _, _ in bound]
+
+
+def _query(
+    context: Context, shown: Shown, arguments: list[p.Expression]
+) -> tuple[p.Operator, dict[str, int]]:
+    """Returns the operator for the query of a command, and the slots of its columns by name."""
+    query = parse(shown.body).body
+    assert isinstance(query, ast.Query), "every command has a query or a table"
+    analysis = analyse_body(shown.procedure, shown.body, query, context.registry)
+    names = {argument.name: context.new_slot() for argument in shown.procedure.arguments}
+    source = p.Projection(input=p.Argument(), slots=list(names.values()), expressions=arguments)
+    # The query has its own text, positions and types.
+    outside = context.text, context.spans, context.analysis
+    context.text, context.spans, context.analysis = shown.body, [], analysis
+    context.is_in_show = True
+    right, columns = plan_inner(context, query, names)
+    context.is_in_show = False
+    context.text, context.spans, context.analysis = outside
+    return p.Apply(input=source, right=right), {
+        scope.shown(name): slot for name, slot, _ in columns
+    }
 
 
 def _names(context: Context, command: ast.Show) -> p.Expression:

@@ -47,7 +47,7 @@ def plan_statement(
     context = Context(text, catalog, spans, registry, analysis, without)
     kind, batched = "r", None
     if isinstance(statement.body, ast.Query):
-        at = find_batched(statement.body)
+        at = find_batched(context, statement.body)
         if at is not None:
             source, columns, batched = plan_batches(context, statement.body, at)
         else:

@@ -1,12 +1,10 @@
-"""The procedures that queries can CALL, the SHOW commands, and the table that SHOW FUNCTIONS prints.
+"""What the compiler knows about procedures, and the queries behind the SHOW commands.
 
-A procedure is implemented either by the engine, and has no body here, or by a query, which is its
-body. The planner inserts such a query as a subquery at the place of the call. So it runs like every
-other query, and the executor needs no code for it.
+The compiler has no list of procedures. It gets their declarations from the registry of the engine.
 """
 
-from samyama.cypher.procedures.defined import Registry
+from samyama.cypher.procedures.registry import Registry
 from samyama.cypher.procedures.shown import SHOWN, Shown
-from samyama.cypher.procedures.signature import Argument, Procedure
+from samyama.cypher.procedures.signature import Field, Mode, Procedure
 
-__all__ = ["SHOWN", "Argument", "Procedure", "Registry", "Shown"]
+__all__ = ["SHOWN", "Field", "Mode", "Procedure", "Registry", "Shown"]

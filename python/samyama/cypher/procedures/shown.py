@@ -5,8 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from samyama.cypher.procedures.accounts import VIEWS
-from samyama.cypher.procedures.bodies import CONSTRAINT_COLUMNS, INDEX_COLUMNS
-from samyama.cypher.procedures.signature import Argument, Procedure
+from samyama.cypher.procedures.signature import Field, Procedure
 
 __all__ = ["KINDS", "SHOWN", "Shown", "split_words"]
 
@@ -41,7 +40,7 @@ KINDS = {
 }
 
 
-_ARGUMENTS = (Argument("names", "LIST<ANY>"), Argument("kinds", "LIST<STRING>"))
+_ARGUMENTS = (Field("names", "LIST<ANY>"), Field("kinds", "LIST<STRING>"))
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,10 +62,17 @@ class Shown:
 
     @property
     def procedure(self) -> Procedure:
-        """The query as a procedure. Its mode is WRITE, so that it can call procedures of every mode."""
-        columns = tuple((name, "ANY") for name in self.columns)
-        return Procedure("SHOW", _ARGUMENTS, columns, "", self.body, "WRITE")
+        """The variables that the query gets, and the columns that it returns."""
+        return Procedure("SHOW", _ARGUMENTS, tuple(Field(name, "ANY") for name in self.columns), "")
 
+
+INDEX_COLUMNS = (
+    "id name state populationPercent type entityType labelsOrTypes properties indexProvider owningConstraint lastRead "
+    "readCount trackedSince options failureMessage createStatement"
+).split()
+CONSTRAINT_COLUMNS = (
+    "id name type entityType labelsOrTypes properties ownedIndex propertyType options createStatement"
+).split()
 
 _INDEXES = f"""
 CALL samyama.show.indexes() YIELD {", ".join(INDEX_COLUMNS)}

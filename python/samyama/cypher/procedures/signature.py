@@ -6,9 +6,13 @@ A signature looks like ``name(argument = default :: TYPE, ...) :: (column :: TYP
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from typing import Literal
 
-__all__ = ["Argument", "Procedure", "parse_signature"]
+import msgspec
+
+__all__ = ["Field", "Mode", "Procedure", "parse_signature"]
+
+Mode = Literal["READ", "DBMS", "WRITE", "SCHEMA"]
 
 _NAME = r"(?:\w+|`(?:[^`]|``)+`)"
 _SIGNATURE = re.compile(
@@ -20,29 +24,25 @@ _FIELD = re.compile(
 )
 
 
-@dataclass(frozen=True, slots=True)
-class Argument:
-    """An argument. ``default`` is a Cypher literal, or None if the argument must be given."""
+class Field(msgspec.Struct, frozen=True):
+    """An argument or a column. ``default`` is a Cypher literal, or None if the argument must be given."""
 
     name: str
     type: str
     default: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Procedure:
-    """A procedure.
-
-    ``columns`` holds pairs of a name and a type. ``body`` is a query that uses the arguments as
-    variables and returns the columns. It is None if the engine implements the procedure.
-    """
+class Procedure(msgspec.Struct, frozen=True):
+    """The declaration of a procedure. ``crates/exec/src/interface/procedure.rs`` explains the fields."""
 
     name: str
-    arguments: tuple[Argument, ...]
-    columns: tuple[tuple[str, str], ...]
+    arguments: tuple[Field, ...]
+    columns: tuple[Field, ...]
     description: str
-    body: str | None = None
-    mode: str = "READ"
+    mode: Mode = "READ"
+    privileges: tuple[str, ...] = ()
+    is_deterministic: bool = False
+    commits: bool = False
 
     @property
     def is_write(self) -> bool:
@@ -51,7 +51,7 @@ class Procedure:
 
     @property
     def column_names(self) -> list[str]:
-        return [name for name, _ in self.columns]
+        return [column.name for column in self.columns]
 
     @property
     def required(self) -> int:
@@ -60,16 +60,16 @@ class Procedure:
 
     @property
     def signature(self) -> str:
-        def shown(argument: Argument) -> str:
+        def shown(argument: Field) -> str:
             default = "" if argument.default is None else f" = {argument.default}"
             return f"{argument.name}{default} :: {argument.type}"
 
         arguments = ", ".join(map(shown, self.arguments))
-        columns = ", ".join(f"{name} :: {kind}" for name, kind in self.columns)
+        columns = ", ".join(map(shown, self.columns))
         return f"{self.name}({arguments})" + (f" :: ({columns})" if columns else "")
 
 
-def parse_signature(text: str) -> tuple[str, tuple[Argument, ...], tuple[tuple[str, str], ...]]:
+def parse_signature(text: str) -> tuple[str, tuple[Field, ...], tuple[Field, ...]]:
     """Splits a signature into the name, the arguments and the columns. ``VOID`` means that there are no columns.
 
     Raises: ValueError: the text is not a signature.
@@ -80,13 +80,14 @@ def parse_signature(text: str) -> tuple[str, tuple[Argument, ...], tuple[tuple[s
             f"`{text}` is no signature: write name(argument :: TYPE, ...) :: (column :: TYPE, ...)"
         )
     arguments = tuple(
-        Argument(_unquote(field["name"]), field["type"], field["default"])
+        Field(_unquote(field["name"]), field["type"], field["default"])
         for field in _fields(text, found["arguments"])
     )
     columns = tuple(
-        (_unquote(field["name"]), field["type"]) for field in _fields(text, found["columns"] or "")
+        Field(_unquote(field["name"]), field["type"])
+        for field in _fields(text, found["columns"] or "")
     )
-    for names in ([argument.name for argument in arguments], [name for name, _ in columns]):
+    for names in ([argument.name for argument in arguments], [column.name for column in columns]):
         if len(set(names)) < len(names):
             raise ValueError(f"`{text}` uses a name twice")
     return re.sub(r"\s", "", found["name"]), arguments, columns

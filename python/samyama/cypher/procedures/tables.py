@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from samyama.cypher.procedures.defined import Registry
+from samyama.cypher.procedures.registry import Registry
 from samyama.cypher.procedures.signature import Procedure
 from samyama.cypher.semantic.signatures import FUNCTIONS, Function
 
@@ -51,7 +51,8 @@ def _procedure(one: Procedure) -> Row:
             for a in one.arguments
         ],
         "returnDescription": [
-            {"name": n, "type": t, "description": "", "isDeprecated": False} for n, t in one.columns
+            {"name": c.name, "type": c.type, "description": "", "isDeprecated": False}
+            for c in one.columns
         ],
         "admin": False,
         "rolesExecution": None,

@@ -67,14 +67,14 @@ def analyse(
     return analyser.analysis
 
 
-def analyse_body(procedure: Procedure, query: ast.Query, registry: Registry) -> Analysis:
-    """Checks the body of a procedure, in which the arguments are variables, and completes its tree in place.
+def analyse_body(procedure: Procedure, text: str, query: ast.Query, registry: Registry) -> Analysis:
+    """Checks the query of a SHOW command or of a defined procedure, in which the arguments are variables, and
+    completes its tree in place.
 
     Raises: CypherError: the body is wrong, does not return the columns of the procedure, or writes
     although the procedure may only read.
     """
-    assert procedure.body is not None, "only a procedure that is a query has one"
-    analyser = Analyser(procedure.body, registry)
+    analyser = Analyser(text, registry)
     scope = Scope()
     for argument in procedure.arguments:
         scope.names[argument.name] = analyser.symbol(argument.name, parse(argument.type))

@@ -18,7 +18,7 @@ from samyama.cypher.semantic.scope import Scope
 from samyama.cypher.semantic.types import ANY, FLOAT, Type, accepting, fits, parse
 
 if TYPE_CHECKING:
-    from samyama.cypher.procedures.signature import Argument, Procedure
+    from samyama.cypher.procedures.signature import Field, Procedure
     from samyama.cypher.semantic.queries import Queries
 
 __all__ = ["Calls"]
@@ -43,7 +43,7 @@ class Calls:
             self.analyser.fail(clause, e.WRITE_IN_EXPRESSION, message)
         self._arguments(clause, procedure, scope, is_alone=is_alone)
         yields = self._yields(clause, procedure, is_alone=is_alone)
-        types = dict(procedure.columns)
+        types = {column.name: column.type for column in procedure.columns}
         scope = scope.copy()
         columns: list[Column] = []
         for column, variable in yields:
@@ -96,7 +96,7 @@ class Calls:
             clause.arguments.append(parse_expression(argument.default))
 
     def _checked(
-        self, node: ast.Expr, found: Type, argument: Argument, procedure: Procedure
+        self, node: ast.Expr, found: Type, argument: Field, procedure: Procedure
     ) -> ast.Expr:
         """Checks the type of an argument, and returns it.
 

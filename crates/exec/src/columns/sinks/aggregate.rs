@@ -11,26 +11,26 @@ use samyama_graph::Value;
 use crate::ExecError;
 use crate::columns::Result;
 use crate::columns::cell::Cell;
-use crate::columns::column::{Column, pick};
-use crate::columns::keys::Keys;
+use crate::columns::column::{ChunkColumn, pick};
+use crate::columns::keys::KeyTable;
 use crate::expression::Context;
-use crate::functions::aggregation::Accumulator;
-use crate::functions::sum::Sum;
+use crate::expression::functions::aggregation::Accumulator;
+use crate::expression::functions::sum::Sum;
 use crate::plan::{self, AggregateFunction};
 
 /// Some rows for an aggregate: the group of each, and the values of the arguments.
-pub(super) struct Input<'a> {
+pub(super) struct AggregateInput<'a> {
     pub(super) groups: Vec<u32>,
-    pub(super) arguments: Vec<Column<'a>>,
+    pub(super) arguments: Vec<ChunkColumn<'a>>,
 }
 
-pub(super) struct Aggregate<'a> {
+pub(super) struct ColumnAggregate<'a> {
     pub(super) plan: &'a plan::Aggregate,
     states: States,
     /// The pairs of a group and a value that a DISTINCT aggregate has had.
-    seen: Keys<'a>,
+    seen: KeyTable<'a>,
     /// The rows that are added when this part is merged. None in the first part.
-    deferred: Option<Vec<Input<'a>>>,
+    deferred: Option<Vec<AggregateInput<'a>>>,
     charged_bytes: usize,
 }
 
@@ -50,7 +50,7 @@ fn improve(best: &mut Value, cell: Cell<'_>, wanted: Ordering) {
     }
 }
 
-impl<'a> Aggregate<'a> {
+impl<'a> ColumnAggregate<'a> {
     pub(super) fn new(plan: &'a plan::Aggregate, is_first: bool) -> Self {
         use AggregateFunction as F;
         let states = match plan.function {
@@ -60,10 +60,10 @@ impl<'a> Aggregate<'a> {
             F::Max => States::Extremes(Vec::new(), Ordering::Greater),
             _ => States::Others(Vec::new()),
         };
-        Aggregate {
+        ColumnAggregate {
             plan,
             states,
-            seen: Keys::default(),
+            seen: KeyTable::default(),
             deferred: (!is_first).then(Vec::new),
             charged_bytes: 0,
         }
@@ -90,25 +90,26 @@ impl<'a> Aggregate<'a> {
 
     pub(super) fn add(
         &mut self,
-        mut input: Input<'a>,
+        mut input: AggregateInput<'a>,
         mut weights: Option<&[u64]>,
         context: &mut Context<'a>,
     ) -> Result<()> {
         let is_distinct = self.plan.distinct && !input.arguments.is_empty();
         if is_distinct {
             // A number of a group has 32 bits like an id, so a pair of a group and a node fits into one code.
-            let groups = Column::Nodes(input.groups.clone());
+            let groups = ChunkColumn::Nodes(input.groups.clone());
             let inserted = self.seen.insert(&[&groups, &input.arguments[0]], input.groups.len());
             if inserted.new.is_empty() {
                 return Ok(());
             }
             self.charge(inserted.bytes, context)?;
             let arguments = input.arguments.iter().map(|column| column.pick(&inserted.new)).collect();
-            (input, weights) = (Input { groups: pick(&input.groups, &inserted.new), arguments }, None);
+            (input, weights) =
+                (AggregateInput { groups: pick(&input.groups, &inserted.new), arguments }, None);
         }
         let rows = 0..input.groups.len();
         let depends_on_earlier_rows = || match (&self.states, &input.arguments[..]) {
-            (States::Counts(_) | States::Extremes(..), _) | (States::Sums(_), [Column::Integers(_)]) => {
+            (States::Counts(_) | States::Extremes(..), _) | (States::Sums(_), [ChunkColumn::Integers(_)]) => {
                 is_distinct
             }
             (States::Sums(_), [values]) => {
@@ -129,7 +130,7 @@ impl<'a> Aggregate<'a> {
 
     fn update(
         &mut self,
-        input: &Input<'a>,
+        input: &AggregateInput<'a>,
         weights: Option<&[u64]>,
         context: &mut Context<'a>,
     ) -> Result<()> {
@@ -138,7 +139,9 @@ impl<'a> Aggregate<'a> {
             (States::Counts(counts), []) if counts.len() == 1 && weights.is_none() => {
                 counts[0] = counts[0].saturating_add(input.groups.len() as u64);
             }
-            (States::Counts(counts), [] | [Column::Integers(_) | Column::Floats(_)]) if weights.is_none() => {
+            (States::Counts(counts), [] | [ChunkColumn::Integers(_) | ChunkColumn::Floats(_)])
+                if weights.is_none() =>
+            {
                 for group in &input.groups {
                     counts[*group as usize] = counts[*group as usize].saturating_add(1);
                 }
@@ -150,13 +153,13 @@ impl<'a> Aggregate<'a> {
                     counts[group] = counts[group].saturating_add(weights.map_or(1, |weights| weights[row]));
                 }
             }
-            (States::Sums(sums), [Column::Integers(numbers)]) if sums.len() == 1 => {
+            (States::Sums(sums), [ChunkColumn::Integers(numbers)]) if sums.len() == 1 => {
                 sums[0].add_integers(
                     numbers.iter().map(|number| i128::from(*number)).sum(),
                     numbers.len() as i64,
                 );
             }
-            (States::Sums(sums), [Column::Integers(numbers)]) => {
+            (States::Sums(sums), [ChunkColumn::Integers(numbers)]) => {
                 for (row, group) in rows {
                     sums[group].add_integers(numbers[row].into(), 1);
                 }
@@ -171,7 +174,7 @@ impl<'a> Aggregate<'a> {
                     }
                 }
             }
-            (States::Extremes(values, wanted), [Column::Integers(numbers)]) if values.len() == 1 => {
+            (States::Extremes(values, wanted), [ChunkColumn::Integers(numbers)]) if values.len() == 1 => {
                 let numbers = numbers.iter().copied();
                 let best = if wanted.is_lt() {
                     numbers.fold(i64::MAX, i64::min)
@@ -198,15 +201,15 @@ impl<'a> Aggregate<'a> {
     /// Adds a later part. `groups` has the number here for each of its groups.
     pub(super) fn merge(
         &mut self,
-        part: Aggregate<'a>,
+        part: ColumnAggregate<'a>,
         groups: &[u32],
         context: &mut Context<'a>,
     ) -> Result<()> {
-        let whole = |arguments| Input { groups: groups.to_vec(), arguments };
+        let whole = |arguments| AggregateInput { groups: groups.to_vec(), arguments };
         match (&mut self.states, part.states) {
             (_, States::Counts(counts)) => self.update(&whole(Vec::new()), Some(&counts), context)?,
             (_, States::Extremes(values, _)) => {
-                self.update(&whole(vec![Column::Values(values)]), None, context)?
+                self.update(&whole(vec![ChunkColumn::Values(values)]), None, context)?
             }
             (States::Sums(own), States::Sums(sums)) => {
                 groups.iter().zip(sums).for_each(|(group, sum)| own[*group as usize].add_integers_of(&sum));
@@ -215,18 +218,18 @@ impl<'a> Aggregate<'a> {
         }
         for input in part.deferred.into_iter().flatten() {
             context.steps(input.groups.len())?;
-            self.add(Input { groups: pick(groups, &input.groups), ..input }, None, context)?;
+            self.add(AggregateInput { groups: pick(groups, &input.groups), ..input }, None, context)?;
         }
         Ok(())
     }
 
     /// Returns the result of each group.
-    pub(super) fn finish(self, context: &mut Context<'a>) -> Result<Column<'a>> {
+    pub(super) fn finish(self, context: &mut Context<'a>) -> Result<ChunkColumn<'a>> {
         context.memory.release(self.charged_bytes);
         match self.states {
             States::Counts(counts) => {
                 let counts: Option<_> = counts.into_iter().map(|count| i64::try_from(count).ok()).collect();
-                counts.map(Column::Integers).ok_or_else(|| ExecError::integer_overflow("count(*)"))
+                counts.map(ChunkColumn::Integers).ok_or_else(|| ExecError::integer_overflow("count(*)"))
             }
             States::Sums(sums) if self.plan.function == AggregateFunction::Avg => {
                 sums.into_iter().map(Sum::average).collect()

@@ -1,28 +1,28 @@
 //! Groups rows by their keys, for an Aggregation or a Distinct.
 
 use super::Sink;
-use super::aggregate::{Aggregate, Input};
+use super::aggregate::{AggregateInput, ColumnAggregate};
 use crate::columns::chunk::Chunk;
-use crate::columns::column::Column;
-use crate::columns::formula::Formula;
-use crate::columns::keys::Keys;
-use crate::columns::steps::{Need, Step};
+use crate::columns::column::ChunkColumn;
+use crate::columns::keys::KeyTable;
+use crate::columns::steps::{Need, PlanStep};
+use crate::columns::vectorized::VectorizedExpression;
 use crate::columns::{Result, Setting};
 use crate::expression::Context;
 use crate::plan::{self, AggregateFunction, Operator};
 
 pub(in crate::columns) struct Grouping<'a> {
     key_slots: &'a [u32],
-    keys: Vec<Formula<'a>>,
+    keys: Vec<VectorizedExpression<'a>>,
     /// The arguments of each aggregate.
-    arguments: Vec<Vec<Formula<'a>>>,
-    groups: Groups<'a>,
+    arguments: Vec<Vec<VectorizedExpression<'a>>>,
+    groups: ColumnGroups<'a>,
     charged_bytes: usize,
 }
 
-pub(in crate::columns) struct Groups<'a> {
-    keys: Keys<'a>,
-    aggregates: Vec<Aggregate<'a>>,
+pub(in crate::columns) struct ColumnGroups<'a> {
+    keys: KeyTable<'a>,
+    aggregates: Vec<ColumnAggregate<'a>>,
 }
 
 fn aggregates_of(operator: &Operator) -> &[plan::Aggregate] {
@@ -33,14 +33,14 @@ impl<'a> Grouping<'a> {
     /// Returns the group of each row, and creates the groups that are new.
     fn groups_of(
         &mut self,
-        keys: &[&Column<'a>],
+        keys: &[&ChunkColumn<'a>],
         rows: usize,
         context: &mut Context<'a>,
     ) -> Result<Vec<u32>> {
         if rows == 0 {
             return Ok(Vec::new());
         }
-        let is_one = keys.iter().all(|key| matches!(key, Column::Same(_)));
+        let is_one = keys.iter().all(|key| matches!(key, ChunkColumn::Same(_)));
         let inserted = self.groups.keys.insert(keys, if is_one { 1 } else { rows });
         self.charged_bytes += inserted.bytes;
         context.memory.charge(inserted.bytes)?;
@@ -52,22 +52,29 @@ impl<'a> Grouping<'a> {
 }
 
 impl<'a> Sink<'a> for Grouping<'a> {
-    type Part = Groups<'a>;
+    type Part = ColumnGroups<'a>;
 
-    fn new(step: &Step<'a>, is_first: bool, setting: Setting<'a>, context: &mut Context<'a>) -> Result<Self> {
+    fn new(
+        step: &PlanStep<'a>,
+        is_first: bool,
+        setting: Setting<'a>,
+        context: &mut Context<'a>,
+    ) -> Result<Self> {
         let (key_slots, keys) = match step.operator {
-            Operator::Aggregation(o) => (&o.key_slots, Formula::compile_all(&o.keys, setting, context)?),
+            Operator::Aggregation(o) => {
+                (&o.key_slots, VectorizedExpression::compile_all(&o.keys, setting, context)?)
+            }
             Operator::Distinct(o) => {
-                (&o.slots, o.slots.iter().map(|slot| Formula::slot(*slot, setting)).collect())
+                (&o.slots, o.slots.iter().map(|slot| VectorizedExpression::slot(*slot, setting)).collect())
             }
             other => unreachable!("{} does not group rows", other.name()),
         };
         let plans = aggregates_of(step.operator).iter();
-        let aggregates = plans.clone().map(|plan| Aggregate::new(plan, is_first)).collect();
+        let aggregates = plans.clone().map(|plan| ColumnAggregate::new(plan, is_first)).collect();
         let arguments = plans
-            .map(|plan| Formula::compile_all(&plan.arguments, setting, context))
+            .map(|plan| VectorizedExpression::compile_all(&plan.arguments, setting, context))
             .collect::<Result<_>>()?;
-        let groups = Groups { keys: Keys::default(), aggregates };
+        let groups = ColumnGroups { keys: KeyTable::default(), aggregates };
         let mut grouping = Grouping { key_slots, keys, arguments, groups, charged_bytes: 0 };
         if key_slots.is_empty() {
             // Without keys there is one group, even without rows.
@@ -76,7 +83,7 @@ impl<'a> Sink<'a> for Grouping<'a> {
         Ok(grouping)
     }
 
-    fn need(step: &Step<'a>) -> Need {
+    fn need(step: &PlanStep<'a>) -> Need {
         use AggregateFunction as F;
         // Weights lose the order of repeated rows. A list depends on it, and so does a sum of floats.
         let ignores_order = |one: &plan::Aggregate| {
@@ -91,17 +98,21 @@ impl<'a> Sink<'a> for Grouping<'a> {
             self.keys.iter_mut().map(|key| key.evaluate(chunk, context)).collect::<Result<_>>()?;
         let groups = self.groups_of(&Vec::from_iter(keys.iter().map(|key| &**key)), chunk.rows, context)?;
         for (aggregate, formulas) in self.groups.aggregates.iter_mut().zip(&mut self.arguments) {
-            let arguments = Formula::evaluate_all(formulas, chunk, context)?;
-            aggregate.add(Input { groups: groups.clone(), arguments }, chunk.weights.as_deref(), context)?;
+            let arguments = VectorizedExpression::evaluate_all(formulas, chunk, context)?;
+            aggregate.add(
+                AggregateInput { groups: groups.clone(), arguments },
+                chunk.weights.as_deref(),
+                context,
+            )?;
         }
         Ok(())
     }
 
-    fn into_part(self) -> Groups<'a> {
+    fn into_part(self) -> ColumnGroups<'a> {
         self.groups
     }
 
-    fn merge(&mut self, part: Groups<'a>, context: &mut Context<'a>) -> Result<()> {
+    fn merge(&mut self, part: ColumnGroups<'a>, context: &mut Context<'a>) -> Result<()> {
         let groups = self.groups_of(&Vec::from_iter(&part.keys.columns), part.keys.len(), context)?;
         let mut pairs = self.groups.aggregates.iter_mut().zip(part.aggregates);
         pairs.try_for_each(|(own, other)| own.merge(other, &groups, context))

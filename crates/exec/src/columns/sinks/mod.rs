@@ -10,7 +10,7 @@ pub(super) use self::sorting::Sorting;
 use super::chunk::{Chunk, positions};
 use super::pipeline::{Pipeline, Stage};
 use super::stages::Built;
-use super::steps::{Need, Step};
+use super::steps::{Need, PlanStep};
 use super::{Result, Setting};
 use crate::expression::Context;
 use crate::plan::{Operator, SlotSet};
@@ -21,10 +21,15 @@ pub(super) trait Sink<'a>: Sized {
     type Part: Send;
 
     /// `is_first` is false if other rows come before those that this sink gets.
-    fn new(step: &Step<'a>, is_first: bool, setting: Setting<'a>, context: &mut Context<'a>) -> Result<Self>;
+    fn new(
+        step: &PlanStep<'a>,
+        is_first: bool,
+        setting: Setting<'a>,
+        context: &mut Context<'a>,
+    ) -> Result<Self>;
 
     /// Returns what the sink needs from its input.
-    fn need(step: &Step<'a>) -> Need;
+    fn need(step: &PlanStep<'a>) -> Need;
 
     fn add(&mut self, chunk: &Chunk<'a>, context: &mut Context<'a>) -> Result<()>;
 
@@ -39,7 +44,7 @@ pub(super) trait Sink<'a>: Sized {
 
 /// The stage that fills a sink, and then returns its result in chunks.
 struct Collected<'a, S> {
-    step: Step<'a>,
+    step: PlanStep<'a>,
     /// The input and the sink, until they have run.
     work: Option<(Pipeline<'a>, S)>,
     result: Chunk<'a>,
@@ -48,7 +53,7 @@ struct Collected<'a, S> {
 }
 
 pub(super) fn stage<'a, S: Sink<'a> + 'a>(
-    step: &Step<'a>,
+    step: &PlanStep<'a>,
     input: &'a Operator,
     setting: Setting<'a>,
     context: &mut Context<'a>,

@@ -14,13 +14,13 @@ use std::time::{Duration, Instant};
 
 use super::Sink;
 use crate::columns::chunk::{Chunk, positions};
-use crate::columns::column::Column;
+use crate::columns::column::ChunkColumn;
 use crate::columns::pipeline::Pipeline;
-use crate::columns::steps::{Role, Step};
+use crate::columns::steps::{PlanStep, StepRole};
 use crate::columns::{Result, Setting};
+use crate::expression::statement::ProfileEntry;
 use crate::expression::{Context, Fork};
-use crate::plan::{Operator, SlotSet, Threads};
-use crate::profile::ProfileEntry;
+use crate::plan::{Operator, Parallelism, SlotSet};
 use crate::{CancelFlag, SpareCores};
 
 /// Rows are divided into at least this many morsels, so that threads end at about the same time.
@@ -36,28 +36,26 @@ const WORK_MIN: Duration = Duration::from_micros(600);
 
 pub(super) fn fill<'a, S: Sink<'a>>(
     sink: &mut S,
-    step: &Step<'a>,
+    step: &PlanStep<'a>,
     pipeline: &mut Pipeline<'a>,
     context: &mut Context<'a>,
 ) -> Result<()> {
     let (chunks, stages) = (pipeline.setting.chunks, pipeline.steps.len());
-    let may_share = context.limits.may_wait && chunks.threads != Threads::One;
+    let may_share = context.limits.may_wait && chunks.threads != Parallelism::One;
     let mut input = std::mem::take(&mut pipeline.input);
-    let Some(cores) =
-        context.statement.services.filter(|_| may_share).and_then(|services| services.spare_cores())
-    else {
+    let Some(cores) = context.caller.resources.cores.filter(|_| may_share) else {
         return run(sink, pipeline, 0, input, context);
     };
     let mut lower =
-        0..pipeline.steps.iter().rposition(|step| step.role() != Role::EachRow).map_or(0, |at| at + 1);
+        0..pipeline.steps.iter().rposition(|step| step.role() != StepRole::EachRow).map_or(0, |at| at + 1);
     loop {
         let (mut round, mut weight) = (Vec::new(), 0);
         while weight < ROUND_CHUNKS_MAX
             && let Some(chunk) = pipeline.next_of(lower.clone(), &mut input, chunks.rows.get(), context)?
         {
-            let is_computed = |column: &Column<'_>| match column {
-                Column::Same(_) => column.bytes(0) > 1_024,
-                _ => matches!(column, Column::Values(_)),
+            let is_computed = |column: &ChunkColumn<'_>| match column {
+                ChunkColumn::Same(_) => column.bytes(0) > 1_024,
+                _ => matches!(column, ChunkColumn::Values(_)),
             };
             weight += if chunk.columns.iter().any(|(_, column)| is_computed(column)) {
                 COMPUTED_CHUNK_WEIGHT
@@ -115,16 +113,16 @@ fn morsels(chunks: Vec<Chunk<'_>>, rows: usize) -> Vec<Chunk<'_>> {
 struct Round<'r, 'a> {
     morsels: Vec<Chunk<'a>>,
     /// The step of the sink.
-    step: &'r Step<'a>,
+    step: &'r PlanStep<'a>,
     /// The position of the first upper stage.
     cut: usize,
     cores: &'a dyn SpareCores,
 }
 
 /// What the threads of a round share.
-struct Shared<'a, P> {
+struct ParallelState<'a, P> {
     fork: Fork<'a>,
-    steps: Vec<Step<'a>>,
+    steps: Vec<PlanStep<'a>>,
     setting: Setting<'a>,
     /// The stretches of morsels that are still to be done. Each belongs to one sink.
     stretches: Mutex<Vec<Range<usize>>>,
@@ -144,7 +142,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl<P> Shared<'_, P> {
+impl<P> ParallelState<'_, P> {
     fn next_morsel(&self, stretch: usize) -> Option<usize> {
         lock(&self.stretches)[stretch].next()
     }
@@ -181,7 +179,7 @@ impl<'a> Round<'_, 'a> {
     ) -> Result<()> {
         let (began, count, mut at) = (Instant::now(), self.morsels.len(), 0);
         while at < count {
-            let is_large = pipeline.setting.chunks.threads == Threads::AtOnce
+            let is_large = pipeline.setting.chunks.threads == Parallelism::AtOnce
                 || (began.elapsed() > WORK_MIN / 8
                     && began.elapsed() * (count - at) as u32 > WORK_MIN * at as u32);
             if is_large && let helpers @ 1.. = self.cores.free().min(count - at - 1) {
@@ -212,7 +210,7 @@ impl<'a> Round<'_, 'a> {
         pipeline: &mut Pipeline<'a>,
         context: &mut Context<'a>,
     ) -> Result<()> {
-        let shared = &Shared {
+        let shared = &ParallelState {
             fork: context.fork(pipeline.setting.graph, helpers + 1),
             steps: pipeline.steps[self.cut..].to_vec(),
             setting: pipeline.setting,
@@ -252,7 +250,7 @@ impl<'a> Round<'_, 'a> {
     }
 
     /// Fills sinks from one stretch after the other, until none is left or one fails.
-    fn help<S: Sink<'a>>(&self, mut stretch: Option<usize>, shared: &Shared<'a, S::Part>) {
+    fn help<S: Sink<'a>>(&self, mut stretch: Option<usize>, shared: &ParallelState<'a, S::Part>) {
         let mut context = shared.fork.context();
         while let Some(own) = stretch
             && self.fill_part::<S>(own, shared, &mut context).is_ok()
@@ -264,7 +262,7 @@ impl<'a> Round<'_, 'a> {
     fn fill_part<S: Sink<'a>>(
         &self,
         stretch: usize,
-        shared: &Shared<'a, S::Part>,
+        shared: &ParallelState<'a, S::Part>,
         context: &mut Context<'a>,
     ) -> Result<()> {
         let mut pipeline = Pipeline::new(shared.steps.clone(), shared.setting, context)?;

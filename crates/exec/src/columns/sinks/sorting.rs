@@ -7,16 +7,16 @@ use samyama_graph::Value;
 use super::Sink;
 use crate::columns::cell::Cell;
 use crate::columns::chunk::{Chunk, append, positions, select};
-use crate::columns::column::Column;
-use crate::columns::formula::Formula;
+use crate::columns::column::ChunkColumn;
 use crate::columns::stages::count;
-use crate::columns::steps::{Need, Step};
+use crate::columns::steps::{Need, PlanStep};
+use crate::columns::vectorized::VectorizedExpression;
 use crate::columns::{Result, Setting};
 use crate::expression::Context;
 use crate::plan::{Operator, SlotSet};
 
 pub(in crate::columns) struct Sorting<'a> {
-    formulas: Vec<Formula<'a>>,
+    formulas: Vec<VectorizedExpression<'a>>,
     descending: &'a [bool],
     limit: usize,
     slots: SlotSet,
@@ -29,18 +29,18 @@ pub(in crate::columns) struct Sorting<'a> {
 /// Rows with their sort keys.
 pub(in crate::columns) struct Kept<'a> {
     rows: Chunk<'a>,
-    keys: Vec<Column<'a>>,
+    keys: Vec<ChunkColumn<'a>>,
 }
 
 impl Kept<'_> {
     fn new(slots: SlotSet, keys: usize) -> Self {
-        Kept { rows: Chunk::empty(slots), keys: vec![Column::default(); keys] }
+        Kept { rows: Chunk::empty(slots), keys: vec![ChunkColumn::default(); keys] }
     }
 }
 
 /// Returns a number for each value, so that a value with a smaller number comes first. Only values with equal
 /// numbers still have to be compared.
-fn ranks(column: &Column<'_>, rows: usize) -> Vec<u64> {
+fn ranks(column: &ChunkColumn<'_>, rows: usize) -> Vec<u64> {
     let of_integer = |number: i64| number as u64 ^ 1 << 63;
     let of_string = |row| match column.cell(row) {
         Cell::String(text) => {
@@ -50,14 +50,14 @@ fn ranks(column: &Column<'_>, rows: usize) -> Vec<u64> {
         _ => None,
     };
     match column {
-        Column::Integers(numbers) => numbers.iter().map(|number| of_integer(*number)).collect(),
+        ChunkColumn::Integers(numbers) => numbers.iter().map(|number| of_integer(*number)).collect(),
         _ => (0..rows).map(of_string).collect::<Option<_>>().unwrap_or_else(|| vec![0; rows]),
     }
 }
 
 impl<'a> Sorting<'a> {
     /// Returns the positions of the first `limit` rows, in sorted order.
-    fn first_rows(&self, keys: &[Column<'a>], rows: usize) -> Vec<u32> {
+    fn first_rows(&self, keys: &[ChunkColumn<'a>], rows: usize) -> Vec<u32> {
         let Some(first) = keys.first() else { return positions(0..rows.min(self.limit)) };
         let flip = if self.descending[0] { u64::MAX } else { 0 };
         let mut ranked: Vec<_> =
@@ -79,7 +79,7 @@ impl<'a> Sorting<'a> {
     }
 
     /// Keeps those of the rows that can be among the first ones.
-    fn keep(&mut self, rows: &Chunk<'a>, keys: &[Column<'a>], context: &mut Context<'a>) -> Result<()> {
+    fn keep(&mut self, rows: &Chunk<'a>, keys: &[ChunkColumn<'a>], context: &mut Context<'a>) -> Result<()> {
         let taken =
             if rows.rows > self.limit { self.first_rows(keys, rows.rows) } else { positions(0..rows.rows) };
         if let (Some(last), Some(key)) = (taken.last().filter(|_| rows.rows > self.limit), keys.first()) {
@@ -102,11 +102,11 @@ impl<'a> Sorting<'a> {
 impl<'a> Sink<'a> for Sorting<'a> {
     type Part = Kept<'a>;
 
-    fn new(step: &Step<'a>, _: bool, setting: Setting<'a>, context: &mut Context<'a>) -> Result<Self> {
+    fn new(step: &PlanStep<'a>, _: bool, setting: Setting<'a>, context: &mut Context<'a>) -> Result<Self> {
         let Operator::Sort(plan) = step.operator else { unreachable!("only a Sort sorts rows") };
         let slots = step.slots_from(&plan.input);
         Ok(Sorting {
-            formulas: Formula::compile_all(&plan.keys, setting, context)?,
+            formulas: VectorizedExpression::compile_all(&plan.keys, setting, context)?,
             descending: &plan.descending,
             limit: plan
                 .limit
@@ -119,19 +119,19 @@ impl<'a> Sink<'a> for Sorting<'a> {
         })
     }
 
-    fn need(step: &Step<'a>) -> Need {
+    fn need(step: &PlanStep<'a>) -> Need {
         Need { slots: step.need.slots | step.operator.slots_used(), takes_weights: false, takes_all: true }
     }
 
     fn add(&mut self, chunk: &Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
         let (Some(bound), [first, others @ ..]) = (&self.bound, &mut self.formulas[..]) else {
-            let keys = Formula::evaluate_all(&mut self.formulas, chunk, context)?;
+            let keys = VectorizedExpression::evaluate_all(&mut self.formulas, chunk, context)?;
             return self.keep(chunk, &keys, context);
         };
         let first = first.evaluate(chunk, context)?;
         let behind = if self.descending[0] { Ordering::Less } else { Ordering::Greater };
         let candidates = match (&*first, Cell::from(bound)) {
-            (Column::Integers(numbers), Cell::Integer(bound)) => {
+            (ChunkColumn::Integers(numbers), Cell::Integer(bound)) => {
                 select(chunk.rows, |row| numbers[row].cmp(&bound) != behind)
             }
             (first, bound) => select(chunk.rows, |row| first.cell(row).order(bound) != behind),
@@ -140,7 +140,7 @@ impl<'a> Sink<'a> for Sorting<'a> {
             return Ok(());
         }
         let rows = chunk.pick(&candidates, SlotSet::ALL);
-        let mut keys = Formula::evaluate_all(others, &rows, context)?;
+        let mut keys = VectorizedExpression::evaluate_all(others, &rows, context)?;
         keys.insert(0, first.pick(&candidates));
         self.keep(&rows, &keys, context)
     }

@@ -3,14 +3,14 @@
 use super::Built;
 use crate::columns::cell::NONE;
 use crate::columns::chunk::{Chunk, positions};
-use crate::columns::column::Column;
+use crate::columns::column::ChunkColumn;
 use crate::columns::pipeline::{Pipeline, Stage};
-use crate::columns::steps::{Need, Step};
+use crate::columns::steps::{Need, PlanStep};
 use crate::columns::{Result, Setting};
 use crate::expression::Context;
 use crate::plan::{Operator, SlotSet};
 
-struct Apply<'a> {
+struct ApplyStage<'a> {
     right: Pipeline<'a>,
     is_optional: bool,
     /// The slots that the right side gets, those that it returns, and those that go past it.
@@ -26,13 +26,13 @@ struct Apply<'a> {
 pub(super) fn build<'a>(
     right: &'a Operator,
     optional: Option<&[u32]>,
-    step: &Step<'a>,
+    step: &PlanStep<'a>,
     setting: Setting<'a>,
     context: &mut Context<'a>,
 ) -> Built<'a> {
     let written =
         optional.map_or_else(|| step.slots_from(right), |slots| SlotSet::of(slots) & step.need.slots);
-    Ok(Box::new(Apply {
+    Ok(Box::new(ApplyStage {
         right: Pipeline::of(
             right,
             step.number_of(1),
@@ -49,7 +49,7 @@ pub(super) fn build<'a>(
     }))
 }
 
-impl<'a> Apply<'a> {
+impl<'a> ApplyStage<'a> {
     /// Adds a row of nulls for each input row that the matches have passed over.
     fn with_nulls(&mut self, matches: Chunk<'a>) -> Chunk<'a> {
         let (mut origins, mut rows) = (Vec::with_capacity(matches.rows), Vec::with_capacity(matches.rows));
@@ -85,12 +85,12 @@ impl<'a> Apply<'a> {
         let origins = positions(self.unanswered as usize..self.input.rows);
         self.unanswered = self.input.rows as u32;
         let columns =
-            self.written.iter().map(|slot| (slot, Column::Nodes(vec![NONE; origins.len()]))).collect();
+            self.written.iter().map(|slot| (slot, ChunkColumn::Nodes(vec![NONE; origins.len()]))).collect();
         Chunk { rows: origins.len(), columns, weights: None, origins: Some(origins) }
     }
 }
 
-impl<'a> Stage<'a> for Apply<'a> {
+impl<'a> Stage<'a> for ApplyStage<'a> {
     fn feed(&mut self, input: Chunk<'a>, _: &mut Context<'a>) -> Result<()> {
         self.right.feed(input.as_arguments(self.used));
         (self.input, self.unanswered) = (input, 0);

@@ -6,10 +6,10 @@ use super::Built;
 use crate::columns::chunk::Chunk;
 use crate::columns::column::{NEW_BYTES_MAX, new_bytes};
 use crate::columns::pipeline::Stage;
-use crate::columns::steps::{Role, Step};
+use crate::columns::steps::{PlanStep, StepRole};
 use crate::columns::{Result, Setting};
 use crate::expression::Context;
-use crate::operators::{Builder, Source};
+use crate::operators::{OperatorBuilder, Source};
 use crate::plan::{Operator, SlotSet};
 
 struct ByRow<'a> {
@@ -25,13 +25,13 @@ struct ByRow<'a> {
     is_open: bool,
 }
 
-pub(super) fn build<'a>(step: &Step<'a>, setting: Setting<'a>, context: &mut Context<'a>) -> Built<'a> {
+pub(super) fn build<'a>(step: &PlanStep<'a>, setting: Setting<'a>, context: &mut Context<'a>) -> Built<'a> {
     let (operator, needed) = (step.operator, step.need.slots);
-    let input = operator.input().filter(|_| step.role() != Role::Source);
+    let input = operator.input().filter(|_| step.role() != StepRole::Source);
     let over = if input.is_some() { Operator::above_input } else { Operator::over_tree };
     let written = over(operator, Operator::slots_written) & needed;
     Ok(Box::new(ByRow {
-        source: Builder::within(context, step.number_of(0), |builder| {
+        source: OperatorBuilder::within(context, step.number_of(0), |builder| {
             builder.build_stage(operator, input, needed)
         })?,
         row: vec![Value::Null; setting.slots],

@@ -8,7 +8,7 @@ use samyama_graph::{Adjacent, Graph, NodeId, RelationshipId};
 use crate::columns::Result;
 use crate::columns::cell::{Cell, NONE};
 use crate::columns::chunk::Chunk;
-use crate::columns::column::Column;
+use crate::columns::column::ChunkColumn;
 use crate::columns::pipeline::Stage;
 use crate::columns::steps::Need;
 use crate::expression::Context;
@@ -24,7 +24,7 @@ const PREFETCH_ROWS_MIN: usize = 16;
 /// The adjacency of this many consecutive nodes stays in the cache by itself.
 const CACHED_NODES: u32 = 8_192;
 
-pub(super) struct Expand<'a> {
+pub(super) struct ExpandStage<'a> {
     plan: &'a plan::Expand,
     graph: &'a Graph,
     sides: Sides,
@@ -75,10 +75,10 @@ impl Marks {
     }
 }
 
-impl<'a> Expand<'a> {
+impl<'a> ExpandStage<'a> {
     pub(super) fn new(plan: &'a plan::Expand, need: Need, graph: &'a Graph) -> Self {
         let is_unused = !need.slots.has(plan.relationship) && !need.slots.has(plan.to);
-        Expand {
+        ExpandStage {
             plan,
             graph,
             sides: Sides { types: type_ids(&plan.types, graph), direction: plan.direction },
@@ -188,7 +188,7 @@ fn is_scattered(ids: &[u32]) -> bool {
     jumps > ids.len() / 4 && high - low > CACHED_NODES
 }
 
-impl<'a> Stage<'a> for Expand<'a> {
+impl<'a> Stage<'a> for ExpandStage<'a> {
     fn feed(&mut self, input: Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
         context.statement.hits += (input.rows * self.plan.direction.sides().len()) as u64;
         self.from = input.column(self.plan.from).nodes(input.rows)?;
@@ -232,10 +232,13 @@ impl<'a> Stage<'a> for Expand<'a> {
         let found = self.found[part].iter();
         if self.needed.has(self.plan.relationship) {
             let ids = found.clone().map(|entry| entry.relationship().0 as u32);
-            chunk.set(self.plan.relationship, Column::Relationships(ids.collect()));
+            chunk.set(self.plan.relationship, ChunkColumn::Relationships(ids.collect()));
         }
         if self.needed.has(self.plan.to) && !self.plan.into {
-            chunk.set(self.plan.to, Column::Nodes(found.map(|entry| entry.neighbour().0 as u32).collect()));
+            chunk.set(
+                self.plan.to,
+                ChunkColumn::Nodes(found.map(|entry| entry.neighbour().0 as u32).collect()),
+            );
         }
         Ok(Some(chunk))
     }

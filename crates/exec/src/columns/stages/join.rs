@@ -5,23 +5,23 @@ use samyama_graph::compare::equals;
 use super::Built;
 use crate::columns::cell::{Cell, NONE};
 use crate::columns::chunk::{Chunk, select};
-use crate::columns::formula::Formula;
-use crate::columns::keys::Keys;
+use crate::columns::keys::KeyTable;
 use crate::columns::pipeline::{Pipeline, Stage};
-use crate::columns::steps::{Need, Step, used_by};
+use crate::columns::steps::{Need, PlanStep, used_by};
+use crate::columns::vectorized::VectorizedExpression;
 use crate::columns::{Result, Setting};
 use crate::expression::Context;
 use crate::plan::{Expression, Operator, SlotSet};
 
-struct Join<'a> {
+struct JoinStage<'a> {
     /// The right side with its keys, until it has been read.
-    right: Option<(Pipeline<'a>, Vec<Formula<'a>>)>,
+    right: Option<(Pipeline<'a>, Vec<VectorizedExpression<'a>>)>,
     kept: Chunk<'a>,
-    keys: Keys<'a>,
+    keys: KeyTable<'a>,
     /// The first kept row for each number of a key, and for each kept row the next one with the same key.
     first: Vec<u32>,
     after: Vec<u32>,
-    left_keys: Vec<Formula<'a>>,
+    left_keys: Vec<VectorizedExpression<'a>>,
     passed: SlotSet,
     input: Chunk<'a>,
     /// The next kept row that matches each input row.
@@ -33,20 +33,20 @@ pub(super) fn build<'a>(
     right: &'a Operator,
     right_slots: &[u32],
     [left_keys, right_keys]: [&'a [Expression]; 2],
-    step: &Step<'a>,
+    step: &PlanStep<'a>,
     setting: Setting<'a>,
     context: &mut Context<'a>,
 ) -> Built<'a> {
     let written = SlotSet::of(right_slots) & step.need.slots;
     let need = Need { slots: written | used_by(right_keys), takes_weights: false, takes_all: true };
     let pipeline = Pipeline::of(right, step.number_of(1), need, setting, context)?;
-    Ok(Box::new(Join {
-        right: Some((pipeline, Formula::compile_all(right_keys, setting, context)?)),
+    Ok(Box::new(JoinStage {
+        right: Some((pipeline, VectorizedExpression::compile_all(right_keys, setting, context)?)),
         kept: Chunk::empty(written),
-        keys: Keys::default(),
+        keys: KeyTable::default(),
         first: Vec::new(),
         after: Vec::new(),
-        left_keys: Formula::compile_all(left_keys, setting, context)?,
+        left_keys: VectorizedExpression::compile_all(left_keys, setting, context)?,
         passed: step.need.slots - written,
         input: Chunk::default(),
         matches: Vec::new(),
@@ -64,13 +64,13 @@ fn equals_itself(cell: Cell<'_>) -> bool {
     }
 }
 
-impl<'a> Join<'a> {
+impl<'a> JoinStage<'a> {
     fn read_right(&mut self, context: &mut Context<'a>) -> Result<()> {
         let Some((mut right, mut formulas)) = self.right.take() else { return Ok(()) };
         right.feed(Chunk::new(1));
         let mut numbers = Vec::new();
         while let Some(chunk) = right.next_full(context)? {
-            let keys = Formula::evaluate_all(&mut formulas, &chunk, context)?;
+            let keys = VectorizedExpression::evaluate_all(&mut formulas, &chunk, context)?;
             let rows = select(chunk.rows, |row| keys.iter().all(|key| equals_itself(key.cell(row))));
             let inserted = self.keys.insert(&Vec::from_iter(&keys), chunk.rows);
             numbers.extend(rows.iter().map(|row| inserted.numbers[*row as usize]));
@@ -84,10 +84,10 @@ impl<'a> Join<'a> {
     }
 }
 
-impl<'a> Stage<'a> for Join<'a> {
+impl<'a> Stage<'a> for JoinStage<'a> {
     fn feed(&mut self, input: Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
         self.read_right(context)?;
-        let keys = Formula::evaluate_all(&mut self.left_keys, &input, context)?;
+        let keys = VectorizedExpression::evaluate_all(&mut self.left_keys, &input, context)?;
         let numbers = self.keys.find(&Vec::from_iter(&keys), input.rows);
         self.matches =
             numbers.iter().map(|number| self.first.get(*number as usize).copied().unwrap_or(NONE)).collect();

@@ -10,17 +10,18 @@ mod union;
 mod unwind;
 
 pub(super) use self::simple::count;
+
 use super::pipeline::Stage;
-use super::steps::{Role, Step, runs_for_chunks};
+use super::steps::{PlanStep, StepRole, runs_for_chunks};
 use super::{Result, Setting, sinks};
 use crate::expression::Context;
-use crate::functions::{Function, lookup};
+use crate::expression::functions::{Function, lookup};
 use crate::plan::{Expression, Operator};
 
 pub(super) type Built<'a> = Result<Box<dyn Stage<'a> + 'a>>;
 
 /// Builds the stage of a step. An operator without a stage of its own runs row by row inside a stage.
-pub(super) fn build<'a>(step: &Step<'a>, setting: Setting<'a>, context: &mut Context<'a>) -> Built<'a> {
+pub(super) fn build<'a>(step: &PlanStep<'a>, setting: Setting<'a>, context: &mut Context<'a>) -> Built<'a> {
     use Operator as O;
     let needed = step.need.slots;
     match step.operator {
@@ -29,11 +30,11 @@ pub(super) fn build<'a>(step: &Step<'a>, setting: Setting<'a>, context: &mut Con
         O::AllNodesScan(o) => Ok(scan::nodes(o.slot, None, needed, setting.graph)),
         O::NodeByLabelScan(o) => Ok(scan::nodes(o.slot, Some(&o.label), needed, setting.graph)),
         O::RelationshipScan(o) => Ok(scan::relationships(o, needed, setting.graph)),
-        O::Expand(o) => Ok(Box::new(expand::Expand::new(o, step.need, setting.graph))),
+        O::Expand(o) => Ok(Box::new(expand::ExpandStage::new(o, step.need, setting.graph))),
         O::Filter(_) => simple::filter(step, setting, context),
         O::Projection(o) => simple::projection(o, needed, setting, context),
         O::Unwind(o) if !is_range(&o.list) => unwind::build(o, needed, setting, context),
-        O::Distinct(o) if step.role() == Role::Source => {
+        O::Distinct(o) if step.role() == StepRole::Source => {
             sinks::stage::<sinks::Grouping>(step, &o.input, setting, context)
         }
         O::Distinct(o) => Ok(simple::distinct(o, needed)),

@@ -4,14 +4,14 @@ use samyama_graph::{Graph, NodeId, RelationshipId};
 
 use crate::columns::Result;
 use crate::columns::chunk::Chunk;
-use crate::columns::column::Column;
+use crate::columns::column::ChunkColumn;
 use crate::columns::pipeline::Stage;
 use crate::expression::Context;
 use crate::operators::type_ids;
 use crate::plan::{self, PatternDirection, SlotSet};
 
 /// Where a scan goes on: the position in its list of types, and the next id.
-type Place = (usize, u64);
+type ScanPosition = (usize, u64);
 
 struct Scan<'a, F> {
     /// Reads a number of entities from a place on. Returns them, and the next place unless they were the last.
@@ -19,10 +19,10 @@ struct Scan<'a, F> {
     needed: SlotSet,
     input: Chunk<'a>,
     at: usize,
-    place: Place,
+    place: ScanPosition,
 }
 
-impl<'a, F: FnMut(Place, usize) -> (Chunk<'a>, Option<Place>)> Stage<'a> for Scan<'a, F> {
+impl<'a, F: FnMut(ScanPosition, usize) -> (Chunk<'a>, Option<ScanPosition>)> Stage<'a> for Scan<'a, F> {
     fn feed(&mut self, input: Chunk<'a>, _: &mut Context<'a>) -> Result<()> {
         (self.input, self.at) = (input, 0);
         Ok(())
@@ -47,9 +47,9 @@ impl<'a, F: FnMut(Place, usize) -> (Chunk<'a>, Option<Place>)> Stage<'a> for Sca
 
 fn scan<'a>(
     needed: SlotSet,
-    read: impl FnMut(Place, usize) -> (Chunk<'a>, Option<Place>) + 'a,
+    read: impl FnMut(ScanPosition, usize) -> (Chunk<'a>, Option<ScanPosition>) + 'a,
 ) -> Box<dyn Stage<'a> + 'a> {
-    Box::new(Scan { read, needed, input: Chunk::default(), at: 0, place: Place::default() })
+    Box::new(Scan { read, needed, input: Chunk::default(), at: 0, place: ScanPosition::default() })
 }
 
 pub(super) fn nodes<'a>(
@@ -68,7 +68,7 @@ pub(super) fn nodes<'a>(
             }
         };
         let mut found = Chunk::new(ids.len());
-        found.set(slot, Column::Nodes(ids.iter().map(|id| id.0 as u32).collect()));
+        found.set(slot, ChunkColumn::Nodes(ids.iter().map(|id| id.0 as u32).collect()));
         (found, next.map(|id| (0, id.0)))
     })
 }
@@ -101,9 +101,9 @@ pub(super) fn relationships<'a>(
             }
         }
         let mut found = Chunk::new(own.len());
-        found.set(plan.relationship, Column::Relationships(own));
-        found.set(plan.start, Column::Nodes(firsts));
-        found.set(plan.end, Column::Nodes(seconds));
+        found.set(plan.relationship, ChunkColumn::Relationships(own));
+        found.set(plan.start, ChunkColumn::Nodes(firsts));
+        found.set(plan.end, ChunkColumn::Nodes(seconds));
         (found.only(needed), Some(next.map_or((place + 1, 0), |id| (place, id.0))))
     })
 }

@@ -4,13 +4,13 @@ use samyama_graph::Value;
 
 use super::Built;
 use crate::columns::chunk::{Chunk, positions, select};
-use crate::columns::formula::Formula;
-use crate::columns::keys::Keys;
+use crate::columns::keys::KeyTable;
 use crate::columns::pipeline::Stage;
-use crate::columns::steps::{Step, computed};
+use crate::columns::steps::{PlanStep, computed};
+use crate::columns::vectorized::VectorizedExpression;
 use crate::columns::{Result, Setting};
 use crate::expression::Context;
-use crate::operators::{Builder, row_count};
+use crate::operators::{OperatorBuilder, row_count};
 use crate::plan::{self, SlotSet};
 
 /// A stage that applies a function to each chunk.
@@ -44,16 +44,16 @@ pub(super) fn argument<'a>() -> Box<dyn Stage<'a> + 'a> {
 }
 
 /// Each condition is tested only on the rows that the conditions before it have left.
-pub(super) fn filter<'a>(step: &Step<'a>, setting: Setting<'a>, context: &mut Context<'a>) -> Built<'a> {
+pub(super) fn filter<'a>(step: &PlanStep<'a>, setting: Setting<'a>, context: &mut Context<'a>) -> Built<'a> {
     let (mut conditions, mut needed) = (Vec::new(), step.need.slots);
     for condition in step.conditions.iter().rev() {
-        conditions.push((Formula::compile(condition, setting, context)?, needed));
+        conditions.push((VectorizedExpression::compile(condition, setting, context)?, needed));
         needed |= condition.slots_used();
     }
     Ok(mapped(move |mut chunk, context| {
         for (condition, needed) in conditions.iter_mut().rev() {
-            let truths = condition.truths(&chunk, context)?;
-            let selection = select(truths.len(), |row| truths[row] == Some(true));
+            let booleans = condition.booleans(&chunk, context)?;
+            let selection = select(booleans.len(), |row| booleans[row] == Some(true));
             let Some(rest) = chunk.narrow(&selection, *needed) else { return Ok(None) };
             chunk = rest;
         }
@@ -68,17 +68,17 @@ pub(super) fn projection<'a>(
     context: &mut Context<'a>,
 ) -> Built<'a> {
     let (slots, expressions): (Vec<_>, Vec<_>) = computed(plan, needed).unzip();
-    let mut formulas = Formula::compile_all(expressions, setting, context)?;
+    let mut formulas = VectorizedExpression::compile_all(expressions, setting, context)?;
     Ok(mapped(move |mut chunk, context| {
         // All expressions must see the input, so the slots are written afterwards.
-        let columns = Formula::evaluate_all(&mut formulas, &chunk, context)?;
+        let columns = VectorizedExpression::evaluate_all(&mut formulas, &chunk, context)?;
         slots.iter().zip(columns).for_each(|(slot, column)| chunk.set(*slot, column));
         Ok(Some(chunk.only(needed)))
     }))
 }
 
 pub(super) fn distinct<'a>(plan: &'a plan::Distinct, needed: SlotSet) -> Box<dyn Stage<'a> + 'a> {
-    let mut seen = Keys::default();
+    let mut seen = KeyTable::default();
     mapped(move |mut chunk, context| {
         let columns: Vec<_> = plan.slots.iter().map(|slot| chunk.column(*slot)).collect();
         let inserted = seen.insert(&columns, chunk.rows);
@@ -95,7 +95,7 @@ pub(in crate::columns) fn count(
     setting: Setting<'_>,
     context: &mut Context<'_>,
 ) -> Result<usize> {
-    let expression = Builder::within(context, None, |builder| builder.compile(expression))?;
+    let expression = OperatorBuilder::within(context, None, |builder| builder.compile(expression))?;
     let count = row_count(&expression, clause, &mut vec![Value::Null; setting.slots], context)?;
     Ok(usize::try_from(count).unwrap_or(usize::MAX))
 }
@@ -110,16 +110,16 @@ pub(super) fn skip<'a>(plan: &plan::Skip, setting: Setting<'a>, context: &mut Co
     }))
 }
 
-struct Limit<'a> {
+struct LimitStage<'a> {
     left: usize,
     output: Option<Chunk<'a>>,
 }
 
 pub(super) fn limit<'a>(plan: &plan::Limit, setting: Setting<'a>, context: &mut Context<'a>) -> Built<'a> {
-    Ok(Box::new(Limit { left: count(&plan.count, "LIMIT", setting, context)?, output: None }))
+    Ok(Box::new(LimitStage { left: count(&plan.count, "LIMIT", setting, context)?, output: None }))
 }
 
-impl<'a> Stage<'a> for Limit<'a> {
+impl<'a> Stage<'a> for LimitStage<'a> {
     fn feed(&mut self, input: Chunk<'a>, _: &mut Context<'a>) -> Result<()> {
         let rows = self.left.min(input.rows);
         self.left -= rows;

@@ -3,19 +3,19 @@
 use super::Built;
 use crate::columns::chunk::Chunk;
 use crate::columns::pipeline::{Pipeline, Stage};
-use crate::columns::steps::{Need, Step};
+use crate::columns::steps::{Need, PlanStep};
 use crate::columns::{Result, Setting};
 use crate::expression::Context;
 use crate::plan::{self, SlotSet};
 
-struct Union<'a> {
+struct UnionStage<'a> {
     plan: &'a plan::Union,
     inputs: Vec<Pipeline<'a>>,
 }
 
 pub(super) fn build<'a>(
     plan: &'a plan::Union,
-    step: &Step<'a>,
+    step: &PlanStep<'a>,
     setting: Setting<'a>,
     context: &mut Context<'a>,
 ) -> Built<'a> {
@@ -24,10 +24,10 @@ pub(super) fn build<'a>(
         let need = Need { slots: SlotSet::of(mapping), ..step.need };
         inputs.push(Pipeline::of(input, step.number_of(at), need, setting, context)?);
     }
-    Ok(Box::new(Union { plan, inputs }))
+    Ok(Box::new(UnionStage { plan, inputs }))
 }
 
-impl<'a> Stage<'a> for Union<'a> {
+impl<'a> Stage<'a> for UnionStage<'a> {
     fn feed(&mut self, input: Chunk<'a>, _: &mut Context<'a>) -> Result<()> {
         self.inputs.iter_mut().for_each(|pipeline| pipeline.feed(input.clone()));
         Ok(())

@@ -6,21 +6,21 @@ use samyama_graph::Value;
 
 use super::Built;
 use crate::columns::chunk::{Chunk, positions};
-use crate::columns::column::{Column, NEW_BYTES_MAX, new_bytes};
-use crate::columns::formula::Formula;
+use crate::columns::column::{ChunkColumn, NEW_BYTES_MAX, new_bytes};
 use crate::columns::pipeline::Stage;
+use crate::columns::vectorized::VectorizedExpression;
 use crate::columns::{Result, Setting};
+use crate::expression::functions::SplitPieces;
 use crate::expression::{Context, Elements};
-use crate::functions::Parts;
 use crate::plan::{self, Expression, SlotSet};
 use crate::{ExecError, Parameters};
 
 /// The lists of this many rows are computed together. Those of a whole chunk could need too much memory.
 const LISTS_MAX: usize = 32;
 
-struct Unwind<'a> {
+struct UnwindStage<'a> {
     /// The list, or the text that is split if there is a `delimiter`.
-    source: Formula<'a>,
+    source: VectorizedExpression<'a>,
     delimiter: Option<u8>,
     slot: u32,
     needed: SlotSet,
@@ -42,8 +42,8 @@ pub(super) fn build<'a>(
         None => (&plan.list, None),
     };
     let (source, input, lists) =
-        (Formula::compile(source, setting, context)?, Chunk::default(), VecDeque::new());
-    Ok(Box::new(Unwind { source, delimiter, slot: plan.slot, needed, input, at: 0, lists }))
+        (VectorizedExpression::compile(source, setting, context)?, Chunk::default(), VecDeque::new());
+    Ok(Box::new(UnwindStage { source, delimiter, slot: plan.slot, needed, input, at: 0, lists }))
 }
 
 /// Recognises `split(text, ',')` with one ASCII character, whose parts need no list.
@@ -55,7 +55,7 @@ fn as_split<'a>(list: &'a Expression, parameters: &Parameters) -> Option<(&'a Ex
     Some((text, *byte))
 }
 
-impl<'a> Unwind<'a> {
+impl<'a> UnwindStage<'a> {
     fn compute_lists(&mut self, context: &mut Context<'a>) -> Result<()> {
         let rows = positions(self.at..self.input.rows.min(self.at + LISTS_MAX));
         self.at += rows.len();
@@ -65,7 +65,9 @@ impl<'a> Unwind<'a> {
             let elements = match (value, self.delimiter) {
                 (Value::Null, _) => None,
                 (list, None) => Elements::of(list),
-                (Value::String(text), Some(delimiter)) => Some(Elements::Parts(Parts::new(text, delimiter))),
+                (Value::String(text), Some(delimiter)) => {
+                    Some(Elements::Parts(SplitPieces::new(text, delimiter)))
+                }
                 // The row runtime then runs the plan again, and the client gets its error.
                 (_, Some(_)) => {
                     return Err(ExecError::type_error("InvalidArgumentType", "split() takes a String"));
@@ -77,7 +79,7 @@ impl<'a> Unwind<'a> {
     }
 }
 
-impl<'a> Stage<'a> for Unwind<'a> {
+impl<'a> Stage<'a> for UnwindStage<'a> {
     fn feed(&mut self, input: Chunk<'a>, _: &mut Context<'a>) -> Result<()> {
         (self.input, self.at) = (input, 0);
         self.lists.clear();
@@ -85,7 +87,7 @@ impl<'a> Stage<'a> for Unwind<'a> {
     }
 
     fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
-        let (mut column, mut parents, mut bytes) = (Column::default(), Vec::new(), 0);
+        let (mut column, mut parents, mut bytes) = (ChunkColumn::default(), Vec::new(), 0);
         while parents.len() < wanted && bytes < NEW_BYTES_MAX {
             let Some((row, elements)) = self.lists.front_mut() else {
                 if self.at == self.input.rows {

@@ -3,13 +3,13 @@
 
 use std::sync::Arc;
 
-use samyama_graph::{Alias, DatabaseRecord, Databases, Effect, Founder, Map, Topology, Value};
+use samyama_graph::{Alias, DatabaseRecord, Databases, Effect, Map, Topology, Value};
 
-use super::super::statement::check_storable;
 use super::text;
-use crate::ExecError;
 use crate::expression::Context;
+use crate::operators::writes::effects::check_storable;
 use crate::plan::{DefineDatabase, DefineMode, DropDatabase, Expression, number};
+use crate::{ClusterMember, ExecError};
 
 const INVALID: &str = "Neo.ClientError.Statement.ArgumentError";
 const NOT_FOUND: &str = "Neo.ClientError.Database.DatabaseNotFound";
@@ -67,33 +67,9 @@ fn now_ms(context: &Context<'_>) -> i64 {
     (context.clock_and_seed.statement_ns / 1_000_000) as i64
 }
 
-/// A member of the cluster, and whether it votes.
-struct Server {
-    address: Founder,
-    votes: bool,
-}
-
 /// Returns the members of the cluster.
-fn servers(context: &Context<'_>) -> Result<Vec<Server>, ExecError> {
-    let columns = ["id", "peer", "bolt", "http", "voter"].map(Arc::from);
-    let rows =
-        context.statement.services.and_then(|services| services.call("samyama.cluster", &[], &columns));
-    let rows = rows.unwrap_or_else(|| Ok(Vec::new()))?;
-    let address = |value: &Value| match value {
-        Value::String(text) => Arc::clone(text),
-        _ => Arc::from(""),
-    };
-    Ok(rows
-        .iter()
-        .filter_map(|row| match row.as_slice() {
-            [Value::Integer(id), peer, bolt, http, votes] => {
-                let [peer, bolt, http] = [peer, bolt, http].map(address);
-                let address = Founder { node: *id as u64, peer, bolt, http };
-                Some(Server { address, votes: *votes == Value::Boolean(true) })
-            }
-            _ => None,
-        })
-        .collect())
+fn servers(context: &Context<'_>) -> Vec<ClusterMember> {
+    context.caller.resources.cluster.as_ref().map(|cluster| cluster.members()).unwrap_or_default()
 }
 
 /// Returns the topology that a command asks for, if it does and there are enough members.
@@ -101,7 +77,7 @@ fn topology(
     what: &str,
     name: &str,
     command: &DefineDatabase,
-    servers: &[Server],
+    servers: &[ClusterMember],
     context: &Context<'_>,
 ) -> Result<Option<Topology>, ExecError> {
     let count = |count: &Option<Expression>| match count {
@@ -161,7 +137,7 @@ pub(super) fn define(command: &DefineDatabase, context: &mut Context<'_>) -> Res
         // A new composite database begins without the graphs of the old one.
         drop_aliases(|alias, _| is_inside(alias, &name), context)?;
     }
-    let servers = servers(context)?;
+    let servers = servers(context);
     let topology = topology(&what, &name, command, &servers, context)?;
     let mut record = match existing.filter(|_| is_altered) {
         Some(record) => record.as_ref().clone(),
@@ -170,7 +146,7 @@ pub(super) fn define(command: &DefineDatabase, context: &mut Context<'_>) -> Res
     if let Some(seed) = &command.seed {
         record.uuid = unused_seed(&what, &name, seed, context)?;
         // No member may begin with an empty graph, and no write may be acknowledged while there is only one copy.
-        record.founders.clear();
+        record.initial_members.clear();
         record.is_read_only = true;
     }
     record.topology = topology.or(record.topology);
@@ -198,7 +174,7 @@ fn unused_seed(
 
 /// Returns a new database.
 fn create(
-    servers: &[Server],
+    servers: &[ClusterMember],
     topology: Option<Topology>,
     is_composite: bool,
     context: &mut Context<'_>,
@@ -217,8 +193,8 @@ fn create(
     if !is_composite {
         let members: Vec<_> = servers.iter().map(|server| (server.address.node, server.votes)).collect();
         let primaries = record.placement(&members).primaries;
-        let founders = servers.iter().filter(|server| primaries.contains(&server.address.node));
-        record.founders = founders.map(|server| server.address.clone()).collect();
+        let initial_members = servers.iter().filter(|server| primaries.contains(&server.address.node));
+        record.initial_members = initial_members.map(|server| server.address.clone()).collect();
     }
     record
 }

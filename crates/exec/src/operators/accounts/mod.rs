@@ -3,15 +3,13 @@
 
 mod databases;
 mod roles;
-mod show;
 mod users;
 
 use std::sync::Arc;
 
 use samyama_graph::{Accounts, Effect, Requirement, Rights, Role, User, Value};
 
-pub(super) use self::show::{show_privileges, show_roles, show_users};
-use super::Operate;
+use super::RowOperator;
 use crate::expression::Context;
 use crate::plan::{AccountCommand, AccountKind};
 use crate::{ExecError, Read};
@@ -32,7 +30,7 @@ pub(super) struct Administer {
     pub(super) is_done: bool,
 }
 
-impl Operate for Administer {
+impl RowOperator for Administer {
     fn restart(&mut self, _: &mut Context<'_>) {
         self.is_done = false;
     }

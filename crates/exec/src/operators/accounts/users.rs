@@ -13,7 +13,7 @@ use crate::plan::{CURRENT_PASSWORD, DefineMode, DefineUser, password_parameter};
 const HASH_PREFIX: &str = "$argon2id$";
 
 fn current_user(context: &Context<'_>) -> Option<Arc<str>> {
-    context.statement.services.and_then(|services| services.current_user())
+    context.caller.security.user.clone()
 }
 
 /// Returns the value of a parameter that the session has added.

@@ -11,28 +11,29 @@ use samyama_graph::{Direction, Map};
 use super::accounts::Administer;
 use super::aggregation::{Aggregate, Aggregation};
 use super::apply::{Apply, Keep};
-use super::count_store::CountStore;
 use super::expand::Expand;
-use super::join::{Join, Keys};
+use super::join::{Join, JoinKeys};
 use super::load_csv::LoadCsv;
-use super::ordered_seek::OrderedSeek;
+use super::nested_query::Bindings;
 use super::procedure::ProcedureCall;
-use super::relationship_seek::RelationshipIndexSeek;
 use super::rows::*;
-use super::run_on_graph::{Question, RunOnGraph, RunOnGraphOnce, with_literals};
-use super::scan::{NodeScan, Nodes, RelationshipScan};
-use super::seek::{IndexSeek, Predicates};
+use super::run_on_graph::{GraphQueryTemplate, RunOnGraph, RunOnGraphOnce, with_literals};
+use super::scans::count_store::CountStore;
+use super::scans::ordered_seek::OrderedSeek;
+use super::scans::relationship_seek::RelationshipIndexSeek;
+use super::scans::scan::{NodeScan, NodeSelection, RelationshipScan};
+use super::scans::seek::{IndexSeek, Predicates};
 use super::sort::Sort;
 use super::subplan::Subplan;
 use super::walk::{Types, Walk};
-use super::{Operate, Source};
-use crate::expression::{Compiler, Context, Expression, RowSubplan, Tokens};
+use super::{RowOperator, Source};
+use crate::expression::{Compiler, Context, Expression, RowSubplan, TokenCache};
 use crate::plan::{self, Operator as Plan, PatternDirection, SlotSet};
 use crate::{ExecError, Parameters};
 
 /// Builds the operators of one execution. The subplans of expressions are collected in `subplans`.
-pub(crate) struct Builder<'p> {
-    tokens: Tokens,
+pub(crate) struct OperatorBuilder<'p> {
+    tokens: TokenCache,
     parameters: &'p Parameters,
     subplans: Vec<Option<Box<dyn RowSubplan>>>,
     /// The number of the next operator, if the rows, hits and time of each operator are measured.
@@ -49,7 +50,7 @@ fn slots(list: &[u32]) -> Vec<usize> {
     list.iter().map(|slot| *slot as usize).collect()
 }
 
-impl<'p> Builder<'p> {
+impl<'p> OperatorBuilder<'p> {
     /// Calls `work` with a builder whose tokens and subplans are those of the context.
     pub(crate) fn within<T>(
         context: &mut Context<'p>,
@@ -57,10 +58,27 @@ impl<'p> Builder<'p> {
         work: impl FnOnce(&mut Self) -> T,
     ) -> T {
         let (tokens, subplans) = (std::mem::take(&mut context.tokens), std::mem::take(&mut context.subplans));
-        let mut builder = Builder { tokens, parameters: context.parameters, subplans, number, fed: None };
+        let mut builder =
+            OperatorBuilder { tokens, parameters: context.parameters, subplans, number, fed: None };
         let built = work(&mut builder);
         (context.tokens, context.subplans) = (builder.tokens, builder.subplans);
         built
+    }
+
+    /// Builds the operators of another plan than the statement's, with parameters of its own.
+    pub(crate) fn nested(
+        operator: &Plan,
+        parameters: &'p Parameters,
+    ) -> Result<(Source, Bindings), ExecError> {
+        let mut builder = OperatorBuilder {
+            tokens: TokenCache::default(),
+            parameters,
+            subplans: Vec::new(),
+            number: None,
+            fed: None,
+        };
+        let source = builder.build(operator)?;
+        Ok((source, Bindings { tokens: builder.tokens, subplans: builder.subplans }))
     }
 
     /// Builds an operator for a stage of the column runtime, which provides the rows of `input` and reads only the
@@ -79,10 +97,10 @@ impl<'p> Builder<'p> {
     }
 
     pub(crate) fn compile(&mut self, expression: &plan::Expression) -> Result<Expression, ExecError> {
-        let Builder { tokens, parameters, subplans, .. } = self;
+        let OperatorBuilder { tokens, parameters, subplans, .. } = self;
         let parameters: &Parameters = parameters;
-        let mut bind = |kind, input: &Arc<Plan>, slot: Option<u32>, tokens: &mut Tokens| {
-            let mut inner = Builder {
+        let mut bind = |kind, input: &Arc<Plan>, slot: Option<u32>, tokens: &mut TokenCache| {
+            let mut inner = OperatorBuilder {
                 tokens: std::mem::take(tokens),
                 parameters,
                 subplans: std::mem::take(subplans),
@@ -111,7 +129,7 @@ impl<'p> Builder<'p> {
         let given = o.parameters.iter().filter_map(|name| {
             self.parameters.named.get(name).map(|value| (Arc::clone(name), value.clone()))
         });
-        let question = Question {
+        let question = GraphQueryTemplate {
             parameters: Arc::new(Map::from_pairs(given)),
             text: with_literals(&o.text, self.parameters)?,
             graph: self.compile(&o.graph)?,
@@ -151,14 +169,16 @@ impl<'p> Builder<'p> {
     fn build_bare(&mut self, operator: &Plan) -> Result<Source, ExecError> {
         Ok(match operator {
             Plan::Argument(_) => Box::new(Argument { is_given: false }),
-            Plan::AllNodesScan(o) => Box::new(NodeScan::new(self.build(&o.input)?, slot(o.slot), Nodes::All)),
+            Plan::AllNodesScan(o) => {
+                Box::new(NodeScan::new(self.build(&o.input)?, slot(o.slot), NodeSelection::All))
+            }
             Plan::NodeByLabelScan(o) => Box::new(NodeScan::new(
                 self.build(&o.input)?,
                 slot(o.slot),
-                Nodes::Label(Arc::clone(&o.label)),
+                NodeSelection::Label(Arc::clone(&o.label)),
             )),
             Plan::NodeByIdSeek(o) => {
-                let nodes = Nodes::ByIds(self.compile(&o.ids)?);
+                let nodes = NodeSelection::ByIds(self.compile(&o.ids)?);
                 Box::new(NodeScan::new(self.build(&o.input)?, slot(o.slot), nodes))
             }
             Plan::NodeIndexSeek(o) => self.index_seek(o)?,
@@ -320,8 +340,10 @@ impl<'p> Builder<'p> {
             Plan::OptionalApply(o) => self.apply(&o.input, &o.right, Keep::OrNulls(slots(&o.slots)))?,
             Plan::CartesianProduct(o) => self.join(&o.input, &o.right, slots(&o.right_slots), None)?,
             Plan::HashJoin(o) => {
-                let keys =
-                    Keys { left: self.compile_all(&o.left_keys)?, right: self.compile_all(&o.right_keys)? };
+                let keys = JoinKeys {
+                    left: self.compile_all(&o.left_keys)?,
+                    right: self.compile_all(&o.right_keys)?,
+                };
                 self.join(&o.input, &o.right, slots(&o.right_slots), Some(keys))?
             }
             Plan::Eager(o) => {
@@ -341,7 +363,9 @@ impl<'p> Builder<'p> {
                 arguments: self.compile_all(&o.arguments)?,
                 columns: o.yield_columns.clone(),
                 slots: slots(&o.yield_slots),
-                rows: Vec::new(),
+                callee: None,
+                cursor: None,
+                rows: Default::default(),
                 input: self.build(&o.input)?,
             }),
             other => return Err(ExecError::internal(format!("operator {} cannot stand here", other.name()))),
@@ -377,7 +401,7 @@ impl<'p> Builder<'p> {
         input: &Plan,
         right: &Plan,
         right_slots: Vec<usize>,
-        keys: Option<Keys>,
+        keys: Option<JoinKeys>,
     ) -> Result<Source, ExecError> {
         Ok(Box::new(Join::new(self.build(input)?, self.build(right)?, right_slots, keys)))
     }
@@ -390,7 +414,7 @@ struct Profiled {
     source: Source,
 }
 
-impl Operate for Profiled {
+impl RowOperator for Profiled {
     fn restart(&mut self, context: &mut Context<'_>) {
         let before = context.memory.run_as(Some(self.number));
         self.source.restart(context);

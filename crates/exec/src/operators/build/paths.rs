@@ -1,17 +1,17 @@
 //! Builds the operators for paths that can have more than one relationship.
 
-use super::{Builder, slot, slots};
+use super::{OperatorBuilder, slot, slots};
 use crate::ExecError;
 use crate::operators::Source;
-use crate::operators::bound::Bound;
-use crate::operators::repeat::Repeat;
-use crate::operators::select_paths::SelectPaths;
-use crate::operators::shortest::Shortest;
-use crate::operators::var_length::{Search, VarLength};
+use crate::operators::paths::bound::Bound;
+use crate::operators::paths::repeat::Repeat;
+use crate::operators::paths::select::SelectPaths;
+use crate::operators::paths::shortest::Shortest;
+use crate::operators::paths::var_length::{VarLength, VarLengthSearch};
 use crate::operators::walk::Hop;
 use crate::plan::{self, Operator as Plan};
 
-impl Builder<'_> {
+impl OperatorBuilder<'_> {
     pub(super) fn build_path(&mut self, operator: &Plan) -> Result<Source, ExecError> {
         Ok(match operator {
             Plan::VarLengthExpand(o) => self.var_length(o, true)?,
@@ -97,7 +97,7 @@ impl Builder<'_> {
             exclude: slots(&o.exclude),
             hop: self.hop(o.hop, &o.predicate)?,
             distinct_ends: o.distinct_ends,
-            search: Search::default(),
+            search: VarLengthSearch::default(),
             input: self.build(&o.input)?,
         }))
     }

@@ -4,21 +4,21 @@ use std::sync::Arc;
 
 use samyama_graph::Value;
 
-use super::{Builder, slot};
+use super::{OperatorBuilder, slot};
 use crate::ExecError;
 use crate::expression::Expression;
 use crate::operators::Source;
-use crate::operators::create::{Create, NewNode, NewRelationship, Pattern};
-use crate::operators::delete::Delete;
-use crate::operators::foreach::Foreach;
-use crate::operators::merge::Merge;
-use crate::operators::names::Names;
 use crate::operators::rows::Buffer;
 use crate::operators::schema::{Command, Schema};
-use crate::operators::set::{Item, Set};
+use crate::operators::writes::create::{Create, NewNode, NewRelationship, Pattern};
+use crate::operators::writes::delete::Delete;
+use crate::operators::writes::foreach::Foreach;
+use crate::operators::writes::merge::Merge;
+use crate::operators::writes::names::DynamicNames;
+use crate::operators::writes::set::{Item, Set};
 use crate::plan::{self, Operator as Plan, SetItem};
 
-impl Builder<'_> {
+impl OperatorBuilder<'_> {
     pub(super) fn build_write(&mut self, operator: &Plan) -> Result<Source, ExecError> {
         Ok(match operator {
             Plan::Create(o) => Box::new(Create {
@@ -81,8 +81,8 @@ impl Builder<'_> {
         &mut self,
         plain: impl IntoIterator<Item = &'p Arc<str>>,
         values: impl IntoIterator<Item = &'p plan::Expression>,
-    ) -> Result<Names, ExecError> {
-        Ok(Names {
+    ) -> Result<DynamicNames, ExecError> {
+        Ok(DynamicNames {
             plain: plain.into_iter().cloned().collect(),
             values: values.into_iter().map(|value| self.compile(value)).collect::<Result<_, _>>()?,
         })

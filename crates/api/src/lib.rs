@@ -1,0 +1,212 @@
+//! What a protocol asks of a session: requests, replies and failures. `samyama-session` implements [`Session`]. The Bolt server and
+//! the embedded API call it.
+
+mod failure;
+
+use std::convert::Infallible;
+use std::fmt;
+use std::future::Future;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Instant;
+
+pub use failure::Failure;
+use samyama_graph::entity_records::Entities;
+use samyama_graph::{Map, Value};
+
+/// What is known about a client when its session begins.
+#[derive(Clone, Debug)]
+pub struct ConnectionInfo {
+    pub peer: Option<SocketAddr>,
+    pub version: (u8, u8),
+    /// Whether datetimes are sent with UTC seconds: always from 5.0 on, and in 4.4 only if the client asked
+    /// for it. A backend that passes on the raw records of another node must connect to it with the same
+    /// version and the same value of this field.
+    pub utc_datetimes: bool,
+    pub user_agent: Arc<str>,
+    /// The client's routing context. None for `bolt://`.
+    pub routing: Option<Arc<Map>>,
+    /// The id of the node that forwards for its client over this connection. None if the client itself is
+    /// connected.
+    pub forwarded_by: Option<u64>,
+}
+
+/// Who a client says it is, and how it proves that.
+#[derive(Clone)]
+pub struct Auth {
+    /// `none`, `basic`, `bearer`, ...
+    pub scheme: Arc<str>,
+    /// The name of the user.
+    pub principal: Option<Arc<str>>,
+    /// The password or token.
+    pub credentials: Option<Arc<str>>,
+}
+
+impl Auth {
+    /// Returns the credentials of a client that does not log on.
+    pub fn none() -> Self {
+        Self { scheme: "none".into(), principal: None, credentials: None }
+    }
+}
+
+impl fmt::Debug for Auth {
+    /// Shows no password.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Auth")
+            .field("scheme", &self.scheme)
+            .field("principal", &self.principal)
+            .finish_non_exhaustive()
+    }
+}
+
+/// The `extra` map of BEGIN and of an auto-commit RUN.
+#[derive(Clone, Debug, Default)]
+pub struct TransactionOptions {
+    pub bookmarks: Vec<Arc<str>>,
+    pub timeout_ms: Option<u64>,
+    pub metadata: Arc<Map>,
+    pub read_only: bool,
+    pub database: Option<Arc<str>>,
+    pub impersonated_user: Option<Arc<str>>,
+    pub notifications_minimum_severity: Option<Arc<str>>,
+    pub notifications_disabled: Vec<Arc<str>>,
+    /// When this server had received the whole request. None if that is not known. It is not part of the message.
+    pub received: Option<Instant>,
+    /// Data that a forwarding member adds for its own purposes. Null if the client itself is connected.
+    pub forward: Value,
+}
+
+/// An auto-commit statement that has arrived while an earlier one still runs.
+#[derive(Clone, Debug)]
+pub struct PipelinedStatement {
+    pub query: Arc<str>,
+    pub parameters: Arc<Map>,
+    pub options: TransactionOptions,
+}
+
+#[derive(Clone, Debug)]
+pub struct RunReply {
+    pub fields: Arc<[Arc<str>]>,
+    /// The number of the result. Set only inside an explicit transaction.
+    pub qid: Option<i64>,
+    /// Other keys of RUN's SUCCESS (`t_first`, `db`).
+    pub extra: Map,
+}
+
+#[derive(Clone, Debug)]
+pub enum PullReply {
+    HasMore,
+    /// There are no more records. The map has everything for the last SUCCESS: `type`, `stats`, `bookmark`,
+    /// `db`, `t_last`, `statuses`, `notifications`, `plan`... The backend always provides both `statuses` and
+    /// `notifications`, and the server half sends the one that the protocol version has.
+    Done(Map),
+}
+
+#[derive(Clone, Debug)]
+pub struct CommitReply {
+    pub bookmark: Arc<str>,
+}
+
+#[derive(Clone, Debug)]
+pub struct RoutingTable {
+    pub ttl_seconds: i64,
+    pub database: Arc<str>,
+    pub route: Vec<String>,
+    pub read: Vec<String>,
+    pub write: Vec<String>,
+}
+
+/// Receives the records of a result from a backend, and encodes them at once into the connection's buffer.
+pub trait RecordSink: Send {
+    fn record(&mut self, values: &[Value], entities: &dyn Entities);
+    /// Adds a record that another node has encoded as PackStream already. `record` is the encoded list of
+    /// values.
+    fn raw(&mut self, record: &[u8]);
+    /// Returns true if the buffer must be sent before the next record is added.
+    fn is_full(&self) -> bool {
+        false
+    }
+    /// Sends the buffer if it is full. Waits while the client does not read (back-pressure).
+    ///
+    /// # Errors
+    /// If the client has gone. Whatever produces records for it must then stop.
+    fn flush_if_full(&mut self) -> impl Future<Output = std::io::Result<()>> + Send;
+}
+
+/// The database behind a Bolt server. There is one backend per server.
+pub trait Backend: Send + Sync + 'static {
+    type Session: Session;
+
+    fn connect(&self, info: ConnectionInfo) -> Self::Session;
+}
+
+/// The database's side of one connection. The server calls the methods one after the other. Only the function
+/// that [`Session::interrupter`] returns may be called while a method runs.
+pub trait Session: Send + 'static {
+    fn authenticate(&mut self, auth: Auth) -> impl Future<Output = Result<(), Failure>> + Send;
+    /// Returns the members that keep a database. Without a name in the request, the client means its home
+    /// database.
+    fn route(&mut self, request: RouteRequest) -> impl Future<Output = Result<RoutingTable, Failure>> + Send;
+    fn begin(&mut self, options: TransactionOptions) -> impl Future<Output = Result<Map, Failure>> + Send;
+    /// Compiles a statement. `options` is None inside an explicit transaction. A write starts with the first
+    /// pull.
+    fn run(
+        &mut self,
+        query: Arc<str>,
+        parameters: Arc<Map>,
+        options: Option<TransactionOptions>,
+    ) -> impl Future<Output = Result<RunReply, Failure>> + Send;
+    /// Sends at most `n` records (None for all) of result `qid` (None for the last one). With `discard`, the
+    /// result runs to its end and no record is sent.
+    fn pull<R: RecordSink>(
+        &mut self,
+        qid: Option<i64>,
+        n: Option<u64>,
+        discard: bool,
+        records: &mut R,
+    ) -> impl Future<Output = Result<PullReply, Failure>> + Send;
+    /// Tells the session which auto-commit statements have arrived behind the one that is pulled next. Each
+    /// of them is followed by its own PULL or DISCARD. Unless something fails before, they are passed to
+    /// `run` and `pull` one after the other, with the same `Arc`s for `query` and `parameters`. A backend may
+    /// begin them early, as long as no statement takes effect before its predecessor has taken effect.
+    fn announce(&mut self, _ahead: Vec<PipelinedStatement>) {}
+    /// Returns whether a call of [`Session::announce`] is useful before the next pull. The server asks again
+    /// before each pull.
+    fn looks_ahead(&self) -> bool {
+        true
+    }
+    /// Returns whether an auto-commit write has begun whose outcome the client does not have yet. Requests are then executed
+    /// even if a RESET waits behind them, because IGNORED would tell the client that the write has not run.
+    fn owes_outcome(&self) -> bool {
+        false
+    }
+    /// Commits the transaction. `forward` is that of [`TransactionOptions::forward`].
+    fn commit(&mut self, forward: Value) -> impl Future<Output = Result<CommitReply, Failure>> + Send;
+    fn rollback(&mut self) -> impl Future<Output = Result<(), Failure>> + Send;
+    /// Runs while the client asks nothing of the session, and is dropped when a request comes. It ends what
+    /// must not stay open for ever: a transaction that has reached its time limit, or one that an operator
+    /// stops. The next request then reports this to the client.
+    fn rest(&mut self) -> impl Future<Output = Infallible> + Send {
+        std::future::pending()
+    }
+    /// Drops all results and the transaction. It must be cheap and cannot fail. The server also calls it
+    /// after every failure.
+    fn reset(&mut self) -> impl Future<Output = ()> + Send;
+    /// Returns a function that interrupts the running call. The server calls this function when RESET arrives
+    /// or the connection is lost. The running call must then end soon, and must return
+    /// [`Failure::terminated`] if it was not completed. In that case the client is answered IGNORED; any
+    /// other outcome, success or failure, is reported as it is.
+    fn interrupter(&self) -> Arc<dyn Fn() + Send + Sync>;
+    /// Drops everything that belongs to the user, because the client has sent LOGOFF.
+    fn logoff(&mut self);
+}
+
+/// The arguments of ROUTE.
+#[derive(Clone, Debug)]
+pub struct RouteRequest {
+    pub routing: Arc<Map>,
+    pub bookmarks: Vec<Arc<str>>,
+    pub database: Option<Arc<str>>,
+    /// The user as whom the client will run its transactions, if that is another one.
+    pub impersonated_user: Option<Arc<str>>,
+}

@@ -1,0 +1,107 @@
+//! Places where a test can cause a panic. There is one in each kind of thread and task.
+//!
+//! They are compiled into every build, so that the tests run the program that is shipped. Each costs one
+//! relaxed load of a value that never changes in production. No place panics unless the environment of the
+//! process has the variable `SAMYAMA_FAILPOINTS`. The names in it, separated by commas, are armed when the
+//! node starts, and `POST /failpoints/NAME` arms others later. An armed place panics once
+//! (`docs/decisions/0355-a-panic-is-contained-or-ends-the-node.md`).
+
+use std::sync::atomic::{AtomicU32, Ordering};
+
+const VARIABLE: &str = "SAMYAMA_FAILPOINTS";
+
+/// The armed places, one bit for each.
+static ARMED: AtomicU32 = AtomicU32::new(0);
+
+macro_rules! places {
+    ($($(#[$note:meta])* $place:ident = $name:literal,)+) => {
+        /// A place where a test can cause a panic.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Place { $($(#[$note])* $place,)+ }
+
+        const NAMES: &[(&str, Place)] = &[$(($name, Place::$place),)+];
+    };
+}
+
+places! {
+    /// A write in the writer, either in a transaction of its own or in an explicit one.
+    Write = "write",
+    /// A write that takes too long for the writer.
+    WriteOnPool = "write_on_pool",
+    /// The writer, when writes have run and are not proposed yet.
+    Writer = "writer",
+    /// The writer, just after it has handed an entry to the log.
+    WriterProposed = "writer_proposed",
+    /// A read on the serving thread.
+    Read = "read",
+    /// A read on another thread.
+    ReadOnPool = "read_on_pool",
+    /// The thread that compiles queries.
+    Planner = "planner",
+    /// Reading a plan that the planner has made.
+    Plan = "plan",
+    /// A session whose client asks for rows.
+    Session = "session",
+    /// A session that is about to forward a statement to the leader.
+    Forward = "forward",
+    /// The task that serves a client's connection.
+    Connection = "connection",
+    Http = "http",
+    /// The state machine, before it applies entries.
+    Apply = "apply",
+    /// The thread that writes the log.
+    Log = "log",
+    SnapshotBuild = "snapshot_build",
+    /// A follower that reads a snapshot from the leader.
+    SnapshotInstall = "snapshot_install",
+    /// Answering a request of another member.
+    PeerAnswer = "peer_answer",
+    /// The task that serves a connection to another member.
+    PeerConnection = "peer_connection",
+    /// The task that watches openraft's metrics.
+    Watcher = "watcher",
+    /// openraft's core task.
+    Consensus = "consensus",
+    /// The task that sends entries to one follower.
+    Replication = "replication",
+}
+
+/// Panics once if a test has armed this place.
+#[inline]
+pub fn pass(place: Place) {
+    if ARMED.load(Ordering::Relaxed) != 0 {
+        strike(place);
+    }
+}
+
+#[cold]
+fn strike(place: Place) {
+    let bit = 1 << place as u32;
+    if ARMED.fetch_and(!bit, Ordering::Relaxed) & bit != 0 {
+        panic!("planted by a test: {place:?}");
+    }
+}
+
+/// Returns whether this process was started with failpoints allowed.
+pub fn are_allowed() -> bool {
+    std::env::var_os(VARIABLE).is_some()
+}
+
+/// Arms the places that the environment names.
+pub fn arm_from_environment() {
+    let names = std::env::var(VARIABLE).unwrap_or_default();
+    for name in names.split(',').filter(|name| !name.is_empty()) {
+        if !arm(name) {
+            tracing::warn!("{VARIABLE} names `{name}`, which is no place for a planted panic");
+        }
+    }
+}
+
+/// Arms a place. Returns false if there is no such place, or if failpoints are not allowed in this process.
+pub fn arm(name: &str) -> bool {
+    let place = NAMES.iter().find(|(known, _)| *known == name).filter(|_| are_allowed());
+    if let Some((_, place)) = place {
+        ARMED.fetch_or(1 << *place as u32, Ordering::Relaxed);
+    }
+    place.is_some()
+}

@@ -1,0 +1,11 @@
+//! Utilities that know nothing of graphs, Raft or Cypher. Any crate may use them.
+
+pub mod clock;
+pub mod failpoints;
+pub mod histogram;
+pub mod log_throttle;
+pub mod os_usage;
+pub mod panics;
+pub mod polling;
+pub mod shards;
+pub mod watch;

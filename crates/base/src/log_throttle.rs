@@ -1,0 +1,49 @@
+//! Limits how often a message is written to the text log when its cause may occur a thousand times a second.
+//! The first message is written at once, later ones rarely and with a count of those that were left out.
+
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+/// The minimum time between two messages.
+const EVERY: Duration = Duration::from_secs(10);
+
+/// When the message was last written, and how often it was left out since then.
+#[derive(Default)]
+pub struct LogThrottle(Mutex<(Option<Instant>, u64)>);
+
+impl LogThrottle {
+    /// Returns how many messages were left out since the last one if the message should be written now.
+    /// Returns None if it should be left out.
+    pub fn due(&self) -> Option<u64> {
+        self.due_at(Instant::now())
+    }
+
+    fn due_at(&self, now: Instant) -> Option<u64> {
+        let mut state = self.0.lock();
+        let (last, held) = &mut *state;
+        if last.is_some_and(|last| now.saturating_duration_since(last) < EVERY) {
+            *held += 1;
+            return None;
+        }
+        *last = Some(now);
+        Some(std::mem::take(held))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_comes_at_once_and_the_next_with_a_count() {
+        let (line, start) = (LogThrottle::default(), Instant::now());
+        assert_eq!(line.due_at(start), Some(0));
+        for _ in 0..4_000 {
+            assert_eq!(line.due_at(start + EVERY / 2), None);
+        }
+        assert_eq!(line.due_at(start + EVERY), Some(4_000));
+        assert_eq!(line.due_at(start + EVERY), None);
+        assert_eq!(line.due_at(start + EVERY * 3), Some(1));
+    }
+}

@@ -1,0 +1,297 @@
+//! Decides what happens after a panic.
+//!
+//! A panic is a bug of this program that affects one thread. One of two things follows:
+//!
+//! - The work that panicked was *contained* ([`contained`]). Its caller drops everything that the work may
+//!   have left half done, tells the client, and continues. A comment at each such call says why that is safe.
+//! - The work was not contained. Then it is not known what is half done, or a task is missing that the node
+//!   needs. So the node ends with that reason ([`belong_to`]), and another member becomes the leader.
+//!
+//! So a node never reports that it is ready while one of its threads is dead. The hook that [`watch`]
+//! installs logs each panic with its place and its backtrace, under a [`PanicId`] that the client gets too,
+//! and counts it (`samyama_panics_total`).
+
+use std::backtrace::Backtrace;
+use std::cell::{Cell, RefCell};
+use std::fmt;
+use std::future::poll_fn;
+use std::panic::{AssertUnwindSafe, PanicHookInfo, catch_unwind};
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Once, mpsc};
+use std::task::Poll;
+use std::thread::JoinHandle;
+use std::time::{Duration, SystemTime};
+
+/// Identifies one panic, in the node's log and in the answer to the client. It is practically unique among
+/// all processes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PanicId {
+    /// The time at which [`watch`] was first called, in milliseconds. The lower 32 bits are enough to tell
+    /// processes apart.
+    process: u32,
+    number: u32,
+}
+
+impl fmt::Display for PanicId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "panic-{:08x}-{}", self.process, self.number)
+    }
+}
+
+/// Ends the node that a thread belongs to. The thread that panics calls it, and may hold any lock. So this
+/// function must not take a lock that others hold while they compute.
+pub type EndNode = Arc<dyn Fn(Fatal) + Send + Sync>;
+
+thread_local! {
+    /// The number of calls of [`contained`] in which this thread is at present.
+    static DEPTH: Cell<u32> = const { Cell::new(0) };
+    /// The last panic of this thread.
+    static LAST: Cell<PanicId> = const { Cell::new(PanicId { process: 0, number: 0 }) };
+    /// Ends the node that this thread belongs to. None if it belongs to no node.
+    static NODE: RefCell<Option<EndNode>> = const { RefCell::new(None) };
+}
+
+/// How long a node that ends waits until the backtrace is written.
+const TRACE_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// Whether a backtrace is being written.
+static IS_TRACING: AtomicBool = AtomicBool::new(false);
+/// The number of panics so far.
+static COUNT: AtomicU64 = AtomicU64::new(0);
+static HOOK: Once = Once::new();
+
+/// Starts to log the panics of this process. If a thread belongs to no node and does not contain the panic,
+/// the previous hook handles it, because an embedded database shares its process with other code.
+pub fn watch() {
+    HOOK.call_once(|| {
+        let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+        let process = since.as_millis() as u32;
+        let before = std::panic::take_hook();
+        std::panic::set_hook(Box::new(move |info| {
+            let node = NODE.try_with(|node| node.borrow().clone()).ok().flatten();
+            let is_contained = DEPTH.try_with(Cell::get).unwrap_or_default() > 0;
+            if node.is_none() && !is_contained {
+                return before(info);
+            }
+            let number = COUNT.fetch_add(1, Ordering::Relaxed) as u32 + 1;
+            note(PanicId { process, number }, info, node.filter(|_| !is_contained));
+        }));
+    });
+}
+
+/// Returns how many panics were logged since the first call of [`watch`], whether they were contained or not.
+pub fn count() -> u64 {
+    COUNT.load(Ordering::Relaxed)
+}
+
+/// Returns the last panic of this thread. Values that are dropped while the thread unwinds can ask for it.
+pub fn last() -> PanicId {
+    LAST.try_with(Cell::get).unwrap_or_default()
+}
+
+fn note(id: PanicId, info: &PanicHookInfo<'_>, ends: Option<EndNode>) {
+    // This fails only while the thread ends, and then nobody asks for the value.
+    let _ = LAST.try_with(|last| last.set(id));
+    let thread = std::thread::current().name().unwrap_or("without a name").to_owned();
+    let place = info.location().map_or_else(|| "an unknown place".into(), ToString::to_string);
+    let what = info.payload_as_str().unwrap_or("it left no message");
+    write_down(&format!("{id}: thread {thread} panicked at {place}: {what}"));
+    let traced = write_trace(id);
+    if let Some(end_node) = ends {
+        // The process may end together with the node, before the backtrace is written. Wait for it briefly,
+        // because the other members wait for a new leader.
+        let _ = traced.recv_timeout(TRACE_TIMEOUT);
+        end_node(Fatal::Broken(format!("{id}: thread {thread} panicked at {place}: {what}")));
+    }
+}
+
+/// Writes the backtrace on a thread of its own, because it takes a while to look up the names in it for the
+/// first time. If another backtrace is being written, this one is left out, because capturing it would have
+/// to wait for the other. The receiver disconnects when the backtrace is written.
+fn write_trace(id: PanicId) -> mpsc::Receiver<()> {
+    let (done, traced) = mpsc::channel();
+    if IS_TRACING.swap(true, Ordering::AcqRel) {
+        write_down(&format!("{id}: without a backtrace, since that of another panic is being written"));
+        return traced;
+    }
+    let trace = Backtrace::force_capture();
+    let spawned = std::thread::Builder::new().name("samyama-backtrace".into()).spawn(move || {
+        write_down(&format!("{id}: backtrace\n{trace}"));
+        IS_TRACING.store(false, Ordering::Release);
+        drop(done);
+    });
+    if spawned.is_err() {
+        IS_TRACING.store(false, Ordering::Release);
+    }
+    traced
+}
+
+/// Writes to the node's log, or to stderr if a program that embeds the database has no log.
+fn write_down(text: &str) {
+    if tracing::dispatcher::has_been_set() {
+        tracing::error!("{text}");
+    } else {
+        eprintln!("samyama: {text}");
+    }
+}
+
+/// Makes this thread belong to a node. A panic of the thread that is not contained then ends the node.
+pub fn belong_to(end_node: Option<EndNode>) {
+    NODE.with(|node| *node.borrow_mut() = end_node);
+}
+
+/// Ends the node of this thread. This is for a panic that was contained when that turns out not to be safe.
+pub fn end_node(why: Fatal) {
+    if let Some(end_node) = NODE.with(|node| node.borrow().clone()) {
+        end_node(why);
+    }
+}
+
+/// Runs `work` as if this thread belonged to the node. Threads that `work` starts belong to the node too.
+pub fn on_behalf_of<T>(end_node: EndNode, work: impl FnOnce() -> T) -> T {
+    let before = NODE.replace(Some(end_node));
+    let done = work();
+    NODE.set(before);
+    done
+}
+
+/// Returns `work` for a thread of a pool, where it runs on behalf of the node of the present thread.
+pub fn for_this_node(work: impl FnOnce()) -> impl FnOnce() {
+    let node = NODE.with(|node| node.borrow().clone());
+    move || match node {
+        Some(node) => on_behalf_of(node, work),
+        None => work(),
+    }
+}
+
+/// Starts a thread that belongs to the same node as the present one.
+///
+/// # Errors
+/// When the system cannot start a thread.
+pub fn spawn_thread<T: Send + 'static>(
+    name: &str,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> std::io::Result<JoinHandle<T>> {
+    spawn(std::thread::Builder::new().name(name.into()), work)
+}
+
+/// Like [`spawn_thread`], with a stack of `stack_bytes` instead of the system's default.
+///
+/// # Errors
+/// When the system cannot start a thread.
+pub fn spawn_thread_with_stack<T: Send + 'static>(
+    name: &str,
+    stack_bytes: usize,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> std::io::Result<JoinHandle<T>> {
+    spawn(std::thread::Builder::new().name(name.into()).stack_size(stack_bytes), work)
+}
+
+fn spawn<T: Send + 'static>(
+    thread: std::thread::Builder,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> std::io::Result<JoinHandle<T>> {
+    let node = NODE.with(|node| node.borrow().clone());
+    thread.spawn(move || {
+        belong_to(node);
+        work()
+    })
+}
+
+/// Runs `work` and returns an error if it panics. The caller must make sure that everything that `work` may
+/// have left half done is dropped or created again.
+///
+/// # Errors
+/// The id of the panic.
+pub fn contained<T>(work: impl FnOnce() -> T) -> Result<T, PanicId> {
+    DEPTH.set(DEPTH.get() + 1);
+    let done = catch_unwind(AssertUnwindSafe(work));
+    DEPTH.set(DEPTH.get() - 1);
+    done.map_err(|_| last())
+}
+
+/// Like [`contained`], for a future. It is not polled again after a panic. The caller pins it, so that it
+/// does not have to be moved.
+///
+/// # Errors
+/// The id of the panic.
+pub async fn contained_future<F: Future>(mut work: Pin<&mut F>) -> Result<F::Output, PanicId> {
+    poll_fn(|cx| match contained(|| work.as_mut().poll(cx)) {
+        Ok(polled) => polled.map(Ok),
+        Err(id) => Poll::Ready(Err(id)),
+    })
+    .await
+}
+
+/// The reason why a node must be stopped.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Fatal {
+    /// The disk has failed, or its content cannot be used.
+    #[error("{0}")]
+    Disk(String),
+    /// Any other reason. It is a bug in the program.
+    #[error("{0}")]
+    Broken(String),
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use std::pin::pin;
+
+    use parking_lot::Mutex;
+
+    use super::*;
+
+    #[test]
+    fn a_contained_panic_has_a_name_and_the_thread_goes_on() {
+        watch();
+        let before = count();
+        let first = contained(|| panic!("planted")).map(|(): ()| ()).unwrap_err();
+        let second =
+            contained(|| contained(|| panic!("planted deeper")).map(|(): ()| ())).unwrap().unwrap_err();
+        assert_ne!(first, second);
+        assert_eq!(second, last());
+        assert!(count() >= before + 2 && second.to_string().starts_with("panic-"));
+        assert_eq!(DEPTH.get(), 0);
+    }
+
+    #[test]
+    fn a_panic_that_nobody_contains_ends_the_node_of_its_thread() {
+        watch();
+        let told = Arc::new(Mutex::new(Vec::new()));
+        let tell = Arc::clone(&told);
+        let node: EndNode = Arc::new(move |why| tell.lock().push(why.to_string()));
+        let thread = std::thread::spawn(move || {
+            belong_to(Some(node));
+            contained(|| panic!("planted and contained")).map(|(): ()| ()).unwrap_err();
+            let inner = spawn_thread("samyama-of-a-test", || panic!("planted for good")).unwrap();
+            inner.join().map(|(): ()| ()).unwrap_err();
+        });
+        thread.join().unwrap();
+        let told = told.lock();
+        assert_eq!(told.len(), 1, "{told:?}");
+        assert!(told[0].contains("samyama-of-a-test panicked at") && told[0].ends_with("planted for good"));
+    }
+
+    #[test]
+    fn a_contained_future_ends_with_its_panic() {
+        watch();
+        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+        let (done, panicked) = runtime.block_on(async {
+            let (mut fine, mut broken) = (
+                pin!(async { 7 }),
+                pin!(async {
+                    tokio::task::yield_now().await;
+                    panic!("planted")
+                }),
+            );
+            let panicked: Result<(), PanicId> = contained_future(broken.as_mut()).await;
+            (contained_future(fine.as_mut()).await, panicked)
+        });
+        assert_eq!(done.unwrap(), 7);
+        panicked.unwrap_err();
+    }
+}

@@ -1,0 +1,391 @@
+//! The configuration of a node, as `python/samyama/config/schema.py` describes and checks it.
+//!
+//! It arrives as one JSON document with every value. There are no defaults here, and an unknown or missing
+//! key is an error that names the key. This file only adds what follows from other values: advertised
+//! addresses, and the member list of a node that is alone.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use serde::Deserialize;
+
+/// The whole document. Its fields are the sections of `Settings`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Config {
+    pub node: NodeSection,
+    pub listen: Listen,
+    pub tls: Tls,
+    pub advertise: Advertise,
+    pub cluster: Cluster,
+    pub raft: Raft,
+    pub storage: Storage,
+    pub reads: Reads,
+    pub limits: LimitsSection,
+    pub load: Load,
+    pub procedures: ProceduresSection,
+    pub log: LogSection,
+    pub security: SecuritySection,
+    pub oidc: Oidc,
+    /// Every setting with its value as text, for SHOW SETTINGS.
+    #[serde(skip)]
+    pub listed: Vec<(String, String)>,
+
+    /// The directory with the files of the console. They belong to the program, so this is no setting.
+    #[serde(skip)]
+    pub console: Option<PathBuf>,
+    /// The help text of each metric, by its name. This is no setting either.
+    #[serde(skip)]
+    pub metric_help: Arc<BTreeMap<String, String>>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NodeSection {
+    pub id: u64,
+    /// Empty if nothing is kept on disk. Only a node that is alone may do that.
+    pub data_directory: String,
+    pub poll_us: u64,
+}
+
+impl NodeSection {
+    /// Returns how long a thread may look for new work before it sleeps.
+    pub fn poll_time(&self) -> std::time::Duration {
+        std::time::Duration::from_micros(self.poll_us)
+    }
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Listen {
+    pub bolt: String,
+    pub peer: String,
+    pub http: String,
+    /// Checked in Python. It is here only so that the document is complete.
+    pub insecure: bool,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Tls {
+    /// Empty if there is no TLS.
+    pub certificate_file: String,
+    pub key_file: String,
+    /// For clients, if there is a certificate.
+    pub clients: TlsUse,
+    /// For the connections between the nodes. Python checks that the files are there if this is not `Off`.
+    pub peers: TlsUse,
+    /// The authorities that sign the certificates of all nodes.
+    pub authority_file: String,
+}
+
+/// Whether connections are inside TLS.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum TlsUse {
+    Required,
+    Optional,
+    Off,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Advertise {
+    pub bolt: String,
+    pub peer: String,
+    pub http: String,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Member {
+    pub id: u64,
+    pub peer: String,
+    pub bolt: String,
+    pub http: String,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Cluster {
+    /// Empty if this node is alone.
+    pub members: Vec<Member>,
+    /// HTTP addresses of members of the cluster that this node joins. Python asks them for `id`.
+    pub join: Vec<String>,
+    /// The cluster that this node joins. Empty if it joins none, or if the data directory names the cluster
+    /// already.
+    pub id: String,
+    /// The addresses that this node dials instead of the members' own peer addresses, by node id. The ids are
+    /// text because the keys of JSON are.
+    pub dial: BTreeMap<String, String>,
+    /// The file with the secrets by which the nodes of the cluster recognise each other. Empty if there is none.
+    pub secret_file: String,
+    pub unproven_peers_allowed: bool,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Raft {
+    pub election_timeout_ms_min: u64,
+    pub election_timeout_ms_max: u64,
+    pub heartbeat_interval_ms: u64,
+    pub snapshot_log_bytes: u64,
+    pub snapshot_log_entries: u64,
+    pub snapshot_log_percent: u64,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Storage {
+    /// `files` or `rocksdb`.
+    pub log: String,
+    pub fsync: bool,
+    pub segment_bytes: u64,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Load {
+    /// Empty if LOAD CSV may not read files.
+    pub csv_directory: String,
+    /// Empty if LOAD CSV may not read from the web.
+    pub csv_web_allowed: Vec<String>,
+    pub csv_web_bytes_max: u64,
+    pub csv_web_timeout_ms: u64,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ProceduresSection {
+    /// Read in Python. It is here only so that the document is complete.
+    pub file: String,
+}
+
+/// What a read guarantees. The configuration sets the level for reads that do not name one themselves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ReadLevel {
+    /// The read sees every write that was acknowledged before it began.
+    Linearizable,
+    /// Like `Linearizable`, as long as the clocks of the nodes run at nearly the same rate. The leader then mostly needs no
+    /// message.
+    Lease,
+    /// The read sees every write that was acknowledged a chosen time before it began. A client sets that time with
+    /// each transaction, so the configuration does not allow this level.
+    #[serde(skip)]
+    Bounded,
+    /// The read sees every write up to its bookmarks.
+    Bookmark,
+    /// The read sees the newest view of this node, however old that is.
+    Stale,
+}
+
+impl ReadLevel {
+    /// Returns whether a read may miss a write that was acknowledged before it began.
+    pub fn allows_stale_data(self) -> bool {
+        !matches!(self, ReadLevel::Linearizable | ReadLevel::Lease)
+    }
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Reads {
+    pub level: ReadLevel,
+    pub timeout_ms: u64,
+    pub leases_allowed: bool,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LimitsSection {
+    pub connections_max: usize,
+    pub message_bytes_max: usize,
+    /// 0 means a share of what the machine or container has.
+    pub memory_bytes_max: u64,
+    pub query_memory_bytes_max: usize,
+    /// 0 means that queries do not use the disk.
+    pub spill_bytes_max: u64,
+    /// 0 means no timeout.
+    pub query_timeout_ms: u64,
+    pub exclusive_write_timeout_ms: u64,
+    pub transactions_max: usize,
+    pub plan_cache_bytes_max: usize,
+    pub uncommitted_bytes_max: usize,
+    pub commit_timeout_ms: u64,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LogSection {
+    pub level: String,
+    pub format: String,
+    /// 0 means that no statement is logged as slow.
+    pub slow_query_ms: u64,
+    pub slow_query_parameters: bool,
+}
+
+/// Whether clients have to log on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Authentication {
+    On,
+    Off,
+    /// Only if other machines can reach the node, or if there is a user who may create users.
+    Auto,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SecuritySection {
+    pub authentication: Authentication,
+    /// Empty if the first password comes from the environment, or is drawn.
+    pub initial_password_file: String,
+    /// Empty if the events go to the node's log.
+    pub audit_file: String,
+    /// The sites whose pages may connect to Bolt, besides those of the cluster itself. `*` stands for all. If there are
+    /// none, the pages of all sites may connect where they have to log on.
+    pub web_origins: Vec<String>,
+}
+
+/// The identity provider whose tokens are accepted.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Oidc {
+    /// Empty if no tokens are accepted.
+    pub issuer: String,
+    pub audience: String,
+    /// Where the keys of the provider are. One of the two is empty.
+    pub keys_file: String,
+    pub keys_url: String,
+    pub user_claim: String,
+    /// Empty if tokens give no roles.
+    pub groups_claim: String,
+    pub group_roles: BTreeMap<String, Vec<Arc<str>>>,
+}
+
+/// An error of the document. It names the key and what was expected.
+#[derive(Debug, thiserror::Error)]
+#[error("configuration: {0}")]
+pub struct ConfigError(pub String);
+
+impl Config {
+    pub fn from_json(text: &str) -> Result<Self, ConfigError> {
+        let config: Self = serde_json::from_str(text).map_err(|error| ConfigError(error.to_string()))?;
+        let document = serde_json::from_str(text).map_err(|error| ConfigError(error.to_string()))?;
+        let mut listed = Vec::new();
+        list_settings("", &document, &mut listed);
+        Ok(Self { listed, ..config })
+    }
+
+    /// Returns the addresses under which others reach this node: those in `advertise`, or where one is empty,
+    /// the address on which it listens.
+    pub fn advertised(&self) -> samyama_raft::NodeAddress {
+        let or = |advertised: &String, listen: &String| {
+            if advertised.is_empty() { listen } else { advertised }.clone()
+        };
+        samyama_raft::NodeAddress {
+            peer: or(&self.advertise.peer, &self.listen.peer),
+            bolt: or(&self.advertise.bolt, &self.listen.bolt),
+            http: or(&self.advertise.http, &self.listen.http),
+        }
+    }
+
+    /// Returns true if the node has no other members, as far as the configuration says.
+    pub fn is_alone(&self) -> bool {
+        self.cluster.members.len() <= 1 && !self.joins()
+    }
+
+    /// Returns true if the node joins an existing cluster, so that it is not one of the first members.
+    pub fn joins(&self) -> bool {
+        !self.cluster.id.is_empty() || !self.cluster.join.is_empty()
+    }
+
+    /// Returns the configuration for `crates/raft`, without the certificates.
+    pub fn raft_config(&self) -> Result<samyama_raft::NodeConfig, ConfigError> {
+        let mut members = BTreeMap::new();
+        for member in &self.cluster.members {
+            let address = samyama_raft::NodeAddress {
+                peer: member.peer.clone(),
+                bolt: member.bolt.clone(),
+                http: member.http.clone(),
+            };
+            if members.insert(member.id, address).is_some() {
+                return Err(ConfigError(format!("cluster.members: id {} stands twice", member.id)));
+            }
+        }
+        if members.is_empty() || self.joins() {
+            members.clear();
+            members.insert(self.node.id, self.advertised());
+        }
+        if !members.contains_key(&self.node.id) {
+            return Err(ConfigError(format!(
+                "cluster.members does not contain this node's id {}: a node that comes later is started with cluster.join \
+                 (samyama server --join)",
+                self.node.id
+            )));
+        }
+        let mut dial = BTreeMap::new();
+        for (id, address) in &self.cluster.dial {
+            let id = id.parse().map_err(|_| ConfigError(format!("cluster.dial: `{id}` is not a node id")))?;
+            dial.insert(id, address.clone());
+        }
+        let joins = match self.cluster.id.as_str() {
+            "" => None,
+            text => Some(
+                samyama_raft::parse_cluster_id(text)
+                    .map_err(|why| ConfigError(format!("cluster.id: {why}")))?,
+            ),
+        };
+        let directory = &self.node.data_directory;
+        if directory.is_empty() && (members.len() > 1 || self.joins()) {
+            return Err(ConfigError(
+                "node.data_directory is empty: only a lone node may keep nothing on disk".into(),
+            ));
+        }
+        Ok(samyama_raft::NodeConfig {
+            node_id: self.node.id,
+            listen: self.listen.peer.clone(),
+            members,
+            joins,
+            dial,
+            secret_file: (!self.cluster.secret_file.is_empty())
+                .then(|| self.cluster.secret_file.clone().into()),
+            unproven_peers_allowed: self.cluster.unproven_peers_allowed,
+            tls: None,
+            directory: (!directory.is_empty()).then(|| directory.into()),
+            election_timeout_ms_min: self.raft.election_timeout_ms_min,
+            election_timeout_ms_max: self.raft.election_timeout_ms_max,
+            heartbeat_interval_ms: self.raft.heartbeat_interval_ms,
+            leases_allowed: self.reads.leases_allowed,
+            log_store: self.storage.log.parse().map_err(|why| ConfigError(format!("storage.log: {why}")))?,
+            segment_bytes: self.storage.segment_bytes,
+            log_memory_bytes_max: crate::LOG_MEMORY_BYTES_MAX,
+            snapshot_log_bytes: self.raft.snapshot_log_bytes,
+            snapshot_log_entries: self.raft.snapshot_log_entries,
+            snapshot_log_percent: self.raft.snapshot_log_percent,
+            sync: self.storage.fsync,
+        })
+    }
+}
+
+/// Lists the values of the document under their dotted names. Values that look like a secret are hidden.
+fn list_settings(name: &str, value: &serde_json::Value, listed: &mut Vec<(String, String)>) {
+    match value {
+        serde_json::Value::Object(members) if !members.is_empty() => {
+            for (key, value) in members {
+                let name = if name.is_empty() { key.clone() } else { format!("{name}.{key}") };
+                list_settings(&name, value, listed);
+            }
+        }
+        _ if ["password", "secret", "token"].iter().any(|word| name.contains(word)) => {
+            listed.push((name.to_owned(), "(hidden)".to_owned()));
+        }
+        serde_json::Value::String(text) => listed.push((name.to_owned(), text.clone())),
+        other => listed.push((name.to_owned(), other.to_string())),
+    }
+}
+
+/// The size of the newest log entries of a database that stay in memory. Followers that lack older ones get them
+/// from the disk.
+pub const LOG_MEMORY_BYTES_MAX: usize = 16 * 1024 * 1024;

@@ -1,0 +1,132 @@
+//! Translates the expressions of a plan to formulas.
+
+use super::{ByRow, ExpressionKind, VectorizedExpression};
+use crate::columns::pipeline::Pipeline;
+use crate::columns::steps::{Need, runs_for_chunks};
+use crate::columns::{Result, Setting};
+use crate::expression::{Context, functions};
+use crate::operators::OperatorBuilder;
+use crate::plan::{Expression, LabelExpression, Operator, SlotSet, SubplanKind, UnaryOperator};
+
+impl<'a> VectorizedExpression<'a> {
+    pub(in crate::columns) fn compile(
+        expression: &'a Expression,
+        setting: Setting<'a>,
+        context: &mut Context<'a>,
+    ) -> Result<Self> {
+        Ok(VectorizedExpression {
+            kind: kind(expression, setting, context)?,
+            used: expression.slots_used(),
+            graph: setting.graph,
+        })
+    }
+
+    pub(in crate::columns) fn compile_all(
+        expressions: impl IntoIterator<Item = &'a Expression>,
+        setting: Setting<'a>,
+        context: &mut Context<'a>,
+    ) -> Result<Vec<Self>> {
+        expressions.into_iter().map(|expression| Self::compile(expression, setting, context)).collect()
+    }
+
+    pub(in crate::columns) fn slot(slot: u32, setting: Setting<'a>) -> Self {
+        VectorizedExpression {
+            kind: ExpressionKind::Slot(slot),
+            used: SlotSet::of([&slot]),
+            graph: setting.graph,
+        }
+    }
+}
+
+fn kind<'a>(
+    expression: &'a Expression,
+    setting: Setting<'a>,
+    context: &mut Context<'a>,
+) -> Result<ExpressionKind<'a>> {
+    use Expression as E;
+    if let Some(value) = expression.given(context.parameters) {
+        return Ok(ExpressionKind::Constant(value.clone()));
+    }
+    let mut part = |inner| VectorizedExpression::compile(inner, setting, context).map(Box::new);
+    Ok(match expression {
+        E::Slot { slot } => ExpressionKind::Slot(*slot),
+        E::Property { entity, key } => {
+            ExpressionKind::Property(part(entity)?, key, setting.graph.property_key(key))
+        }
+        E::Binary { operator, left, right } => ExpressionKind::Binary(*operator, part(left)?, part(right)?),
+        E::Unary { operator: UnaryOperator::Not, operand } => ExpressionKind::Not(part(operand)?),
+        E::Unary { operator: UnaryOperator::IsNull, operand } => ExpressionKind::IsNull(part(operand)?, true),
+        E::Unary { operator: UnaryOperator::IsNotNull, operand } => {
+            ExpressionKind::IsNull(part(operand)?, false)
+        }
+        E::HasLabels { entity, labels: LabelExpression::LabelName { name } }
+            if let (E::Slot { slot }, Some(label)) = (&**entity, setting.graph.label(name)) =>
+        {
+            ExpressionKind::HasLabel(*slot, label, by_row(expression, setting, context)?)
+        }
+        E::Comparison { operands, operators } => {
+            ExpressionKind::Compare(VectorizedExpression::compile_all(operands, setting, context)?, operators)
+        }
+        E::MapLiteral { keys, values } => {
+            ExpressionKind::Map(keys, VectorizedExpression::compile_all(values, setting, context)?)
+        }
+        E::And { operands } => {
+            ExpressionKind::Connective(VectorizedExpression::compile_all(operands, setting, context)?, false)
+        }
+        E::Or { operands } => {
+            ExpressionKind::Connective(VectorizedExpression::compile_all(operands, setting, context)?, true)
+        }
+        E::Case { subject: None, whens, thens, otherwise } => ExpressionKind::Case(
+            VectorizedExpression::compile_all(whens, setting, context)?,
+            VectorizedExpression::compile_all(thens.iter().chain(otherwise.as_deref()), setting, context)?,
+        ),
+        E::Function { name, arguments } if &**name == "coalesce" => {
+            ExpressionKind::Coalesce(VectorizedExpression::compile_all(arguments, setting, context)?)
+        }
+        // The row runtime compiles a test for a type to something faster than a call.
+        E::Function { name, arguments }
+            if &**name != "is ::"
+                && let Some(function) = functions::lookup(name)
+                && function.arity.contains(&arguments.len()) =>
+        {
+            ExpressionKind::Function(
+                function,
+                VectorizedExpression::compile_all(arguments, setting, context)?,
+            )
+        }
+        E::Subplan { kind, input, .. } if is_counted_for_chunks(*kind, input) => {
+            let need = Need { slots: SlotSet::NONE, takes_weights: true, takes_all: true };
+            ExpressionKind::Subplan(*kind, Pipeline::of(input, None, need, setting, context)?)
+        }
+        E::Once { value, .. } => ExpressionKind::Once(by_row(value, setting, context)?, None),
+        _ => ExpressionKind::ByRow(by_row(expression, setting, context)?),
+    })
+}
+
+fn by_row(expression: &Expression, setting: Setting<'_>, context: &mut Context<'_>) -> Result<ByRow> {
+    let expression = OperatorBuilder::within(context, None, |builder| builder.compile(expression))?;
+    Ok(ByRow { expression, slots: setting.slots, row: Vec::new() })
+}
+
+/// A pipeline finds all rows of a subplan, although EXISTS needs only the first. So EXISTS uses one only if it
+/// follows a single relationship to new nodes, and tests only their labels and their relationships to known nodes.
+fn is_counted_for_chunks(kind: SubplanKind, input: &Operator) -> bool {
+    match kind {
+        SubplanKind::Count => runs_for_chunks(input),
+        SubplanKind::Exists => is_near(input, true),
+        SubplanKind::Collect => false,
+    }
+}
+
+fn is_near(operator: &Operator, may_expand: bool) -> bool {
+    match operator {
+        Operator::Argument(_) => true,
+        Operator::Filter(o) => {
+            let is_label = matches!(o.predicate, Expression::HasLabels { .. });
+            !o.predicate.has_subplan() && is_near(&o.input, may_expand && is_label)
+        }
+        Operator::Expand(o) if o.into => is_near(&o.input, may_expand),
+        Operator::Expand(o) => may_expand && is_near(&o.input, false),
+        _ => false,
+    }
+}

@@ -1,0 +1,182 @@
+//! Runs a plan: `Execution::open` binds it to a graph, `next` returns the rows batch by batch,
+//! `finish` returns the effects.
+
+pub(crate) mod runner;
+
+use samyama_graph::{Effect, Value};
+
+use self::runner::Runner;
+use crate::expression::{Context, value_bytes};
+use crate::stack::with_room;
+use crate::{
+    Access, Batch, Caller, CancelFlag, ClockAndSeed, Counters, ExecError, Limits, Parameters, Plan, PlanKind,
+    PlanMode, Read, ReadSet, profile,
+};
+
+/// Rows of the first batch. Later batches grow up to `BATCH_ROWS_MAX`; a small first batch keeps the
+/// memory of a point query small.
+const BATCH_ROWS_FIRST: usize = 16;
+const BATCH_ROWS_MAX: usize = 1_024;
+/// A batch ends with the row that brings it to this size. So the batches that wait for
+/// a slow client stay small.
+const BATCH_BYTES_MAX: usize = 256 * 1024;
+
+/// The result of an execution besides its rows. It is available after the last row, or
+/// when the caller stops early.
+pub struct Finished {
+    /// The changes to the graph, in order.
+    pub effects: Vec<Effect>,
+    /// What the statement read. Empty if it ran on a view.
+    pub reads: ReadSet,
+    pub counters: Counters,
+    /// The value of `Plan::describe` with `rows`, `dbHits` and other measurements per operator.
+    /// Only for a PROFILE plan.
+    pub profile: Option<Value>,
+}
+
+/// One run of one plan.
+pub struct Execution<'a> {
+    plan: &'a Plan,
+    context: Context<'a>,
+    runner: Runner<'a>,
+    /// The row that all operators share, one value per slot.
+    row: Vec<Value>,
+    /// The slots that hold the result columns.
+    slots: Vec<usize>,
+    /// Maximum number of rows in the next batch.
+    batch_rows: usize,
+    /// Rows returned so far.
+    rows: u64,
+    is_finished: bool,
+    /// An error that occurred after the rows of the last batch. The next call of `next` returns it.
+    failure: Option<ExecError>,
+}
+
+impl<'a> Execution<'a> {
+    /// Binds the plan to a graph: compiles its expressions and builds its operators.
+    ///
+    /// # Errors
+    /// A parameter is missing, or the plan does not fit this executor.
+    pub fn open(
+        plan: &'a Plan,
+        access: Access<'a>,
+        parameters: &'a Parameters,
+        clock_and_seed: ClockAndSeed,
+        limits: Limits,
+        cancel: CancelFlag,
+        caller: Caller<'a>,
+    ) -> Result<Self, ExecError> {
+        plan.check_parameters(parameters)?;
+        let is_write = matches!(access, Access::Write(_));
+        let access = match access {
+            // Such a plan only reads, and the column runtime borrows values from the graph.
+            Access::Write(draft) if plan.chunks().is_some() => Access::Read(draft),
+            access => access,
+        };
+        let mut context = Context::new(access, parameters, clock_and_seed, limits, cancel, caller);
+        context.statement.plan = Some(plan);
+        context.statement.writes = plan.kind() != PlanKind::Read;
+        context.statement.reads = is_write.then(ReadSet::default);
+        let runner = with_room(plan.levels(), || Runner::open(plan, &mut context))?;
+        if is_write && context.graph().is_restricted() {
+            context.depend_on(|| Read::AllLabels);
+        }
+        Ok(Execution {
+            plan,
+            context,
+            runner,
+            row: vec![Value::Null; plan.slots()],
+            slots: plan.root().slots.iter().map(|slot| *slot as usize).collect(),
+            batch_rows: BATCH_ROWS_FIRST,
+            rows: 0,
+            is_finished: false,
+            failure: None,
+        })
+    }
+
+    /// Returns the next rows, or None at the end.
+    ///
+    /// Rows that were produced before an error are returned first, in a batch of their own:
+    /// `UNWIND [1, 2, 0] AS x RETURN 1 / x` returns two rows, and the next call returns the error. After an
+    /// error the draft may contain some of the statement's changes.
+    ///
+    /// # Errors
+    /// The query failed, exceeded a limit, or was cancelled.
+    #[allow(clippy::should_implement_trait)]
+    pub fn next(&mut self) -> Result<Option<Batch>, ExecError> {
+        if let Some(error) = self.failure.take() {
+            return Err(error);
+        }
+        if self.is_finished {
+            return Ok(None);
+        }
+        self.context.check()?;
+        with_room(self.plan.levels(), || if self.slots.is_empty() { self.run_out() } else { self.batch() })
+    }
+
+    fn batch(&mut self) -> Result<Option<Batch>, ExecError> {
+        let mut batch = Batch { width: self.slots.len(), ..Batch::default() };
+        while batch.rows < self.batch_rows && batch.bytes < BATCH_BYTES_MAX {
+            match self.next_row() {
+                Ok(true) => {}
+                Ok(false) => break,
+                Err(error) if batch.rows == 0 => return Err(error),
+                Err(error) => {
+                    self.failure = Some(error);
+                    break;
+                }
+            }
+            for slot in &self.slots {
+                let value = &self.row[*slot];
+                batch.bytes += value_bytes(value);
+                batch.values.push(value.clone());
+            }
+            batch.rows += 1;
+        }
+        self.batch_rows = (self.batch_rows * 2).min(BATCH_ROWS_MAX);
+        self.rows += batch.rows as u64;
+        Ok((batch.rows > 0).then_some(batch))
+    }
+
+    /// Writes the next row into the shared row. Returns false at the end, after the checks that belong to
+    /// the end of the statement.
+    fn next_row(&mut self) -> Result<bool, ExecError> {
+        if self.runner.next(&mut self.row, &mut self.context)? {
+            return Ok(true);
+        }
+        self.is_finished = true;
+        self.context.finish_statement()?;
+        Ok(false)
+    }
+
+    /// Runs a statement without result columns to its end. It returns no rows.
+    fn run_out(&mut self) -> Result<Option<Batch>, ExecError> {
+        while self.runner.next(&mut self.row, &mut self.context)? {
+            self.rows += 1;
+        }
+        self.is_finished = true;
+        self.context.finish_statement()?;
+        Ok(None)
+    }
+
+    /// Takes shared memory for rows that the caller keeps. The caller checks their own limit.
+    ///
+    /// # Errors
+    /// Too little shared memory is left.
+    pub fn keep(&mut self, batch: &Batch) -> Result<(), ExecError> {
+        self.context.memory.keep(batch.bytes)
+    }
+
+    /// Returns the effects, the read set, the counters and the profile.
+    pub fn finish(self) -> Finished {
+        let profile = (self.plan.mode() == PlanMode::Profile)
+            .then(|| profile::describe(self.plan, self.rows, self.runner.has_columns(), &self.context));
+        let statement = self.context.statement;
+        Finished {
+            effects: statement.effects,
+            reads: statement.reads.unwrap_or_default(),
+            counters: statement.counters,
+            profile,
+        }
+    }
+}

@@ -1,0 +1,104 @@
+//! Runs a plan in the row runtime or in the column runtime, and changes from one to the other.
+//!
+//! Both return the same rows in the same order. So a reading plan can begin again in the other runtime, and skip
+//! the rows that were returned already. This happens in two cases:
+//!
+//! - The column runtime fails. It reads ahead and keeps everything in memory, so only the row runtime knows
+//!   whether the query really fails, and behind which row. The row runtime can also write to disk.
+//! - A statement in a transaction that may write begins with rows, because only the row runtime records what is
+//!   read. If it reads so much that its read set becomes "everything", there is nothing left to record.
+
+use samyama_graph::Value;
+
+use crate::columns::Columns;
+use crate::expression::Context;
+use crate::operators::{OperatorBuilder, Source};
+use crate::plan::Parallelism;
+use crate::{Access, ErrorKind, ExecError, Plan, PlanMode};
+
+pub(crate) struct Runner<'a> {
+    plan: &'a Plan,
+    runtime: Runtime<'a>,
+    /// How many rows were returned.
+    returned: u64,
+}
+
+enum Runtime<'a> {
+    Rows(Source),
+    Columns(Box<Columns<'a>>),
+}
+
+fn rows<'a>(plan: &'a Plan, context: &mut Context<'a>) -> Result<Runtime<'a>, ExecError> {
+    // ProduceResults, the root, has the number 0. Operators below it are numbered from 1.
+    let number = (plan.mode() == PlanMode::Profile).then_some(1);
+    OperatorBuilder::within(context, number, |builder| builder.build(&plan.root().input)).map(Runtime::Rows)
+}
+
+/// Opens the column runtime if the plan asks for it, and else the row runtime.
+fn preferred<'a>(plan: &'a Plan, context: &mut Context<'a>) -> Result<Runtime<'a>, ExecError> {
+    let (Some(chunks), &Access::Read(graph)) = (plan.chunks(), &context.access) else {
+        return rows(plan, context);
+    };
+    if chunks.threads == Parallelism::AtOnce && context.limits.budget.is_some() {
+        return Err(ExecError::budget_spent());
+    }
+    match Columns::open(plan, chunks, graph, context) {
+        Err(error) if may_differ_by_rows(&error) => rows(plan, context),
+        opened => Ok(Runtime::Columns(Box::new(opened?))),
+    }
+}
+
+fn may_differ_by_rows(error: &ExecError) -> bool {
+    matches!(error.kind, ErrorKind::Query | ErrorKind::MemoryLimit)
+}
+
+impl<'a> Runner<'a> {
+    pub(crate) fn open(plan: &'a Plan, context: &mut Context<'a>) -> Result<Self, ExecError> {
+        let records_reads = context.statement.reads.is_some();
+        context.statement.waits_for_columns = records_reads && plan.chunks().is_some();
+        let runtime = if records_reads { rows(plan, context) } else { preferred(plan, context) }?;
+        Ok(Runner { plan, runtime, returned: 0 })
+    }
+
+    pub(crate) fn has_columns(&self) -> bool {
+        matches!(self.runtime, Runtime::Columns(_))
+    }
+
+    /// Writes the next row. Returns false at the end.
+    #[inline]
+    pub(crate) fn next(&mut self, row: &mut [Value], context: &mut Context<'a>) -> Result<bool, ExecError> {
+        let found = self.pull(row, context).or_else(|error| self.change_runtime(error, row, context))?;
+        self.returned += 1;
+        Ok(found)
+    }
+
+    #[inline]
+    fn pull(&mut self, row: &mut [Value], context: &mut Context<'a>) -> Result<bool, ExecError> {
+        match &mut self.runtime {
+            Runtime::Rows(source) => source.next(row, context),
+            Runtime::Columns(columns) => columns.next(row, context),
+        }
+    }
+
+    /// Gets the next row from the other runtime, if that can help with the error.
+    #[cold]
+    fn change_runtime(
+        &mut self,
+        error: ExecError,
+        row: &mut [Value],
+        context: &mut Context<'a>,
+    ) -> Result<bool, ExecError> {
+        let open = if self.has_columns() && may_differ_by_rows(&error) {
+            rows
+        } else if error.kind == ErrorKind::BudgetSpent && context.statement.can_have_columns() {
+            preferred
+        } else {
+            return Err(error);
+        };
+        context.begin_again();
+        row.fill(Value::Null);
+        self.runtime = open(self.plan, context)?;
+        let found = (0..=self.returned).try_fold(true, |is_more, _| Ok(is_more && self.pull(row, context)?));
+        found.or_else(|error| self.change_runtime(error, row, context))
+    }
+}

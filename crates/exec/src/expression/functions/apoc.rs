@@ -1,0 +1,260 @@
+//! Functions of APOC on lists, strings, maps and node degrees. The results are those of APOC 5.26. Where APOC
+//! returns elements in the order of a hash table, these functions keep the order of the first list.
+
+use std::sync::Arc;
+
+use samyama_graph::compare::order;
+use samyama_graph::{Direction, Map, NodeId, Value};
+
+use super::text::plain;
+use super::{Function, float_argument, lenient, strict, string_argument, wrong_type};
+use crate::expression::{Context, deleted_node};
+use crate::{ExecError, Read, Side};
+
+pub(super) static FUNCTIONS: &[Function] = &[
+    strict("apoc.coll.min", 1..=1, |a, _| {
+        Ok(known(list("apoc.coll.min", &a[0])?).min_by(|a, b| order(a, b)).cloned().unwrap_or_default())
+    }),
+    strict("apoc.coll.max", 1..=1, |a, _| {
+        Ok(known(list("apoc.coll.max", &a[0])?).max_by(|a, b| order(a, b)).cloned().unwrap_or_default())
+    }),
+    strict("apoc.coll.sum", 1..=1, |a, _| {
+        sum(list("apoc.coll.sum", &a[0])?).map(|sum| sum.map_or(Value::Null, Value::Float))
+    }),
+    strict("apoc.coll.avg", 1..=1, |a, _| {
+        let items = list("apoc.coll.avg", &a[0])?;
+        Ok(sum(items)?.map_or(Value::Null, |sum| Value::Float(sum / items.len() as f64)))
+    }),
+    strict("apoc.coll.sort", 1..=1, |a, c| {
+        let mut items = list("apoc.coll.sort", &a[0])?.to_vec();
+        c.memory.ensure_list(items.len())?;
+        items.sort_by(order);
+        Ok(items.into())
+    }),
+    lenient("apoc.coll.contains", 2..=2, |a, _| {
+        let is_there =
+            !a[1].is_null() && or_empty("apoc.coll.contains", &a[0])?.iter().any(|one| same(one, &a[1]));
+        Ok(Value::Boolean(is_there))
+    }),
+    lenient("apoc.coll.indexof", 2..=2, |a, _| {
+        let items = or_empty("apoc.coll.indexOf", &a[0])?;
+        let place = items.iter().position(|one| !a[1].is_null() && same(one, &a[1]));
+        Ok(Value::Integer(place.map_or(-1, |place| place as i64)))
+    }),
+    lenient("apoc.coll.removeall", 2..=2, |a, c| {
+        if a[0].is_null() {
+            return Ok(Value::Null);
+        }
+        let (items, unwanted) =
+            (list("apoc.coll.removeAll", &a[0])?, sorted(or_empty("apoc.coll.removeAll", &a[1])?));
+        kept(items.iter().filter(|one| !holds(&unwanted, one)), c)
+    }),
+    lenient("apoc.coll.subtract", 2..=2, |a, c| {
+        if a[0].is_null() || a[1].is_null() {
+            return Ok(a[0].clone());
+        }
+        let (items, unwanted) =
+            (list("apoc.coll.subtract", &a[0])?, sorted(list("apoc.coll.subtract", &a[1])?));
+        kept(distinct(items).into_iter().filter(|one| !holds(&unwanted, one)), c)
+    }),
+    lenient("apoc.coll.intersection", 2..=2, |a, c| {
+        let name = "apoc.coll.intersection";
+        let (items, others) = (or_empty(name, &a[0])?, sorted(or_empty(name, &a[1])?));
+        kept(distinct(items).into_iter().filter(|one| holds(&others, one)), c)
+    }),
+    lenient("apoc.coll.union", 2..=2, |a, c| {
+        let all = [or_empty("apoc.coll.union", &a[0])?, or_empty("apoc.coll.union", &a[1])?].concat();
+        if a[0].is_null() && a[1].is_null() { Ok(Value::Null) } else { kept(distinct(&all).into_iter(), c) }
+    }),
+    lenient("apoc.coll.unionall", 2..=2, |a, c| {
+        let name = "apoc.coll.unionAll";
+        let both = or_empty(name, &a[0])?.iter().chain(or_empty(name, &a[1])?);
+        if a[0].is_null() && a[1].is_null() { Ok(Value::Null) } else { kept(both, c) }
+    }),
+    strict("apoc.coll.pairsmin", 1..=1, |a, c| {
+        let items = list("apoc.coll.pairsMin", &a[0])?;
+        c.memory.ensure_list(items.len().saturating_mul(3))?;
+        Ok(items.windows(2).map(|pair| Value::from(pair.to_vec())).collect::<Vec<_>>().into())
+    }),
+    strict("apoc.coll.pairs", 1..=1, |a, c| {
+        let items = list("apoc.coll.pairs", &a[0])?;
+        c.memory.ensure_list(items.len().saturating_mul(3))?;
+        let next = items.iter().skip(1).cloned().chain([Value::Null]);
+        Ok(items
+            .iter()
+            .zip(next)
+            .map(|(one, next)| Value::from(vec![one.clone(), next]))
+            .collect::<Vec<_>>()
+            .into())
+    }),
+    strict("apoc.text.join", 2..=2, join),
+    strict("apoc.map.frompairs", 1..=1, |a, _| {
+        let pair = |pair: &Value| match list("apoc.map.fromPairs", pair)? {
+            [] => Err(wrong_type("apoc.map.fromPairs", "pairs of a key and a value", pair)),
+            [key, rest @ ..] => Ok((key.clone(), rest.first().cloned().unwrap_or_default())),
+        };
+        let pairs: Vec<_> = list("apoc.map.fromPairs", &a[0])?.iter().map(pair).collect::<Result<_, _>>()?;
+        Ok(map_of(pairs))
+    }),
+    strict("apoc.map.fromlists", 2..=2, |a, _| {
+        let (keys, values) = (list("apoc.map.fromLists", &a[0])?, list("apoc.map.fromLists", &a[1])?);
+        Ok(map_of(keys.iter().cloned().zip(values.iter().cloned())))
+    }),
+    lenient("apoc.map.merge", 2..=2, |a, _| merged("apoc.map.merge", a)),
+    strict("apoc.map.mergelist", 1..=1, |a, _| {
+        merged("apoc.map.mergeList", list("apoc.map.mergeList", &a[0])?)
+    }),
+    lenient("apoc.map.setkey", 3..=3, |a, _| {
+        let mut map = map("apoc.map.setKey", &a[0])?;
+        map.insert(Arc::from(string_argument("apoc.map.setKey", &a[1])?), a[2].clone());
+        Ok(map.into())
+    }),
+    strict("apoc.map.removekey", 2..=2, |a, _| {
+        let mut map = map("apoc.map.removeKey", &a[0])?;
+        map.remove(string_argument("apoc.map.removeKey", &a[1])?);
+        Ok(map.into())
+    }),
+    strict("apoc.node.degree", 1..=2, |a, c| degree("apoc.node.degree", a, &BOTH, c)),
+    strict("apoc.node.degree.in", 1..=2, |a, c| degree("apoc.node.degree.in", a, &[Direction::Incoming], c)),
+    strict("apoc.node.degree.out", 1..=2, |a, c| {
+        degree("apoc.node.degree.out", a, &[Direction::Outgoing], c)
+    }),
+];
+
+const BOTH: [Direction; 2] = [Direction::Outgoing, Direction::Incoming];
+
+fn list<'v>(function: &str, value: &'v Value) -> Result<&'v [Value], ExecError> {
+    if let Value::List(items) = value { Ok(items) } else { Err(wrong_type(function, "a List", value)) }
+}
+
+/// Returns the elements of a list. Null counts as an empty list.
+fn or_empty<'v>(function: &str, value: &'v Value) -> Result<&'v [Value], ExecError> {
+    if value.is_null() { Ok(&[]) } else { list(function, value) }
+}
+
+fn map(function: &str, value: &Value) -> Result<Map, ExecError> {
+    match value {
+        Value::Null => Ok(Map::new()),
+        Value::Map(map) => Ok((**map).clone()),
+        other => Err(wrong_type(function, "a Map", other)),
+    }
+}
+
+/// Returns the elements that are not null.
+fn known(items: &[Value]) -> impl Iterator<Item = &Value> {
+    items.iter().filter(|item| !item.is_null())
+}
+
+/// Compares two values as DISTINCT does: 1 equals 1.0, and null equals null.
+fn same(one: &Value, other: &Value) -> bool {
+    order(one, other).is_eq()
+}
+
+/// Sorts the elements, as [`holds`] needs them.
+fn sorted(items: &[Value]) -> Vec<&Value> {
+    let mut sorted: Vec<_> = items.iter().collect();
+    sorted.sort_by(|one, other| order(one, other));
+    sorted
+}
+
+/// Returns whether a sorted list contains the value.
+fn holds(sorted: &[&Value], value: &Value) -> bool {
+    sorted.binary_search_by(|one| order(one, value)).is_ok()
+}
+
+/// Returns each value once, at the position of its first occurrence.
+fn distinct(items: &[Value]) -> Vec<&Value> {
+    let mut places: Vec<usize> = (0..items.len()).collect();
+    places.sort_by(|one, other| order(&items[*one], &items[*other]));
+    places.dedup_by(|one, kept| same(&items[*one], &items[*kept]));
+    places.sort_unstable();
+    places.into_iter().map(|place| &items[place]).collect()
+}
+
+fn kept<'v>(items: impl Iterator<Item = &'v Value>, context: &Context<'_>) -> Result<Value, ExecError> {
+    let items: Vec<_> = items.cloned().collect();
+    context.memory.ensure_list(items.len())?;
+    Ok(items.into())
+}
+
+/// Returns the sum, or None for an empty list.
+fn sum(items: &[Value]) -> Result<Option<f64>, ExecError> {
+    let mut sum = None;
+    for item in items {
+        sum = Some(sum.unwrap_or(0.0) + float_argument("apoc.coll.sum", item)?);
+    }
+    Ok(sum)
+}
+
+fn join(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
+    let (texts, delimiter) =
+        (list("apoc.text.join", &arguments[0])?, string_argument("apoc.text.join", &arguments[1])?);
+    let mut joined = String::new();
+    for (place, text) in texts.iter().enumerate() {
+        joined.push_str(if place > 0 { delimiter } else { "" });
+        joined.push_str(if text.is_null() { "null" } else { string_argument("apoc.text.join", text)? });
+        context.memory.ensure_string(joined.len())?;
+    }
+    Ok(joined.into())
+}
+
+/// Creates a map. Keys are converted to strings; entries whose key is null are left out.
+fn map_of(pairs: impl IntoIterator<Item = (Value, Value)>) -> Value {
+    let named = pairs.into_iter().filter(|(key, _)| !key.is_null());
+    Map::from_pairs(named.map(|(key, value)| (Arc::from(plain(&key)), value))).into()
+}
+
+fn merged(function: &str, maps: &[Value]) -> Result<Value, ExecError> {
+    let mut all = Map::new();
+    for one in maps {
+        map(function, one)?.iter().for_each(|(key, value)| all.insert(Arc::clone(key), value.clone()));
+    }
+    Ok(all.into())
+}
+
+/// Reads a filter such as `KNOWS`, `KNOWS>`, `<KNOWS`, `>` or `<`. Returns the directions and the
+/// relationship type; None means any type.
+pub fn direction_and_type(text: &str) -> (&'static [Direction], Option<&str>) {
+    let text = text.trim();
+    let name = text.trim_start_matches('<').trim_end_matches('>');
+    let sides: &[Direction] = match (text.starts_with('<'), text.ends_with('>')) {
+        (true, false) => &BOTH[1..],
+        (false, true) => &BOTH[..1],
+        _ => &BOTH,
+    };
+    (sides, (!name.is_empty()).then_some(name))
+}
+
+fn degree(
+    function: &str,
+    arguments: &[Value],
+    wanted: &[Direction],
+    context: &mut Context<'_>,
+) -> Result<Value, ExecError> {
+    let Value::Node(node) = &arguments[0] else { return Err(wrong_type(function, "a Node", &arguments[0])) };
+    let filter = arguments.get(1).map_or(Ok(""), |types| string_argument(function, types))?;
+    if !context.graph().node_exists(*node) {
+        return Err(deleted_node(*node));
+    }
+    let mut count = 0;
+    for one in filter.split('|') {
+        let (sides, name) = direction_and_type(one);
+        for side in sides.iter().filter(|side| wanted.contains(side)) {
+            count += relationships(*node, *side, name, context);
+        }
+    }
+    Ok(Value::Integer(count as i64))
+}
+
+fn relationships(node: NodeId, direction: Direction, name: Option<&str>, context: &mut Context<'_>) -> u64 {
+    context.note(|| {
+        let types = name.map(|name| Arc::from([Arc::from(name)]));
+        Read::Adjacency(Side { node, direction, types })
+    });
+    let graph = context.graph();
+    let kind = name.map(|name| graph.relationship_type(name));
+    if kind == Some(None) {
+        return 0;
+    }
+    graph.degree(node, direction, kind.flatten())
+}

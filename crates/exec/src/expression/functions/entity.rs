@@ -1,0 +1,225 @@
+//! Functions on nodes, relationships, paths and maps: ids, labels, types, keys and end nodes.
+
+use std::sync::Arc;
+
+use samyama_graph::{Copied, NodeId, Path, RelationshipEnds, RelationshipId, Value, VirtualRelationship};
+
+use super::{Function, lenient, strict, string_argument, wrong_type};
+use crate::expression::{Context, deleted_node, deleted_relationship, entity_properties, property_by_name};
+use crate::{ExecError, Read, schema_graph};
+
+pub(super) static FUNCTIONS: &[Function] = &[
+    strict("id", 1..=1, |a, _| match &a[0] {
+        Value::Node(id) => Ok(Value::Integer(id.0 as i64)),
+        Value::Relationship(id) => Ok(Value::Integer(id.0 as i64)),
+        Value::VirtualRelationship(one) => Ok(Value::Integer(one.id)),
+        Value::Copied(copied) if let Some(id) = copied.id() => Ok(Value::Integer(id)),
+        other => Err(wrong_type("id", "a Node or Relationship", other)),
+    }),
+    strict("elementid", 1..=1, |a, c| {
+        element_id(&a[0], &c.database_uuid())
+            .ok_or_else(|| wrong_type("elementId", "a Node or Relationship", &a[0]))
+    }),
+    strict("labels", 1..=1, labels),
+    // `n:$all(names)` and `n:$any(names)` compare the names with the labels of a node or with
+    // the type of a relationship.
+    lenient("has all labels", 2..=2, |a, c| has_labels(a, c, |mut names, is_one| names.all(is_one))),
+    lenient("has any label", 2..=2, |a, c| has_labels(a, c, |mut names, is_one| names.any(is_one))),
+    strict("apoc.any.property", 2..=2, |a, c| {
+        let key = string_argument("apoc.any.property", &a[1])?;
+        match schema_graph::property(&a[0], key, c.graph()) {
+            Some(value) => Ok(value),
+            None => property_by_name(&a[0], key, c.graph()),
+        }
+    }),
+    strict("type", 1..=1, |a, c| match &a[0] {
+        Value::Relationship(id) => {
+            let type_id = ends(*id, c)?.type_id;
+            Ok(Value::String(c.graph().relationship_type_name(type_id).clone()))
+        }
+        Value::VirtualRelationship(one) => Ok(Value::String(Arc::clone(&one.type_name))),
+        Value::Copied(copied) if let Copied::Relationship(one) = &**copied => {
+            Ok(Value::String(Arc::clone(&one.type_name)))
+        }
+        other => Err(wrong_type("type", "a Relationship", other)),
+    }),
+    strict("startnode", 1..=1, |a, c| match &a[0] {
+        Value::Relationship(id) => ends(*id, c).map(|ends| end_node(ends.start, c)),
+        Value::VirtualRelationship(one) => Ok(Value::Node(one.start)),
+        Value::Copied(copied) if matches!(**copied, Copied::Relationship(_)) => Err(end_of_copy()),
+        other => Err(wrong_type("startNode", "a Relationship", other)),
+    }),
+    strict("endnode", 1..=1, |a, c| match &a[0] {
+        Value::Relationship(id) => ends(*id, c).map(|ends| end_node(ends.end, c)),
+        Value::VirtualRelationship(one) => Ok(Value::Node(one.end)),
+        Value::Copied(copied) if matches!(**copied, Copied::Relationship(_)) => Err(end_of_copy()),
+        other => Err(wrong_type("endNode", "a Relationship", other)),
+    }),
+    strict("keys", 1..=1, |a, c| match entity_properties(&a[0], c.graph())? {
+        Some(map) => {
+            Ok(Value::from(map.iter().map(|(key, _)| Value::String(key.clone())).collect::<Vec<_>>()))
+        }
+        None => Err(wrong_type("keys", "a Node, Relationship or Map", &a[0])),
+    }),
+    strict("properties", 1..=1, |a, c| match entity_properties(&a[0], c.graph())? {
+        Some(map) => Ok(Value::Map(map)),
+        None => Err(wrong_type("properties", "a Node, Relationship or Map", &a[0])),
+    }),
+    strict("nodes", 1..=1, |a, _| {
+        if let Some(parts) = copied_path(&a[0]) {
+            return Ok(every_other(parts));
+        }
+        let path = path("nodes", &a[0])?;
+        let nodes = std::iter::once(path.start).chain(path.steps.iter().map(|step| step.node));
+        Ok(Value::from(nodes.map(Value::Node).collect::<Vec<_>>()))
+    }),
+    strict("relationships", 1..=1, |a, _| {
+        if let Some(parts) = copied_path(&a[0]) {
+            return Ok(every_other(&parts[1..]));
+        }
+        let steps = path("relationships", &a[0])?.steps.iter();
+        Ok(Value::from(steps.map(|step| Value::Relationship(step.relationship)).collect::<Vec<_>>()))
+    }),
+    strict("apoc.create.vrelationship", 4..=4, make_virtual),
+    strict("length", 1..=1, |a, _| {
+        let steps = match copied_path(&a[0]) {
+            Some(parts) => parts.len() / 2,
+            None => path("length", &a[0])?.steps.len(),
+        };
+        Ok(Value::Integer(steps as i64))
+    }),
+];
+
+/// `apoc.create.vRelationship(from, type, properties, to)`.
+fn make_virtual(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
+    let [Value::Node(start), Value::String(type_name), Value::Map(properties), Value::Node(end)] = arguments
+    else {
+        let what =
+            "apoc.create.vRelationship takes a Node, a type as a String, a Map of properties and a Node";
+        return Err(ExecError::type_error("InvalidArgumentValue", what));
+    };
+    context.statement.virtual_relationships += 1;
+    Ok(Value::VirtualRelationship(Arc::new(VirtualRelationship {
+        id: -context.statement.virtual_relationships,
+        start: *start,
+        end: *end,
+        type_name: Arc::clone(type_name),
+        properties: Arc::clone(properties),
+    })))
+}
+
+/// Returns the nodes and relationships of a path from another graph, in turn.
+fn copied_path(value: &Value) -> Option<&[Arc<Copied>]> {
+    match value {
+        Value::Copied(copied) => match &**copied {
+            Copied::Path(parts) if !parts.is_empty() => Some(parts),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+fn every_other(parts: &[Arc<Copied>]) -> Value {
+    parts.iter().step_by(2).map(|part| Value::Copied(Arc::clone(part))).collect::<Vec<_>>().into()
+}
+
+/// A relationship from another graph has only the ids of its nodes.
+fn end_of_copy() -> ExecError {
+    ExecError::no_graph_here()
+}
+
+fn path<'v>(function: &str, value: &'v Value) -> Result<&'v Arc<Path>, ExecError> {
+    if let Value::Path(path) = value { Ok(path) } else { Err(wrong_type(function, "a Path", value)) }
+}
+
+/// Returns the type and the end nodes of a relationship, also if this statement deleted the relationship.
+fn ends(id: RelationshipId, context: &Context<'_>) -> Result<RelationshipEnds, ExecError> {
+    let deleted = || context.statement.deleted_relationships.get(&id).copied();
+    context.graph().relationship(id).or_else(deleted).ok_or_else(|| deleted_relationship(id))
+}
+
+/// Returns an end node and records it in the read set. The query may not have read the node before, for
+/// example if the relationship is in the middle of a path.
+fn end_node(id: NodeId, context: &mut Context<'_>) -> Value {
+    context.depend_on(|| Read::Node(id));
+    Value::Node(id)
+}
+
+fn labels(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
+    if let Value::Copied(copied) = &arguments[0]
+        && let Copied::Node(node) = &**copied
+    {
+        return Ok(node.labels.iter().cloned().map(Value::String).collect::<Vec<_>>().into());
+    }
+    let Value::Node(id) = &arguments[0] else { return Err(wrong_type("labels", "a Node", &arguments[0])) };
+    let graph = context.graph();
+    if !graph.node_exists(*id) {
+        return Err(deleted_node(*id));
+    }
+    let names = graph.labels(*id).map(|label| Value::String(graph.label_name(label).clone()));
+    Ok(Value::from(names.collect::<Vec<_>>()))
+}
+
+/// Combines the comparisons of several names: `all` or `any`.
+type OfThem = fn(std::slice::Iter<'_, Arc<str>>, &dyn Fn(&Arc<str>) -> bool) -> bool;
+
+fn has_labels(arguments: &[Value], context: &mut Context<'_>, of_them: OfThem) -> Result<Value, ExecError> {
+    let names = names_in(&arguments[1])?;
+    let graph = context.graph();
+    let found = match &arguments[0] {
+        Value::Null => return Ok(Value::Null),
+        Value::Node(id) if !graph.node_exists(*id) => return Err(deleted_node(*id)),
+        Value::Node(id) => {
+            of_them(names.iter(), &|name| graph.label(name).is_some_and(|label| graph.has_label(*id, label)))
+        }
+        Value::Relationship(id) => {
+            let type_name = graph.relationship_type_name(ends(*id, context)?.type_id);
+            of_them(names.iter(), &|name| name == type_name)
+        }
+        Value::VirtualRelationship(one) => of_them(names.iter(), &|name| *name == one.type_name),
+        Value::Copied(copied) if copied.id().is_some() => {
+            of_them(names.iter(), &|name| copied.has_label(name))
+        }
+        other => return Err(wrong_type("a test of labels", "a Node or Relationship", other)),
+    };
+    Ok(Value::Boolean(found))
+}
+
+/// Returns the labels or types that a value names. The value is a name or a list of names; null and the
+/// empty string are errors.
+pub fn names_in(value: &Value) -> Result<Vec<Arc<str>>, ExecError> {
+    let name = |value: &Value| match value {
+        Value::String(name) if !name.is_empty() => Ok(Arc::clone(name)),
+        Value::String(_) => Err(ExecError::type_error(
+            "InvalidArgumentValue",
+            "Labels and types are names, and the empty string is none",
+        )),
+        other => Err(ExecError::type_error(
+            "InvalidArgumentType",
+            format!("Expected a label or type, a String or a list of them, but got {}", other.type_name()),
+        )),
+    };
+    match value {
+        Value::List(items) => items.iter().map(name).collect(),
+        single => name(single).map(|name| vec![name]),
+    }
+}
+
+/// Returns the element id that Bolt uses: `4:<database uuid>:<id>` for a node, `5:<database uuid>:<id>` for a
+/// relationship. Returns None for any other value.
+pub fn element_id(value: &Value, database_uuid: &str) -> Option<Value> {
+    match value {
+        Value::Node(id) => Some(Value::from(format!("4:{database_uuid}:{}", id.0))),
+        Value::Relationship(id) => Some(Value::from(format!("5:{database_uuid}:{}", id.0))),
+        Value::VirtualRelationship(one) => Some(Value::from(format!("5:{database_uuid}:{}", one.id))),
+        Value::Copied(copied) => copied.element_id().map(Value::from),
+        _ => None,
+    }
+}
+
+/// Returns the id in an element id. `kind` is '4' for nodes and '5' for relationships. Returns None if the
+/// element id has another kind or another database.
+pub fn id_of_element_id(text: &str, kind: char, database_uuid: &str) -> Option<u64> {
+    let rest = text.strip_prefix(kind)?.strip_prefix(':')?;
+    rest.strip_prefix(database_uuid)?.strip_prefix(':')?.parse().ok()
+}

@@ -1,0 +1,214 @@
+//! Converts values to JSON and back, for `apoc.convert.toJson`, `fromJsonMap`,
+//! `fromJsonList` and `apoc.load.json`.
+
+use std::sync::Arc;
+
+use samyama_graph::{Copied, Map, Point, Value, VirtualRelationship};
+
+use super::text::{float, plain};
+use super::{Function, lenient, strict, string_argument};
+use crate::expression::{Context, deleted_relationship, entity_properties};
+use crate::{ExecError, Read};
+
+pub(super) static FUNCTIONS: &[Function] = &[
+    lenient("apoc.convert.tojson", 1..=1, |a, c| {
+        let mut out = String::new();
+        write(&a[0], &mut out, c)?;
+        c.memory.ensure_string(out.len())?;
+        Ok(out.into())
+    }),
+    strict("apoc.convert.fromjsonmap", 1..=1, |a, _| {
+        parse("apoc.convert.fromJsonMap", &a[0], |value| matches!(value, Value::Map(_) | Value::Null))
+    }),
+    strict("apoc.convert.fromjsonlist", 1..=1, |a, _| {
+        parse("apoc.convert.fromJsonList", &a[0], |value| matches!(value, Value::List(_) | Value::Null))
+    }),
+];
+
+pub(crate) fn parse(function: &str, text: &Value, fits: fn(&Value) -> bool) -> Result<Value, ExecError> {
+    let text = string_argument(function, text)?;
+    if text.trim().is_empty() {
+        return Ok(Value::Null);
+    }
+    let refuse = |why: &str| ExecError::call_failed("function", function, why);
+    let parsed: serde_json::Value = serde_json::from_str(text).map_err(|error| refuse(&error.to_string()))?;
+    let value = from_json(parsed).map_err(|why| refuse(&why))?;
+    if fits(&value) { Ok(value) } else { Err(refuse(&format!("the text holds a {}", value.type_name()))) }
+}
+
+/// Converts a JSON value.
+///
+/// # Errors
+/// An integer does not fit into 64 bits.
+pub fn from_json(json: serde_json::Value) -> Result<Value, String> {
+    use serde_json::Value as Json;
+    Ok(match json {
+        Json::Null => Value::Null,
+        Json::Bool(value) => Value::Boolean(value),
+        Json::String(text) => text.into(),
+        Json::Array(items) => items.into_iter().map(from_json).collect::<Result<Vec<_>, _>>()?.into(),
+        Json::Object(entries) => {
+            let mut map = Map::new();
+            for (key, value) in entries {
+                map.insert(Arc::from(key), from_json(value)?);
+            }
+            map.into()
+        }
+        Json::Number(number) => match (number.as_i64(), number.as_f64()) {
+            (Some(integer), _) => Value::Integer(integer),
+            (None, Some(float)) if number.is_f64() => Value::Float(float),
+            _ => return Err(format!("{number} is out of the range of an Integer")),
+        },
+    })
+}
+
+fn quoted(text: &str, out: &mut String) {
+    out.push_str(&serde_json::Value::from(text).to_string());
+}
+
+fn write(value: &Value, out: &mut String, context: &mut Context<'_>) -> Result<(), ExecError> {
+    context.memory.ensure_string(out.len())?;
+    match value {
+        Value::Null => out.push_str("null"),
+        Value::Boolean(value) => out.push_str(if *value { "true" } else { "false" }),
+        Value::Integer(value) => out.push_str(&value.to_string()),
+        Value::Float(value) if value.is_finite() => out.push_str(&float(*value)),
+        Value::List(items) => write_list(items, out, context)?,
+        Value::Map(map) => write_map(map, out, context)?,
+        Value::Node(_) => write_node(value, out, context)?,
+        Value::Relationship(_) => write_relationship(value, out, context)?,
+        Value::VirtualRelationship(one) => write_virtual(one, out, context)?,
+        Value::Copied(copied) => write_copied(copied, out, context)?,
+        Value::Path(path) => {
+            let mut parts = vec![Value::Node(path.start)];
+            for step in &path.steps {
+                parts.extend([Value::Relationship(step.relationship), Value::Node(step.node)]);
+            }
+            write_list(&parts, out, context)?;
+        }
+        Value::Point(point) => write_point(point, out),
+        other => quoted(&plain(other), out),
+    }
+    Ok(())
+}
+
+fn write_list(items: &[Value], out: &mut String, context: &mut Context<'_>) -> Result<(), ExecError> {
+    out.push('[');
+    for (place, item) in items.iter().enumerate() {
+        out.push_str(if place > 0 { "," } else { "" });
+        write(item, out, context)?;
+    }
+    out.push(']');
+    Ok(())
+}
+
+fn write_map(map: &Map, out: &mut String, context: &mut Context<'_>) -> Result<(), ExecError> {
+    out.push('{');
+    for (place, (key, item)) in map.iter().enumerate() {
+        out.push_str(if place > 0 { "," } else { "" });
+        quoted(key, out);
+        out.push(':');
+        write(item, out, context)?;
+    }
+    out.push('}');
+    Ok(())
+}
+
+/// Writes `,"properties":{...}` if the entity has properties.
+fn write_properties(value: &Value, out: &mut String, context: &mut Context<'_>) -> Result<(), ExecError> {
+    match entity_properties(value, context.graph())? {
+        Some(map) if !map.is_empty() => {
+            out.push_str(",\"properties\":");
+            write_map(&map, out, context)
+        }
+        _ => Ok(()),
+    }
+}
+
+fn write_node(value: &Value, out: &mut String, context: &mut Context<'_>) -> Result<(), ExecError> {
+    let Value::Node(id) = value else { return Ok(()) };
+    context.depend_on(|| Read::Node(*id));
+    out.push_str(&format!("{{\"id\":\"{}\",\"type\":\"node\"", id.0));
+    let graph = context.graph();
+    let labels: Vec<_> =
+        graph.labels(*id).map(|label| Value::String(Arc::clone(graph.label_name(label)))).collect();
+    if !labels.is_empty() {
+        out.push_str(",\"labels\":");
+        write_list(&labels, out, context)?;
+    }
+    write_properties(value, out, context)?;
+    out.push('}');
+    Ok(())
+}
+
+fn write_relationship(value: &Value, out: &mut String, context: &mut Context<'_>) -> Result<(), ExecError> {
+    let Value::Relationship(id) = value else { return Ok(()) };
+    let graph = context.graph();
+    let ends = graph.relationship(*id).ok_or_else(|| deleted_relationship(*id))?;
+    out.push_str(&format!("{{\"id\":\"{}\",\"type\":\"relationship\",\"label\":", id.0));
+    quoted(graph.relationship_type_name(ends.type_id), out);
+    for (name, node) in [("start", ends.start), ("end", ends.end)] {
+        out.push_str(&format!(",\"{name}\":"));
+        write_node(&Value::Node(node), out, context)?;
+    }
+    write_properties(value, out, context)?;
+    out.push('}');
+    Ok(())
+}
+
+fn write_virtual(
+    one: &VirtualRelationship,
+    out: &mut String,
+    context: &mut Context<'_>,
+) -> Result<(), ExecError> {
+    out.push_str(&format!("{{\"id\":\"{}\",\"type\":\"relationship\",\"label\":", one.id));
+    quoted(&one.type_name, out);
+    for (name, node) in [("start", one.start), ("end", one.end)] {
+        out.push_str(&format!(",\"{name}\":"));
+        write_node(&Value::Node(node), out, context)?;
+    }
+    write_properties(&Value::Map(Arc::clone(&one.properties)), out, context)?;
+    out.push('}');
+    Ok(())
+}
+
+/// Writes a node, relationship or path of another graph. A relationship has only the ids of its nodes.
+fn write_copied(copied: &Copied, out: &mut String, context: &mut Context<'_>) -> Result<(), ExecError> {
+    let node = |id: i64| format!("{{\"id\":\"{id}\",\"type\":\"node\"");
+    let properties = match copied {
+        Copied::Path(parts) => {
+            let parts: Vec<_> = parts.iter().map(|part| Value::Copied(Arc::clone(part))).collect();
+            return write_list(&parts, out, context);
+        }
+        Copied::Node(one) => {
+            out.push_str(&node(one.id));
+            if !one.labels.is_empty() {
+                out.push_str(",\"labels\":");
+                let labels: Vec<_> = one.labels.iter().cloned().map(Value::String).collect();
+                write_list(&labels, out, context)?;
+            }
+            &one.properties
+        }
+        Copied::Relationship(one) => {
+            out.push_str(&format!("{{\"id\":\"{}\",\"type\":\"relationship\",\"label\":", one.id));
+            quoted(&one.type_name, out);
+            out.push_str(&format!(",\"start\":{}}},\"end\":{}}}", node(one.start), node(one.end)));
+            &one.properties
+        }
+    };
+    write_properties(&Value::Map(Arc::clone(properties)), out, context)?;
+    out.push('}');
+    Ok(())
+}
+
+/// Writes a point. In geographic coordinates, `x` is the longitude and `y` the latitude.
+fn write_point(point: &Point, out: &mut String) {
+    let crs = super::space::crs_name(point.srid);
+    let is_geographic = crs.starts_with("wgs");
+    let names = if is_geographic { ["latitude", "longitude", "height"] } else { ["x", "y", "z"] };
+    let (first, second) = if is_geographic { (point.y, point.x) } else { (point.x, point.y) };
+    let third = point.z.map_or_else(|| "null".to_owned(), float);
+    let [one, two, three] = names;
+    let (first, second) = (float(first), float(second));
+    out.push_str(&format!("{{\"crs\":\"{crs}\",\"{one}\":{first},\"{two}\":{second},\"{three}\":{third}}}"));
+}

@@ -1,0 +1,155 @@
+//! The built-in functions, in one table. Each family of functions has a file.
+//!
+//! The compiler looks a function up by its lower-case name; the function is later called with evaluated
+//! arguments. Nearly all functions are *strict*: if an argument is null, the result is null and the
+//! function's body is not called. A function that must not evaluate all its arguments (`coalesce`) is a kind
+//! of expression instead. Functions take the time and random numbers only from the context.
+
+pub mod aggregation;
+pub mod apoc;
+mod convert;
+mod entity;
+pub mod json;
+mod list;
+mod math;
+mod scalar;
+mod space;
+mod string;
+pub(crate) mod sum;
+pub(crate) mod temporal;
+pub(crate) mod text;
+pub mod validate;
+mod vector;
+
+use std::ops::RangeInclusive;
+use std::sync::LazyLock;
+
+use rustc_hash::FxHashMap;
+use samyama_graph::Value;
+
+use super::{Context, check_new};
+use crate::ExecError;
+
+pub use self::entity::names_in;
+pub use self::entity::{element_id, id_of_element_id};
+pub(crate) use self::list::{Range, range_of};
+pub use self::space::point as point_of_map;
+pub(crate) use self::string::SplitPieces;
+pub use self::temporal::{temporal_of_text, zone_offset_at_instant, zone_offset_at_local};
+pub use self::text::to_text;
+
+pub(crate) use self::space::point_component;
+
+type Body = fn(&[Value], &mut Context<'_>) -> Result<Value, ExecError>;
+
+/// One built-in function.
+#[derive(Debug)]
+pub(crate) struct Function {
+    /// In lower case.
+    name: &'static str,
+    /// How many arguments the function takes.
+    pub(crate) arity: RangeInclusive<usize>,
+    /// If an argument is null, the result is null, and the body is not called.
+    strict: bool,
+    body: Body,
+}
+
+impl Function {
+    /// Returns whether this is `range()`. Where its elements are only iterated over, the
+    /// list need not be created.
+    pub(crate) fn is_range(&self) -> bool {
+        self.name == "range"
+    }
+
+    pub(crate) fn call(&self, arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
+        if self.strict && arguments.iter().any(Value::is_null) {
+            return Ok(Value::Null);
+        }
+        let result = (self.body)(arguments, context)?;
+        check_new(&result)?;
+        Ok(result)
+    }
+}
+
+/// A function whose result is null if an argument is null.
+const fn strict(name: &'static str, arity: RangeInclusive<usize>, body: Body) -> Function {
+    Function { name, arity, strict: true, body }
+}
+
+/// A function that handles null arguments itself.
+const fn lenient(name: &'static str, arity: RangeInclusive<usize>, body: Body) -> Function {
+    Function { name, arity, strict: false, body }
+}
+
+static TABLE: LazyLock<FxHashMap<&'static str, &'static Function>> = LazyLock::new(|| {
+    let families: [&'static [Function]; 12] = [
+        apoc::FUNCTIONS,
+        convert::FUNCTIONS,
+        entity::FUNCTIONS,
+        json::FUNCTIONS,
+        list::FUNCTIONS,
+        math::FUNCTIONS,
+        scalar::FUNCTIONS,
+        space::FUNCTIONS,
+        string::FUNCTIONS,
+        temporal::FUNCTIONS,
+        validate::FUNCTIONS,
+        vector::FUNCTIONS,
+    ];
+    families.into_iter().flatten().map(|function| (function.name, function)).collect()
+});
+
+/// Returns the function with this lower-case name.
+pub(crate) fn lookup(name: &str) -> Option<&'static Function> {
+    TABLE.get(name).copied()
+}
+
+/// Returns the names and arities of all functions, sorted by name. Used by SHOW FUNCTIONS, and by tests that
+/// compare them with the front end's list.
+pub fn all() -> Vec<(&'static str, RangeInclusive<usize>)> {
+    // Functions whose names contain a space are only called by the planner, never by a query.
+    let named = TABLE.values().filter(|function| !function.name.contains(' '));
+    let mut list: Vec<_> = named.map(|function| (function.name, function.arity.clone())).collect();
+    list.push(("coalesce", 1..=usize::MAX));
+    list.sort_by_key(|(name, _)| *name);
+    list
+}
+
+/// A TypeError: the function does not accept a value of this type.
+fn wrong_type(function: &str, expected: &str, value: &Value) -> ExecError {
+    ExecError::type_error(
+        "InvalidArgumentValue",
+        format!("Invalid input for function '{function}()': expected {expected}, got {}", value.type_name()),
+    )
+}
+
+fn string_argument<'v>(function: &str, value: &'v Value) -> Result<&'v str, ExecError> {
+    if let Value::String(text) = value { Ok(text) } else { Err(wrong_type(function, "a String", value)) }
+}
+
+fn integer_argument(function: &str, value: &Value) -> Result<i64, ExecError> {
+    if let Value::Integer(integer) = value {
+        Ok(*integer)
+    } else {
+        Err(wrong_type(function, "an Integer", value))
+    }
+}
+
+/// Returns a whole number. A float loses its fraction; floats are accepted because some drivers send every
+/// plain number as a float.
+fn whole_argument(function: &str, value: &Value) -> Result<i64, ExecError> {
+    match value {
+        Value::Integer(integer) => Ok(*integer),
+        // The cast limits the result to the range of i64, and converts NaN to 0.
+        Value::Float(float) => Ok(*float as i64),
+        other => Err(wrong_type(function, "an Integer", other)),
+    }
+}
+
+fn float_argument(function: &str, value: &Value) -> Result<f64, ExecError> {
+    match value {
+        Value::Integer(integer) => Ok(*integer as f64),
+        Value::Float(float) => Ok(*float),
+        other => Err(wrong_type(function, "a number", other)),
+    }
+}

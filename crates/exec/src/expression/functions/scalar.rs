@@ -1,0 +1,173 @@
+//! Functions that belong to no other family: null checks, `timestamp`, UUIDs, maps, types.
+
+use samyama_graph::compare::{equals, equivalent};
+use samyama_graph::{Map, Value, ValueType, simple_type};
+
+use super::text::plain;
+use super::{Function, lenient, strict, string_argument, wrong_type};
+use crate::ExecError;
+use crate::expression::Context;
+
+pub(super) static FUNCTIONS: &[Function] = &[
+    lenient("exists", 1..=1, |a, _| Ok(Value::Boolean(!a[0].is_null()))),
+    lenient("nullif", 2..=2, |a, _| {
+        Ok(if equals(&a[0], &a[1]) == Some(true) { Value::Null } else { a[0].clone() })
+    }),
+    lenient("timestamp", 0..=0, |_, c| {
+        Ok(Value::Integer((c.clock_and_seed.statement_ns / 1_000_000) as i64))
+    }),
+    lenient("randomuuid", 0..=0, |_, c| Ok(Value::from(uuid(c.random_u128())))),
+    // A map projection. The result is null if the first argument is null. Otherwise it is one map with the
+    // entries of all other arguments; for equal keys, the last one counts.
+    lenient("map projection", 2..=usize::MAX, |a, _| {
+        let [subject, maps @ ..] = a else { return Ok(Value::Null) };
+        let mut merged = Map::new();
+        for map in maps {
+            let Value::Map(map) = map else { continue };
+            map.iter().for_each(|(key, value)| merged.insert(key.clone(), value.clone()));
+        }
+        Ok(if subject.is_null() { Value::Null } else { Value::from(merged) })
+    }),
+    // Checks an argument of a procedure: returns the value if it has the procedure's declared type. Converts
+    // an integer to a float if a float is declared.
+    lenient("procedure argument", 4..=4, |a, _| {
+        let [value, Value::String(wanted), procedure, name] = a else { return Ok(Value::Null) };
+        let fits = |value| ValueType::parse(wanted).is_none_or(|wanted| wanted.includes(value));
+        if fits(value) {
+            return Ok(value.clone());
+        }
+        match value {
+            Value::Integer(integer) if fits(&Value::Float(0.0)) => Ok(Value::Float(*integer as f64)),
+            _ => Err(ExecError::type_error(
+                "InvalidArgumentType",
+                format!(
+                    "{} takes {wanted} as `{}` and got {}",
+                    plain(procedure),
+                    plain(name),
+                    value.type_name()
+                ),
+            )),
+        }
+    }),
+    // Removes entries from a map: those with a null value, with one of the keys, or with one of the values. A
+    // value also matches a string that equals its text.
+    strict("apoc.map.clean", 3..=3, |a, _| {
+        let [Value::Map(map), Value::List(keys), Value::List(values)] = a else {
+            return Err(wrong_type("apoc.map.clean", "a Map and two Lists", &Value::from(a.to_vec())));
+        };
+        let is_unwanted = |key: &str, value: &Value| {
+            value.is_null()
+                || keys.iter().any(|one| matches!(one, Value::String(one) if **one == *key))
+                || values.iter().any(|one| {
+                    equivalent(one, value) || matches!(one, Value::String(text) if **text == *plain(value))
+                })
+        };
+        let mut clean = Map::new();
+        for (key, value) in map.iter().filter(|(key, value)| !is_unwanted(key, value)) {
+            clean.insert(key.clone(), value.clone());
+        }
+        Ok(Value::from(clean))
+    }),
+    // Converts a list such as [[key, value], ...] to a map.
+    lenient("map from pairs", 1..=1, |a, _| {
+        let Value::List(pairs) = &a[0] else { return Ok(Value::Null) };
+        let mut map = Map::new();
+        for pair in pairs.iter() {
+            if let Value::List(pair) = pair
+                && let [Value::String(key), value] = &pair[..]
+            {
+                map.insert(key.clone(), value.clone());
+            }
+        }
+        Ok(Value::from(map))
+    }),
+    // The graphs of a composite database, which the server knows with their properties.
+    lenient("graph.names", 0..=0, |_, c| {
+        Ok(graphs(c)?.into_iter().map(|(name, _)| name).collect::<Vec<_>>().into())
+    }),
+    strict("graph.propertiesbyname", 1..=1, |a, c| {
+        let wanted = string_argument("graph.propertiesByName", &a[0])?.to_lowercase();
+        let is_it = |name: &Value| matches!(name, Value::String(name) if **name == *wanted);
+        let found = graphs(c)?.into_iter().find(|(name, _)| is_it(name));
+        found.map(|(_, properties)| properties).ok_or_else(|| ExecError::graph_not_found(&wanted))
+    }),
+    lenient("file", 0..=0, |_, c| {
+        Ok(c.statement.csv.as_ref().map_or(Value::Null, |(file, _)| Value::String(file.clone())))
+    }),
+    lenient("linenumber", 0..=0, |_, c| {
+        Ok(c.statement.csv.as_ref().map_or(Value::Null, |(_, line)| Value::Integer(*line as i64)))
+    }),
+    lenient("valuetype", 1..=1, |a, _| Ok(Value::from(type_text(&a[0])))),
+];
+
+/// Returns the graphs of the composite database on which the statement runs: names and properties.
+fn graphs(context: &Context<'_>) -> Result<Vec<(Value, Value)>, ExecError> {
+    let constituents = context.caller.resources.constituents.as_ref();
+    let graphs = constituents
+        .ok_or_else(|| ExecError::only_on_composite("A list of graphs"))?
+        .list(context.caller.security);
+    Ok(graphs.into_iter().map(|(name, properties)| (Value::String(name), Value::Map(properties))).collect())
+}
+
+/// Returns a version 4 UUID made of these bits.
+fn uuid(bits: u128) -> String {
+    uuid::Builder::from_random_bytes(bits.to_be_bytes()).into_uuid().to_string()
+}
+
+/// The order in which `valueType` names the types that a list holds.
+const TYPE_ORDER: [&str; 18] = [
+    "BOOLEAN",
+    "STRING",
+    "BYTES",
+    "INTEGER",
+    "FLOAT",
+    "DATE",
+    "LOCAL TIME",
+    "ZONED TIME",
+    "LOCAL DATETIME",
+    "ZONED DATETIME",
+    "DURATION",
+    "POINT",
+    "NODE",
+    "RELATIONSHIP",
+    "MAP",
+    "LIST",
+    "PATH",
+    "NULL",
+];
+
+/// Returns the position of a type in `TYPE_ORDER`.
+fn place_of_type(text: &str) -> usize {
+    let name = text.split(['<', '>', '|']).next().unwrap_or(text).trim_end().trim_end_matches(" NOT NULL");
+    TYPE_ORDER.iter().position(|known| *known == name).unwrap_or(TYPE_ORDER.len())
+}
+
+/// Returns the most precise type of a value, as `valueType` writes it.
+fn type_text(value: &Value) -> String {
+    match value {
+        Value::Null => "NULL".to_owned(),
+        Value::List(items) if items.is_empty() => "LIST<NOTHING> NOT NULL".to_owned(),
+        Value::List(items) => {
+            let mut types: Vec<String> = items.iter().map(type_text).collect();
+            types.sort_by(|a, b| list_element(a).cmp(&list_element(b)));
+            types.dedup();
+            let nullable = types.iter().any(|name| name == "NULL");
+            types.retain(|name| name != "NULL" || items.iter().all(Value::is_null));
+            if nullable {
+                types.iter_mut().for_each(|name| *name = name.trim_end_matches(" NOT NULL").to_owned());
+            }
+            format!("LIST<{}> NOT NULL", types.join(" | "))
+        }
+        other => format!("{} NOT NULL", simple_type(other).unwrap_or("ANY")),
+    }
+}
+
+/// Returns the sort key of an element type. Types of lists are ordered by the types of their elements.
+fn list_element(text: &str) -> (Vec<usize>, &str) {
+    let (mut places, mut rest) = (vec![place_of_type(text)], text);
+    while let Some((_, element)) = rest.split_once("LIST<") {
+        places.push(place_of_type(element));
+        rest = element;
+    }
+    (places, text)
+}

@@ -1,0 +1,206 @@
+//! Functions on strings. Lengths and positions count code points. Neo4j counts UTF-16 units, which only
+//! differ for characters outside the Basic Multilingual Plane.
+
+use std::sync::Arc;
+
+use samyama_graph::Value;
+use smallvec::{SmallVec, smallvec};
+use unicode_normalization::UnicodeNormalization as _;
+
+use super::{Function, strict, string_argument, whole_argument, wrong_type};
+use crate::ExecError;
+use crate::expression::Context;
+
+pub(super) static FUNCTIONS: &[Function] = &[
+    strict("tolower", 1..=1, |a, _| string_argument("toLower", &a[0]).map(lower_case)),
+    strict("lower", 1..=1, |a, _| string_argument("lower", &a[0]).map(lower_case)),
+    strict("toupper", 1..=1, |a, _| string_argument("toUpper", &a[0]).map(upper_case)),
+    strict("upper", 1..=1, |a, _| string_argument("upper", &a[0]).map(upper_case)),
+    strict("char_length", 1..=1, |a, _| length("char_length", &a[0])),
+    strict("character_length", 1..=1, |a, _| length("character_length", &a[0])),
+    strict("substring", 2..=3, substring),
+    strict("left", 2..=2, |a, _| {
+        let (text, count) = (string_argument("left", &a[0])?, count("left", &a[1])?);
+        Ok(Value::from(&text[..byte_at(text, count)]))
+    }),
+    strict("right", 2..=2, |a, _| {
+        let (text, count) = (string_argument("right", &a[0])?, count("right", &a[1])?);
+        Ok(Value::from(&text[byte_at(text, text.chars().count().saturating_sub(count))..]))
+    }),
+    strict("trim", 1..=2, |a, _| trim("trim", a, true, true)),
+    strict("btrim", 1..=2, |a, _| trim("btrim", a, true, true)),
+    strict("ltrim", 1..=2, |a, _| trim("ltrim", a, true, false)),
+    strict("rtrim", 1..=2, |a, _| trim("rtrim", a, false, true)),
+    strict("replace", 3..=4, replace),
+    strict("split", 2..=2, split),
+    strict("normalize", 1..=2, |a, _| {
+        normal(string_argument("normalize", &a[0])?, a.get(1)).map(Value::from)
+    }),
+    // The operator IS NORMALIZED. The result is null if the value is not a string.
+    strict("is normalized", 2..=2, |a, _| match &a[0] {
+        Value::String(text) => Ok(Value::Boolean(normal(text, a.get(1))? == **text)),
+        _ => Ok(Value::Null),
+    }),
+];
+
+fn lower_case(text: &str) -> Value {
+    with_case(text, str::make_ascii_lowercase, str::to_lowercase)
+}
+
+fn upper_case(text: &str) -> Value {
+    with_case(text, str::make_ascii_uppercase, str::to_uppercase)
+}
+
+/// A text in ASCII keeps its length, so it needs only one allocation.
+fn with_case(text: &str, change_ascii: fn(&mut str), convert: fn(&str) -> String) -> Value {
+    if !text.is_ascii() {
+        return Value::from(convert(text));
+    }
+    let mut copy = Arc::<str>::from(text);
+    change_ascii(Arc::get_mut(&mut copy).unwrap_or_else(|| unreachable!("a new copy has one owner")));
+    Value::String(copy)
+}
+
+/// Returns the text in a Unicode normal form. The default is NFC.
+fn normal(text: &str, form: Option<&Value>) -> Result<String, ExecError> {
+    match form.map_or(Ok("NFC"), |form| string_argument("normalize", form))? {
+        "NFC" => Ok(text.nfc().collect()),
+        "NFD" => Ok(text.nfd().collect()),
+        "NFKC" => Ok(text.nfkc().collect()),
+        "NFKD" => Ok(text.nfkd().collect()),
+        other => Err(ExecError::argument_error(
+            "InvalidArgumentValue",
+            format!("Unknown normal form '{other}': NFC, NFD, NFKC or NFKD"),
+        )),
+    }
+}
+
+fn length(function: &str, value: &Value) -> Result<Value, ExecError> {
+    Ok(Value::Integer(string_argument(function, value)?.chars().count() as i64))
+}
+
+/// Returns the byte position of the code point at `position`, or of the end of the text.
+fn byte_at(text: &str, position: usize) -> usize {
+    text.char_indices().nth(position).map_or(text.len(), |(byte, _)| byte)
+}
+
+/// Returns a number of code points. A negative number is an error.
+fn count(function: &str, value: &Value) -> Result<usize, ExecError> {
+    usize::try_from(whole_argument(function, value)?).map_err(|_| {
+        ExecError::argument_error(
+            "NumberOutOfRange",
+            format!("{function}() takes no negative position or length"),
+        )
+    })
+}
+
+fn substring(arguments: &[Value], _: &mut Context<'_>) -> Result<Value, ExecError> {
+    let text = string_argument("substring", &arguments[0])?;
+    let rest = &text[byte_at(text, count("substring", &arguments[1])?)..];
+    match arguments.get(2) {
+        None => Ok(Value::from(rest)),
+        Some(length) => Ok(Value::from(&rest[..byte_at(rest, count("substring", length)?)])),
+    }
+}
+
+/// Removes white space, or the characters in the second argument, from the start or the end of a text.
+fn trim(function: &str, arguments: &[Value], start: bool, end: bool) -> Result<Value, ExecError> {
+    let mut text = string_argument(function, &arguments[0])?;
+    let unwanted = arguments.get(1).map(|characters| string_argument(function, characters)).transpose()?;
+    let is_unwanted = |c: char| unwanted.map_or(c.is_whitespace(), |unwanted| unwanted.contains(c));
+    if start {
+        text = text.trim_start_matches(is_unwanted);
+    }
+    if end {
+        text = text.trim_end_matches(is_unwanted);
+    }
+    Ok(Value::from(text))
+}
+
+fn replace(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
+    let text = string_argument("replace", &arguments[0])?;
+    let (search, by) =
+        (string_argument("replace", &arguments[1])?, string_argument("replace", &arguments[2])?);
+    let limit = arguments.get(3).map(|limit| count("replace", limit)).transpose()?.unwrap_or(usize::MAX);
+    let found = text.matches(search).take(limit).count();
+    let bytes = (text.len() - found * search.len()).saturating_add(found.saturating_mul(by.len()));
+    context.memory.ensure_string(bytes)?;
+    Ok(Value::from(text.replacen(search, by, limit)))
+}
+
+/// The parts of a text between the occurrences of one ASCII character.
+pub(crate) struct SplitPieces {
+    text: Arc<str>,
+    delimiter: u8,
+    /// Where the next part begins. It is behind the end of the text after the last part.
+    start: usize,
+}
+
+impl SplitPieces {
+    pub(crate) fn new(text: Arc<str>, delimiter: u8) -> Self {
+        debug_assert!(delimiter.is_ascii(), "any other byte is a part of a character");
+        SplitPieces { text, delimiter, start: 0 }
+    }
+
+    pub(crate) fn left(&self) -> usize {
+        let rest = self.text.as_bytes().get(self.start..);
+        rest.map_or(0, |rest| rest.iter().filter(|byte| **byte == self.delimiter).count() + 1)
+    }
+}
+
+impl Iterator for SplitPieces {
+    type Item = Value;
+
+    #[inline]
+    fn next(&mut self) -> Option<Value> {
+        let rest = self.text.get(self.start..)?;
+        // Parts are mostly short, so a plain loop is faster than the search of `str::split`.
+        let len = rest.bytes().position(|byte| byte == self.delimiter).unwrap_or(rest.len());
+        self.start += len + 1;
+        Some(Value::String(if len == self.text.len() { Arc::clone(&self.text) } else { rest[..len].into() }))
+    }
+}
+
+/// Splits a text at a delimiter, or at any delimiter in a list. An empty delimiter splits
+/// it into single characters.
+fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
+    let text = string_argument("split", &arguments[0])?;
+    if text.is_empty() {
+        return Ok(Value::from(vec![arguments[0].clone()]));
+    }
+    let delimiters: SmallVec<[&str; 1]> = match &arguments[1] {
+        Value::String(delimiter) => smallvec![&**delimiter],
+        Value::List(items) if items.iter().any(Value::is_null) => return Ok(Value::Null),
+        Value::List(items) => {
+            items.iter().map(|item| string_argument("split", item)).collect::<Result<_, ExecError>>()?
+        }
+        other => return Err(wrong_type("split", "a String or a List of them", other)),
+    };
+    // Upper limit for the number of parts.
+    context.memory.ensure_list(text.len() + 1)?;
+    if delimiters.contains(&"") {
+        return Ok(Value::from(text.chars().map(|c| Value::from(c.to_string())).collect::<Vec<_>>()));
+    }
+    if let [delimiter] = delimiters[..]
+        && let ([byte], Value::String(whole)) = (delimiter.as_bytes(), &arguments[0])
+    {
+        let parts = SplitPieces::new(Arc::clone(whole), *byte);
+        let mut list = Vec::with_capacity(parts.left());
+        list.extend(parts);
+        return Ok(Value::from(list));
+    }
+    let mut parts = Vec::new();
+    let (mut part_start, mut at) = (0, 0);
+    while let Some(c) = text[at..].chars().next() {
+        match delimiters.iter().find(|delimiter| text[at..].starts_with(**delimiter)) {
+            Some(delimiter) => {
+                parts.push(Value::from(&text[part_start..at]));
+                at += delimiter.len();
+                part_start = at;
+            }
+            None => at += c.len_utf8(),
+        }
+    }
+    parts.push(Value::from(&text[part_start..]));
+    Ok(Value::from(parts))
+}

@@ -1,0 +1,392 @@
+//! Constructors of temporal values: from a map, a text, another value or the clock.
+
+use samyama_graph::{Map, Value};
+
+use super::civil::*;
+use super::invalid;
+use super::parse::{self, of_civil, of_ordinal};
+use super::parts::{TemporalFields, TemporalKind, assemble, at_instant, split};
+use super::zone::{self, ZoneName};
+use crate::ExecError;
+use crate::expression::Context;
+use crate::expression::functions::{integer_argument, string_argument, wrong_type};
+
+/// Evaluates the constructor of a type, for example `date()`, `date('...')`, `date({...})` or `date(value)`.
+pub(super) fn construct(
+    kind: TemporalKind,
+    arguments: &[Value],
+    context: &Context<'_>,
+) -> Result<Value, ExecError> {
+    let now_ns = context.clock_and_seed.statement_ns;
+    match arguments.first() {
+        None => at(kind, now_ns, &ZoneName::Offset(0)),
+        Some(Value::Null) => Ok(Value::Null),
+        Some(Value::String(text)) => from_text(kind, text, now_ns),
+        Some(Value::Map(map))
+            if let (TemporalKind::DateTime, 1, Some(Value::Integer(ms))) =
+                (kind, map.len(), map.get("epochMillis")) =>
+        {
+            at_instant(ms.div_euclid(1_000), ms.rem_euclid(1_000) as u32 * 1_000_000, &ZoneName::Offset(0))
+        }
+        Some(Value::Map(map)) if map.get("year").is_some_and(Value::is_null) => Ok(Value::Null),
+        Some(Value::Map(map)) if map.is_empty() => {
+            Err(invalid("at least one part of the value must be given"))
+        }
+        Some(Value::Map(map)) => from_map(kind, &with_defaults(map), now_ns),
+        Some(other) => {
+            let parts = TemporalFields::of(other)
+                .ok_or_else(|| wrong_type(kind.name(), "a temporal value, String or Map", other))?;
+            convert(kind, &parts, other)
+        }
+    }
+}
+
+/// Replaces nulls in a map by the smallest value of the component: `{hour: null, minute: 30}` is
+/// half past midnight. If the map selects from another value, removes them instead, so that the
+/// components of that value apply.
+fn with_defaults(map: &Map) -> Map {
+    if ["date", "time", "datetime", "epochSeconds", "epochMillis"].iter().any(|key| map.contains_key(key)) {
+        return without_nulls(map);
+    }
+    let least = |key: &str| match key {
+        _ if DATE_KEYS.contains(&key) => Value::Integer(1),
+        _ if TIME_KEYS.contains(&key) => Value::Integer(0),
+        _ => Value::Null,
+    };
+    Map::from_pairs(
+        map.iter()
+            .map(|(key, value)| (key.clone(), if value.is_null() { least(key) } else { value.clone() })),
+    )
+}
+
+/// Removes the components that are null. Keys that name another value or a time zone stay,
+/// because they must not be null.
+pub(super) fn without_nulls(map: &Map) -> Map {
+    let sources = ["date", "time", "datetime", "epochSeconds", "epochMillis", "timezone"];
+    let given = map.iter().filter(|(key, value)| !value.is_null() || sources.contains(&&***key));
+    Map::from_pairs(given.map(|(key, value)| (key.clone(), value.clone())))
+}
+
+/// Returns the time of a clock as a value of type `kind`. The argument is the time zone, UTC if not given.
+pub(super) fn from_clock(kind: TemporalKind, ns: i128, arguments: &[Value]) -> Result<Value, ExecError> {
+    let zone = match arguments.first() {
+        Some(name) => zone::parse(string_argument("now", name)?)?,
+        None => ZoneName::Offset(0),
+    };
+    at(kind, ns, &zone)
+}
+
+/// Returns an instant as a value of type `kind`, shown in a time zone.
+fn at(kind: TemporalKind, ns: i128, zone: &ZoneName) -> Result<Value, ExecError> {
+    let seconds = ns.div_euclid(i128::from(NS_PER_SECOND)) as i64;
+    let fraction = ns.rem_euclid(i128::from(NS_PER_SECOND)) as u32;
+    if kind == TemporalKind::DateTime {
+        return at_instant(seconds, fraction, zone);
+    }
+    let shown = zone::at_instant(zone, seconds)?;
+    let offset = zone::offset_seconds(&shown);
+    let (days, nanoseconds) = split(seconds + i64::from(offset), fraction);
+    assemble(kind, days, nanoseconds, &ZoneName::Offset(offset))
+}
+
+/// Converts a temporal value to another type.
+fn convert(kind: TemporalKind, parts: &TemporalFields, value: &Value) -> Result<Value, ExecError> {
+    if (kind.has_date() && parts.days.is_none()) || (kind.has_time() && parts.nanoseconds.is_none()) {
+        return Err(wrong_type(kind.name(), "a value that has what is selected", value));
+    }
+    let zone = parts.zone.as_ref().unwrap_or(&zone::UTC);
+    if let (TemporalKind::DateTime, Some(_)) = (kind, &parts.zone) {
+        return Ok(value.clone());
+    }
+    let zone = if kind == TemporalKind::Time {
+        ZoneName::Offset(zone::offset_seconds(zone))
+    } else {
+        zone::name_of(zone)
+    };
+    assemble(kind, parts.days.unwrap_or(0), parts.nanoseconds.unwrap_or(0), &zone)
+}
+
+fn from_text(kind: TemporalKind, text: &str, now_ns: i128) -> Result<Value, ExecError> {
+    from_text_in(kind, text, now_ns, ZoneName::Offset(0))
+}
+
+/// `zone` applies if the text names none.
+pub(super) fn from_text_in(
+    kind: TemporalKind,
+    text: &str,
+    now_ns: i128,
+    zone: ZoneName,
+) -> Result<Value, ExecError> {
+    let parsed = parse::parse(text, kind)?;
+    let zone = parsed.zone.unwrap_or(zone);
+    let nanoseconds = parsed.nanoseconds.unwrap_or(0);
+    let today = split((now_ns / i128::from(NS_PER_SECOND)) as i64, 0).0;
+    if let (Some(offset), Some(days), TemporalKind::DateTime) = (parsed.offset, parsed.days, kind) {
+        // The text has an offset and a named zone. The offset gives the instant, and the zone
+        // must have this offset then.
+        let local = days * 86_400 + (nanoseconds / NS_PER_SECOND) as i64;
+        let utc = local - i64::from(offset);
+        let shown = zone::at_instant(&zone, utc)?;
+        if zone::offset_seconds(&shown) != offset {
+            return Err(invalid(format!("'{text}': the zone has another offset at that time")));
+        }
+        return at_instant(utc, (nanoseconds % NS_PER_SECOND) as u32, &zone);
+    }
+    assemble(kind, parsed.days.unwrap_or(today), nanoseconds, &zone)
+}
+
+const DATE_KEYS: [&str; 9] =
+    ["date", "year", "month", "day", "week", "dayOfWeek", "quarter", "dayOfQuarter", "ordinalDay"];
+const TIME_KEYS: [&str; 7] = ["time", "hour", "minute", "second", "millisecond", "microsecond", "nanosecond"];
+
+/// Checks that every key belongs to the type. Ignoring a key would silently give another
+/// value than the user meant.
+pub(super) fn check_keys(kind: TemporalKind, map: &Map) -> Result<(), ExecError> {
+    for (key, _) in map.iter() {
+        let key = &**key;
+        let fits = (kind.has_date() && DATE_KEYS.contains(&key))
+            || (kind.has_time() && TIME_KEYS.contains(&key))
+            || (kind.has_date() && kind.has_time() && key == "datetime")
+            || (kind == TemporalKind::DateTime && matches!(key, "epochSeconds" | "epochMillis"))
+            || key == "timezone";
+        if !fits {
+            return Err(invalid(format!("`{key}` is no part of a {}", kind.name())));
+        }
+    }
+    Ok(())
+}
+
+/// The values from which a map selects: one for the date and one for the time.
+struct Base {
+    date: Option<TemporalFields>,
+    time: Option<TemporalFields>,
+}
+
+impl Base {
+    fn of(map: &Map) -> Result<Base, ExecError> {
+        let part = |key: &str| -> Result<Option<TemporalFields>, ExecError> {
+            let Some(value) = map.get(key) else { return Ok(None) };
+            let parts =
+                TemporalFields::of(value).ok_or_else(|| wrong_type(key, "a temporal value", value))?;
+            let is_whole =
+                (key == "time" || parts.days.is_some()) && (key == "date" || parts.nanoseconds.is_some());
+            if is_whole {
+                Ok(Some(parts))
+            } else {
+                Err(wrong_type(key, "a value that has what is selected", value))
+            }
+        };
+        let (whole, date, time) = (part("datetime")?.or(epoch(map)?), part("date")?, part("time")?);
+        if whole.is_some() && (date.is_some() || time.is_some()) {
+            return Err(invalid("a whole date and time cannot be selected together with `date` or `time`"));
+        }
+        Ok(Base { date: date.or_else(|| whole.clone()), time: time.or(whole) })
+    }
+}
+
+/// Returns the instant that `epochSeconds` or `epochMillis` gives, in UTC.
+fn epoch(map: &Map) -> Result<Option<TemporalFields>, ExecError> {
+    let (seconds, millis) = match (map.get("epochSeconds"), map.get("epochMillis")) {
+        (None, None) => return Ok(None),
+        (Some(seconds), None) => (integer_argument("epochSeconds", seconds)?, 0),
+        (None, Some(millis)) => {
+            let millis = integer_argument("epochMillis", millis)?;
+            (millis.div_euclid(1000), millis.rem_euclid(1000))
+        }
+        (Some(_), Some(_)) => {
+            return Err(invalid("epochMillis cannot be selected together with epochSeconds"));
+        }
+    };
+    let (days, nanoseconds) = split(seconds, millis as u32 * 1_000_000);
+    Ok(Some(TemporalFields { days: Some(days), nanoseconds: Some(nanoseconds), zone: Some(zone::UTC) }))
+}
+
+/// Creates a value from the components in a map.
+fn from_map(kind: TemporalKind, map: &Map, now_ns: i128) -> Result<Value, ExecError> {
+    check_keys(kind, map)?;
+    let wanted =
+        map.get("timezone").map(|name| zone::parse(string_argument("timezone", name)?)).transpose()?;
+    if let (Some(zone), 1) = (&wanted, map.len()) {
+        return at(kind, now_ns, zone);
+    }
+    let Base { date, time } = Base::of(map)?;
+    let today = split((now_ns / i128::from(NS_PER_SECOND)) as i64, 0).0;
+    let days = if kind.has_date() { date_of(map, date.as_ref().and_then(|parts| parts.days))? } else { 0 };
+    if kind.has_date() && date.is_none() && TIME_KEYS.iter().any(|key| map.contains_key(key)) {
+        check_whole_day(map)?;
+    }
+    let nanoseconds =
+        if kind.has_time() { time_of(map, time.as_ref().and_then(|parts| parts.nanoseconds))? } else { 0 };
+    // A time without a date can still need a day, because the offset of a named zone depends on it. That is
+    // the day of the value from which the time is selected, or today.
+    let zone_day =
+        if kind.has_date() { days } else { time.as_ref().and_then(|parts| parts.days).unwrap_or(today) };
+    let source = time.and_then(|parts| parts.zone);
+    match (kind.has_zone(), source, wanted) {
+        (false, _, _) => assemble(kind, days, nanoseconds, &ZoneName::Offset(0)),
+        (true, None, None) => assemble(kind, zone_day, nanoseconds, &ZoneName::Offset(0)),
+        (true, None, Some(zone)) => {
+            assemble(kind, if kind == TemporalKind::Time { today } else { days }, nanoseconds, &zone)
+        }
+        (true, Some(source), None) if kind == TemporalKind::Time => {
+            assemble(kind, zone_day, nanoseconds, &ZoneName::Offset(zone::offset_seconds(&source)))
+        }
+        (true, Some(source), None) => assemble(kind, days, nanoseconds, &zone::name_of(&source)),
+        (true, Some(source), Some(zone)) => {
+            let second = (nanoseconds / NS_PER_SECOND) as i64;
+            let instant = zone::instant_of(&zone::name_of(&source), zone_day, second)?;
+            let ns = (nanoseconds % NS_PER_SECOND) as u32;
+            if kind == TemporalKind::DateTime {
+                return at_instant(instant, ns, &zone);
+            }
+            let offset = zone::offset_seconds(&zone::at_instant(&zone, instant)?);
+            let (_, local) = split(instant + i64::from(offset), ns);
+            assemble(kind, zone_day, local, &ZoneName::Offset(offset))
+        }
+    }
+}
+
+/// Checks that the map names a complete day. This is required if it also has a time of day.
+fn check_whole_day(map: &Map) -> Result<(), ExecError> {
+    let has = |key: &str| map.contains_key(key);
+    let missing = if has("week") && !has("dayOfWeek") {
+        "dayOfWeek"
+    } else if has("quarter") && !has("dayOfQuarter") {
+        "dayOfQuarter"
+    } else if has("week") || has("quarter") || has("ordinalDay") || has("day") {
+        return Ok(());
+    } else if has("month") {
+        "day"
+    } else {
+        "month"
+    };
+    Err(invalid(format!("{missing} must be specified where a time of day is")))
+}
+
+/// Evaluates `datetime.fromEpoch(seconds, nanoseconds)`.
+pub(super) fn from_epoch_seconds(seconds: i64, nanoseconds: i64) -> Result<Value, ExecError> {
+    match u32::try_from(nanoseconds) {
+        Ok(fraction) if u64::from(fraction) < NS_PER_SECOND => {
+            at_instant(seconds, fraction, &ZoneName::Offset(0))
+        }
+        _ => Err(invalid(format!("nanoseconds {nanoseconds} are not between 0 and 999999999"))),
+    }
+}
+
+/// Returns the day that the components in a map describe. Components that are missing come from `base`. A
+/// date can be given by month, week, quarter or day of the year; the keys in the map decide which.
+///
+/// The greater component is applied first. If the new month or year does not have the day, the day
+/// becomes the last one of the month: 31 January in quarter 2 is 30 April. A day that the map
+/// itself names must exist.
+pub(super) fn date_of(map: &Map, base: Option<i64>) -> Result<i64, ExecError> {
+    let get = |key: &str| map.get(key).map(|value| integer_argument(key, value)).transpose();
+    let year = get("year")?;
+    let named = |keys: &[&str]| keys.iter().any(|key| map.contains_key(key));
+    let groups =
+        [&["month", "day"][..], &["week", "dayOfWeek"], &["quarter", "dayOfQuarter"], &["ordinalDay"]];
+    if groups.iter().filter(|keys| named(keys)).count() > 1 {
+        return Err(invalid(
+            "months, weeks, quarters and ordinalDay are different forms of a date: name parts of one",
+        ));
+    }
+    for [greater, lesser] in [["month", "day"], ["week", "dayOfWeek"], ["quarter", "dayOfQuarter"]] {
+        if base.is_none() && !named(&[greater]) && named(&[lesser]) {
+            return Err(invalid(format!("{greater} is missing between the year and {lesser}")));
+        }
+    }
+    let start = match (base, year) {
+        (Some(days), _) => days,
+        (None, Some(year)) => of_civil(year, 1, 1).ok_or_else(no_such_date)?,
+        (None, None) => return Err(invalid("a date needs a year")),
+    };
+    let in_year = match year {
+        Some(year) => in_month(start, year, civil_of(start).month)?,
+        None => start,
+    };
+    let days = if named(groups[1]) {
+        let weekday = get("dayOfWeek")?;
+        let Some(week) = get("week")? else {
+            let weekday = weekday.unwrap_or(1);
+            let monday = in_year - (day_of_week(in_year) - 1);
+            return (1..=7).contains(&weekday).then_some(monday + weekday - 1).ok_or_else(no_such_date);
+        };
+        // In a year without week 53, this is the first week of the next year.
+        let week_year = year.unwrap_or_else(|| week_of(start).0);
+        let weekday = weekday.unwrap_or_else(|| if base.is_some() { day_of_week(start) } else { 1 });
+        let fits = (1..=53).contains(&week) && (1..=7).contains(&weekday) && week_year.abs() <= YEAR_MAX;
+        fits.then(|| first_week(week_year) + (week - 1) * 7 + weekday - 1)
+    } else if named(groups[2]) {
+        let civil = civil_of(in_year);
+        let quarter = get("quarter")?.unwrap_or_else(|| quarter_of(civil.month));
+        if !(1..=4).contains(&quarter) {
+            return Err(no_such_date());
+        }
+        match get("dayOfQuarter")? {
+            // The longest quarters have 92 days. In a shorter quarter, the last days belong to the next one.
+            Some(day) => (1..=92).contains(&day).then(|| first_of_quarter(civil.year, quarter) + day - 1),
+            None => Some(in_month(in_year, civil.year, (quarter - 1) * 3 + (civil.month - 1) % 3 + 1)?),
+        }
+    } else if let Some(ordinal) = get("ordinalDay")? {
+        of_ordinal(civil_of(in_year).year, ordinal)
+    } else {
+        let month = get("month")?.unwrap_or_else(|| civil_of(in_year).month);
+        let civil = civil_of(in_month(in_year, civil_of(in_year).year, month)?);
+        of_civil(civil.year, civil.month, get("day")?.unwrap_or(civil.day))
+    };
+    days.ok_or_else(no_such_date)
+}
+
+fn no_such_date() -> ExecError {
+    invalid("there is no such date")
+}
+
+/// Returns the same day of another month, or the month's last day if it is shorter.
+fn in_month(days: i64, year: i64, month: i64) -> Result<i64, ExecError> {
+    let last = if (1..=12).contains(&month) { days_in_month(year, month) } else { 0 };
+    of_civil(year, month, civil_of(days).day.min(last)).ok_or_else(no_such_date)
+}
+
+/// The components of a fraction of a second, with their nanoseconds.
+pub(super) const FRACTIONS: [(&str, u64); 3] =
+    [("millisecond", 1_000_000), ("microsecond", 1_000), ("nanosecond", 1)];
+
+/// Adds up the components of a fraction of a second in a map. Each component must be less than the next
+/// greater one that is given, and the first one less than `whole_ns`. Returns None if there is none.
+pub(super) fn fraction(map: &Map, parts: &[(&str, u64)], whole_ns: u64) -> Result<Option<u64>, ExecError> {
+    let (mut total, mut greater) = (None, whole_ns);
+    for (key, factor) in parts {
+        let Some(value) = map.get(key) else { continue };
+        let part = integer_argument(key, value)?;
+        let fits = u64::try_from(part).ok().filter(|part| *part < greater / factor);
+        let part = fits.ok_or_else(|| invalid(format!("{key} {part} is out of range")))?;
+        total = Some(total.unwrap_or(0) + part * factor);
+        greater = *factor;
+    }
+    Ok(total)
+}
+
+/// Returns the time of day that the components in a map describe. Components that are
+/// missing come from `base`.
+pub(super) fn time_of(map: &Map, base: Option<u64>) -> Result<u64, ExecError> {
+    let get = |key: &str, limit: i64| match map.get(key) {
+        None => Ok(None),
+        Some(value) => match integer_argument(key, value)? {
+            part if (0..limit).contains(&part) => Ok(Some(part as u64)),
+            part => Err(invalid(format!("{key} {part} is out of range"))),
+        },
+    };
+    let (hour, minute, second) = (get("hour", 24)?, get("minute", 60)?, get("second", 60)?);
+    let fraction = fraction(map, &FRACTIONS, NS_PER_SECOND)?;
+    let gap = (hour.is_none() && (minute.is_some() || second.is_some() || fraction.is_some()))
+        || (minute.is_none() && (second.is_some() || fraction.is_some()))
+        || (second.is_none() && fraction.is_some());
+    if base.is_none() && gap {
+        return Err(invalid("a time needs all parts above the smallest one given"));
+    }
+    let known = base.unwrap_or(0);
+    let clock = known / NS_PER_SECOND;
+    let (hour, minute) = (hour.unwrap_or(clock / 3600), minute.unwrap_or(clock / 60 % 60));
+    let second = hour * 3600 + minute * 60 + second.unwrap_or(clock % 60);
+    Ok(second * NS_PER_SECOND + fraction.unwrap_or(known % NS_PER_SECOND))
+}

@@ -1,0 +1,322 @@
+//! `apoc.date.format` and `apoc.date.parse`: write and read instants by a pattern with Java's letters, such
+//! as `yyyy-MM-dd HH:mm:ss`. An instant is a number since 1970.
+
+use super::civil::{Civil, YEAR_MAX, civil_of, day_of_week, day_of_year, days_in_month, days_of};
+use super::invalid;
+use super::zone::{ZoneName, at_instant, instant_of, offset_seconds, offset_text, parse_offset};
+use crate::ExecError;
+
+/// The pattern that applies if none is given.
+pub(super) const DEFAULT: &str = "yyyy-MM-dd HH:mm:ss";
+
+/// How often a letter may be repeated. No number has more digits, and Java has the same limit.
+const LETTERS_MAX: usize = 19;
+
+const MONTHS: [&str; 12] = [
+    "January",
+    "February",
+    "March",
+    "April",
+    "May",
+    "June",
+    "July",
+    "August",
+    "September",
+    "October",
+    "November",
+    "December",
+];
+const DAYS: [&str; 7] = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
+
+/// A piece of a pattern: fixed text, or a letter and how often it is repeated.
+enum PatternToken {
+    Text(String),
+    Field(char, usize),
+}
+
+/// Splits a pattern into its pieces. Fails if a letter has no meaning.
+fn pieces(pattern: &str) -> Result<Vec<PatternToken>, ExecError> {
+    let mut pieces = Vec::new();
+    let mut characters = pattern.chars().peekable();
+    while let Some(c) = characters.next() {
+        if c == '\'' {
+            let mut text = String::new();
+            // Two quotes stand for one.
+            if characters.next_if_eq(&'\'').is_some() {
+                text.push('\'');
+            } else {
+                text.extend(characters.by_ref().take_while(|c| *c != '\''));
+            }
+            pieces.push(PatternToken::Text(text));
+        } else if c.is_ascii_alphabetic() {
+            if !"yuMLdDHhkKmsSaEzZXxV".contains(c) {
+                return Err(invalid(format!(
+                    "the pattern `{pattern}` is not correct: `{c}` means nothing in it"
+                )));
+            }
+            let mut count = 1;
+            while characters.next_if_eq(&c).is_some() {
+                count += 1;
+            }
+            if count > LETTERS_MAX {
+                let what = format!(
+                    "the pattern is not correct: `{c}` stands more than {LETTERS_MAX} times in a row"
+                );
+                return Err(invalid(what));
+            }
+            pieces.push(PatternToken::Field(c, count));
+        } else {
+            pieces.push(PatternToken::Text(c.to_string()));
+        }
+    }
+    Ok(pieces)
+}
+
+/// Returns the number of milliseconds of a unit. The names of units are those of APOC.
+pub(super) fn unit_ms(unit: &str) -> Result<i64, ExecError> {
+    Ok(match unit.to_lowercase().as_str() {
+        "ms" | "milli" | "millis" | "milliseconds" => 1,
+        "s" | "second" | "seconds" => 1_000,
+        "m" | "minute" | "minutes" => 60_000,
+        "h" | "hour" | "hours" => 3_600_000,
+        "d" | "day" | "days" => 86_400_000,
+        _ => return Err(invalid(format!("the unit `{unit}` is not correct; there are ms, s, m, h and d"))),
+    })
+}
+
+/// Returns the full name, or its first three letters if the pattern has at most three.
+fn short(name: &str, count: usize) -> &str {
+    if count > 3 { name } else { &name[..3] }
+}
+
+/// Returns an offset from UTC in the form for a letter: `+0100`, `+01` or `+01:00`. With the letter `X`, an
+/// offset of zero is written as `Z`.
+fn offset(letter: char, count: usize, seconds: i32) -> String {
+    if letter == 'X' && seconds == 0 {
+        return "Z".to_owned();
+    }
+    let text = if seconds == 0 { "+00:00".to_owned() } else { offset_text(seconds) };
+    match (letter, count) {
+        ('X' | 'x', 1) => text[..3].to_owned(),
+        ('X' | 'x', 2) | ('Z', 1..=3) => text.replace(':', ""),
+        _ => text,
+    }
+}
+
+/// Writes an instant, given in milliseconds since 1970.
+///
+/// # Errors
+/// The pattern contains a letter without a meaning, or the instant is out of range.
+pub(crate) fn format(ms: i64, pattern: &str, zone: &ZoneName) -> Result<String, ExecError> {
+    let instant = ms.div_euclid(1_000);
+    let seconds = offset_seconds(&at_instant(zone, instant)?);
+    let local = instant.saturating_add(i64::from(seconds));
+    let (days, second) = (local.div_euclid(86_400), local.rem_euclid(86_400));
+    let Civil { year, month, day } = civil_of(days);
+    let hour = second / 3600;
+    let mut text = String::new();
+    for piece in pieces(pattern)? {
+        let (letter, count) = match piece {
+            PatternToken::Text(fixed) => {
+                text.push_str(&fixed);
+                continue;
+            }
+            PatternToken::Field(letter, count) => (letter, count),
+        };
+        let number = match letter {
+            'y' | 'u' if count == 2 => year.rem_euclid(100),
+            'y' | 'u' => year,
+            'M' | 'L' if count < 3 => month,
+            'd' => day,
+            'D' => day_of_year(days),
+            'H' => hour,
+            'k' => (hour + 23) % 24 + 1,
+            'K' => hour % 12,
+            'h' => (hour + 11) % 12 + 1,
+            'm' => second / 60 % 60,
+            's' => second % 60,
+            _ => {
+                text.push_str(&match letter {
+                    'M' | 'L' => short(MONTHS[(month - 1) as usize], count).to_owned(),
+                    'E' => short(DAYS[(day_of_week(days) - 1) as usize], count).to_owned(),
+                    'S' => format!("{:03}{:0<9}", ms.rem_euclid(1_000), "").chars().take(count).collect(),
+                    'a' => (if hour < 12 { "AM" } else { "PM" }).to_owned(),
+                    'Z' | 'X' | 'x' => offset(letter, count, seconds),
+                    _ => match zone {
+                        ZoneName::Named(name) => name.to_string(),
+                        ZoneName::Offset(0) => "UTC".to_owned(),
+                        ZoneName::Offset(seconds) => offset_text(*seconds),
+                    },
+                });
+                continue;
+            }
+        };
+        text.push_str(&format!("{number:0count$}"));
+    }
+    Ok(text)
+}
+
+/// The values that have been read from a text so far.
+struct ParsedFields {
+    civil: Civil,
+    hour: i64,
+    minute: i64,
+    second: i64,
+    ms: i64,
+    /// The day is the day of the year, not of the month.
+    is_day_of_year: bool,
+    is_afternoon: Option<bool>,
+    offset: Option<i32>,
+}
+
+/// Reads a number of at most `width` digits from the start of a text. Returns it with the rest of the text.
+fn number(text: &str, width: usize) -> Option<(i64, &str)> {
+    let digits = text.bytes().take(width).take_while(u8::is_ascii_digit).count();
+    Some((text[..digits].parse().ok()?, &text[digits..]))
+}
+
+/// Reads a name from the start of a text, in full or as its first three letters. Returns its position in
+/// `names`, counted from 1, with the rest of the text.
+fn named<'t>(text: &'t str, names: &[&str]) -> Option<(i64, &'t str)> {
+    let begins = |name: &str| text.get(..name.len()).is_some_and(|start| start.eq_ignore_ascii_case(name));
+    names.iter().enumerate().find_map(|(place, name)| {
+        let length = if begins(name) { name.len() } else { 3 };
+        begins(&name[..length]).then(|| (place as i64 + 1, &text[length..]))
+    })
+}
+
+/// Reads an offset from UTC from the start of a text.
+fn offset_of(text: &str) -> Option<(i32, &str)> {
+    if let Some(rest) =
+        text.strip_prefix('Z').or_else(|| text.strip_prefix("UTC")).or_else(|| text.strip_prefix("GMT"))
+    {
+        return Some((0, rest));
+    }
+    let length = text.bytes().take_while(|byte| matches!(byte, b'+' | b'-' | b':' | b'0'..=b'9')).count();
+    (length > 1).then(|| parse_offset(&text[..length])).flatten().map(|offset| (offset, &text[length..]))
+}
+
+impl ParsedFields {
+    /// Reads a field from the start of the text and returns the rest. `is_tight` says that another field
+    /// follows directly, so that a number has only as many digits as the pattern has letters.
+    fn take<'t>(&mut self, (letter, count): (char, usize), is_tight: bool, text: &'t str) -> Option<&'t str> {
+        let width = if is_tight { count } else { 18 };
+        if letter == 'E' {
+            return named(text, &DAYS).map(|(_, rest)| rest);
+        }
+        if matches!(letter, 'M' | 'L') && count > 2 {
+            let (month, rest) = named(text, &MONTHS)?;
+            self.civil.month = month;
+            return Some(rest);
+        }
+        if letter == 'a' {
+            self.is_afternoon = Some(text.get(..2)?.eq_ignore_ascii_case("pm"));
+            return text.get(2..);
+        }
+        if "ZXxzV".contains(letter) {
+            let (offset, rest) = offset_of(text)?;
+            self.offset = Some(offset);
+            return Some(rest);
+        }
+        let (value, rest) = number(text, width)?;
+        match letter {
+            // A year of two digits is between 1970 and 2069.
+            'y' | 'u' if count == 2 && value < 100 => {
+                self.civil.year = value + if value < 70 { 2000 } else { 1900 }
+            }
+            'y' | 'u' => self.civil.year = value,
+            'M' | 'L' => self.civil.month = value,
+            'd' => self.civil.day = value,
+            'D' => {
+                self.civil = Civil { year: self.civil.year, month: 1, day: value };
+                self.is_day_of_year = true;
+            }
+            'H' | 'K' | 'h' | 'k' => self.hour = value % if matches!(letter, 'K' | 'h') { 12 } else { 24 },
+            'm' => self.minute = value,
+            's' => self.second = value,
+            _ => self.ms = value,
+        }
+        Some(rest)
+    }
+
+    /// Returns whether the date and the time exist.
+    fn is_possible(&self) -> bool {
+        let Civil { year, month, day } = self.civil;
+        year <= YEAR_MAX
+            && (1..=12).contains(&month)
+            && (1..=if self.is_day_of_year { 366 } else { days_in_month(year, month) }).contains(&day)
+            && self.minute < 60
+            && self.second < 60
+    }
+}
+
+/// Reads a text and returns milliseconds since 1970. Ignores text after the end of the pattern.
+///
+/// # Errors
+/// The text does not match the pattern.
+pub(crate) fn parse(text: &str, pattern: &str, zone: &ZoneName) -> Result<i64, ExecError> {
+    let wrong = || invalid(format!("Unparseable date: \"{text}\" does not fit `{pattern}`"));
+    let civil = Civil { year: 1970, month: 1, day: 1 };
+    let mut read = ParsedFields {
+        civil,
+        hour: 0,
+        minute: 0,
+        second: 0,
+        ms: 0,
+        is_day_of_year: false,
+        is_afternoon: None,
+        offset: None,
+    };
+    let (pieces, mut rest) = (pieces(pattern)?, text);
+    for (place, piece) in pieces.iter().enumerate() {
+        rest = match piece {
+            PatternToken::Text(fixed) => rest.strip_prefix(fixed.as_str()),
+            PatternToken::Field(letter, count) => {
+                let is_tight = matches!(pieces.get(place + 1), Some(PatternToken::Field(..)));
+                read.take((*letter, *count), is_tight, rest)
+            }
+        }
+        .ok_or_else(wrong)?;
+    }
+    if !read.is_possible() {
+        return Err(wrong());
+    }
+    let hour = read.hour + if read.is_afternoon == Some(true) { 12 } else { 0 };
+    let second = hour * 3600 + read.minute * 60 + read.second;
+    let zone = read.offset.map_or_else(|| zone.clone(), ZoneName::Offset);
+    let first = Civil { day: 1, ..read.civil };
+    let instant = instant_of(&zone, days_of(first) + read.civil.day - 1, second)?;
+    instant.checked_mul(1_000).and_then(|ms| ms.checked_add(read.ms)).ok_or_else(wrong)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_written_reads_back() {
+        let utc = ZoneName::Offset(0);
+        let at = 1_577_934_245_123;
+        for (pattern, text) in [
+            ("yyyy-MM-dd'T'HH:mm:ss.SSS'Z'", "2020-01-02T03:04:05.123Z"),
+            ("yyyyMMddHHmmssSSS", "20200102030405123"),
+            ("EEE, d MMM yyyy h:mm:ss.SSS a Z", "Thu, 2 Jan 2020 3:04:05.123 AM +0000"),
+            ("EEEE MMMM d yy HH:mm:ss.SSS xxx", "Thursday January 2 20 03:04:05.123 +00:00"),
+        ] {
+            assert_eq!(format(at, pattern, &utc).unwrap(), text);
+            assert_eq!(parse(text, pattern, &utc).unwrap(), at, "{pattern}");
+        }
+    }
+
+    #[test]
+    fn what_does_not_fit_is_refused() {
+        let utc = ZoneName::Offset(0);
+        for text in ["nope", "2020-13-01 00:00:00", "2020-01-02", "2020-02-30 00:00:00", "é"] {
+            assert!(parse(text, DEFAULT, &utc).is_err(), "{text}");
+        }
+        for year in ["999999999", "1577934245123"] {
+            assert!(parse(year, "yyyy", &utc).is_err(), "the milliseconds of the year {year} are no Integer");
+        }
+        assert!(format(0, "foo", &utc).is_err());
+    }
+}

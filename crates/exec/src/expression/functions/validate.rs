@@ -1,0 +1,62 @@
+//! Functions with which a query can fail on purpose, with its own message.
+//!
+//! `apoc.util.validatePredicate` is a function, `apoc.util.validate` a procedure (see
+//! `crates/procedures/src/utilities.rs`). GraphQL libraries use them to refuse access to data that a user may not
+//! see. So a predicate that is null is an error.
+
+use samyama_graph::Value;
+
+use super::text::plain;
+use super::{Function, lenient, string_argument, wrong_type};
+use crate::ExecError;
+
+pub(super) static FUNCTIONS: &[Function] = &[lenient("apoc.util.validatepredicate", 3..=3, |a, _| {
+    validate("function", "apoc.util.validatePredicate", a)?;
+    Ok(Value::Boolean(true))
+})];
+
+/// Returns Ok if the predicate is false. Otherwise returns the error that the message and its parameters
+/// describe. `arguments` is `[predicate, message, parameters]`.
+pub fn validate(what: &str, name: &str, arguments: &[Value]) -> Result<(), ExecError> {
+    let [predicate, message, parameters] = arguments else { return Ok(()) };
+    match predicate {
+        Value::Boolean(false) => return Ok(()),
+        Value::Boolean(true) => {}
+        other => return Err(wrong_type(name, "a Boolean that is not null", other)),
+    }
+    let message = string_argument(name, message)?;
+    let parameters = match parameters {
+        Value::Null => &[],
+        Value::List(items) => &items[..],
+        other => return Err(wrong_type(name, "a List", other)),
+    };
+    Err(ExecError::call_failed(what, name, &filled(message, parameters)))
+}
+
+/// Replaces `%s`, `%d`, `%b` and `%f` in a message by the parameters, in order. A placeholder without a
+/// parameter stays as it is.
+fn filled(message: &str, parameters: &[Value]) -> String {
+    let mut text = String::with_capacity(message.len());
+    let mut parameters = parameters.iter();
+    let mut rest = message;
+    while let Some((before, after)) = rest.split_once('%') {
+        text.push_str(before);
+        let value = match after.as_bytes().first() {
+            Some(b'%') => Some("%".to_owned()),
+            Some(b's' | b'd' | b'b' | b'f') => parameters.next().map(plain),
+            _ => None,
+        };
+        match value {
+            Some(value) => {
+                text.push_str(&value);
+                rest = &after[1..];
+            }
+            None => {
+                text.push('%');
+                rest = after;
+            }
+        }
+    }
+    text.push_str(rest);
+    text
+}

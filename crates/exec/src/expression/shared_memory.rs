@@ -1,0 +1,125 @@
+//! The memory that all statements of a process share, as one statement sees it.
+//!
+//! A statement has a limit of its own. Many statements that keep to theirs can still need more than the
+//! process may have, so whoever needs more than a little also takes it from the shared memory. If too little
+//! is left, the statement waits a moment for others to end, and fails if they do not.
+
+use std::cell::Cell;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use samyama_graph::{Effect, Value};
+
+use super::value_bytes;
+use crate::interface::resources::SharedMemory;
+use crate::{ExecError, WaitLimits};
+
+/// Nothing is taken for the first bytes of a statement, so that short statements do not all write one counter.
+pub(crate) const BYTES_FREE: usize = 256 << 10;
+/// More is taken in steps of this size.
+const STEP_BYTES: usize = 1 << 20;
+/// The server is asked again each time that the statement's changes have grown by this.
+const GROWTH_STEP_BYTES: usize = 4 << 20;
+/// How long the first statement that waits does so. Later ones wait shorter, because one of them has to give
+/// up first, so that the others can go on.
+const TIMEOUT: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The part of one statement in the shared memory. Dropping it gives back what was taken.
+pub struct Share<'a> {
+    memory: &'a dyn SharedMemory,
+    wait_limits: WaitLimits,
+    /// Whether the statement can run again on a thread that may wait.
+    may_move: bool,
+    taken: Cell<usize>,
+    /// An estimate of what the statement has added to the graph.
+    growth: Cell<usize>,
+    /// How much more it may add before the server is asked again.
+    growth_allowed: Cell<usize>,
+}
+
+impl<'a> Share<'a> {
+    pub(crate) fn new(memory: &'a dyn SharedMemory, wait_limits: WaitLimits, may_move: bool) -> Self {
+        let (taken, growth, growth_allowed) = (Cell::new(0), Cell::new(0), Cell::new(0));
+        Self { memory, wait_limits, may_move, taken, growth, growth_allowed }
+    }
+
+    /// Makes sure that `bytes` in all are taken, apart from those that are free. Returns how much the
+    /// statement may now use before it has to ask again.
+    pub(crate) fn cover(&self, bytes: usize) -> Result<usize, ExecError> {
+        let taken = self.taken.get();
+        let missing = bytes.saturating_sub(BYTES_FREE + taken).next_multiple_of(STEP_BYTES);
+        if !self.memory.take(missing) {
+            self.wait_for(missing)?;
+        }
+        self.taken.set(taken + missing);
+        Ok(BYTES_FREE + taken + missing)
+    }
+
+    fn wait_for(&self, bytes: usize) -> Result<(), ExecError> {
+        if !self.wait_limits.may_wait {
+            return Err(if self.may_move { ExecError::budget_spent() } else { self.refusal() });
+        }
+        let others = self.memory.waiting().fetch_add(1, Ordering::Relaxed);
+        let until = Instant::now() + TIMEOUT / (others as u32 + 1);
+        let mut waited = Ok(());
+        let mut is_taken = false;
+        while waited.is_ok() && !is_taken && Instant::now() < until {
+            waited = self.wait_limits.wait(POLL_INTERVAL);
+            is_taken = waited.is_ok() && self.memory.take(bytes);
+        }
+        self.memory.waiting().fetch_sub(1, Ordering::Relaxed);
+        waited?;
+        if is_taken { Ok(()) } else { Err(self.refusal()) }
+    }
+
+    fn refusal(&self) -> ExecError {
+        self.memory.note_refusal();
+        ExecError::shared_memory_used(self.memory.bytes_max())
+    }
+
+    /// Asks whether an effect may add `bytes` to the graph and `index_bytes` to its indexes. The latter do not add up, because they
+    /// are not written to the log, and the server measures them once they are in use.
+    pub(crate) fn grow(&self, bytes: usize, index_bytes: usize) -> Result<(), ExecError> {
+        let growth = self.growth.get() + bytes;
+        let (counted, is_first) = (bytes + index_bytes, self.growth.get() == 0);
+        // Later questions are about the whole next step, so the server measures for them.
+        let next = if is_first { index_bytes } else { index_bytes.max(GROWTH_STEP_BYTES) };
+        let allowed = match self.growth_allowed.get().checked_sub(counted) {
+            Some(left @ 1..) => left,
+            _ if self.memory.may_grow(growth + next) => GROWTH_STEP_BYTES,
+            _ => return Err(ExecError::graph_may_not_grow(self.memory.bytes_max(), counted)),
+        };
+        self.growth_allowed.set(allowed);
+        self.growth.set(growth);
+        Ok(())
+    }
+}
+
+impl Drop for Share<'_> {
+    fn drop(&mut self) {
+        if self.taken.get() > 0 {
+            self.memory.give_back(self.taken.get());
+        }
+    }
+}
+
+/// Estimates what an effect adds to the memory of the graph, without its indexes. It is 0 for effects that only remove something,
+/// and for names, users and roles, which are few. `docs/operations/memory.md` has the measured figures.
+pub(crate) fn growth_of(effect: &Effect) -> usize {
+    let property = |value: &Value| 16 + value_bytes(value);
+    match effect {
+        Effect::CreateNode { properties, .. } => {
+            350 + properties.iter().map(|(_, value)| property(value)).sum::<usize>()
+        }
+        Effect::CreateRelationship { properties, .. } => {
+            70 + properties.iter().map(|(_, value)| property(value)).sum::<usize>()
+        }
+        Effect::SetNodeProperty { value, .. } | Effect::SetRelationshipProperty { value, .. } => {
+            if value.is_null() { 0 } else { property(value) }
+        }
+        Effect::AddLabel { .. } => 2,
+        Effect::CreateIndex(_) | Effect::CreateConstraint { index: Some(_), .. } => GROWTH_STEP_BYTES,
+        _ => 0,
+    }
+}

@@ -1,0 +1,129 @@
+//! What a statement has done and read so far: effects, counters and the read set.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustc_hash::FxHashMap;
+use samyama_graph::{Effect, KeyId, NodeId, RelationshipEnds, RelationshipId, Value};
+
+use super::Context;
+use crate::{Counters, ExecError, Plan, Read, ReadSet};
+
+/// The part of the [`Context`] that only operators use.
+#[derive(Default)]
+pub struct Statement<'a> {
+    /// The read set. None if the statement runs on a view, because it then changes
+    /// nothing and cannot conflict.
+    pub reads: Option<ReadSet>,
+    /// The changes that the statement made, in order.
+    pub effects: Vec<Effect>,
+    pub counters: Counters,
+    /// End nodes and types of the relationships that this statement deleted. `type(r)` still works for them.
+    pub deleted_relationships: FxHashMap<RelationshipId, RelationshipEnds>,
+    /// The plan that runs. An UNWIND looks up in it what its elements are used for.
+    pub(crate) plan: Option<&'a Plan>,
+    /// The file that LOAD CSV read last, with the current line, for `file()` and `linenumber()`.
+    pub csv: Option<(Arc<str>, u64)>,
+    /// Relationships that left the graph because a node at one of their ends was deleted. The statement must
+    /// delete them too before it ends.
+    pub(crate) dangling: BTreeMap<RelationshipId, Dangling>,
+    /// The nodes that the statement changed. Only recorded if the graph has constraints on single entities,
+    /// for example that a property exists. These are checked when the statement ends.
+    pub touched_nodes: BTreeSet<NodeId>,
+    /// The same for relationships.
+    pub touched_relationships: BTreeSet<RelationshipId>,
+    /// Virtual relationships that the statement has made; the next one has the id `-1 - virtual_relationships`.
+    pub virtual_relationships: i64,
+    /// Whether the plan may change the graph.
+    pub(crate) writes: bool,
+    /// The number of queries of procedures that are running, one inside the other.
+    pub(crate) depth: u32,
+    /// How often the statement accessed the store, for PROFILE.
+    pub hits: u64,
+    /// Steps since the clock and the cancel flag were last checked.
+    pub(crate) steps: usize,
+    /// The measurements of each operator, by its number. They include those of its children.
+    pub profile: Vec<ProfileEntry>,
+    /// The largest number of helper threads that worked at one time.
+    pub(crate) helpers: usize,
+    /// How much sorts and groupings have written to disk.
+    pub(crate) spilled_bytes: u64,
+    /// The plan is meant for the column runtime, and runs row by row only to record its reads.
+    pub(crate) waits_for_columns: bool,
+}
+
+impl Statement<'_> {
+    pub(crate) fn can_have_columns(&self) -> bool {
+        self.waits_for_columns && self.reads.as_ref().is_some_and(ReadSet::is_everything)
+    }
+}
+
+/// A relationship whose end node was deleted first. It was removed from the graph together with that
+/// node, so that later clauses do not find it. The statement fails at its end unless it has deleted
+/// the relationship as well.
+pub(crate) struct Dangling {
+    pub ends: RelationshipEnds,
+    /// The deleted end node.
+    pub deleted: NodeId,
+    /// A variable may still hold the relationship, and the query can then read these properties.
+    pub properties: Vec<(KeyId, Value)>,
+}
+
+/// Returns whether the value is neither null nor an entity, and has no parts.
+pub(crate) fn is_simple(value: &Value) -> bool {
+    !matches!(
+        value,
+        Value::Null
+            | Value::List(_)
+            | Value::Map(_)
+            | Value::Node(_)
+            | Value::Relationship(_)
+            | Value::VirtualRelationship(_)
+            | Value::Path(_)
+            | Value::Copied(_)
+    )
+}
+
+impl Context<'_> {
+    /// Called for every row and every step of a loop. Checks the clock and the cancel flag from time to time.
+    #[inline]
+    pub(crate) fn step(&mut self) -> Result<(), ExecError> {
+        self.steps(1)
+    }
+
+    #[inline]
+    pub(crate) fn steps(&mut self, count: usize) -> Result<(), ExecError> {
+        self.statement.steps += count;
+        if self.statement.steps < crate::limits::STEPS_PER_CHECK { Ok(()) } else { self.pause() }
+    }
+
+    fn pause(&mut self) -> Result<(), ExecError> {
+        self.statement.steps = 0;
+        // `crate::execution::runner` takes this error as the signal to change the runtime.
+        if self.statement.can_have_columns() { Err(ExecError::budget_spent()) } else { self.check() }
+    }
+
+    /// Counts an access to the store, and records in the read set what the result depends on.
+    pub(crate) fn note(&mut self, read: impl FnOnce() -> Read) {
+        self.statement.hits += 1;
+        self.depend_on(read);
+    }
+
+    /// Records in the read set what the result depends on, without counting an access to the store.
+    pub(crate) fn depend_on(&mut self, read: impl FnOnce() -> Read) {
+        if let Some(reads) = &mut self.statement.reads {
+            reads.add(read());
+        }
+    }
+}
+
+/// What PROFILE measures for one operator. Hits and time include those of its children.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ProfileEntry {
+    pub rows: u64,
+    pub hits: u64,
+    pub time: Duration,
+    /// The first child is not included, because it feeds the operator instead of being called by it.
+    pub excludes_input: bool,
+}

@@ -1,0 +1,237 @@
+//! The one interface of all procedures, and their registry.
+//!
+//! A procedure declares itself, and returns a cursor over batches of rows for each call. The compiler, SHOW PROCEDURES, the
+//! privilege check and the reference page all read the [`Declaration`]s in the [`ProcedureRegistry`]. `samyama-procedures`
+//! implements the interface for Rust, and `crates/py` for Python.
+
+use std::any::Any;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::RwLock;
+use samyama_graph::{Graph, Map, NodeId, RelationshipId, Value};
+use serde::{Deserialize, Serialize};
+
+use super::resources::{CompiledText, InnerOutcome};
+use super::{Caller, WaitLimits};
+use crate::{ExecError, Read};
+
+/// Rows, each with one value for each declared column.
+pub type ProcedureRows = Vec<Vec<Value>>;
+
+/// What a procedure may change. Its context refuses everything else.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+pub enum ProcedureMode {
+    Read,
+    /// It changes no graph, and is about the server.
+    Dbms,
+    /// It may change nodes and relationships.
+    Write,
+    /// It may also change indexes and constraints.
+    Schema,
+}
+
+impl ProcedureMode {
+    pub fn may_write(self) -> bool {
+        matches!(self, Self::Write | Self::Schema)
+    }
+}
+
+/// An argument or a column.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Field {
+    pub name: Arc<str>,
+    /// A type of Cypher, such as `LIST<STRING>`.
+    #[serde(rename = "type")]
+    pub type_name: String,
+    /// The value of an argument that is left out, as a Cypher literal.
+    pub default: Option<String>,
+}
+
+/// Everything that is known about a procedure without calling it. `samyama.cypher.procedures.Procedure` has the same fields.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Declaration {
+    pub name: String,
+    pub arguments: Vec<Field>,
+    pub columns: Vec<Field>,
+    pub description: String,
+    pub mode: ProcedureMode,
+    /// The actions that a caller needs besides `execute`, such as `show_index`.
+    pub privileges: Vec<String>,
+    /// Whether the rows depend only on the arguments and the graph. Only then can the caller use the column runtime.
+    pub is_deterministic: bool,
+    /// Whether it writes in transactions of its own ([`ProcedureContext::commit`]), and not in that of its caller.
+    pub commits: bool,
+}
+
+pub trait Procedure: Send + Sync {
+    fn declaration(&self) -> &Declaration;
+
+    /// Begins a call. There is one value for each declared argument, and it is null or has the declared type.
+    ///
+    /// # Errors
+    /// Any error fails the statement. After the kind `BudgetSpent` the statement runs again on a thread that may wait.
+    fn open(
+        &self,
+        arguments: &[Value],
+        context: &mut dyn ProcedureContext,
+    ) -> Result<Box<dyn RowCursor>, ExecError>;
+}
+
+/// The rows of one call. A statement that only reads may drop the cursor before its end.
+pub trait RowCursor {
+    /// Returns the next batch, or None at the end.
+    ///
+    /// # Errors
+    /// The same as for [`Procedure::open`].
+    fn next(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError>;
+
+    /// Ends a cursor before its last batch, while its statement goes on. A cursor that contains another one must close that.
+    fn close(&mut self, _: &mut dyn ProcedureContext) {}
+}
+
+impl RowCursor for ProcedureRows {
+    fn next(&mut self, _: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
+        Ok((!self.is_empty()).then(|| std::mem::take(self)))
+    }
+}
+
+/// What a procedure can do in the transaction of its caller. It sees the graph as the caller's user may see it.
+///
+/// The context records what is read, so that the transaction conflicts with changes of it. A procedure must return every
+/// error that it gets from here, because the graph may be half changed then.
+pub trait ProcedureContext {
+    /// Returns the declaration of the procedure that runs.
+    fn declaration(&self) -> &Declaration;
+
+    fn caller(&self) -> Caller<'_>;
+
+    /// Returns the graph for any kind of read. A transaction that writes then conflicts with every other write.
+    fn graph(&self) -> &Graph {
+        self.graph_for(Read::Everything)
+    }
+
+    /// Returns the graph for reading only what `read` names, which causes fewer conflicts than [`Self::graph`].
+    fn graph_for(&self, read: Read) -> &Graph;
+
+    /// Counts a step of a loop, and calls [`Self::check`] from time to time.
+    fn step(&mut self) -> Result<(), ExecError>;
+
+    /// Fails if the statement was terminated or has used up its time.
+    fn check(&self) -> Result<(), ExecError>;
+
+    /// Fails if the statement may not use this much more memory.
+    fn ensure_memory(&self, bytes: usize) -> Result<(), ExecError>;
+
+    fn wait_limits(&self) -> WaitLimits;
+
+    fn sleep(&self, time: Duration) -> Result<(), ExecError> {
+        self.caller().waits.sleep(time, &self.wait_limits())
+    }
+
+    /// Opens a file or a web address that LOAD CSV may read.
+    fn open_file(&self, url: &str) -> Result<Box<dyn std::io::Read + Send>, ExecError>;
+
+    fn create_node(&mut self, labels: &[Arc<str>], properties: &Map) -> Result<NodeId, ExecError>;
+
+    fn create_relationship(
+        &mut self,
+        start: NodeId,
+        type_name: &Arc<str>,
+        end: NodeId,
+        properties: &Map,
+    ) -> Result<RelationshipId, ExecError>;
+
+    /// Does what `SET entity += properties` does.
+    fn set_properties(&mut self, entity: &Value, properties: &Map) -> Result<(), ExecError>;
+
+    fn add_labels(&mut self, node: NodeId, labels: &[Arc<str>]) -> Result<(), ExecError>;
+
+    /// Calls a function of Cypher by its name in lower case.
+    fn call_function(&mut self, name: &str, arguments: &[Value]) -> Result<Value, ExecError>;
+
+    /// Returns all rows of another procedure that only reads. Its privileges are not checked, so the calling procedure has to
+    /// declare those for what it passes on.
+    fn call_procedure(
+        &mut self,
+        procedure: &dyn Procedure,
+        arguments: &[Value],
+    ) -> Result<ProcedureRows, ExecError>;
+
+    /// Compiles a query, and checks that both the user and the mode of the procedure allow it.
+    fn compile(&self, text: &Arc<str>, parameters: &Arc<Map>) -> Result<CompiledText, ExecError>;
+
+    /// Begins a query as a part of the calling statement. If the statement only reads, each row is made when it is asked for.
+    /// Otherwise the query runs to its end now.
+    fn query(&mut self, query: &CompiledText) -> Result<Box<dyn RowCursor>, ExecError>;
+
+    /// Runs a query, and returns all its rows. They count towards the memory limit of the statement.
+    fn fetch_all(&mut self, query: &CompiledText) -> Result<ProcedureRows, ExecError>;
+
+    /// Gives the cursors of [`Self::query`] their statement. It is of no use to procedures.
+    #[doc(hidden)]
+    fn advance_query(
+        &mut self,
+        query: &mut dyn Any,
+        is_closing: bool,
+    ) -> Result<Option<ProcedureRows>, ExecError>;
+
+    /// Runs a query as a transaction of its own, whose changes the caller does not see. See [`Declaration::commits`].
+    fn commit(&self, query: CompiledText) -> Result<InnerOutcome, ExecError>;
+}
+
+type ByName = BTreeMap<String, Arc<dyn Procedure>>;
+
+/// All procedures of a node. Names are not case-sensitive.
+#[derive(Default)]
+pub struct ProcedureRegistry {
+    built_in: ByName,
+    /// The procedures that the operator or the embedding program has defined.
+    defined: RwLock<ByName>,
+}
+
+impl ProcedureRegistry {
+    /// # Errors
+    /// Two procedures have the same name.
+    pub fn new(built_in: Vec<Arc<dyn Procedure>>) -> Result<Self, String> {
+        Ok(Self { built_in: by_name(built_in, &ByName::new())?, defined: RwLock::default() })
+    }
+
+    /// Replaces all procedures that are not built in.
+    ///
+    /// # Errors
+    /// Two procedures have the same name. The registry is unchanged then.
+    pub fn define(&self, procedures: Vec<Arc<dyn Procedure>>) -> Result<(), String> {
+        *self.defined.write() = by_name(procedures, &self.built_in)?;
+        Ok(())
+    }
+
+    pub fn find(&self, name: &str) -> Option<Arc<dyn Procedure>> {
+        let name = name.to_lowercase();
+        self.built_in.get(&name).cloned().or_else(|| self.defined.read().get(&name).cloned())
+    }
+
+    /// Returns all declarations as MessagePack, for the compiler.
+    pub fn encode(&self) -> Arc<[u8]> {
+        let defined = self.defined.read();
+        let all: Vec<_> =
+            self.built_in.values().chain(defined.values()).map(|one| one.declaration()).collect();
+        // Writing strings and lists to a vector cannot fail.
+        rmp_serde::to_vec_named(&all).unwrap_or_default().into()
+    }
+}
+
+fn by_name(procedures: Vec<Arc<dyn Procedure>>, taken: &ByName) -> Result<ByName, String> {
+    let mut found = ByName::new();
+    for procedure in procedures {
+        let name = procedure.declaration().name.clone();
+        if taken.contains_key(&name.to_lowercase()) || found.insert(name.to_lowercase(), procedure).is_some()
+        {
+            return Err(format!("there is already a procedure with the name `{name}`"));
+        }
+    }
+    Ok(found)
+}

@@ -1,0 +1,175 @@
+//! What the node provides to the statements of a session. Each resource has an interface of its own, and any may be missing.
+
+use std::any::Any;
+use std::io::Read;
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::time::Duration;
+
+use samyama_graph::{InitialMember, Map, Value};
+
+use super::WaitLimits;
+use super::procedure::ProcedureRegistry;
+use super::security::SecurityContext;
+use super::waits::Downloads;
+use crate::{ExecError, Parameters, Plan};
+
+/// The resources of one session on one database. The default has none, and can still run any plain query.
+#[derive(Clone, Default)]
+pub struct Resources {
+    /// The middle part of every element id.
+    pub database_uuid: Arc<str>,
+    pub procedures: Arc<ProcedureRegistry>,
+    /// None if statements have no common memory limit.
+    pub memory: Option<Arc<dyn SharedMemory>>,
+    /// None if a statement has only its own thread.
+    pub cores: Option<&'static dyn SpareCores>,
+    /// None if statements may not write rows to disk.
+    pub spill: Option<Arc<dyn SpillSpace>>,
+    pub files: Option<Arc<dyn FileSource>>,
+    pub compiler: Option<Arc<dyn QueryCompiler>>,
+    pub cluster: Option<Arc<dyn ClusterMembers>>,
+    /// None unless the database is a composite one.
+    pub constituents: Option<Arc<dyn Constituents>>,
+    /// None unless the statement calls a procedure that commits transactions of its own.
+    pub transactions: Option<Arc<dyn InnerTransactions>>,
+    /// The state that procedures about the session and the node read. The crate that defines them knows its type.
+    pub session: Option<Arc<dyn Any + Send + Sync>>,
+}
+
+/// Opens files and web addresses, for LOAD CSV and procedures.
+pub trait FileSource: Send + Sync {
+    /// With `downloads`, a web address is read only once, and later calls return the same bytes without waiting.
+    ///
+    /// # Errors
+    /// The file may not be read, or cannot be. The kind `BudgetSpent` means that the statement must not wait here.
+    fn open(
+        &self,
+        url: &str,
+        wait_limits: &WaitLimits,
+        downloads: Option<&Downloads>,
+    ) -> Result<Box<dyn Read + Send>, ExecError>;
+}
+
+/// Compiles the queries that procedures run.
+pub trait QueryCompiler: Send + Sync {
+    /// # Errors
+    /// The query is wrong; the message names `procedure` as its source. The kind `BudgetSpent` means that its plan is not
+    /// cached, and that the statement must not wait here.
+    fn compile(
+        &self,
+        procedure: &str,
+        text: &Arc<str>,
+        parameters: &Arc<Map>,
+        wait_limits: &WaitLimits,
+    ) -> Result<CompiledText, ExecError>;
+}
+
+/// Lists the members of the cluster, for the commands that place databases on them.
+pub trait ClusterMembers: Send + Sync {
+    fn members(&self) -> Vec<ClusterMember>;
+}
+
+pub struct ClusterMember {
+    pub address: InitialMember,
+    pub votes: bool,
+}
+
+/// The graphs of a composite database.
+pub trait Constituents: Send + Sync {
+    /// Returns the name and the properties of each graph that the user may access.
+    fn list(&self, security: &SecurityContext) -> Vec<(Arc<str>, Arc<Map>)>;
+
+    /// Begins to run a statement on one graph, and does not wait for its rows.
+    ///
+    /// # Errors
+    /// There is no such graph. The kind `BudgetSpent` means that the statement must not wait here.
+    fn run(&self, query: GraphQuery, wait_limits: &WaitLimits) -> Result<Box<dyn GraphRows>, ExecError>;
+}
+
+/// Runs queries as transactions of their own.
+pub trait InnerTransactions: Send + Sync {
+    /// # Errors
+    /// The calling statement has to end, for example because the outcome is unknown.
+    fn commit(&self, query: CompiledText) -> Result<InnerOutcome, ExecError>;
+}
+
+/// How a transaction of [`InnerTransactions`] has ended.
+#[derive(Clone, Debug)]
+pub enum InnerOutcome {
+    Committed,
+    /// It has failed with this message, and has certainly changed nothing.
+    RolledBack(String),
+}
+
+/// A query text that was compiled while a statement runs.
+#[derive(Clone)]
+pub struct CompiledText {
+    pub plan: Arc<Plan>,
+    /// The names of its columns.
+    pub fields: Arc<[Arc<str>]>,
+    pub parameters: Parameters,
+}
+
+/// A statement for another graph, which a statement on a composite database runs.
+#[derive(Clone, Debug)]
+pub struct GraphQuery {
+    /// The name of the graph or, with `by_element_id`, the element id of something in it.
+    pub graph: Arc<str>,
+    pub by_element_id: bool,
+    pub text: Arc<str>,
+    pub parameters: Arc<Map>,
+    /// Whether the statement changes the graph.
+    pub writes: bool,
+}
+
+/// The rows of a [`GraphQuery`]. Its statement may still run, and ends if this is dropped.
+pub trait GraphRows: Send {
+    /// Waits for the next rows and returns them. Returns None at the end.
+    ///
+    /// # Errors
+    /// The statement has failed there, or the waiting one may not wait any longer.
+    fn next(&mut self, wait_limits: &WaitLimits) -> Result<Option<Vec<Vec<Value>>>, ExecError>;
+}
+
+/// The cores that a large read may use beside its own.
+pub trait SpareCores: Sync {
+    fn free(&self) -> usize;
+
+    /// Runs `own` on this thread. Beside it, runs `help` on another thread for each number below `helpers` for which
+    /// a core is still free. Waits for all of them, and returns how long each of these helpers has worked.
+    fn share(&self, helpers: usize, help: &(dyn Fn(usize) + Sync), own: &mut dyn FnMut()) -> Vec<Duration>;
+}
+
+/// The disk space for rows that do not fit into memory.
+pub trait SpillSpace: Send + Sync {
+    /// # Errors
+    /// The file cannot be created.
+    fn create(&self) -> Result<Box<dyn SpillFile>, ExecError>;
+}
+
+/// A file of blocks, which are numbered from 0. It is deleted when it is dropped.
+pub trait SpillFile {
+    /// # Errors
+    /// The space is used up, or the disk fails.
+    fn write(&mut self, block: &[u8]) -> Result<(), ExecError>;
+
+    /// # Errors
+    /// The disk fails.
+    fn read(&self, block: usize) -> Result<Vec<u8>, ExecError>;
+}
+
+/// The memory that all statements of a process share. The server implements it.
+pub trait SharedMemory: Send + Sync {
+    /// Takes `bytes` until they are given back. Returns false, and takes nothing, if they are not left.
+    fn take(&self, bytes: usize) -> bool;
+    fn give_back(&self, bytes: usize);
+    /// Returns whether the graph may grow. `bytes` is what the statement has added so far.
+    fn may_grow(&self, bytes: usize) -> bool;
+    /// Notes that a statement fails because `take` gave it nothing.
+    fn note_refusal(&self);
+    /// Returns the number of statements that wait for memory. The statements count themselves.
+    fn waiting(&self) -> &AtomicUsize;
+    /// Returns the limit of the whole process.
+    fn bytes_max(&self) -> u64;
+}

@@ -1,0 +1,87 @@
+//! Keeps what a statement has waited for, so that its next run does not wait for it again.
+//!
+//! A statement must not wait on the writer or on a thread that serves connections. There the attempt to wait ends the run
+//! with the error `BudgetSpent`, and the statement runs again on the pool. A write that conflicts there too often runs on
+//! the writer after all, and then needs its downloads and plans at once.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use samyama_graph::Map;
+
+use super::WaitLimits;
+use super::resources::CompiledText;
+use crate::ExecError;
+
+/// The number of plans that one statement keeps. A statement that needs more can only run on the pool.
+const PLANS_MAX: usize = 1_024;
+
+/// The bodies of web addresses by URL, in files without names.
+pub type Downloads = Mutex<BTreeMap<String, Arc<File>>>;
+
+/// A query with the names and the types of its parameters, on which its plan depends too.
+type PlanKey = (Arc<str>, Vec<(Arc<str>, &'static str)>);
+
+/// What all runs of one statement have waited for.
+#[derive(Default)]
+pub struct CompletedWaits {
+    /// The sleep that the current run has asked for so far.
+    asked_ms: AtomicU64,
+    /// The time that the statement has slept in all its runs.
+    slept_ms: AtomicU64,
+    pub(crate) downloads: Downloads,
+    plans: Mutex<BTreeMap<PlanKey, CompiledText>>,
+}
+
+impl CompletedWaits {
+    /// Begins a run, whose requested sleep is added up from zero.
+    pub fn begin_run(&self) {
+        self.asked_ms.store(0, Ordering::Relaxed);
+    }
+
+    /// Returns the time that the last run still has to sleep, or None if it ended for another reason.
+    pub fn sleep_left(&self) -> Option<Duration> {
+        let left =
+            self.asked_ms.load(Ordering::Relaxed).saturating_sub(self.slept_ms.load(Ordering::Relaxed));
+        (left > 0).then(|| Duration::from_millis(left))
+    }
+
+    /// Records that the statement has slept for this time.
+    pub fn add_sleep(&self, slept: Duration) {
+        self.slept_ms.fetch_add(slept.as_millis() as u64, Ordering::Relaxed);
+    }
+
+    /// Sleeps for the part of `time` that earlier runs have not slept already.
+    pub(crate) fn sleep(&self, time: Duration, wait_limits: &WaitLimits) -> Result<(), ExecError> {
+        self.asked_ms.fetch_add(time.as_millis() as u64, Ordering::Relaxed);
+        let Some(left) = self.sleep_left() else { return Ok(()) };
+        wait_limits.wait(left)?;
+        self.add_sleep(left);
+        Ok(())
+    }
+
+    /// Returns the plan that the statement has used for this query before, or else the result of `compile`.
+    pub(crate) fn plan(
+        &self,
+        text: &Arc<str>,
+        parameters: &Arc<Map>,
+        compile: impl FnOnce() -> Result<CompiledText, ExecError>,
+    ) -> Result<CompiledText, ExecError> {
+        let types = parameters.iter().map(|(name, value)| (Arc::clone(name), value.type_name()));
+        let key = (Arc::clone(text), types.collect());
+        let kept = self.plans.lock().get(&key).cloned();
+        let mut compiled = kept.map_or_else(compile, Ok)?;
+        // The values may be large, and are not kept.
+        compiled.parameters.named = Arc::default();
+        let mut plans = self.plans.lock();
+        if plans.len() < PLANS_MAX {
+            plans.entry(key).or_insert_with(|| compiled.clone());
+        }
+        compiled.parameters.named = Arc::clone(parameters);
+        Ok(compiled)
+    }
+}

@@ -1,0 +1,84 @@
+//! Runs the query of a procedure inside the calling statement, like a subquery with a row of its own.
+//!
+//! Its operators use the context of the statement. So it shares the draft, the read set, the memory and the time limit, and its
+//! changes are checked against constraints when the statement ends.
+
+use std::mem::swap;
+use std::sync::Arc;
+
+use samyama_graph::Value;
+
+use super::{OperatorBuilder, Source};
+use crate::expression::membership::Lists;
+use crate::expression::{Context, RowSubplan, TokenCache};
+use crate::stack::with_room;
+use crate::{CompiledText, ExecError, Plan};
+
+/// The names and subplans to which the compiled expressions of one plan refer by number.
+pub(crate) struct Bindings {
+    pub(super) tokens: TokenCache,
+    pub(super) subplans: Vec<Option<Box<dyn RowSubplan>>>,
+}
+
+pub(crate) struct NestedQuery {
+    plan: Arc<Plan>,
+    source: Source,
+    bindings: Bindings,
+    /// The cache of `IN`, which charges memory too.
+    lists: Lists,
+    row: Vec<Value>,
+    /// The part of the statement's memory that these operators have charged.
+    charged_bytes: usize,
+}
+
+impl NestedQuery {
+    pub(crate) fn open(query: &CompiledText) -> Result<Self, ExecError> {
+        let CompiledText { plan, parameters, .. } = query;
+        plan.check_parameters(parameters)?;
+        let (source, bindings) =
+            with_room(plan.levels(), || OperatorBuilder::nested(&plan.root().input, parameters))?;
+        Ok(Self {
+            plan: Arc::clone(plan),
+            source,
+            bindings,
+            lists: Lists::default(),
+            charged_bytes: 0,
+            row: vec![Value::Null; plan.slots()],
+        })
+    }
+
+    /// Returns the values of the next row. A query without columns runs to its end, and has no rows.
+    pub(crate) fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Vec<Value>>, ExecError> {
+        while self.advance(context)? {
+            let slots = &self.plan.root().slots;
+            if !slots.is_empty() {
+                return Ok(Some(slots.iter().map(|slot| self.row[*slot as usize].clone()).collect()));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Gives back the memory that the operators have charged to the statement.
+    pub(crate) fn close(self, context: &mut Context<'_>) {
+        context.memory.release(self.charged_bytes);
+    }
+
+    fn advance(&mut self, context: &mut Context<'_>) -> Result<bool, ExecError> {
+        let (outer_plan, others_bytes) =
+            (context.statement.plan.take(), context.memory.used_bytes().saturating_sub(self.charged_bytes));
+        context.statement.depth += 1;
+        self.swap_bindings(context);
+        let done = with_room(self.plan.levels(), || self.source.next(&mut self.row, context));
+        self.swap_bindings(context);
+        context.statement.depth -= 1;
+        context.statement.plan = outer_plan;
+        self.charged_bytes = context.memory.used_bytes().saturating_sub(others_bytes);
+        done
+    }
+
+    fn swap_bindings(&mut self, context: &mut Context<'_>) {
+        swap(&mut self.bindings.tokens, &mut context.tokens);
+        swap(&mut self.bindings.subplans, &mut context.subplans);
+        swap(&mut self.lists, &mut context.lists);
+    }
+}

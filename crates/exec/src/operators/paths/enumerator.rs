@@ -1,0 +1,238 @@
+//! Finds the longer paths between two nodes, for conditions that only a whole path can fulfil. It returns
+//! every path in which no relationship occurs twice, in the order of their lengths.
+//!
+//! First, a search backwards from the end node computes the distance of each node to the end. Then, for one
+//! length after the other, paths are followed from the start node. A path is given up as soon as the end can
+//! no longer be reached within this length.
+//!
+//! Some conditions must be fulfilled by at least one relationship of the path. The distances take them into
+//! account: a node is no use if no way from it to the end contains a relationship that is still needed.
+
+use rustc_hash::FxHashMap;
+use samyama_graph::{NodeId, RelationshipId, Value};
+
+use crate::ExecError;
+use crate::expression::{Context, Expression};
+use crate::operators::walk::{Hop, TraversalStep, Walk};
+
+/// The set of conditions that are fulfilled, one bit for each.
+type Fulfilled = u8;
+
+/// Maximum number of conditions that the search considers. The filter above this operator checks
+/// all of them in any case.
+const CONDITIONS_MAX: usize = 3;
+/// Bytes of one entry of `distances` or `known`.
+const ENTRY_BYTES: usize = 48;
+
+/// The conditions on the relationships, besides their types.
+pub(crate) struct HopConditions<'a> {
+    /// A condition that every relationship must fulfil.
+    pub(crate) hop: &'a Option<Hop>,
+    /// Conditions for the whole path: each one must be fulfilled by at least one relationship. The
+    /// relationship is in the slot of `hop`.
+    pub(crate) some: &'a [Expression],
+}
+
+impl HopConditions<'_> {
+    /// Returns the conditions of `some` that the search considers.
+    fn conditions(&self) -> &[Expression] {
+        &self.some[..self.some.len().min(CONDITIONS_MAX)]
+    }
+
+    /// Returns the set of all these conditions.
+    fn all(&self) -> Fulfilled {
+        (1 << self.conditions().len()) - 1
+    }
+}
+
+/// The state of the search.
+pub(crate) struct PathEnumerator {
+    from: NodeId,
+    to: NodeId,
+    walk: Walk,
+    /// The length of the paths that are searched now, and the greatest length.
+    length: u64,
+    max: u64,
+    /// Whether there may be paths that are longer than `length`.
+    goes_on: bool,
+    /// The distance from a node to the end, for each set of conditions that the
+    /// relationships on this way fulfil.
+    distances: FxHashMap<(NodeId, Fulfilled), u64>,
+    /// The conditions that each relationship fulfils. None if the relationship is not allowed.
+    known: FxHashMap<RelationshipId, Option<Fulfilled>>,
+    /// The relationships of the current path.
+    trail: Vec<RelationshipId>,
+    frames: Vec<Frame>,
+    charged_bytes: usize,
+}
+
+/// The steps from one node of the current path. `fulfilled` holds the conditions that the path
+/// fulfils up to this node.
+struct Frame {
+    steps: Vec<TraversalStep>,
+    at: usize,
+    fulfilled: Fulfilled,
+}
+
+impl PathEnumerator {
+    /// Creates a search for paths of at least `length` relationships.
+    pub(crate) fn new(from: NodeId, to: NodeId, walk: Walk, length: u64, max: u64) -> Self {
+        Self {
+            from,
+            to,
+            walk,
+            length: length.max(1) - 1,
+            max,
+            goes_on: true,
+            distances: FxHashMap::default(),
+            known: FxHashMap::default(),
+            trail: Vec::new(),
+            frames: Vec::new(),
+            charged_bytes: 0,
+        }
+    }
+
+    pub(crate) fn release(&mut self, context: &mut Context<'_>) {
+        context.memory.release(std::mem::take(&mut self.charged_bytes));
+    }
+
+    fn charge(&mut self, context: &mut Context<'_>) -> Result<(), ExecError> {
+        context.memory.charge(ENTRY_BYTES)?;
+        self.charged_bytes += ENTRY_BYTES;
+        Ok(())
+    }
+
+    /// Returns the next path, or None if there are no more.
+    pub(crate) fn next(
+        &mut self,
+        asked: &HopConditions<'_>,
+        row: &mut [Value],
+        context: &mut Context<'_>,
+    ) -> Result<Option<Vec<RelationshipId>>, ExecError> {
+        if self.distances.is_empty() {
+            self.measure(asked, row, context)?;
+        }
+        loop {
+            let Some(frame) = self.frames.last_mut() else {
+                if !self.begin_round(asked, context) {
+                    return Ok(None);
+                }
+                continue;
+            };
+            let Some(step) = frame.steps.get(frame.at).copied() else {
+                self.frames.pop();
+                self.trail.pop();
+                continue;
+            };
+            frame.at += 1;
+            let before = frame.fulfilled;
+            context.step()?;
+            if self.trail.contains(&step.relationship) {
+                continue;
+            }
+            let Some(more) = self.fulfilled_by(step.relationship, asked, row, context)? else { continue };
+            let fulfilled = before | more;
+            let Some(left) = self.distance(step.neighbour, fulfilled, asked.all()) else { continue };
+            let walked = self.trail.len() as u64 + 1;
+            if walked + left > self.length {
+                self.goes_on = true;
+            } else if walked == self.length {
+                self.goes_on = true;
+                let mut path = self.trail.clone();
+                path.push(step.relationship);
+                return Ok(Some(path));
+            } else {
+                self.trail.push(step.relationship);
+                self.push_frame(step.neighbour, fulfilled, context);
+            }
+        }
+    }
+
+    /// Starts the search for paths that are longer by one. Returns false if there are none.
+    fn begin_round(&mut self, asked: &HopConditions<'_>, context: &mut Context<'_>) -> bool {
+        let Some(nearest) = self.distance(self.from, 0, asked.all()) else { return false };
+        self.length = (self.length + 1).max(nearest);
+        if !self.goes_on || self.length > self.max {
+            return false;
+        }
+        self.goes_on = false;
+        self.push_frame(self.from, 0, context);
+        true
+    }
+
+    fn push_frame(&mut self, from: NodeId, fulfilled: Fulfilled, context: &mut Context<'_>) {
+        let mut steps = Vec::new();
+        self.walk.steps_from(from, context, &mut steps);
+        self.frames.push(Frame { steps, at: 0, fulfilled });
+    }
+
+    /// Returns the smallest number of relationships from a node to the end, on a way that fulfils all
+    /// conditions that are still missing.
+    fn distance(&self, node: NodeId, fulfilled: Fulfilled, all: Fulfilled) -> Option<u64> {
+        (0..=all)
+            .filter(|on_the_way| fulfilled | on_the_way == all)
+            .filter_map(|on_the_way| self.distances.get(&(node, on_the_way)).copied())
+            .min()
+    }
+
+    /// Computes `distances` by a breadth-first search backwards from the end node.
+    fn measure(
+        &mut self,
+        asked: &HopConditions<'_>,
+        row: &mut [Value],
+        context: &mut Context<'_>,
+    ) -> Result<(), ExecError> {
+        let back = Walk { types: self.walk.types.clone(), direction: self.walk.direction.reversed() };
+        self.distances.insert((self.to, 0), 0);
+        let (mut layer, mut next, mut steps) = (vec![(self.to, 0)], Vec::new(), Vec::new());
+        for distance in 1..=self.max {
+            for (node, fulfilled) in layer.drain(..) {
+                steps.clear();
+                back.steps_from(node, context, &mut steps);
+                for step in &steps {
+                    context.step()?;
+                    let Some(more) = self.fulfilled_by(step.relationship, asked, row, context)? else {
+                        continue;
+                    };
+                    let reached = (step.neighbour, fulfilled | more);
+                    if !self.distances.contains_key(&reached) {
+                        self.charge(context)?;
+                        self.distances.insert(reached, distance);
+                        next.push(reached);
+                    }
+                }
+            }
+            std::mem::swap(&mut layer, &mut next);
+            if layer.is_empty() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the conditions that a relationship fulfils, or None if it is not allowed.
+    fn fulfilled_by(
+        &mut self,
+        relationship: RelationshipId,
+        asked: &HopConditions<'_>,
+        row: &mut [Value],
+        context: &mut Context<'_>,
+    ) -> Result<Option<Fulfilled>, ExecError> {
+        if let Some(known) = self.known.get(&relationship) {
+            return Ok(*known);
+        }
+        let found = if Hop::allows(asked.hop, relationship, row, context)? {
+            // `Hop::allows` has written the relationship to its slot.
+            let mut fulfilled = 0;
+            for (place, condition) in asked.conditions().iter().enumerate() {
+                fulfilled |= u8::from(condition.holds(row, context)?) << place;
+            }
+            Some(fulfilled)
+        } else {
+            None
+        };
+        self.charge(context)?;
+        self.known.insert(relationship, found);
+        Ok(found)
+    }
+}

@@ -1,0 +1,226 @@
+//! Finds the nodes that can be reached from a node, each one once, by a breadth-first search. It is used
+//! for queries that cannot see the paths: a graph with a million paths between a thousand nodes takes
+//! only about a thousand steps.
+//!
+//! A path must not use a relationship twice. For every node except the start this makes no difference,
+//! because the shortest path to a node never does. The start needs more care:
+//!
+//! With `min` 0 the start is always a result. With `min` 1 a path must lead back to it. If
+//! relationships are followed in both directions, the path must not return over the relationship on
+//! which it left. To decide this, the search remembers for each node the first relationship of its
+//! path; all nodes with the same first relationship form a branch. A path back to the start exists if a
+//! relationship connects two different branches.
+
+use rustc_hash::FxHashMap;
+use samyama_graph::{NodeId, RelationshipId, Value};
+
+use crate::ExecError;
+use crate::expression::Context;
+use crate::operators::walk::{Hop, Walk, is_used};
+use crate::plan::PatternDirection;
+
+/// Memory of a visited node in the map and the lists.
+const VISITED_BYTES: usize = 72;
+/// The same without the map.
+const LISTED_BYTES: usize = 24;
+
+/// The parameters of the search; see [`crate::plan::VarLengthExpand`].
+pub(crate) struct Reach<'a> {
+    pub(crate) walk: &'a Walk,
+    /// 0 or 1.
+    pub(crate) min: u64,
+    pub(crate) max: u64,
+    pub(crate) exclude: &'a [usize],
+    pub(crate) hop: &'a Option<Hop>,
+    /// If set, the search ends when it has found this node.
+    pub(crate) goal: Option<NodeId>,
+}
+
+/// How the search first reached a node.
+#[derive(Clone, Copy)]
+struct Way {
+    depth: u64,
+    /// The first and the last relationship of the path to the node. None for the start.
+    branch: Option<RelationshipId>,
+    last: Option<RelationshipId>,
+}
+
+/// One bit for each node of the graph.
+struct Visited(Vec<u64>);
+
+impl Visited {
+    #[inline]
+    fn contains(&self, node: NodeId) -> bool {
+        self.0[node.0 as usize / 64] >> (node.0 % 64) & 1 == 1
+    }
+
+    #[inline]
+    fn insert(&mut self, node: NodeId) {
+        self.0[node.0 as usize / 64] |= 1 << (node.0 % 64);
+    }
+}
+
+/// A search that is about to follow the relationships of `layer`, which lead to the nodes at `depth`.
+struct Rest {
+    visited: Visited,
+    layer: Vec<NodeId>,
+    depth: u64,
+    ends: Vec<NodeId>,
+}
+
+impl Reach<'_> {
+    /// Returns the reachable nodes, the nearest first.
+    pub(crate) fn ends(
+        &self,
+        from: NodeId,
+        row: &mut [Value],
+        context: &mut Context<'_>,
+    ) -> Result<Vec<NodeId>, ExecError> {
+        let mut charged = 0;
+        let ends = self.search(from, row, context, &mut charged);
+        context.memory.release(charged);
+        ends
+    }
+
+    fn search(
+        &self,
+        from: NodeId,
+        row: &mut [Value],
+        context: &mut Context<'_>,
+        charged: &mut usize,
+    ) -> Result<Vec<NodeId>, ExecError> {
+        let mut ends = Vec::new();
+        let mut back = self.min > 0;
+        if !back {
+            ends.push(from);
+            if self.goal == Some(from) {
+                return Ok(ends);
+            }
+        }
+        let mut ways = FxHashMap::default();
+        ways.insert(from, Way { depth: 0, branch: None, last: None });
+        let (mut layer, mut next, mut steps) = (vec![from], Vec::new(), Vec::new());
+        let words = context.graph().next_node_id().0.div_ceil(64) as usize;
+        for depth in 1..=self.max {
+            // The ways serve only to find a path back to the start. Without them, a large search is several times
+            // as fast.
+            if !back && layer.len() > 2 + words / 1024 && context.memory.charge(8 * words).is_ok() {
+                *charged += 8 * words;
+                let mut visited = Visited(vec![0; words]);
+                ways.into_keys().for_each(|node| visited.insert(node));
+                return self.finish(Rest { visited, layer, depth, ends }, row, context, charged);
+            }
+            for node in layer.drain(..) {
+                let way = ways[&node];
+                steps.clear();
+                self.walk.steps_from(node, context, &mut steps);
+                context.steps(steps.len())?;
+                for step in &steps {
+                    if !self.allows(step.relationship, row, context)? {
+                        continue;
+                    }
+                    let branch = way.branch.or(Some(step.relationship));
+                    let known = ways.get(&step.neighbour).copied();
+                    if known.is_none() {
+                        context.memory.charge(VISITED_BYTES)?;
+                        *charged += VISITED_BYTES;
+                        let last = Some(step.relationship);
+                        ways.insert(step.neighbour, Way { depth, branch, last });
+                        next.push(step.neighbour);
+                    }
+                    let closes = back
+                        && known.is_some_and(|known| {
+                            self.closes(way, branch, step.relationship, step.neighbour == from, known)
+                        });
+                    if closes {
+                        back = false;
+                        ends.push(from);
+                    } else if known.is_none() {
+                        ends.push(step.neighbour);
+                    } else {
+                        continue;
+                    }
+                    if self.goal.is_some() && self.goal == ends.last().copied() {
+                        return Ok(ends);
+                    }
+                }
+            }
+            if next.is_empty() {
+                break;
+            }
+            std::mem::swap(&mut layer, &mut next);
+        }
+        Ok(ends)
+    }
+
+    /// Searches the remaining layers when no path back to the start has to be found any more.
+    fn finish(
+        &self,
+        Rest { mut visited, mut layer, depth, mut ends }: Rest,
+        row: &mut [Value],
+        context: &mut Context<'_>,
+        charged: &mut usize,
+    ) -> Result<Vec<NodeId>, ExecError> {
+        let mut steps = Vec::new();
+        for _ in depth..=self.max {
+            let known = ends.len();
+            for node in layer.drain(..) {
+                steps.clear();
+                self.walk.steps_from(node, context, &mut steps);
+                context.steps(steps.len())?;
+                let before = ends.len();
+                for step in &steps {
+                    if !visited.contains(step.neighbour) && self.allows(step.relationship, row, context)? {
+                        visited.insert(step.neighbour);
+                        ends.push(step.neighbour);
+                        if self.goal == Some(step.neighbour) {
+                            return Ok(ends);
+                        }
+                    }
+                }
+                let bytes = (ends.len() - before) * LISTED_BYTES;
+                context.memory.charge(bytes)?;
+                *charged += bytes;
+            }
+            if ends.len() == known {
+                break;
+            }
+            layer.extend(&ends[known..]);
+        }
+        Ok(ends)
+    }
+
+    #[inline]
+    fn allows(
+        &self,
+        id: RelationshipId,
+        row: &mut [Value],
+        context: &mut Context<'_>,
+    ) -> Result<bool, ExecError> {
+        Ok((self.exclude.is_empty() || !is_used(id, self.exclude, row))
+            && Hop::allows(self.hop, id, row, context)?)
+    }
+
+    /// Returns whether a relationship to a node that was already visited completes a path back to the start
+    /// that is not longer than `max`.
+    fn closes(
+        &self,
+        way: Way,
+        branch: Option<RelationshipId>,
+        relationship: RelationshipId,
+        is_start: bool,
+        known: Way,
+    ) -> bool {
+        if self.walk.direction != PatternDirection::Both {
+            return is_start;
+        }
+        let is_other = if is_start {
+            // The path returns to the start. It must not do so over the relationship on
+            // which it reached this node.
+            way.last != Some(relationship)
+        } else {
+            known.branch != branch
+        };
+        is_other && way.depth + known.depth < self.max
+    }
+}

@@ -1,0 +1,8 @@
+//! The operators that find the nodes and relationships at which a query starts.
+
+pub(crate) mod count_store;
+pub(crate) mod lookahead;
+pub(crate) mod ordered_seek;
+pub(crate) mod relationship_seek;
+pub(crate) mod scan;
+pub(crate) mod seek;

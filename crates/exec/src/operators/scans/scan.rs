@@ -1,0 +1,219 @@
+//! Scans of all nodes, of nodes with a label and of relationships; also finds nodes by id.
+
+use std::sync::Arc;
+
+use samyama_graph::{NodeId, RelationshipId, Value};
+
+use crate::expression::{Context, Expression};
+use crate::operators::walk::{Types, write_relationship};
+use crate::operators::{RowOperator, Source};
+use crate::plan::PatternDirection;
+use crate::{ExecError, Read};
+
+/// How many ids are read from the store at a time.
+const CHUNK: usize = 256;
+
+/// Which nodes a scan returns.
+pub(crate) enum NodeSelection {
+    All,
+    Label(Arc<str>),
+    ByIds(Expression),
+}
+
+/// Runs [`crate::plan::AllNodesScan`], [`crate::plan::NodeByLabelScan`] and [`crate::plan::NodeByIdSeek`].
+pub(crate) struct NodeScan {
+    pub(crate) input: Source,
+    pub(crate) slot: usize,
+    pub(crate) nodes: NodeSelection,
+    /// The ids that were read from the store. `at` is the next one to return.
+    pub(crate) found: Vec<NodeId>,
+    pub(crate) at: usize,
+    /// The id from which the scan continues. None at the end.
+    pub(crate) next: Option<NodeId>,
+}
+
+impl NodeScan {
+    pub(crate) fn new(input: Source, slot: usize, nodes: NodeSelection) -> Self {
+        NodeScan { input, slot, nodes, found: Vec::new(), at: 0, next: None }
+    }
+
+    /// Starts the scan for a new input row.
+    fn open(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
+        self.found.clear();
+        self.at = 0;
+        match &self.nodes {
+            NodeSelection::All => {
+                context.note(|| Read::AllNodes);
+                self.next = Some(NodeId(0));
+            }
+            NodeSelection::Label(name) => {
+                context.note(|| Read::Label(Arc::clone(name)));
+                self.next = Some(NodeId(0));
+            }
+            NodeSelection::ByIds(ids) => {
+                self.next = None;
+                let ids = ids.evaluate(row, context)?;
+                match &ids {
+                    Value::List(items) => items.iter().for_each(|item| self.add_id(item, context)),
+                    single => self.add_id(single, context),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the node with this id, which is an integer or an element id, if the node exists.
+    fn add_id(&mut self, value: &Value, context: &mut Context<'_>) {
+        let id = match value {
+            Value::Integer(id) => u64::try_from(*id).ok(),
+            Value::String(text) => text.rsplit(':').next().and_then(|digits| digits.parse().ok()),
+            _ => None,
+        };
+        if let Some(id) = id.map(NodeId) {
+            context.note(|| Read::Node(id));
+            if context.graph().node_exists(id) && !self.found.contains(&id) {
+                self.found.push(id);
+            }
+        }
+    }
+
+    /// Reads the next ids from the store. Returns false if there are none.
+    fn refill(&mut self, context: &mut Context<'_>) -> Result<bool, ExecError> {
+        let Some(from) = self.next else { return Ok(false) };
+        context.check()?;
+        self.found.clear();
+        self.at = 0;
+        let graph = context.access.graph();
+        self.next = match &self.nodes {
+            NodeSelection::All => graph.nodes_from(from, CHUNK, &mut self.found),
+            NodeSelection::Label(name) => match graph.label(name) {
+                Some(label) => graph.nodes_with_label_from(label, from, CHUNK, &mut self.found),
+                None => None,
+            },
+            NodeSelection::ByIds(_) => None,
+        };
+        Ok(!self.found.is_empty())
+    }
+}
+
+impl RowOperator for NodeScan {
+    fn restart(&mut self, context: &mut Context<'_>) {
+        self.input.restart(context);
+        self.found.clear();
+        self.at = 0;
+        self.next = None;
+    }
+
+    fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
+        loop {
+            if let Some(id) = self.found.get(self.at) {
+                self.at += 1;
+                let id = *id;
+                context.note(|| Read::Node(id));
+                row[self.slot] = Value::Node(id);
+                return Ok(true);
+            }
+            if !self.refill(context)? {
+                if !self.input.next(row, context)? {
+                    return Ok(false);
+                }
+                self.open(row, context)?;
+            }
+        }
+    }
+}
+
+/// Runs [`crate::plan::RelationshipScan`].
+pub(crate) struct RelationshipScan {
+    pub(crate) input: Source,
+    pub(crate) relationship: usize,
+    pub(crate) start: usize,
+    pub(crate) end: usize,
+    pub(crate) types: Types,
+    pub(crate) direction: PatternDirection,
+    /// The ids that were read from the store. `at` is the next one to return.
+    found: Vec<RelationshipId>,
+    at: usize,
+    /// The position in the list of types, and the id from which the scan continues.
+    next: Option<(usize, RelationshipId)>,
+    /// A relationship that must be returned a second time, in the other direction.
+    again: Option<RelationshipId>,
+}
+
+impl RelationshipScan {
+    pub(crate) fn new(input: Source, slots: [usize; 3], types: Types, direction: PatternDirection) -> Self {
+        let [relationship, start, end] = slots;
+        let (found, at, next, again) = (Vec::new(), 0, None, None);
+        RelationshipScan { input, relationship, start, end, types, direction, found, at, next, again }
+    }
+
+    fn refill(&mut self, context: &mut Context<'_>) -> Result<bool, ExecError> {
+        while let Some((place, from)) = self.next {
+            context.check()?;
+            self.found.clear();
+            self.at = 0;
+            let types = self.types.resolve(context);
+            let Some(&type_id) = types.get(place) else {
+                self.next = None;
+                break;
+            };
+            let more = context.graph().relationships_from(type_id, from, CHUNK, &mut self.found);
+            self.next = match more {
+                Some(from) => Some((place, from)),
+                None => (place + 1 < types.len()).then_some((place + 1, RelationshipId(0))),
+            };
+            if !self.found.is_empty() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Writes a relationship and its end nodes into the row. Returns false if the relationship
+    /// does not exist any more.
+    fn write(
+        &self,
+        id: RelationshipId,
+        reversed: bool,
+        row: &mut [Value],
+        context: &mut Context<'_>,
+    ) -> bool {
+        let reversed = reversed != (self.direction == PatternDirection::In);
+        write_relationship(id, reversed, [self.relationship, self.start, self.end], row, context)
+    }
+}
+
+impl RowOperator for RelationshipScan {
+    fn restart(&mut self, context: &mut Context<'_>) {
+        self.input.restart(context);
+        self.found.clear();
+        self.at = 0;
+        (self.next, self.again) = (None, None);
+    }
+
+    fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
+        loop {
+            if let Some(id) = self.again.take()
+                && self.write(id, true, row, context)
+            {
+                return Ok(true);
+            }
+            if let Some(id) = self.found.get(self.at).copied() {
+                self.at += 1;
+                if self.write(id, false, row, context) {
+                    let is_loop = context.graph().relationship(id).is_some_and(|ends| ends.start == ends.end);
+                    self.again = (self.direction == PatternDirection::Both && !is_loop).then_some(id);
+                    return Ok(true);
+                }
+                continue;
+            }
+            if !self.refill(context)? {
+                if !self.input.next(row, context)? {
+                    return Ok(false);
+                }
+                self.types.note_all(context);
+                self.next = Some((0, RelationshipId(0)));
+            }
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! Finds the index or constraint that a command from before Neo4j 5 means. `DROP INDEX ON :Person(name)`, for
+//! example, names the label and the keys, but not the index.
+
+use std::sync::Arc;
+
+use samyama_graph::{ConstraintKind, EntityKind, Graph, IndexKind, KeyId};
+
+use super::errors;
+use crate::ExecError;
+use crate::plan::{ConstraintType, Described, EntityType};
+
+/// Returns the ids of the label or type and of the keys. Returns None if the graph lacks one of the names,
+/// because then no index or constraint can match.
+fn target(described: &Described, graph: &Graph) -> Option<(EntityKind, Vec<KeyId>)> {
+    let entity = match described.entity {
+        EntityType::Node => EntityKind::Node(graph.label(&described.label)?),
+        EntityType::Relationship => EntityKind::Relationship(graph.relationship_type(&described.label)?),
+    };
+    let keys = described.keys.iter().map(|key| graph.property_key(key)).collect::<Option<_>>()?;
+    Some((entity, keys))
+}
+
+fn shown(described: &Described) -> String {
+    format!(":{}({})", described.label, described.keys.join(", "))
+}
+
+/// Returns the name of the range index on these keys. Ignores indexes that belong to a constraint.
+pub(crate) fn index(described: &Described, graph: &Graph) -> Result<Arc<str>, ExecError> {
+    let found = target(described, graph).and_then(|(entity, keys)| {
+        graph.indexes().find(|index| {
+            index.entity == entity
+                && index.keys == keys
+                && index.kind == IndexKind::Range
+                && index.owner.is_none()
+        })
+    });
+    found.map(|index| Arc::clone(&index.name)).ok_or_else(|| errors::no_index_on(&shown(described)))
+}
+
+/// Returns the name of the constraint of this kind on these keys.
+pub(crate) fn constraint(described: &Described, graph: &Graph) -> Result<Arc<str>, ExecError> {
+    let is_meant = |kind: &ConstraintKind| match described.kind {
+        Some(ConstraintType::Unique) => *kind == ConstraintKind::Unique,
+        Some(ConstraintType::Exists) => *kind == ConstraintKind::Exists,
+        Some(ConstraintType::Key) => *kind == ConstraintKind::Key,
+        Some(ConstraintType::Type) => matches!(kind, ConstraintKind::Type(_)),
+        None => true,
+    };
+    let found = target(described, graph).and_then(|(entity, keys)| {
+        graph.constraints().find(|one| one.entity == entity && one.keys == keys && is_meant(&one.kind))
+    });
+    found
+        .map(|constraint| Arc::clone(&constraint.name))
+        .ok_or_else(|| errors::no_constraint_on(&shown(described)))
+}

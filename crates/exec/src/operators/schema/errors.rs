@@ -1,0 +1,299 @@
+//! Errors about indexes and constraints, with the messages of Neo4j 5.26, because libraries search
+//! these messages for certain words (`tests/python/libraries/words.toml` lists them by library). Our own
+//! additions come after those words.
+
+use std::sync::Arc;
+
+use samyama_graph::{
+    ApplyError, ConstraintDefinition, ConstraintKind, Effect, EntityKind, Graph, IndexDefinition, KeyId,
+    NodeId, RelationshipId, Value, Violation, simple_type,
+};
+
+use super::index_options;
+use super::names::{constraint_kind, kind_name};
+use crate::ExecError;
+use crate::expression::functions::text::plain;
+use crate::expression::functions::to_text;
+
+fn error(code: &'static str, gql_status: &'static str, message: String) -> ExecError {
+    ExecError { code, gql_status, ..ExecError::semantic_error("", message) }
+}
+
+/// Returns a pattern such as `(:Person {name, born})` or `()-[:KNOWS {since}]-()`. Only for error
+/// messages: names are not quoted.
+fn described(graph: &Graph, entities: impl Iterator<Item = EntityKind>, keys: &[KeyId]) -> String {
+    let mut names = String::new();
+    let mut is_node = true;
+    for entity in entities {
+        let name = match entity {
+            EntityKind::Node(label) => graph.label_name(label),
+            EntityKind::Relationship(type_id) => {
+                is_node = false;
+                graph.relationship_type_name(type_id)
+            }
+        };
+        names.push(':');
+        names.push_str(name);
+    }
+    let keys: Vec<_> = keys.iter().map(|key| graph.property_key_name(*key).as_ref()).collect();
+    let inside = format!("{names} {{{}}}", keys.join(", "));
+    if is_node { format!("({inside})") } else { format!("()-[{inside}]-()") }
+}
+
+fn index_pattern(graph: &Graph, index: &IndexDefinition) -> String {
+    described(graph, index.entities(), &index.keys)
+}
+
+fn constraint_pattern(graph: &Graph, constraint: &ConstraintDefinition) -> String {
+    described(graph, std::iter::once(constraint.entity), &constraint.keys)
+}
+
+/// Returns a text such as `Constraint( name='u', type='UNIQUENESS', schema=(:Customer {email}) )`.
+fn constraint_text(graph: &Graph, constraint: &ConstraintDefinition) -> String {
+    let kind = constraint_kind(constraint).replace('_', " ");
+    let pattern = constraint_pattern(graph, constraint);
+    format!("Constraint( name='{}', type='{kind}', schema={pattern} )", constraint.name)
+}
+
+/// An equivalent index with the same name exists.
+pub(crate) fn same_index(graph: &Graph, index: &IndexDefinition) -> ExecError {
+    let provider = match index_options::shown(&index.kind) {
+        Value::Map(options) => options.get("indexProvider").map(plain).unwrap_or_default(),
+        _ => String::new(),
+    };
+    let message = format!(
+        "An equivalent index already exists, 'Index( id={}, name='{}', type='{}', schema={}, indexProvider='{provider}' )'.",
+        i64::from(index.id.0) + 3,
+        index.name,
+        kind_name(&index.kind),
+        index_pattern(graph, index),
+    );
+    error("Neo.ClientError.Schema.EquivalentSchemaRuleAlreadyExists", "22N70", message)
+}
+
+/// An equivalent index with another name exists. `existing` is that name.
+fn index_exists(pattern: &str, existing: &str, more: &str) -> ExecError {
+    let message = format!("There already exists an index {pattern}.{more} Its name is `{existing}`.");
+    error("Neo.ClientError.Schema.IndexAlreadyExists", "22N70", message)
+}
+
+/// An equivalent index with another name exists.
+pub(crate) fn index_covers(graph: &Graph, index: &IndexDefinition) -> ExecError {
+    index_exists(&index_pattern(graph, index), &index.name, "")
+}
+
+/// The token lookup index exists already, because it is part of the store.
+pub(crate) fn lookup_index_exists(is_node: bool, name: &str) -> ExecError {
+    index_exists(if is_node { "(:<any-labels>)" } else { "()-[:<any-types>]-()" }, name, "")
+}
+
+/// An index prevents the creation of a constraint.
+pub(crate) fn index_in_the_way(graph: &Graph, index: &IndexDefinition) -> ExecError {
+    let more = " A constraint cannot be created until the index has been dropped.";
+    ExecError { gql_status: "22N73", ..index_exists(&index_pattern(graph, index), &index.name, more) }
+}
+
+/// An equivalent index exists already, because a constraint created it.
+pub(crate) fn constraint_has_index(graph: &Graph, constraint: &ConstraintDefinition) -> ExecError {
+    let kind = if constraint.kind == ConstraintKind::Unique { "uniqueness" } else { "key" };
+    let message = format!(
+        "There is a {kind} constraint on {}, so an index is already created that matches this. The constraint's name is `{}`.",
+        constraint_pattern(graph, constraint),
+        constraint.name
+    );
+    error("Neo.ClientError.Schema.ConstraintAlreadyExists", "22N74", message)
+}
+
+/// An equivalent constraint with the same name exists.
+pub(crate) fn same_constraint(graph: &Graph, constraint: &ConstraintDefinition) -> ExecError {
+    let message =
+        format!("An equivalent constraint already exists, '{}'.", constraint_text(graph, constraint));
+    error("Neo.ClientError.Schema.EquivalentSchemaRuleAlreadyExists", "22N65", message)
+}
+
+/// A constraint with another name exists on the same keys.
+pub(crate) fn constraint_exists(graph: &Graph, constraint: &ConstraintDefinition) -> ExecError {
+    let message = format!("Constraint already exists: {}", constraint_text(graph, constraint));
+    error("Neo.ClientError.Schema.ConstraintAlreadyExists", "22N65", message)
+}
+
+pub(crate) fn index_name_taken(name: &str) -> ExecError {
+    let message = format!("There already exists an index called '{name}'.");
+    error("Neo.ClientError.Schema.IndexWithNameAlreadyExists", "22N71", message)
+}
+
+pub(crate) fn constraint_name_taken(name: &str) -> ExecError {
+    let message = format!("There already exists a constraint called '{name}'.");
+    error("Neo.ClientError.Schema.ConstraintWithNameAlreadyExists", "22N67", message)
+}
+
+pub(crate) fn no_index(name: &str) -> ExecError {
+    let message = format!("Unable to drop index called `{name}`. There is no such index.");
+    error("Neo.DatabaseError.Schema.IndexDropFailed", "22N69", message)
+}
+
+/// `pattern` has the form that `DROP INDEX ON :Person(name)` uses.
+pub(crate) fn no_index_on(pattern: &str) -> ExecError {
+    let message = format!("Unable to drop index on {pattern}. There is no such index.");
+    error("Neo.DatabaseError.Schema.IndexDropFailed", "22N69", message)
+}
+
+/// `pattern` is the short form `:Person(name)`, also for
+/// `DROP CONSTRAINT ON (n:Person) ASSERT n.name IS UNIQUE`.
+pub(crate) fn no_constraint_on(pattern: &str) -> ExecError {
+    let message = format!("Unable to drop constraint on {pattern}. There is no such constraint.");
+    error("Neo.DatabaseError.Schema.ConstraintDropFailed", "50N12", message)
+}
+
+pub(crate) fn index_of_constraint(name: &str) -> ExecError {
+    let message =
+        format!("Unable to drop index: Index belongs to constraint: `{name}`. Drop the constraint instead.");
+    error("Neo.DatabaseError.Schema.IndexDropFailed", "50N10", message)
+}
+
+pub(crate) fn index_of_store(name: &str) -> ExecError {
+    let message = format!("Unable to drop index called `{name}`. It is part of the store.");
+    error("Neo.DatabaseError.Schema.IndexDropFailed", "50N10", message)
+}
+
+pub(crate) fn no_constraint(name: &str) -> ExecError {
+    let message = format!("Unable to drop constraint `{name}`: No such constraint {name}.");
+    error("Neo.DatabaseError.Schema.ConstraintDropFailed", "50N12", message)
+}
+
+/// Returns the words for an entity in messages: `Node`, `label` and the label's name, or `Relationship`,
+/// `type` and the type's name.
+fn entity_words(graph: &Graph, entity: EntityKind) -> (&'static str, &'static str, &Arc<str>) {
+    match entity {
+        EntityKind::Node(label) => ("Node", "label", graph.label_name(label)),
+        EntityKind::Relationship(type_id) => ("Relationship", "type", graph.relationship_type_name(type_id)),
+    }
+}
+
+fn stored(graph: &Graph, entity: EntityKind, id: u64, key: KeyId) -> Value {
+    match entity {
+        EntityKind::Node(_) => graph.node_property(NodeId(id), key),
+        EntityKind::Relationship(_) => graph.relationship_property(RelationshipId(id), key),
+    }
+}
+
+/// Returns whether the user may know that the entity exists and has values for the keys of the constraint.
+/// Messages say nothing about other entities, although their values count for the constraint.
+fn is_shown(graph: &Graph, constraint: &ConstraintDefinition, id: u64) -> bool {
+    constraint.keys.iter().all(|key| !stored(graph, constraint.entity, id, *key).is_null())
+}
+
+/// Returns a value as Neo4j shows it in these messages: `'x'`, `['a', 'b']`, `1.5`.
+fn shown(value: &Value) -> String {
+    match value {
+        Value::String(text) => format!("'{text}'"),
+        Value::List(items) => format!("[{}]", items.iter().map(shown).collect::<Vec<_>>().join(", ")),
+        other => to_text(other),
+    }
+}
+
+/// Returns a text such as ``property `a` = 1`` or ``properties `a` = 1, `b` = 'x'``.
+fn values_of(graph: &Graph, constraint: &ConstraintDefinition, id: u64) -> String {
+    let pairs: Vec<_> = constraint
+        .keys
+        .iter()
+        .map(|key| {
+            let value = shown(&stored(graph, constraint.entity, id, *key));
+            format!("`{}` = {value}", graph.property_key_name(*key))
+        })
+        .collect();
+    format!("{} {}", if pairs.len() == 1 { "property" } else { "properties" }, pairs.join(", "))
+}
+
+/// Describes how an entity violates a constraint on the existence or type of a property.
+fn rule_text(graph: &Graph, constraint: &ConstraintDefinition, violation: &Violation) -> String {
+    let (what, kind, name) = entity_words(graph, constraint.entity);
+    let (id, key) = (violation.entity, graph.property_key_name(violation.key));
+    match &constraint.kind {
+        ConstraintKind::Type(text) => {
+            let value = stored(graph, constraint.entity, id, violation.key);
+            let found = match simple_type(&value) {
+                Some(name) => name.to_owned(),
+                None => value.type_name().to_uppercase(),
+            };
+            format!(
+                "{what}({id}) with {kind} `{name}` required the property `{key}` to be of type `{text}`, but was of type `{found}`."
+            )
+        }
+        _ => format!("{what}({id}) with {kind} `{name}` must have the property `{key}`"),
+    }
+}
+
+/// Existing data violate a new constraint. `why` describes the first violation.
+fn not_created(graph: &Graph, constraint: &ConstraintDefinition, why: &str) -> ExecError {
+    let message = format!(
+        "Unable to create {}:\n{}. Note that only the first found violation is shown.",
+        constraint_text(graph, constraint),
+        why.trim_end_matches('.')
+    );
+    error("Neo.DatabaseError.Schema.ConstraintCreationFailed", "50N11", message)
+}
+
+/// An entity violates a constraint on single entities when the statement ends.
+pub(crate) fn rule_violated(graph: &Graph, violation: &Violation) -> ExecError {
+    let found = graph.constraint_named(&violation.constraint);
+    let message = found.map(|constraint| rule_text(graph, constraint, violation));
+    ExecError::constraint_violation(
+        message.unwrap_or_else(|| format!("`{}` is violated", violation.constraint)),
+    )
+}
+
+/// Converts the error with which the graph refused an effect.
+pub(crate) fn refused(graph: &Graph, effect: &Effect, error: ApplyError) -> ExecError {
+    let created = match effect {
+        Effect::CreateConstraint { constraint, .. } => Some(constraint),
+        _ => None,
+    };
+    match (error, created) {
+        (
+            ApplyError::UniquenessViolated { existing: id, .. }
+            | ApplyError::RuleViolated(Violation { entity: id, .. }),
+            Some(constraint),
+        ) if graph.is_restricted() && !is_shown(graph, constraint, id) => {
+            not_created(graph, constraint, "Existing data violate it")
+        }
+        (ApplyError::UniquenessViolated { existing, refused, .. }, Some(constraint)) => {
+            let (what, kind, name) = entity_words(graph, constraint.entity);
+            let values = values_of(graph, constraint, existing);
+            let why = format!(
+                "Both {what}({existing}) and {what}({refused}) have the {kind} `{name}` and {values}"
+            );
+            not_created(graph, constraint, &why)
+        }
+        (ApplyError::RuleViolated(violation), Some(constraint)) => {
+            not_created(graph, constraint, &rule_text(graph, constraint, &violation))
+        }
+        (ApplyError::UniquenessViolated { constraint, existing, .. }, None) => {
+            let found = graph.constraint_named(&constraint);
+            if found.is_some_and(|one| !is_shown(graph, one, existing)) {
+                let why =
+                    format!("Constraint `{constraint}` allows these values only once, and they are in use");
+                return ExecError::constraint_violation(why);
+            }
+            let message = found.map(|one| {
+                let (what, kind, name) = entity_words(graph, one.entity);
+                format!(
+                    "{what}({existing}) already exists with {kind} `{name}` and {}",
+                    values_of(graph, one, existing)
+                )
+            });
+            ExecError::constraint_violation(message.unwrap_or_else(|| format!("`{constraint}` is violated")))
+        }
+        (ApplyError::RuleViolated(violation), None) => rule_violated(graph, &violation),
+        (ApplyError::NodeHasRelationships(id), _) => ExecError::node_has_relationships(id.0),
+        (ApplyError::NodeMissing(id), _) => ExecError::deleted_entity("Node", id.0),
+        (ApplyError::RelationshipMissing(id), _) => ExecError::deleted_entity("Relationship", id.0),
+        (ApplyError::Forbidden(message), _) => ExecError::forbidden(message),
+        (ApplyError::LimitReached { limit, value }, _) => ExecError::database_full(limit, value),
+        (ApplyError::IndexOwned { index, .. }, _) => index_of_constraint(&index),
+        (error @ (ApplyError::NameTaken(_) | ApplyError::NameUnknown(_)), _) => {
+            ExecError::constraint_violation(error.to_string())
+        }
+        (ApplyError::Inconsistent(what), _) => ExecError::internal(format!("an effect was refused: {what}")),
+    }
+}

@@ -1,0 +1,184 @@
+//! Creates nodes and relationships, for CREATE, and for MERGE when it finds no match.
+
+use std::sync::Arc;
+
+use samyama_graph::{Effect, KeyId, Map, NodeId, RelationshipId, Value};
+
+use super::effects::check_storable;
+use super::names::DynamicNames;
+use crate::expression::{Context, Expression, ExpressionNode, entity_properties};
+use crate::operators::walk::node_at;
+use crate::operators::{PerRowOperator, Source};
+use crate::{ExecError, Read};
+
+/// A node to create; see [`crate::plan::CreateNode`].
+pub(crate) struct NewNode {
+    pub(crate) slot: usize,
+    pub(crate) labels: DynamicNames,
+    pub(crate) properties: Option<Expression>,
+}
+
+/// A relationship to create; see [`crate::plan::CreateRelationship`].
+pub(crate) struct NewRelationship {
+    pub(crate) slot: usize,
+    pub(crate) type_name: DynamicNames,
+    pub(crate) start: usize,
+    pub(crate) end: usize,
+    pub(crate) properties: Option<Expression>,
+}
+
+/// The nodes and relationships that are created for each row.
+pub(crate) struct Pattern {
+    pub(crate) nodes: Vec<NewNode>,
+    pub(crate) relationships: Vec<NewRelationship>,
+}
+
+/// Evaluates the expression of a CREATE pattern's properties.
+fn properties_of(
+    expression: &Option<Expression>,
+    row: &mut [Value],
+    context: &mut Context<'_>,
+) -> Result<Vec<(KeyId, Value)>, ExecError> {
+    let Some(expression) = expression else { return Ok(Vec::new()) };
+    if let ExpressionNode::Map(entries) = &expression.0
+        && let Some(mut properties) = known_keys(entries, context)
+    {
+        for ((_, value), (_, node)) in properties.iter_mut().zip(entries) {
+            *value = node.evaluate(row, context)?;
+        }
+        properties.iter().try_for_each(|(_, value)| check_storable(value))?;
+        properties.retain(|(_, value)| !value.is_null());
+        properties.sort_unstable_by_key(|(key, _)| *key);
+        return Ok(properties);
+    }
+    let value = expression.evaluate(row, context)?;
+    let map = map_of(&value, context)?;
+    storable(&map, context)
+}
+
+/// Returns the keys of a map literal, each with null, so that its values can be stored without building the map.
+/// Returns None if a key is new or occurs twice.
+fn known_keys(entries: &[(Arc<str>, ExpressionNode)], context: &Context<'_>) -> Option<Vec<(KeyId, Value)>> {
+    let mut properties = Vec::with_capacity(entries.len());
+    for (name, _) in entries {
+        let key = context.graph().property_key(name)?;
+        if properties.iter().any(|(other, _)| *other == key) {
+            return None;
+        }
+        properties.push((key, Value::Null));
+    }
+    Some(properties)
+}
+
+/// Returns the properties of a map, node or relationship. Any other value is an error.
+pub(crate) fn map_of(value: &Value, context: &Context<'_>) -> Result<Arc<Map>, ExecError> {
+    entity_properties(value, context.graph())?.ok_or_else(|| {
+        let what =
+            format!("Expected a Map, Node or Relationship with properties but got {}", value.type_name());
+        ExecError::type_error("InvalidArgumentType", what)
+    })
+}
+
+/// Converts a map to properties that can be stored. Leaves out nulls, and creates property keys that are new.
+pub(crate) fn storable(map: &Map, context: &mut Context<'_>) -> Result<Vec<(KeyId, Value)>, ExecError> {
+    let mut properties = Vec::with_capacity(map.len());
+    for (key, value) in map.iter().filter(|(_, value)| !value.is_null()) {
+        check_storable(value)?;
+        properties.push((context.key_or_new(key)?, value.clone()));
+    }
+    properties.sort_by_key(|(key, _)| *key);
+    Ok(properties)
+}
+
+impl Pattern {
+    pub(crate) fn create(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
+        for node in &self.nodes {
+            let properties = properties_of(&node.properties, row, context)?;
+            let labels = node.labels.of(row, context)?;
+            row[node.slot] = Value::Node(create_node(&labels, properties, context)?);
+        }
+        for relationship in &self.relationships {
+            relationship.create(row, context)?;
+        }
+        Ok(())
+    }
+}
+
+pub(crate) fn create_node(
+    names: &[Arc<str>],
+    properties: Vec<(KeyId, Value)>,
+    context: &mut Context<'_>,
+) -> Result<NodeId, ExecError> {
+    let mut labels = Vec::with_capacity(names.len());
+    for name in names {
+        labels.push(context.label_or_new(name)?);
+    }
+    labels.sort_unstable();
+    labels.dedup();
+    let id = context.graph().next_node_id();
+    context.statement.counters.nodes_created += 1;
+    context.statement.counters.labels_added += labels.len() as u64;
+    context.statement.counters.properties_set += properties.len() as u64;
+    context.apply(Effect::CreateNode { id, labels, properties })?;
+    context.note(|| Read::Node(id));
+    Ok(id)
+}
+
+pub(crate) fn create_relationship(
+    (start, end): (NodeId, NodeId),
+    type_name: &Arc<str>,
+    properties: Vec<(KeyId, Value)>,
+    context: &mut Context<'_>,
+) -> Result<RelationshipId, ExecError> {
+    let type_id = context.type_or_new(type_name)?;
+    let id = context.graph().next_relationship_id();
+    context.statement.counters.relationships_created += 1;
+    context.statement.counters.properties_set += properties.len() as u64;
+    context.apply(Effect::CreateRelationship { id, start, end, type_id, properties })?;
+    context.note(|| Read::Relationship(id));
+    context.note(|| Read::Node(start));
+    context.note(|| Read::Node(end));
+    Ok(id)
+}
+
+impl NewRelationship {
+    fn create(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
+        let properties = properties_of(&self.properties, row, context)?;
+        let types = self.type_name.of(row, context)?;
+        let [type_name] = &*types else {
+            return Err(ExecError::type_error(
+                "InvalidArgumentValue",
+                format!("A relationship has one type, and the value that is to be it has {}", types.len()),
+            ));
+        };
+        let (Some(start), Some(end)) = (node_at(self.start, row)?, node_at(self.end, row)?) else {
+            return Err(ExecError::semantic_error(
+                "",
+                format!(
+                    "Failed to create a relationship of type `{}`: one of its nodes is null. A relationship needs both; \
+                     check the pattern that was to find them",
+                    type_name
+                ),
+            ));
+        };
+        let id = create_relationship((start, end), type_name, properties, context)?;
+        row[self.slot] = Value::Relationship(id);
+        Ok(())
+    }
+}
+
+/// Runs [`crate::plan::Create`].
+pub(crate) struct Create {
+    pub(crate) input: Source,
+    pub(crate) pattern: Pattern,
+}
+
+impl PerRowOperator for Create {
+    fn input(&mut self) -> &mut Source {
+        &mut self.input
+    }
+
+    fn run(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
+        self.pattern.create(row, context)
+    }
+}

@@ -1,0 +1,144 @@
+//! DELETE: reads its whole input, then removes the relationships, then the nodes.
+//!
+//! If a deleted node still has relationships, they leave the graph together with it, so that
+//! later clauses find neither. The statement fails at its end unless it has deleted these
+//! relationships as well ([`Dangling`]).
+
+use samyama_graph::{Direction, Effect, NodeId, RelationshipId, Value};
+
+use crate::expression::statement::Dangling;
+use crate::expression::{Context, Expression, value_bytes};
+use crate::operators::rows::Buffer;
+use crate::operators::{RowOperator, Source};
+use crate::{ExecError, Read, Side};
+
+/// Runs [`crate::plan::Delete`].
+pub(crate) struct Delete {
+    pub(crate) input: Source,
+    pub(crate) targets: Vec<Expression>,
+    pub(crate) detach: bool,
+    pub(crate) buffer: Buffer,
+    pub(crate) is_done: bool,
+}
+
+/// The nodes and relationships to delete.
+#[derive(Default)]
+struct PendingDeletes {
+    nodes: Vec<NodeId>,
+    relationships: Vec<RelationshipId>,
+}
+
+impl PendingDeletes {
+    fn add(&mut self, value: &Value) -> Result<(), ExecError> {
+        match value {
+            Value::Null => {}
+            Value::Node(id) => self.nodes.push(*id),
+            Value::Relationship(id) => self.relationships.push(*id),
+            Value::Path(path) => {
+                self.nodes.push(path.start);
+                for step in &path.steps {
+                    self.relationships.push(step.relationship);
+                    self.nodes.push(step.node);
+                }
+            }
+            other => {
+                return Err(ExecError::type_error(
+                    "InvalidArgumentType",
+                    format!(
+                        "Expected a Node, Relationship or Path to delete, but there was a {}",
+                        other.type_name()
+                    ),
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn remove(mut self, detach: bool, context: &mut Context<'_>) -> Result<(), ExecError> {
+        if detach {
+            for node in &self.nodes {
+                for direction in [Direction::Outgoing, Direction::Incoming] {
+                    context.note(|| Read::Adjacency(Side { node: *node, direction, types: None }));
+                    let entries = context.graph().adjacency(*node, direction, None).flatten();
+                    self.relationships.extend(entries.map(|entry| entry.relationship()));
+                }
+                let left = context.statement.dangling.iter();
+                let left = left.filter(|(_, one)| one.ends.start == *node || one.ends.end == *node);
+                self.relationships.extend(left.map(|(id, _)| *id));
+            }
+        }
+        // In the order of their ids, the records and properties of relationships lie next to each other.
+        self.relationships.sort_unstable();
+        self.relationships.dedup();
+        context.statement.deleted_relationships.reserve(self.relationships.len());
+        context.statement.effects.reserve(self.relationships.len());
+        for id in self.relationships {
+            context.step()?;
+            // The relationship may already be deleted.
+            if let Some(ends) = context.graph().relationship(id) {
+                context.statement.deleted_relationships.insert(id, ends);
+                context.apply(Effect::DeleteRelationship { id })?;
+                context.statement.counters.relationships_deleted += 1;
+            } else if context.statement.dangling.remove(&id).is_some() {
+                context.statement.counters.relationships_deleted += 1;
+            }
+        }
+        for id in self.nodes {
+            if context.graph().node_exists(id) {
+                leave_behind(id, context)?;
+                context.apply(Effect::DeleteNode { id })?;
+                context.statement.counters.nodes_deleted += 1;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Removes the relationships of a deleted node from the graph, and keeps them as [`Dangling`] until
+/// the statement deletes them.
+fn leave_behind(deleted: NodeId, context: &mut Context<'_>) -> Result<(), ExecError> {
+    for direction in [Direction::Outgoing, Direction::Incoming] {
+        let entries = context.graph().adjacency(deleted, direction, None).flatten();
+        let kept: Vec<_> = entries.map(|entry| entry.relationship()).collect();
+        for id in kept {
+            // A self-loop is listed in both directions.
+            let Some(ends) = context.graph().relationship(id) else { continue };
+            let properties: Vec<_> = context.graph().relationship_properties(id).collect();
+            context.memory.ensure(properties.iter().map(|(_, value)| value_bytes(value)).sum())?;
+            context.statement.deleted_relationships.insert(id, ends);
+            context.statement.dangling.insert(id, Dangling { ends, deleted, properties });
+            context.apply(Effect::DeleteRelationship { id })?;
+        }
+    }
+    Ok(())
+}
+
+impl Delete {
+    fn run(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
+        let mut doomed = PendingDeletes::default();
+        while self.input.next(row, context)? {
+            context.step()?;
+            for target in &self.targets {
+                doomed.add(&target.evaluate(row, context)?)?;
+            }
+            context.memory.ensure(doomed.nodes.len() * 8 + doomed.relationships.len() * 8)?;
+            self.buffer.push(row, context)?;
+        }
+        doomed.remove(self.detach, context)
+    }
+}
+
+impl RowOperator for Delete {
+    fn restart(&mut self, context: &mut Context<'_>) {
+        self.input.restart(context);
+        self.buffer.clear(context);
+        self.is_done = false;
+    }
+
+    fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
+        if !std::mem::replace(&mut self.is_done, true) {
+            self.run(row, context)?;
+        }
+        Ok(self.buffer.pop(row))
+    }
+}

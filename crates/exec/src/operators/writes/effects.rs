@@ -1,0 +1,168 @@
+//! Changes the graph for a statement. Every effect is applied here.
+
+use std::sync::Arc;
+
+use samyama_graph::{Effect, KeyId, LabelId, TokenKind, TypeId, Value};
+
+use crate::expression::shared_memory::growth_of;
+use crate::expression::statement::is_simple;
+use crate::expression::{Context, value_bytes};
+use crate::operators::schema::errors;
+use crate::{Access, ExecError, Read};
+
+impl Context<'_> {
+    /// Returns an error if the effect makes the graph grow while it may not.
+    fn check_growth(&self, effect: &Effect) -> Result<(), ExecError> {
+        let growth = growth_of(effect);
+        if growth == 0 {
+            return Ok(());
+        }
+        let index_growth = self.graph().index_growth_bytes(effect);
+        let Err(refusal) = self.memory.ensure_growth(growth, index_growth) else { return Ok(()) };
+        // A value that takes the place of one of the same size does not make the graph grow.
+        let (before, value, undo) = match *effect {
+            Effect::SetNodeProperty { id, key, ref value } => {
+                let before = self.graph().node_property(id, key);
+                (before.clone(), value, Effect::SetNodeProperty { id, key, value: before })
+            }
+            Effect::SetRelationshipProperty { id, key, ref value } => {
+                let before = self.graph().relationship_property(id, key);
+                (before.clone(), value, Effect::SetRelationshipProperty { id, key, value: before })
+            }
+            _ => return Err(refusal),
+        };
+        let fits = !before.is_null()
+            && value_bytes(value) <= value_bytes(&before)
+            && index_growth <= self.graph().index_growth_bytes(&undo);
+        if fits { Ok(()) } else { Err(refusal) }
+    }
+
+    /// Changes the graph and keeps the effect.
+    pub(crate) fn apply(&mut self, effect: Effect) -> Result<(), ExecError> {
+        self.check_growth(&effect)?;
+        let Access::Write(draft) = &mut self.access else {
+            return Err(ExecError::internal("a plan that writes was run on a graph that is only read"));
+        };
+        draft.apply(&effect).map_err(|error| errors::refused(self.graph(), &effect, error))?;
+        self.statement.hits += 1;
+        if self.graph().has_rules() {
+            self.remember_touched(&effect);
+        }
+        self.statement.effects.push(effect);
+        Ok(())
+    }
+
+    /// Records which entity an effect changed, for `check_rules`.
+    fn remember_touched(&mut self, effect: &Effect) {
+        match effect {
+            Effect::CreateNode { id, .. }
+            | Effect::SetNodeProperty { id, .. }
+            | Effect::AddLabel { id, .. } => {
+                self.statement.touched_nodes.insert(*id);
+            }
+            Effect::CreateRelationship { id, .. } | Effect::SetRelationshipProperty { id, .. } => {
+                self.statement.touched_relationships.insert(*id);
+            }
+            _ => {}
+        }
+    }
+
+    /// Checks the changed entities against the constraints on single entities. Called
+    /// when the statement ends.
+    fn check_rules(&mut self) -> Result<(), ExecError> {
+        if self.statement.reads.is_some() && !self.statement.effects.is_empty() {
+            // This makes the statement conflict with a transaction that adds a constraint at the same time.
+            self.note(|| Read::Schema);
+        }
+        let nodes = std::mem::take(&mut self.statement.touched_nodes);
+        let relationships = std::mem::take(&mut self.statement.touched_relationships);
+        let graph = self.graph();
+        let mut found = nodes.into_iter().filter_map(|id| graph.node_violation(id));
+        let violation = found
+            .next()
+            .or_else(|| relationships.into_iter().filter_map(|id| graph.relationship_violation(id)).next());
+        violation.map_or(Ok(()), |violation| Err(errors::rule_violated(graph, &violation)))
+    }
+
+    /// Returns the id of a label, and creates the label if it is new.
+    pub(crate) fn label_or_new(&mut self, name: &Arc<str>) -> Result<LabelId, ExecError> {
+        if let Some(label) = self.graph().label(name) {
+            return Ok(label);
+        }
+        let id = self.graph().token_counts().0;
+        self.create_token(TokenKind::Label, id, name)?;
+        Ok(LabelId(id as u16))
+    }
+
+    /// Returns the id of a relationship type, and creates the type if it is new.
+    pub(crate) fn type_or_new(&mut self, name: &Arc<str>) -> Result<TypeId, ExecError> {
+        if let Some(type_id) = self.graph().relationship_type(name) {
+            return Ok(type_id);
+        }
+        let id = self.graph().token_counts().1;
+        self.create_token(TokenKind::RelationshipType, id, name)?;
+        Ok(TypeId(id as u16))
+    }
+
+    /// Returns the id of a property key, and creates the key if it is new.
+    pub(crate) fn key_or_new(&mut self, name: &Arc<str>) -> Result<KeyId, ExecError> {
+        if let Some(key) = self.graph().property_key(name) {
+            return Ok(key);
+        }
+        let id = self.graph().token_counts().2;
+        self.create_token(TokenKind::PropertyKey, id, name)?;
+        Ok(KeyId(id))
+    }
+
+    /// Creates a name. One with U+0000 is refused as in Neo4j. No statement can spell it, so no backup could restore it.
+    fn create_token(&mut self, kind: TokenKind, id: u32, name: &Arc<str>) -> Result<(), ExecError> {
+        if name.contains('\0') {
+            let message = "A name cannot contain the character U+0000";
+            return Err(ExecError::type_error("InvalidArgumentValue", message));
+        }
+        self.apply(Effect::CreateToken { kind, id, name: Arc::clone(name) })
+    }
+
+    /// Runs the checks that are only possible after all changes of the statement.
+    pub(crate) fn finish_statement(&mut self) -> Result<(), ExecError> {
+        self.finish_deletes()?;
+        self.check_rules()
+    }
+
+    /// Fails if a deleted node had relationships that the statement has not deleted.
+    fn finish_deletes(&self) -> Result<(), ExecError> {
+        match self.statement.dangling.values().map(|left| left.deleted).min() {
+            Some(node) => Err(ExecError::node_has_relationships(node.0)),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Returns an error if the value cannot be stored as a property. Null is accepted,
+/// because it removes a property.
+pub(crate) fn check_storable(value: &Value) -> Result<(), ExecError> {
+    let refuse = |what: String| Err(ExecError::type_error("InvalidPropertyType", what));
+    match value {
+        Value::Null => Ok(()),
+        Value::List(items) => {
+            if let Some(bad) = items.iter().find(|item| !is_simple(item)) {
+                return refuse(format!(
+                    "Property values can only be of primitive types or arrays thereof. Encountered: a list with a {}",
+                    bad.type_name()
+                ));
+            }
+            let is_number = |value: &Value| matches!(value, Value::Integer(_) | Value::Float(_));
+            let same =
+                |a: &Value, b: &Value| a.type_name() == b.type_name() || (is_number(a) && is_number(b));
+            if items.windows(2).any(|pair| !same(&pair[0], &pair[1])) {
+                return refuse("Property values can only be of primitive types or arrays thereof: the elements of a list must be of one type".into());
+            }
+            Ok(())
+        }
+        value if is_simple(value) => Ok(()),
+        value => refuse(format!(
+            "Property values can only be of primitive types or arrays thereof. Encountered: {}",
+            value.type_name()
+        )),
+    }
+}

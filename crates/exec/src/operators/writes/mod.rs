@@ -1,0 +1,9 @@
+//! The operators that change nodes and relationships.
+
+pub(crate) mod create;
+pub(crate) mod delete;
+pub(crate) mod effects;
+pub(crate) mod foreach;
+pub(crate) mod merge;
+pub(crate) mod names;
+pub(crate) mod set;

@@ -1,0 +1,36 @@
+//! The labels or types of entities that a statement writes. They are names in the plan, or values
+//! of expressions (`$(...)`).
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use samyama_graph::Value;
+
+use crate::ExecError;
+use crate::expression::functions::names_in;
+use crate::expression::{Context, Expression};
+
+/// Names in the plan (`plain`), and expressions that each give a name or a list of names
+/// for every row (`values`).
+pub(crate) struct DynamicNames {
+    pub(crate) plain: Vec<Arc<str>>,
+    pub(crate) values: Vec<Expression>,
+}
+
+impl DynamicNames {
+    /// Returns all names for this row.
+    pub(crate) fn of<'n>(
+        &'n self,
+        row: &mut [Value],
+        context: &mut Context<'_>,
+    ) -> Result<Cow<'n, [Arc<str>]>, ExecError> {
+        if self.values.is_empty() {
+            return Ok(Cow::Borrowed(&self.plain));
+        }
+        let mut all = self.plain.clone();
+        for value in &self.values {
+            all.extend(names_in(&value.evaluate(row, context)?)?);
+        }
+        Ok(Cow::Owned(all))
+    }
+}

@@ -1,0 +1,233 @@
+//! SET and REMOVE: applies the items of a clause to each row, from left to right.
+//!
+//! As in Neo4j, neighbouring items `n.key = value` for the same entity count as one item. All their values
+//! are evaluated before the first property changes, so `SET n.a = n.b, n.b = n.a` exchanges two properties.
+
+use std::sync::Arc;
+
+use samyama_graph::compare::identical;
+use samyama_graph::{Effect, Map, NodeId, RelationshipId, Value};
+use smallvec::SmallVec;
+
+use super::create::map_of;
+use super::effects::check_storable;
+use super::names::DynamicNames;
+use crate::expression::{Context, Expression, deleted_node, deleted_relationship};
+use crate::operators::{PerRowOperator, Source};
+use crate::{ExecError, Read};
+
+/// An item of a SET or REMOVE clause; see [`crate::plan::SetItem`].
+pub(crate) enum Item {
+    /// `keys` and `values` have equal lengths.
+    Property {
+        entity: Expression,
+        keys: Vec<Arc<str>>,
+        values: Vec<Expression>,
+    },
+    Properties {
+        entity: Expression,
+        value: Expression,
+        replace: bool,
+    },
+    Labels {
+        entity: Expression,
+        labels: DynamicNames,
+    },
+    RemoveProperty {
+        entity: Expression,
+        key: Arc<str>,
+    },
+    RemoveLabels {
+        entity: Expression,
+        labels: DynamicNames,
+    },
+}
+
+/// The entity that an item changes.
+#[derive(Clone, Copy)]
+pub(crate) enum Entity {
+    Node(NodeId),
+    Relationship(RelationshipId),
+}
+
+/// Returns the entity that an expression gives. Returns None for null, because SET then does nothing.
+fn entity_of(
+    expression: &Expression,
+    row: &mut [Value],
+    context: &mut Context<'_>,
+) -> Result<Option<Entity>, ExecError> {
+    entity_in(expression.evaluate(row, context)?, context)
+}
+
+pub(crate) fn entity_in(value: Value, context: &mut Context<'_>) -> Result<Option<Entity>, ExecError> {
+    match value {
+        Value::Null => Ok(None),
+        Value::Node(id) if context.graph().node_exists(id) => {
+            context.note(|| Read::Node(id));
+            Ok(Some(Entity::Node(id)))
+        }
+        Value::Node(id) => Err(deleted_node(id)),
+        Value::Relationship(id) if context.graph().relationship(id).is_some() => {
+            context.note(|| Read::Relationship(id));
+            Ok(Some(Entity::Relationship(id)))
+        }
+        // DELETE has removed one of its end nodes, so the relationship must be deleted before the statement
+        // ends. Nobody could see what is set on it.
+        Value::Relationship(id) if context.statement.dangling.contains_key(&id) => Ok(None),
+        Value::Relationship(id) => Err(deleted_relationship(id)),
+        other => Err(ExecError::type_error(
+            "InvalidArgumentType",
+            format!(
+                "Expected a Node or a Relationship to set something on, but there was a {}",
+                other.type_name()
+            ),
+        )),
+    }
+}
+
+/// Like `entity_of`, but a relationship is an error, because only nodes have labels.
+fn node_of(
+    expression: &Expression,
+    row: &mut [Value],
+    context: &mut Context<'_>,
+) -> Result<Option<NodeId>, ExecError> {
+    match entity_of(expression, row, context)? {
+        None => Ok(None),
+        Some(Entity::Node(id)) => Ok(Some(id)),
+        Some(Entity::Relationship(_)) => Err(ExecError::type_error(
+            "InvalidArgumentType",
+            "Labels can only be set on a Node, and this is a Relationship",
+        )),
+    }
+}
+
+/// Sets or, with null, removes a property.
+fn set_property(
+    entity: Entity,
+    key: &Arc<str>,
+    value: Value,
+    context: &mut Context<'_>,
+) -> Result<(), ExecError> {
+    // One row can set any number of properties.
+    context.step()?;
+    check_storable(&value)?;
+    let is_removal = value.is_null();
+    let before = match context.graph().property_key(key) {
+        None => Value::Null,
+        Some(key) => match entity {
+            Entity::Node(id) => context.graph().node_property(id, key),
+            Entity::Relationship(id) => context.graph().relationship_property(id, key),
+        },
+    };
+    if is_removal && before.is_null() {
+        return Ok(());
+    }
+    context.statement.counters.properties_set += 1;
+    // If the value stays the same, there is no effect for the log.
+    if identical(&before, &value) {
+        return Ok(());
+    }
+    let key = context.key_or_new(key)?;
+    context.apply(match entity {
+        Entity::Node(id) => Effect::SetNodeProperty { id, key, value },
+        Entity::Relationship(id) => Effect::SetRelationshipProperty { id, key, value },
+    })
+}
+
+/// Sets all properties in `map`. With `replace`, removes the entity's other properties.
+pub(crate) fn set_all(
+    entity: Entity,
+    map: &Map,
+    replace: bool,
+    context: &mut Context<'_>,
+) -> Result<(), ExecError> {
+    if replace {
+        let graph = context.graph();
+        let present: Vec<_> = match entity {
+            Entity::Node(id) => graph.node_properties(id).map(|(key, _)| key).collect(),
+            Entity::Relationship(id) => graph.relationship_properties(id).map(|(key, _)| key).collect(),
+        };
+        let names: Vec<_> = present.iter().map(|key| Arc::clone(graph.property_key_name(*key))).collect();
+        for name in names.iter().filter(|name| !map.contains_key(name)) {
+            set_property(entity, name, Value::Null, context)?;
+        }
+    }
+    for (key, value) in map.iter() {
+        set_property(entity, key, value.clone(), context)?;
+    }
+    Ok(())
+}
+
+pub(crate) fn add_labels(id: NodeId, names: &[Arc<str>], context: &mut Context<'_>) -> Result<(), ExecError> {
+    for name in names {
+        context.step()?;
+        let label = context.label_or_new(name)?;
+        if !context.graph().has_label(id, label) {
+            context.statement.counters.labels_added += 1;
+            context.apply(Effect::AddLabel { id, label })?;
+        }
+    }
+    Ok(())
+}
+
+impl Item {
+    pub(crate) fn apply(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
+        match self {
+            Item::Property { entity, keys, values } => {
+                // A map in the place of the entity is an error, too: only a copy of it could be changed.
+                let Some(entity) = entity_of(entity, row, context)? else { return Ok(()) };
+                let mut found: SmallVec<[Value; 4]> = SmallVec::with_capacity(values.len());
+                for value in values {
+                    found.push(value.evaluate(row, context)?);
+                }
+                keys.iter().zip(found).try_for_each(|(key, value)| set_property(entity, key, value, context))
+            }
+            Item::Properties { entity, value, replace } => {
+                let Some(entity) = entity_of(entity, row, context)? else { return Ok(()) };
+                let value = value.evaluate(row, context)?;
+                let map = map_of(&value, context)?;
+                set_all(entity, &map, *replace, context)
+            }
+            Item::RemoveProperty { entity, key } => match entity_of(entity, row, context)? {
+                Some(entity) => set_property(entity, key, Value::Null, context),
+                None => Ok(()),
+            },
+            Item::Labels { entity, labels } => {
+                let Some(id) = node_of(entity, row, context)? else { return Ok(()) };
+                let labels = labels.of(row, context)?;
+                add_labels(id, &labels, context)
+            }
+            Item::RemoveLabels { entity, labels } => {
+                let Some(id) = node_of(entity, row, context)? else { return Ok(()) };
+                for name in labels.of(row, context)?.iter() {
+                    context.step()?;
+                    let label = context.graph().label(name);
+                    if let Some(label) = label.filter(|label| context.graph().has_label(id, *label)) {
+                        context.statement.counters.labels_removed += 1;
+                        context.apply(Effect::RemoveLabel { id, label })?;
+                    }
+                }
+                Ok(())
+            }
+        }
+    }
+}
+
+/// Runs [`crate::plan::Set`].
+pub(crate) struct Set {
+    pub(crate) input: Source,
+    pub(crate) items: Vec<Item>,
+}
+
+impl PerRowOperator for Set {
+    fn input(&mut self) -> &mut Source {
+        &mut self.input
+    }
+
+    fn run(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
+        for item in &self.items {
+            item.apply(row, context)?;
+        }
+        Ok(())
+    }
+}

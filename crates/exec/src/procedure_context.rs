@@ -1,0 +1,207 @@
+//! Implements what a procedure can do in the statement that calls it.
+
+use std::any::Any;
+use std::sync::Arc;
+
+use samyama_graph::{Graph, Map, NodeId, RelationshipId, Value};
+
+use crate::expression::{Context, functions};
+use crate::interface::procedure::{
+    Declaration, Procedure, ProcedureContext, ProcedureMode, ProcedureRows, RowCursor,
+};
+use crate::operators::nested_query::NestedQuery;
+use crate::operators::procedure::{CallContext, all_rows};
+use crate::operators::writes::{create, set};
+use crate::plan::Operator;
+use crate::{Caller, CompiledText, ExecError, InnerOutcome, Plan, PlanKind, PlanMode, Read, WaitLimits};
+
+/// The greatest depth to which queries of procedures may call procedures that run queries. A query can call itself through a
+/// parameter.
+const DEPTH_MAX: u32 = 8;
+
+/// The rows of a query, one in each batch, so that nothing is computed that the caller does not use. None after its end.
+struct QueryCursor(Option<NestedQuery>);
+
+impl RowCursor for QueryCursor {
+    fn next(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
+        context.advance_query(self, false)
+    }
+
+    fn close(&mut self, context: &mut dyn ProcedureContext) {
+        drop(context.advance_query(self, true));
+    }
+}
+
+impl<'a> CallContext<'_, 'a> {
+    fn failed(&self, why: &str) -> ExecError {
+        ExecError::call_failed("procedure", &self.declaration.name, why)
+    }
+
+    /// Returns the statement for a change of the graph.
+    fn writable(&mut self) -> Result<&mut Context<'a>, ExecError> {
+        if self.declaration.mode.may_write() && !self.declaration.commits {
+            Ok(self.context)
+        } else {
+            Err(self.failed("it may only read in the transaction of its caller"))
+        }
+    }
+
+    /// Returns why the procedure may not run a plan. Its caller was planned by the procedure's mode, and may run on a follower.
+    fn objection_to(&self, plan: &Plan) -> Option<&'static str> {
+        if plan.kind() != PlanKind::Read && !self.declaration.mode.may_write() {
+            Some("its query may only read: write with a clause of the query around it")
+        } else if plan.batched().is_some() {
+            Some("its query cannot commit transactions of its own")
+        } else if plan.database().is_some() || !plan.graphs().is_empty() {
+            Some("its query cannot have USE: put that into the query around it")
+        } else if matches!(plan.root().input, Operator::Administer(_)) {
+            Some("its query cannot change users, roles or databases")
+        } else if plan.kind() == PlanKind::Schema && self.declaration.mode != ProcedureMode::Schema {
+            Some("its query cannot change indexes or constraints")
+        } else {
+            None
+        }
+    }
+}
+
+impl ProcedureContext for CallContext<'_, '_> {
+    fn declaration(&self) -> &Declaration {
+        self.declaration
+    }
+
+    fn caller(&self) -> Caller<'_> {
+        self.context.caller
+    }
+
+    fn graph_for(&self, read: Read) -> &Graph {
+        self.reads.borrow_mut().push(read);
+        self.context.graph()
+    }
+
+    fn step(&mut self) -> Result<(), ExecError> {
+        self.record_reads();
+        self.context.step()
+    }
+
+    fn check(&self) -> Result<(), ExecError> {
+        self.context.check()
+    }
+
+    fn ensure_memory(&self, bytes: usize) -> Result<(), ExecError> {
+        self.context.memory.ensure(bytes)
+    }
+
+    fn wait_limits(&self) -> WaitLimits {
+        self.context.wait_limits()
+    }
+
+    fn open_file(&self, url: &str) -> Result<Box<dyn std::io::Read + Send>, ExecError> {
+        self.context.open_file(url)
+    }
+
+    fn create_node(&mut self, labels: &[Arc<str>], properties: &Map) -> Result<NodeId, ExecError> {
+        let context = self.writable()?;
+        create::create_node(labels, create::storable(properties, context)?, context)
+    }
+
+    fn create_relationship(
+        &mut self,
+        start: NodeId,
+        type_name: &Arc<str>,
+        end: NodeId,
+        properties: &Map,
+    ) -> Result<RelationshipId, ExecError> {
+        let context = self.writable()?;
+        create::create_relationship((start, end), type_name, create::storable(properties, context)?, context)
+    }
+
+    fn set_properties(&mut self, entity: &Value, properties: &Map) -> Result<(), ExecError> {
+        let context = self.writable()?;
+        set::entity_in(entity.clone(), context)?
+            .map_or(Ok(()), |entity| set::set_all(entity, properties, false, context))
+    }
+
+    fn add_labels(&mut self, node: NodeId, labels: &[Arc<str>]) -> Result<(), ExecError> {
+        let context = self.writable()?;
+        set::entity_in(Value::Node(node), context)?;
+        set::add_labels(node, labels, context)
+    }
+
+    fn call_function(&mut self, name: &str, arguments: &[Value]) -> Result<Value, ExecError> {
+        let function = functions::lookup(name).filter(|function| function.arity.contains(&arguments.len()));
+        function
+            .ok_or_else(|| self.failed(&format!("there is no function `{name}` for these arguments")))?
+            .call(arguments, self.context)
+    }
+
+    fn call_procedure(
+        &mut self,
+        procedure: &dyn Procedure,
+        arguments: &[Value],
+    ) -> Result<ProcedureRows, ExecError> {
+        let callee = procedure.declaration();
+        if callee.mode.may_write() || callee.arguments.len() != arguments.len() {
+            return Err(
+                self.failed(&format!("`{}` writes, or takes another number of arguments", callee.name))
+            );
+        }
+        let mut call = CallContext::new(self.context, callee);
+        all_rows(procedure.open(arguments, &mut call)?, &mut call)
+    }
+
+    fn compile(&self, text: &Arc<str>, parameters: &Arc<Map>) -> Result<CompiledText, ExecError> {
+        let Caller { resources, security, waits } = self.context.caller;
+        let compiler = resources.compiler.as_ref().ok_or_else(|| self.failed("there is no compiler here"))?;
+        let compile = || compiler.compile(&self.declaration.name, text, parameters, &self.wait_limits());
+        let query =
+            if self.context.may_run_on_writer() { waits.plan(text, parameters, compile) } else { compile() }?;
+        security.check(&query.plan)?;
+        self.objection_to(&query.plan).map_or(Ok(query), |why| Err(self.failed(why)))
+    }
+
+    fn query(&mut self, query: &CompiledText) -> Result<Box<dyn RowCursor>, ExecError> {
+        if self.context.statement.depth >= DEPTH_MAX {
+            return Err(self.failed(&format!("queries run queries more than {DEPTH_MAX} levels deep")));
+        }
+        if query.plan.mode() == PlanMode::Explain {
+            return Ok(Box::new(ProcedureRows::new()));
+        }
+        if query.plan.kind() != PlanKind::Read {
+            self.writable()?;
+        }
+        let cursor = Box::new(QueryCursor(Some(NestedQuery::open(query)?)));
+        Ok(if self.context.statement.writes { Box::new(all_rows(cursor, self)?) } else { cursor })
+    }
+
+    fn fetch_all(&mut self, query: &CompiledText) -> Result<ProcedureRows, ExecError> {
+        all_rows(self.query(query)?, self)
+    }
+
+    fn advance_query(
+        &mut self,
+        query: &mut dyn Any,
+        is_closing: bool,
+    ) -> Result<Option<ProcedureRows>, ExecError> {
+        let Some(QueryCursor(open)) = query.downcast_mut() else {
+            return Err(ExecError::internal("this is no query"));
+        };
+        let row = match open {
+            Some(query) if !is_closing => query.next(self.context)?,
+            _ => None,
+        };
+        if let Some(ended) = open.take_if(|_| row.is_none()) {
+            ended.close(self.context);
+        }
+        Ok(row.map(|row| vec![row]))
+    }
+
+    fn commit(&self, query: CompiledText) -> Result<InnerOutcome, ExecError> {
+        match &self.context.caller.resources.transactions {
+            _ if query.plan.mode() == PlanMode::Explain => {
+                Err(self.failed("a query with EXPLAIN cannot be committed"))
+            }
+            Some(transactions) if self.declaration.commits => transactions.commit(query),
+            _ => Err(self.failed("it has not declared that it commits transactions")),
+        }
+    }
+}

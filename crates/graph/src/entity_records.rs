@@ -1,0 +1,90 @@
+//! The content of the nodes and relationships to which the values of a result refer.
+
+use std::collections::{BTreeMap, btree_map};
+use std::sync::Arc;
+
+use crate::{NodeId, RelationshipId, Value};
+
+#[derive(Clone, Debug)]
+pub struct NodeRecord {
+    pub labels: Vec<Arc<str>>,
+    pub properties: Vec<(Arc<str>, Value)>,
+}
+
+#[derive(Clone, Debug)]
+pub struct RelationshipRecord {
+    pub start: NodeId,
+    pub end: NodeId,
+    pub type_name: Arc<str>,
+    pub properties: Vec<(Arc<str>, Value)>,
+}
+
+/// The content of the nodes and relationships that values refer to, as it was when each of them was first
+/// noted.
+#[derive(Clone, Debug, Default)]
+pub struct EntityRecords {
+    pub nodes: BTreeMap<NodeId, NodeRecord>,
+    pub relationships: BTreeMap<RelationshipId, RelationshipRecord>,
+}
+
+impl EntityRecords {
+    /// Looks up every node and relationship that a value refers to, and keeps its content.
+    pub fn note(&mut self, value: &Value, entities: &dyn Entities) {
+        match value {
+            Value::Node(id) => self.note_node(*id, entities),
+            Value::Relationship(id) => self.note_relationship(*id, entities),
+            Value::VirtualRelationship(one) => {
+                self.note_node(one.start, entities);
+                self.note_node(one.end, entities);
+            }
+            Value::Path(path) => {
+                self.note_node(path.start, entities);
+                for step in &path.steps {
+                    self.note_relationship(step.relationship, entities);
+                    self.note_node(step.node, entities);
+                }
+            }
+            Value::List(items) => items.iter().for_each(|item| self.note(item, entities)),
+            Value::Map(map) => map.iter().for_each(|(_, item)| self.note(item, entities)),
+            _ => {}
+        }
+    }
+
+    fn note_node(&mut self, id: NodeId, entities: &dyn Entities) {
+        self.nodes.entry(id).or_insert_with(|| entities.node(id));
+    }
+
+    fn note_relationship(&mut self, id: RelationshipId, entities: &dyn Entities) {
+        if let btree_map::Entry::Vacant(place) = self.relationships.entry(id)
+            && let Some(record) = entities.relationship(id)
+        {
+            place.insert(record);
+        }
+    }
+}
+
+/// Looks up the nodes and relationships that result values refer to, in the graph from which the result was
+/// computed. A deleted node is returned without labels and properties, a deleted relationship as None.
+pub trait Entities {
+    fn node(&self, id: NodeId) -> NodeRecord;
+    fn relationship(&self, id: RelationshipId) -> Option<RelationshipRecord>;
+    /// Returns the UUID of the database. It is part of every element id: `4:<database uuid>:<id>` for nodes,
+    /// `5:<database uuid>:<id>` for relationships.
+    fn database_uuid(&self) -> &str;
+}
+
+/// For values without nodes and relationships: parameters, summaries and rows of plain values. A node or
+/// relationship would be written without its content.
+pub struct NoEntities;
+
+impl Entities for NoEntities {
+    fn node(&self, _id: NodeId) -> NodeRecord {
+        NodeRecord { labels: Vec::new(), properties: Vec::new() }
+    }
+    fn relationship(&self, _id: RelationshipId) -> Option<RelationshipRecord> {
+        None
+    }
+    fn database_uuid(&self) -> &str {
+        ""
+    }
+}

@@ -1,0 +1,238 @@
+//! Hides from the readers of a graph what a user may not see.
+//!
+//! A graph that is read for a user has a [`AccessFilter`]. The public functions of [`Graph`] that read ask the
+//! functions in this file, so a hidden node does not exist for any of them. A graph without an access filter hides
+//! nothing, and the question costs one branch.
+//!
+//! Counts that the store keeps contain hidden entities. If a user may not see all of them, they are counted
+//! again, one by one.
+
+use std::sync::Arc;
+
+use crate::index::{FieldStatistics, Index, Occurrence};
+use crate::security::resolved::ResolvedPrivileges;
+use crate::security::rights::Rights;
+use crate::store::record::{NodeRecord, RelationshipRecord};
+use crate::{
+    Adjacent, Direction, EntityKind, Equivalent, Graph, IndexDefinition, IndexKind, KeyId, LabelId, NodeId,
+    RelationshipId, TypeId, Value,
+};
+
+/// What the reader of a graph may see.
+#[derive(Clone)]
+pub(crate) struct AccessFilter {
+    resolved: Arc<ResolvedPrivileges>,
+    /// The nodes with at least this id were created by the reader's own statement, which sees them in any case.
+    own_nodes: u64,
+    /// The same for relationships.
+    own_relationships: u64,
+}
+
+impl AccessFilter {
+    pub(super) fn new(resolved: Arc<ResolvedPrivileges>, own_nodes: u64, own_relationships: u64) -> Self {
+        Self { resolved, own_nodes, own_relationships }
+    }
+
+    /// Returns the access filter for a graph that does not change. None if the user may see everything.
+    pub(crate) fn of_view(resolved: Arc<ResolvedPrivileges>) -> Option<Self> {
+        resolved.hides().then(|| Self::new(resolved, u64::MAX, u64::MAX))
+    }
+
+    fn sees_node(&self, id: u64, node: &NodeRecord) -> bool {
+        self.resolved.nodes.allows_any(node.labels.as_slice()) || id >= self.own_nodes
+    }
+
+    fn sees_relationship(&self, graph: &Graph, id: u64, record: RelationshipRecord) -> bool {
+        let sees_end = |end: u32| {
+            let id = u64::from(end);
+            self.resolved.nodes.is_unlimited()
+                || graph.nodes.get(id).is_some_and(|node| self.sees_node(id, node))
+        };
+        let sees_type =
+            self.resolved.relationships.allows_any(&[TypeId(record.type_id)]) || id >= self.own_relationships;
+        sees_type && sees_end(record.start) && sees_end(record.end)
+    }
+
+    /// Returns whether all existing relationships of a type are seen if their nodes are.
+    fn sees_type(&self, type_id: TypeId) -> bool {
+        self.resolved.relationships.allows_any(&[type_id])
+    }
+}
+
+impl Graph {
+    /// Returns the access filter if it hides any node.
+    pub(crate) fn node_filter(&self) -> Option<&AccessFilter> {
+        self.filter.as_ref().filter(|filter| !filter.resolved.nodes.is_unlimited())
+    }
+
+    /// Returns the access filter if it hides any relationship.
+    #[inline]
+    pub(crate) fn relationship_filter(&self) -> Option<&AccessFilter> {
+        let hides = |filter: &&AccessFilter| {
+            !(filter.resolved.nodes.is_unlimited() && filter.resolved.relationships.is_unlimited())
+        };
+        self.filter.as_ref().filter(hides)
+    }
+
+    /// Returns the node if it exists and is not hidden.
+    #[inline]
+    pub(crate) fn seen_node(&self, id: NodeId) -> Option<&NodeRecord> {
+        self.node(id).filter(|node| self.filter.as_ref().is_none_or(|filter| filter.sees_node(id.0, node)))
+    }
+
+    /// Returns the relationship if it exists and is not hidden.
+    #[inline]
+    pub(crate) fn seen_relationship(&self, id: RelationshipId) -> Option<RelationshipRecord> {
+        let record = self.relationships.get(id.0)?;
+        let is_seen = self.filter.as_ref().is_none_or(|filter| filter.sees_relationship(self, id.0, record));
+        is_seen.then_some(record)
+    }
+
+    /// Returns false if the node or its property is hidden.
+    pub(crate) fn reads_node_key(&self, id: NodeId, key: KeyId) -> bool {
+        let Some(filter) = &self.filter else { return true };
+        self.seen_node(id).is_some_and(|node| {
+            id.0 >= filter.own_nodes || filter.resolved.node_properties.allows(node.labels.as_slice(), key)
+        })
+    }
+
+    /// Returns whether the relationship is seen and its property may be read.
+    pub(crate) fn reads_relationship_key(&self, id: RelationshipId, key: KeyId) -> bool {
+        let Some(filter) = &self.filter else { return true };
+        self.seen_relationship(id).is_some_and(|record| {
+            id.0 >= filter.own_relationships
+                || filter.resolved.relationship_properties.allows(&[TypeId(record.type_id)], key)
+        })
+    }
+
+    /// Returns whether the user may read properties with this name anywhere. The names of other properties are
+    /// not shown to the user.
+    pub fn shows_property_key(&self, key: KeyId) -> bool {
+        self.filter.as_ref().is_none_or(|filter| {
+            filter.resolved.node_properties.allows_somewhere(key)
+                || filter.resolved.relationship_properties.allows_somewhere(key)
+        })
+    }
+
+    /// Returns whether the graph hides anything from its reader. If it does, a change of a node's labels can
+    /// change any answer.
+    pub fn is_restricted(&self) -> bool {
+        self.filter.is_some()
+    }
+
+    /// Returns the same graph for a reader who may see everything.
+    pub(crate) fn unrestricted(&self) -> Graph {
+        Graph { filter: None, ..self.clone() }
+    }
+
+    /// Returns the position of the first entry whose relationship is not hidden.
+    pub(crate) fn first_seen(&self, entries: &[Adjacent]) -> Option<usize> {
+        entries.iter().position(|entry| self.seen_relationship(entry.relationship()).is_some())
+    }
+
+    pub(crate) fn seen_degree(&self, id: NodeId, direction: Direction, type_id: Option<TypeId>) -> u64 {
+        self.adjacency(id, direction, type_id).map(|entries| entries.len() as u64).sum()
+    }
+
+    pub(crate) fn count_seen_type(&self, filter: &AccessFilter, type_id: TypeId) -> u64 {
+        let Some(set) = self.by_type.get(usize::from(type_id.0)) else { return 0 };
+        let sees_type = filter.sees_type(type_id);
+        if sees_type && filter.resolved.nodes.is_unlimited() {
+            return set.len();
+        }
+        // Of a type that is hidden, only the statement's own relationships are seen.
+        let from = if sees_type { 0 } else { filter.own_relationships };
+        set.count_from(from, |id| self.seen_relationship(RelationshipId(id)).is_some())
+    }
+
+    pub(crate) fn count_seen_pattern(
+        &self,
+        filter: &AccessFilter,
+        label: LabelId,
+        direction: Direction,
+        type_id: Option<TypeId>,
+    ) -> u64 {
+        let is_simple = |type_id| {
+            filter.resolved.nodes.is_unlimited()
+                && (filter.sees_type(type_id) || filter.own_relationships >= self.next_relationship)
+        };
+        match type_id {
+            Some(type_id) if is_simple(type_id) => {
+                let key = (label, direction, Some(type_id));
+                let count = self.pattern_counts.get(key);
+                if filter.sees_type(type_id) { count } else { 0 }
+            }
+            None if filter.resolved.nodes.is_unlimited() => {
+                let types = (0..self.by_type.len()).map(|id| TypeId(id as u16));
+                types.map(|type_id| self.count_seen_pattern(filter, label, direction, Some(type_id))).sum()
+            }
+            _ => {
+                let Some(set) = self.by_label.get(usize::from(label.0)) else { return 0 };
+                let mut count = 0;
+                set.scan(0, usize::MAX, |id| count += self.degree(NodeId(id), direction, type_id));
+                count
+            }
+        }
+    }
+
+    // ------------------------------------------------------------------------------------------------ indexes
+
+    /// Returns whether the reader may know that this entity has values for these keys.
+    pub(crate) fn sees_values(&self, entity: EntityKind, id: u64, keys: &[KeyId]) -> bool {
+        match entity {
+            EntityKind::Node(_) => keys.iter().all(|key| self.reads_node_key(NodeId(id), *key)),
+            EntityKind::Relationship(_) => {
+                keys.iter().all(|key| self.reads_relationship_key(RelationshipId(id), *key))
+            }
+        }
+    }
+
+    pub(crate) fn sees_occurrence(&self, index: &IndexDefinition, found: &Occurrence<'_>) -> bool {
+        self.sees_values(index.entity, found.entity, &index.keys[found.field..=found.field])
+    }
+
+    /// Returns the statistics of a full-text index for the texts that are not hidden.
+    pub(crate) fn seen_fields(&self, index: &Index) -> Vec<FieldStatistics> {
+        let definition = &index.definition;
+        let mut fields = vec![FieldStatistics::default(); index.fields().len()];
+        for (field, length, id) in index.lengths() {
+            if self.sees_values(definition.entity, id, &definition.keys[field..=field]) {
+                fields[field].entities += 1;
+                fields[field].words += length;
+            }
+        }
+        fields
+    }
+
+    /// Returns the number of entries that are not hidden, and of distinct keys among them.
+    pub(crate) fn seen_statistics(&self, index: &Index) -> (u64, u64) {
+        let definition = &index.definition;
+        let (mut count, mut distinct, mut last) = (0, 0, Vec::new());
+        index.for_each(|key, id| {
+            if self.sees_values(definition.entity, id, keys_of(definition, key)) {
+                count += 1;
+                distinct += u64::from(last != key);
+                key.clone_into(&mut last);
+            }
+        });
+        (count, distinct)
+    }
+}
+
+/// Returns the property keys whose values an index entry contains.
+fn keys_of<'a>(definition: &'a IndexDefinition, entry: &[Equivalent]) -> &'a [KeyId] {
+    match (&definition.kind, entry.get(1).map(|field| &field.0)) {
+        (IndexKind::Fulltext { .. }, Some(Value::Integer(field))) => {
+            let field = *field as usize;
+            &definition.keys[field..=field]
+        }
+        _ => &definition.keys,
+    }
+}
+
+impl Rights {
+    /// Returns whether the user may see all of a graph.
+    pub fn show_all_of(&self, graph: &Graph) -> bool {
+        !self.resolved(&graph.tokens).hides()
+    }
+}

@@ -1,0 +1,314 @@
+//! Views and drafts. `Draft::apply` is the only function in the whole program that changes the content of a
+//! graph.
+//!
+//! Each effect is checked completely before anything is changed, so a refused effect leaves the draft as it
+//! was. Every change updates the records and everything that is derived from them: the adjacency of both
+//! nodes, bitmaps, counts, indexes and the fingerprint. `verify.rs` recomputes all of these to check them.
+//!
+//! Dropping the last view of a large graph takes long, because it frees everything that only this view holds.
+//! Do it on a thread that nobody waits for.
+
+use std::ops::Deref;
+use std::sync::Arc;
+
+use super::access_filter::AccessFilter;
+use super::write_guard::WriteGuard;
+use crate::fingerprint::{Fact, FactHasher};
+use crate::limits::{KEYS_MAX, LABELS_MAX, TYPES_MAX};
+use crate::store::id_set::IdSet;
+use crate::{
+    Accounts, ApplyError, ConstraintDefinition, ConstraintKind, Databases, Effect, EntityKind, Graph,
+    IndexDefinition, IndexKind, KeyId, LabelId, NodeId, RelationshipEnds, RelationshipId, Rights, TokenKind,
+    Value,
+};
+
+/// An immutable graph. Cloning a view copies one pointer.
+#[derive(Clone, Default)]
+pub struct View(Arc<Graph>);
+
+impl Deref for View {
+    type Target = Graph;
+    fn deref(&self) -> &Graph {
+        &self.0
+    }
+}
+
+impl View {
+    pub(crate) fn from_graph(graph: Graph) -> Self {
+        View(Arc::new(graph))
+    }
+
+    /// Returns the graph without its nodes and relationships. It stands in for this graph while a newer one is loaded: users
+    /// can log on, queries can be planned, and the fingerprint and the transaction number stay the same.
+    pub fn outline(&self) -> View {
+        let mut graph = Graph {
+            tokens: self.tokens.clone(),
+            by_label: self.by_label.iter().map(|_| IdSet::default()).collect(),
+            by_type: self.by_type.iter().map(|_| IdSet::default()).collect(),
+            accounts: Arc::clone(&self.accounts),
+            databases: self.databases.clone(),
+            is_outline: true,
+            ..Graph::default()
+        };
+        for index in self.indexes() {
+            let created = match index.owner.as_ref().and_then(|owner| self.constraint_named(owner)) {
+                Some(constraint) => graph.create_constraint(constraint, Some(index)),
+                None => graph.create_index(index, None),
+            };
+            assert!(created.is_ok(), "index {} does not fit an empty graph: {created:?}", index.name);
+        }
+        let (transaction_number, schema_epoch, fingerprint) =
+            (self.transaction_number, self.schema_epoch, self.fingerprint);
+        View::from_graph(Graph { transaction_number, schema_epoch, fingerprint, ..graph })
+    }
+
+    /// Returns the graph as a user may see it. What the user may not see does not exist for any function that
+    /// reads the returned view. It is free of cost if the user may see everything.
+    pub fn seen_by(&self, rights: &Arc<Rights>) -> View {
+        match AccessFilter::of_view(rights.resolved(&self.tokens)) {
+            None if self.filter.is_none() => self.clone(),
+            filter => View(Arc::new(Graph { filter, ..(*self.0).clone() })),
+        }
+    }
+}
+
+/// A graph that is being changed. Cloning a draft is cheap. A transaction keeps a clone from before each
+/// statement, so that it can roll the statement back.
+#[derive(Clone, Default)]
+pub struct Draft {
+    graph: Graph,
+    /// The user for whom the draft is changed. The graph then has the access filter of this user.
+    actor: Option<WriteGuard>,
+}
+
+impl Deref for Draft {
+    type Target = Graph;
+    fn deref(&self) -> &Graph {
+        &self.graph
+    }
+}
+
+impl Draft {
+    pub fn new(view: &View) -> Self {
+        Draft { graph: view.unrestricted(), actor: None }
+    }
+
+    /// Applies one effect. No other function changes the content of a graph.
+    ///
+    /// # Errors
+    /// If the effect does not fit the graph, violates a constraint, or is forbidden for the user of
+    /// [`Draft::act_for`]. The draft is then as it was before the call.
+    pub fn apply(&mut self, effect: &Effect) -> Result<(), ApplyError> {
+        let Some(actor) = &mut self.actor else { return self.graph.change(effect) };
+        actor.check(&self.graph, effect)?;
+        // The code that changes the graph must find everything, also what is hidden from the user.
+        let filter = self.graph.filter.take();
+        let result = self.graph.change(effect);
+        self.graph.filter = filter;
+        if result.is_ok() && matches!(effect, Effect::CreateToken { .. }) {
+            actor.renew(&self.graph.tokens);
+            self.graph.filter = actor.filter();
+        }
+        result
+    }
+
+    /// Reads and changes the graph on behalf of a user from now on, or (with None) without any restriction.
+    /// Until then the functions that read hide what the user may not see, and [`Draft::apply`] refuses what
+    /// the user may not do. What a statement creates, it sees in any case, so call this once for each
+    /// statement.
+    pub fn act_for(&mut self, rights: Option<&Arc<Rights>>) {
+        self.actor = rights.map(|rights| WriteGuard::new(rights, &self.graph));
+        self.graph.filter = self.actor.as_ref().and_then(WriteGuard::filter);
+    }
+
+    /// Raises the next free ids to at least these values. The ids that are skipped are reserved for an open
+    /// transaction, and no other transaction gets them. Reservations are not in the log and not part of the
+    /// fingerprint. A reserved id may stay unused for ever.
+    pub fn reserve_ids(&mut self, next_node: NodeId, next_relationship: RelationshipId) {
+        self.graph.next_node = self.graph.next_node.max(next_node.0);
+        self.graph.next_relationship = self.graph.next_relationship.max(next_relationship.0);
+    }
+
+    /// Marks the end of a transaction: `number` becomes the graph's transaction number.
+    ///
+    /// # Panics
+    /// If `number` is not the last transaction number + 1: the log has a hole or was applied twice.
+    pub fn finish_transaction(&mut self, number: u64) {
+        let last = self.graph.transaction_number;
+        assert!(
+            number == last + 1,
+            "transaction {number} applied after {last}: the log has a hole or was applied twice"
+        );
+        self.graph.transaction_number = number;
+    }
+
+    /// Returns the draft as a view that hides nothing.
+    pub fn freeze(self) -> View {
+        View(Arc::new(Graph { filter: None, ..self.graph }))
+    }
+
+    /// Returns a view of the draft in its current state, which hides nothing. The draft can be changed further.
+    pub fn view(&self) -> View {
+        View(Arc::new(self.graph.unrestricted()))
+    }
+
+    /// Returns a view that hides what the draft hides at the moment, for the entities in a statement's rows.
+    pub fn view_for_rows(&self) -> View {
+        View(Arc::new(self.graph.clone()))
+    }
+}
+
+impl Graph {
+    /// Makes one change, without asking who makes it.
+    pub(crate) fn change(&mut self, effect: &Effect) -> Result<(), ApplyError> {
+        self.change_content(effect)?;
+        self.update_vectors(effect);
+        Ok(())
+    }
+
+    fn change_content(&mut self, effect: &Effect) -> Result<(), ApplyError> {
+        match effect {
+            Effect::CreateToken { kind, id, name } => self.create_token(*kind, *id, name),
+            Effect::CreateNode { id, labels, properties } => self.create_node(*id, labels, properties),
+            Effect::DeleteNode { id } => self.delete_node(*id),
+            Effect::CreateRelationship { id, start, end, type_id, properties } => {
+                let ends = RelationshipEnds { start: *start, end: *end, type_id: *type_id };
+                self.create_relationship(*id, ends, properties)
+            }
+            Effect::DeleteRelationship { id } => self.delete_relationship(*id),
+            Effect::SetNodeProperty { id, key, value } => self.set_node_property(*id, *key, value),
+            Effect::SetRelationshipProperty { id, key, value } => {
+                self.set_relationship_property(*id, *key, value)
+            }
+            Effect::AddLabel { id, label } => self.add_label(*id, *label),
+            Effect::RemoveLabel { id, label } => self.remove_label(*id, *label),
+            Effect::CreateIndex(definition) => self.create_index(definition, None),
+            Effect::DropIndex { name } => self.drop_index(name),
+            Effect::CreateConstraint { constraint, index } => {
+                self.create_constraint(constraint, index.as_ref())
+            }
+            Effect::DropConstraint { name } => self.drop_constraint(name),
+            Effect::SetUser { name, user } => {
+                self.change_accounts(|accounts| accounts.set_user(name, user.as_ref()));
+                Ok(())
+            }
+            Effect::SetRole { name, role } => {
+                self.change_accounts(|accounts| accounts.set_role(name, role.as_ref()));
+                Ok(())
+            }
+            Effect::SetDatabase { name, database } => {
+                self.change_databases(|databases| databases.set(name, database.as_ref()));
+                Ok(())
+            }
+            Effect::SetAlias { name, target } => {
+                self.change_databases(|databases| databases.set_alias(name, target.as_ref()));
+                Ok(())
+            }
+        }
+    }
+
+    /// Adds the hash of a fact to the fingerprint, or subtracts it if the fact is no longer true.
+    pub(crate) fn note(&mut self, hash: u128, is_there: bool) {
+        let change = if is_there { u128::wrapping_add } else { u128::wrapping_sub };
+        self.fingerprint = change(self.fingerprint, hash);
+    }
+
+    fn change_accounts(&mut self, change: impl FnOnce(&mut Accounts)) {
+        let before = self.accounts.fingerprint();
+        change(Arc::make_mut(&mut self.accounts));
+        let after = self.accounts.fingerprint();
+        self.fingerprint = self.fingerprint.wrapping_sub(before).wrapping_add(after);
+    }
+
+    fn change_databases(&mut self, change: impl FnOnce(&mut Databases)) {
+        let before = self.databases().fingerprint();
+        change(Arc::make_mut(self.databases.get_or_insert_default()));
+        let after = self.databases().fingerprint();
+        self.fingerprint = self.fingerprint.wrapping_sub(before).wrapping_add(after);
+    }
+
+    fn create_token(&mut self, kind: TokenKind, id: u32, name: &Arc<str>) -> Result<(), ApplyError> {
+        let (limit, value) = match kind {
+            TokenKind::Label => ("labels_max", LABELS_MAX),
+            TokenKind::RelationshipType => ("relationship_types_max", TYPES_MAX),
+            TokenKind::PropertyKey => ("property_keys_max", KEYS_MAX),
+        };
+        let names = self.tokens.of(kind);
+        if names.len() >= value {
+            return Err(ApplyError::LimitReached { limit, value: u64::from(value) });
+        }
+        if id != names.len() {
+            return Err(ApplyError::Inconsistent(format!("{kind:?} {id} after {} others", names.len())));
+        }
+        if names.id(name).is_some() {
+            return Err(ApplyError::Inconsistent(format!("{kind:?} `{name}` exists already")));
+        }
+        self.tokens.push(kind, name);
+        match kind {
+            TokenKind::Label => self.by_label.push_back(IdSet::default()),
+            TokenKind::RelationshipType => self.by_type.push_back(IdSet::default()),
+            TokenKind::PropertyKey => {}
+        }
+        self.schema_epoch += 1;
+        self.note(token_fact(kind, id, name), true);
+        Ok(())
+    }
+}
+
+pub(crate) fn token_fact(kind: TokenKind, id: u32, name: &str) -> u128 {
+    FactHasher::new(Fact::Token).word(kind as u64).word(u64::from(id)).bytes(name.as_bytes()).finish()
+}
+
+pub(crate) fn label_fact(id: NodeId, label: LabelId) -> u128 {
+    FactHasher::new(Fact::Label).word(id.0).word(u64::from(label.0)).finish()
+}
+
+pub(crate) fn relationship_fact(id: RelationshipId, ends: RelationshipEnds) -> u128 {
+    let mut hasher = FactHasher::new(Fact::Relationship);
+    hasher.word(id.0).word(ends.start.0).word(ends.end.0).word(u64::from(ends.type_id.0)).finish()
+}
+
+pub(crate) fn property_fact(fact: Fact, id: u64, key: KeyId, value: &Value) -> u128 {
+    FactHasher::new(fact).word(id).word(u64::from(key.0)).value(value).finish()
+}
+
+fn entity_words(hasher: &mut FactHasher, entity: EntityKind, keys: &[KeyId]) {
+    match entity {
+        EntityKind::Node(label) => hasher.word(0).word(u64::from(label.0)),
+        EntityKind::Relationship(type_id) => hasher.word(1).word(u64::from(type_id.0)),
+    };
+    keys.iter().for_each(|key| {
+        hasher.word(u64::from(key.0));
+    });
+}
+
+pub(crate) fn index_fact(index: &IndexDefinition) -> u128 {
+    let mut hasher = FactHasher::new(Fact::Index);
+    hasher.word(u64::from(index.id.0)).bytes(index.name.as_bytes());
+    entity_words(&mut hasher, index.entity, &index.keys);
+    index.entities().skip(1).for_each(|entity| entity_words(&mut hasher, entity, &[]));
+    match &index.kind {
+        IndexKind::Range => &mut hasher,
+        IndexKind::Text => hasher.word(1),
+        IndexKind::Point => hasher.word(2),
+        IndexKind::Fulltext { analyzer, .. } => hasher.word(3).bytes(analyzer.as_bytes()),
+        IndexKind::Vector { dimensions, similarity } => {
+            hasher.word(4).word(u64::from(dimensions.unwrap_or(0))).word(*similarity as u64)
+        }
+    };
+    hasher.finish()
+}
+
+pub(crate) fn constraint_fact(constraint: &ConstraintDefinition) -> u128 {
+    let mut hasher = FactHasher::new(Fact::Constraint);
+    let index = constraint.index.map_or(u64::MAX, |index| u64::from(index.0));
+    hasher.word(index).bytes(constraint.name.as_bytes());
+    entity_words(&mut hasher, constraint.entity, &constraint.keys);
+    match &constraint.kind {
+        ConstraintKind::Unique => &mut hasher,
+        ConstraintKind::Exists => hasher.word(1),
+        ConstraintKind::Key => hasher.word(2),
+        ConstraintKind::Type(text) => hasher.word(3).bytes(text.as_bytes()),
+    };
+    hasher.finish()
+}

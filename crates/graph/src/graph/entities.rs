@@ -1,0 +1,357 @@
+//! Applies the effects that create, change and delete nodes and relationships. `draft.rs` states the rules that
+//! all effects follow.
+
+use super::draft::{label_fact, property_fact, relationship_fact};
+use crate::fingerprint::{Fact, FactHasher};
+use crate::index::schema_catalog::Numbers;
+use crate::limits::IDS_MAX;
+use crate::store::adjacency::Adjacency;
+use crate::store::properties::PropertyStore;
+use crate::store::record::{Labels, NodeRecord, Properties, PropertyList, RelationshipRecord};
+use crate::value::interned;
+use crate::{
+    Adjacent, ApplyError, Direction, EntityKind, Graph, KeyId, LabelId, NodeId, RelationshipEnds,
+    RelationshipId, Value,
+};
+
+const DIRECTIONS: [Direction; 2] = [Direction::Outgoing, Direction::Incoming];
+/// With this many entities, starting threads to load a snapshot is worth its price.
+pub(crate) const THREADS_FROM: u64 = 20_000;
+
+impl Graph {
+    pub(crate) fn create_node(
+        &mut self,
+        id: NodeId,
+        labels: &[LabelId],
+        properties: &[(KeyId, Value)],
+    ) -> Result<(), ApplyError> {
+        self.check_unused_node(id)?;
+        if !labels.is_sorted_by(|a, b| a < b)
+            || labels.iter().any(|l| usize::from(l.0) >= self.by_label.len())
+        {
+            return Err(ApplyError::Inconsistent(format!(
+                "labels of node {} are not sorted, or unknown",
+                id.0
+            )));
+        }
+        let mut properties = self.check_properties(properties)?;
+        let labels = Labels::from_sorted(labels);
+        let entries = self.index_entries(&labels, &properties);
+        self.check_unique(&entries, id.0)?;
+        for label in labels.as_slice() {
+            self.by_label[usize::from(label.0)].insert(id.0);
+            self.note(label_fact(id, *label), true);
+        }
+        self.insert_entries(entries, id.0);
+        self.note_properties(Fact::NodeProperty, id.0, &properties, true);
+        self.note(FactHasher::new(Fact::Node).word(id.0).finish(), true);
+        self.all_nodes.insert(id.0);
+        self.nodes.set(id.0, NodeRecord { labels });
+        self.node_properties.insert(id.0, properties.drain(..));
+        self.next_node = self.next_node.max(id.0 + 1);
+        Ok(())
+    }
+
+    pub(crate) fn delete_node(&mut self, id: NodeId) -> Result<(), ApplyError> {
+        let node = self.node(id).ok_or(ApplyError::NodeMissing(id))?;
+        if self.sides.iter().any(|side| side.degree(id, None) > 0) {
+            return Err(ApplyError::NodeHasRelationships(id));
+        }
+        let (labels, properties) = (node.labels.clone(), self.node_properties.list(id.0));
+        let entries = self.index_entries(&labels, &properties);
+        self.remove_entries(entries, id.0);
+        for label in labels.as_slice() {
+            self.by_label[usize::from(label.0)].remove(id.0);
+            self.note(label_fact(id, *label), false);
+        }
+        self.note_properties(Fact::NodeProperty, id.0, &properties, false);
+        self.note(FactHasher::new(Fact::Node).word(id.0).finish(), false);
+        self.all_nodes.remove(id.0);
+        self.nodes.delete(id.0);
+        self.node_properties.remove(id.0, None);
+        Ok(())
+    }
+
+    pub(crate) fn create_relationship(
+        &mut self,
+        id: RelationshipId,
+        ends: RelationshipEnds,
+        properties: &[(KeyId, Value)],
+    ) -> Result<(), ApplyError> {
+        self.record_relationship(id, ends, properties)?;
+        let ((at_start, at_end), [outgoing, incoming]) = (adjacents(id, ends), &mut self.sides);
+        outgoing.insert(ends.start, ends.type_id, at_start);
+        incoming.insert(ends.end, ends.type_id, at_end);
+        Ok(())
+    }
+
+    /// Creates a relationship, but does not add it to the adjacency of its nodes.
+    pub(crate) fn record_relationship(
+        &mut self,
+        id: RelationshipId,
+        ends: RelationshipEnds,
+        properties: &Properties,
+    ) -> Result<(), ApplyError> {
+        self.check_unused_relationship(id)?;
+        if usize::from(ends.type_id.0) >= self.by_type.len() {
+            return Err(ApplyError::Inconsistent(format!("relationship type {} is unknown", ends.type_id.0)));
+        }
+        for node in [ends.start, ends.end] {
+            if !self.node_exists(node) {
+                return Err(ApplyError::NodeMissing(node));
+            }
+        }
+        if !properties.is_empty() {
+            let mut properties = self.check_properties(properties)?;
+            let entries = self.relationship_entries(ends.type_id, &properties);
+            self.check_unique(&entries, id.0)?;
+            self.insert_entries(entries, id.0);
+            self.note_properties(Fact::RelationshipProperty, id.0, &properties, true);
+            self.relationship_properties.insert(id.0, properties.drain(..));
+        }
+        let (start, end) = (ends.start.0 as u32, ends.end.0 as u32);
+        self.relationships.insert(id.0, RelationshipRecord { start, end, type_id: ends.type_id.0 });
+        self.count_relationship(id, ends, true);
+        self.next_relationship = self.next_relationship.max(id.0 + 1);
+        Ok(())
+    }
+
+    pub(crate) fn delete_relationship(&mut self, id: RelationshipId) -> Result<(), ApplyError> {
+        let ends = self.relationship(id).ok_or(ApplyError::RelationshipMissing(id))?;
+        let properties = self.relationship_properties.list(id.0);
+        let entries = self.relationship_entries(ends.type_id, &properties);
+        self.remove_entries(entries, id.0);
+        self.note_properties(Fact::RelationshipProperty, id.0, &properties, false);
+        self.relationship_properties.remove(id.0, None);
+        self.relationships.delete(id.0);
+        let ((at_start, at_end), [outgoing, incoming]) = (adjacents(id, ends), &mut self.sides);
+        let left = outgoing.remove(ends.start, ends.type_id, at_start);
+        let entered = incoming.remove(ends.end, ends.type_id, at_end);
+        assert!(left && entered, "relationship {} stood in its record but not in both adjacencies", id.0);
+        self.count_relationship(id, ends, false);
+        Ok(())
+    }
+
+    /// Updates bitmaps, counts and the fingerprint after a relationship was created or deleted.
+    fn count_relationship(&mut self, id: RelationshipId, ends: RelationshipEnds, is_there: bool) {
+        let by_type = &mut self.by_type[usize::from(ends.type_id.0)];
+        if is_there {
+            self.all_relationships.insert(id.0);
+            by_type.insert(id.0);
+        } else {
+            self.all_relationships.remove(id.0);
+            by_type.remove(id.0);
+        }
+        self.note(relationship_fact(id, ends), is_there);
+        for (node, direction) in [(ends.start, Direction::Outgoing), (ends.end, Direction::Incoming)] {
+            for label in self.nodes.get(node.0).map_or(&[][..], |node| node.labels.as_slice()) {
+                self.pattern_counts.add(*label, direction, ends.type_id, if is_there { 1 } else { -1 });
+            }
+        }
+    }
+
+    pub(crate) fn set_node_property(
+        &mut self,
+        id: NodeId,
+        key: KeyId,
+        value: &Value,
+    ) -> Result<(), ApplyError> {
+        let node = self.node(id).ok_or(ApplyError::NodeMissing(id))?;
+        self.set_property(Fact::NodeProperty, self.indexes_of(&node.labels), id.0, key, value)
+    }
+
+    pub(crate) fn set_relationship_property(
+        &mut self,
+        id: RelationshipId,
+        key: KeyId,
+        value: &Value,
+    ) -> Result<(), ApplyError> {
+        let ends = self.relationship(id).ok_or(ApplyError::RelationshipMissing(id))?;
+        let indexes = self.indexes.about(std::iter::once(EntityKind::Relationship(ends.type_id)));
+        self.set_property(Fact::RelationshipProperty, indexes, id.0, key, value)
+    }
+
+    /// Sets or removes a property of an entity that exists and is covered by these indexes.
+    fn set_property(
+        &mut self,
+        fact: Fact,
+        mut indexes: Numbers,
+        id: u64,
+        key: KeyId,
+        value: &Value,
+    ) -> Result<(), ApplyError> {
+        self.check_key(key)?;
+        let value = interned::shared(value);
+        indexes.retain(|number| {
+            self.indexes.get(*number).is_some_and(|index| index.definition.keys.contains(&key))
+        });
+        if !indexes.is_empty() {
+            let mut properties = self.store_for(fact).list(id);
+            let gone = self.entries_in(&indexes, &properties);
+            properties.retain(|(own, _)| *own != key);
+            properties.extend((!value.is_null()).then(|| (key, value.clone())));
+            let new = self.entries_in(&indexes, &properties);
+            self.check_unique(&new, id)?;
+            self.remove_entries(gone, id);
+            self.insert_entries(new, id);
+        }
+        let old = self.store_for(fact).get(id, key).to_value();
+        if !old.is_null() {
+            self.note(property_fact(fact, id, key, &old), false);
+        }
+        if value.is_null() {
+            self.store_for(fact).remove(id, Some(key));
+        } else {
+            self.note(property_fact(fact, id, key, &value), true);
+            self.store_for(fact).insert(id, std::iter::once((key, value)));
+        }
+        Ok(())
+    }
+
+    fn store_for(&mut self, fact: Fact) -> &mut PropertyStore {
+        if matches!(fact, Fact::NodeProperty) {
+            &mut self.node_properties
+        } else {
+            &mut self.relationship_properties
+        }
+    }
+
+    pub(crate) fn add_label(&mut self, id: NodeId, label: LabelId) -> Result<(), ApplyError> {
+        let node = self.node(id).ok_or(ApplyError::NodeMissing(id))?;
+        if usize::from(label.0) >= self.by_label.len() {
+            return Err(ApplyError::Inconsistent(format!("label {} is unknown", label.0)));
+        }
+        if node.labels.contains(label) {
+            return Err(ApplyError::Inconsistent(format!("node {} has label {} already", id.0, label.0)));
+        }
+        let all = node.labels.with(label);
+        let entries = self.entries_between(&all, &node.labels, &self.node_properties.list(id.0));
+        self.check_unique(&entries, id.0)?;
+        self.insert_entries(entries, id.0);
+        self.relabel(id, label, all, true);
+        Ok(())
+    }
+
+    pub(crate) fn remove_label(&mut self, id: NodeId, label: LabelId) -> Result<(), ApplyError> {
+        let node = self.node(id).ok_or(ApplyError::NodeMissing(id))?;
+        if !node.labels.contains(label) {
+            return Err(ApplyError::Inconsistent(format!("node {} has no label {}", id.0, label.0)));
+        }
+        let rest = node.labels.without(label);
+        let entries = self.entries_between(&node.labels, &rest, &self.node_properties.list(id.0));
+        self.remove_entries(entries, id.0);
+        self.relabel(id, label, rest, false);
+        Ok(())
+    }
+
+    fn relabel(&mut self, id: NodeId, label: LabelId, labels: Labels, is_there: bool) {
+        self.nodes.set(id.0, NodeRecord { labels });
+        for direction in DIRECTIONS {
+            for (type_id, degree) in self.sides[direction as usize].types(id) {
+                let change = if is_there { degree as i64 } else { -(degree as i64) };
+                self.pattern_counts.add(label, direction, type_id, change);
+            }
+        }
+        let set = &mut self.by_label[usize::from(label.0)];
+        if is_there {
+            set.insert(id.0)
+        } else {
+            set.remove(id.0)
+        };
+        self.note(label_fact(id, label), is_there);
+    }
+
+    fn check_unused_node(&self, id: NodeId) -> Result<(), ApplyError> {
+        check_id(id.0, "nodes_max")?;
+        if self.nodes.is_used(id.0) {
+            return Err(ApplyError::Inconsistent(format!("node {} was used before", id.0)));
+        }
+        Ok(())
+    }
+
+    fn check_unused_relationship(&self, id: RelationshipId) -> Result<(), ApplyError> {
+        check_id(id.0, "relationships_max")?;
+        if self.relationships.is_used(id.0) {
+            return Err(ApplyError::Inconsistent(format!("relationship {} was used before", id.0)));
+        }
+        Ok(())
+    }
+
+    // ------------------------------------------------------------------------------------- loading a snapshot
+
+    /// Marks an id as used and deleted, so that it is not given out again.
+    pub(crate) fn mark_deleted_node(&mut self, id: NodeId) -> Result<(), ApplyError> {
+        self.check_unused_node(id)?;
+        self.nodes.delete(id.0);
+        self.next_node = self.next_node.max(id.0 + 1);
+        Ok(())
+    }
+
+    pub(crate) fn mark_deleted_relationship(&mut self, id: RelationshipId) -> Result<(), ApplyError> {
+        self.check_unused_relationship(id)?;
+        self.relationships.delete(id.0);
+        self.next_relationship = self.next_relationship.max(id.0 + 1);
+        Ok(())
+    }
+
+    /// Builds the adjacency after all relationships were added with `record_relationship`, and runs `beside`, which
+    /// must not use the adjacency. In a large graph, each direction gets a thread of its own.
+    pub(crate) fn build_adjacency<R>(&mut self, beside: impl FnOnce(&mut Graph) -> R) -> R {
+        let (relationships, is_large) =
+            (&self.relationships.clone(), self.relationship_count() >= THREADS_FROM);
+        std::thread::scope(|scope| {
+            let builds = DIRECTIONS.map(|direction| {
+                let build = move || Adjacency::build(relationships, direction);
+                let thread = std::thread::Builder::new().name("samyama-load".into());
+                (build, is_large.then(|| thread.spawn_scoped(scope, build).ok()).flatten())
+            });
+            let result = beside(self);
+            self.sides = builds.map(|(build, thread)| match thread {
+                Some(thread) => thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
+                None => build(),
+            });
+            result
+        })
+    }
+
+    // --------------------------------------------------------------------------------------------- properties
+
+    pub(crate) fn check_key(&self, key: KeyId) -> Result<(), ApplyError> {
+        if key.0 < self.tokens.keys.len() {
+            Ok(())
+        } else {
+            Err(ApplyError::Inconsistent(format!("property key {} is unknown", key.0)))
+        }
+    }
+
+    fn check_properties(&self, properties: &[(KeyId, Value)]) -> Result<PropertyList, ApplyError> {
+        let mut list = PropertyList::with_capacity(properties.len());
+        properties.iter().for_each(|(key, value)| list.push((*key, interned::shared(value))));
+        list.sort_by_key(|(key, _)| *key);
+        for (key, value) in &list {
+            self.check_key(*key)?;
+            if value.is_null() {
+                return Err(ApplyError::Inconsistent(format!("property {} is null", key.0)));
+            }
+        }
+        if list.windows(2).any(|pair| pair[0].0 == pair[1].0) {
+            return Err(ApplyError::Inconsistent("a property key stands twice".into()));
+        }
+        Ok(list)
+    }
+
+    fn note_properties(&mut self, fact: Fact, id: u64, properties: &Properties, is_there: bool) {
+        for (key, value) in properties {
+            self.note(property_fact(fact, id, *key, value), is_there);
+        }
+    }
+}
+
+fn check_id(id: u64, limit: &'static str) -> Result<(), ApplyError> {
+    if id < IDS_MAX { Ok(()) } else { Err(ApplyError::LimitReached { limit, value: IDS_MAX }) }
+}
+
+fn adjacents(id: RelationshipId, ends: RelationshipEnds) -> (Adjacent, Adjacent) {
+    let entry = |neighbour: NodeId| Adjacent { neighbour: neighbour.0 as u32, relationship: id.0 as u32 };
+    (entry(ends.end), entry(ends.start))
+}

@@ -1,0 +1,261 @@
+//! Creates and drops indexes and constraints, and updates the entries of indexes when the graph changes.
+
+use std::sync::Arc;
+
+use smallvec::SmallVec;
+
+use super::draft::{constraint_fact, index_fact};
+use crate::compare::Equivalent;
+use crate::index::schema_catalog::Numbers;
+use crate::index::{Index, IndexKey};
+use crate::store::record::{Labels, Properties};
+use crate::{
+    ApplyError, ConstraintDefinition, ConstraintKind, EntityKind, Graph, IndexDefinition, IndexId, IndexKind,
+    KeyId, TypeId, fulltext,
+};
+
+/// Returns the values of all `keys`, or None if a property is missing. NaN is equal to nothing, but is
+/// included, because a lookup for entities that have the property must find it.
+fn whole_key(keys: &[KeyId], properties: &Properties) -> Option<IndexKey> {
+    keys.iter()
+        .map(|key| properties.iter().find(|(k, _)| k == key).map(|(_, value)| Equivalent(value.clone())))
+        .collect()
+}
+
+/// Returns the keys under which an index stores an entity with these properties. The index must cover the
+/// entity.
+pub(crate) fn index_keys(definition: &IndexDefinition, properties: &Properties) -> SmallVec<[IndexKey; 1]> {
+    match &definition.kind {
+        IndexKind::Range | IndexKind::Text | IndexKind::Point => {
+            whole_key(&definition.keys, properties).into_iter().collect()
+        }
+        IndexKind::Fulltext { analyzer, .. } => {
+            fulltext::index_keys(analyzer, &definition.keys, properties).into()
+        }
+        IndexKind::Vector { .. } => SmallVec::new(),
+    }
+}
+
+fn covers_node(definition: &IndexDefinition, labels: &Labels) -> bool {
+    definition.entities().any(|entity| matches!(entity, EntityKind::Node(label) if labels.contains(label)))
+}
+
+/// An index entry without its entity: the number of the index, and the key.
+pub(crate) type IndexEntryKey = (u32, IndexKey);
+/// The entries of one entity, which are mostly one or two.
+type IndexEntryKeys = SmallVec<[IndexEntryKey; 2]>;
+
+impl Graph {
+    fn check_name(&self, name: &Arc<str>) -> Result<(), ApplyError> {
+        let is_taken = self.indexes.named(name).is_some() || self.constraints.named(name).is_some();
+        if is_taken { Err(ApplyError::NameTaken(Arc::clone(name))) } else { Ok(()) }
+    }
+
+    pub(crate) fn create_index(
+        &mut self,
+        definition: &IndexDefinition,
+        constraint: Option<&ConstraintDefinition>,
+    ) -> Result<(), ApplyError> {
+        self.check_name(&definition.name)?;
+        if definition.keys.is_empty() || definition.id.0 < self.next_index {
+            return Err(ApplyError::Inconsistent(format!(
+                "index `{}` has no keys, or a used id",
+                definition.name
+            )));
+        }
+        // Node ids and relationship ids both start at 0, so one index could not tell nodes from
+        // relationships.
+        let is_node = |entity| matches!(entity, EntityKind::Node(_));
+        if definition.entities().any(|entity| is_node(entity) != is_node(definition.entity)) {
+            return Err(ApplyError::Inconsistent(format!(
+                "index `{}` is about nodes and relationships",
+                definition.name
+            )));
+        }
+        definition.keys.iter().try_for_each(|key| self.check_key(*key))?;
+        if constraint.map(|constraint| &constraint.name) != definition.owner.as_ref() {
+            return Err(ApplyError::Inconsistent(format!(
+                "index `{}` and its owner disagree",
+                definition.name
+            )));
+        }
+        let index = self.build_index(definition, constraint)?;
+        self.indexes.insert(definition.id.0, index);
+        self.add_vector_index(definition);
+        self.note_schema(index_fact(definition), true);
+        self.next_index = definition.id.0 + 1;
+        Ok(())
+    }
+
+    pub(crate) fn create_constraint(
+        &mut self,
+        constraint: &ConstraintDefinition,
+        index: Option<&IndexDefinition>,
+    ) -> Result<(), ApplyError> {
+        self.check_name(&constraint.name)?;
+        let fits = constraint.kind.has_index() == index.is_some()
+            && constraint.index == index.map(|index| index.id)
+            && !constraint.keys.is_empty();
+        if !fits {
+            let name = &constraint.name;
+            return Err(ApplyError::Inconsistent(format!("constraint `{name}` and its index disagree")));
+        }
+        constraint.keys.iter().try_for_each(|key| self.check_key(*key))?;
+        self.check_rule(constraint)?;
+        if let Some(index) = index {
+            self.create_index(index, Some(constraint))?;
+        }
+        self.constraints.insert(self.constraints.next_number(), constraint.clone());
+        self.rules += u32::from(constraint.kind != ConstraintKind::Unique);
+        self.note_schema(constraint_fact(constraint), true);
+        Ok(())
+    }
+
+    /// Builds an index from a scan of the graph. If the index belongs to a constraint, a second entity with
+    /// the same key is an error.
+    fn build_index(
+        &self,
+        definition: &IndexDefinition,
+        constraint: Option<&ConstraintDefinition>,
+    ) -> Result<Index, ApplyError> {
+        let store = match definition.entity {
+            EntityKind::Node(_) => &self.node_properties,
+            EntityKind::Relationship(_) => &self.relationship_properties,
+        };
+        let entries = self.covered_by(definition)?.into_iter().flat_map(|id| {
+            let keys = index_keys(definition, &store.list_of_keys(id, &definition.keys));
+            keys.into_iter().map(move |key| (key, id))
+        });
+        let mut index = Index::new(definition.clone());
+        if let (Some((refused, existing)), Some(constraint)) = (index.fill(entries), constraint) {
+            let constraint = Arc::clone(&constraint.name);
+            return Err(ApplyError::UniquenessViolated { constraint, existing, refused });
+        }
+        Ok(index)
+    }
+
+    /// Returns the entities with any of the labels or types of an index, in ascending order.
+    pub(crate) fn covered_by(&self, definition: &IndexDefinition) -> Result<Vec<u64>, ApplyError> {
+        let mut ids = Vec::new();
+        for entity in definition.entities() {
+            let (sets, kind, token) = match entity {
+                EntityKind::Node(label) => (&self.by_label, "label", label.0),
+                EntityKind::Relationship(type_id) => (&self.by_type, "type", type_id.0),
+            };
+            let Some(set) = sets.get(usize::from(token)) else {
+                return Err(ApplyError::Inconsistent(format!("{kind} {token} is unknown")));
+            };
+            set.append(0, usize::MAX, &mut ids, |id| id);
+        }
+        ids.sort_unstable();
+        ids.dedup();
+        Ok(ids)
+    }
+
+    pub(crate) fn drop_index(&mut self, name: &Arc<str>) -> Result<(), ApplyError> {
+        let Some(index) = self.index_named(name) else {
+            return Err(ApplyError::NameUnknown(Arc::clone(name)));
+        };
+        if let Some(owner) = &index.owner {
+            return Err(ApplyError::IndexOwned { index: Arc::clone(name), constraint: Arc::clone(owner) });
+        }
+        let id = index.id;
+        self.forget_index(id);
+        Ok(())
+    }
+
+    fn forget_index(&mut self, id: IndexId) {
+        self.vectors.remove(id);
+        if let Some(index) = self.indexes.remove(id.0) {
+            self.note_schema(index_fact(&index.definition), false);
+        }
+    }
+
+    /// Updates the fingerprints and the schema epoch after an index or constraint was created or dropped.
+    fn note_schema(&mut self, fact: u128, is_there: bool) {
+        self.note(fact, is_there);
+        let change = if is_there { u128::wrapping_add } else { u128::wrapping_sub };
+        self.schema_fingerprint = change(self.schema_fingerprint, fact);
+        self.schema_epoch += 1;
+    }
+
+    pub(crate) fn drop_constraint(&mut self, name: &Arc<str>) -> Result<(), ApplyError> {
+        let number = self.constraints.number_of(name);
+        let Some(constraint) = number.and_then(|number| self.constraints.remove(number)) else {
+            return Err(ApplyError::NameUnknown(Arc::clone(name)));
+        };
+        self.rules -= u32::from(constraint.kind != ConstraintKind::Unique);
+        self.note_schema(constraint_fact(&constraint), false);
+        if let Some(index) = constraint.index {
+            self.forget_index(index);
+        }
+        Ok(())
+    }
+
+    /// Returns all index entries of a node with these labels and properties.
+    pub(crate) fn index_entries(&self, labels: &Labels, properties: &Properties) -> IndexEntryKeys {
+        self.entries_in(&self.indexes_of(labels), properties)
+    }
+
+    /// Returns the entries of a node in those indexes that cover it with the labels `with`, but not with the
+    /// labels `without`.
+    pub(crate) fn entries_between(
+        &self,
+        with: &Labels,
+        without: &Labels,
+        properties: &Properties,
+    ) -> IndexEntryKeys {
+        let mut indexes = self.indexes_of(with);
+        let is_new = |index: &Index| !covers_node(&index.definition, without);
+        indexes.retain(|number| self.indexes.get(*number).is_some_and(is_new));
+        self.entries_in(&indexes, properties)
+    }
+
+    pub(crate) fn relationship_entries(&self, type_id: TypeId, properties: &Properties) -> IndexEntryKeys {
+        let indexes = self.indexes.about(std::iter::once(EntityKind::Relationship(type_id)));
+        self.entries_in(&indexes, properties)
+    }
+
+    pub(crate) fn indexes_of(&self, labels: &Labels) -> Numbers {
+        self.indexes.about(labels.as_slice().iter().map(|label| EntityKind::Node(*label)))
+    }
+
+    pub(crate) fn entries_in(&self, indexes: &Numbers, properties: &Properties) -> IndexEntryKeys {
+        let mut entries = IndexEntryKeys::new();
+        for number in indexes {
+            let Some(index) = self.indexes.get(*number) else { continue };
+            entries.extend(index_keys(&index.definition, properties).into_iter().map(|key| (*number, key)));
+        }
+        entries
+    }
+
+    pub(crate) fn check_unique(&self, entries: &[IndexEntryKey], id: u64) -> Result<(), ApplyError> {
+        for (number, key) in entries {
+            if let Some(index) = self.indexes.get(*number)
+                && let Some(constraint) = &index.definition.owner
+                && let Some(existing) = index.find(key)
+                && existing != id
+            {
+                let constraint = Arc::clone(constraint);
+                return Err(ApplyError::UniquenessViolated { constraint, existing, refused: id });
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn insert_entries(&mut self, entries: IndexEntryKeys, id: u64) {
+        for (number, key) in entries {
+            if let Some(index) = self.indexes.get_mut(number) {
+                index.insert(key, id);
+            }
+        }
+    }
+
+    pub(crate) fn remove_entries(&mut self, entries: IndexEntryKeys, id: u64) {
+        for (number, key) in entries {
+            if let Some(index) = self.indexes.get_mut(number) {
+                index.remove(key, id);
+            }
+        }
+    }
+}

@@ -1,0 +1,494 @@
+//! The data of a graph, and everything that can be read from a view or a draft. `draft.rs` contains the
+//! functions that change a graph.
+//!
+//! A graph consists of the records of nodes and relationships, their properties in columns, the adjacency of both
+//! directions, a bitmap of ids for each label and each relationship type, indexes as ordered sets, and exact
+//! counts. All versions of a graph share this data, so cloning a graph copies only a few pointers.
+//!
+//! The public functions that read hide what the graph's reader may not see (`access_filter.rs`). A new one must
+//! do so, too; `tests/hidden.rs` compares all of them with a graph that lacks what is hidden.
+
+pub(crate) mod access_filter;
+pub(crate) mod constraints;
+pub(crate) mod draft;
+pub(crate) mod entities;
+pub(crate) mod index_size;
+pub(crate) mod indexing;
+pub(crate) mod prefetch;
+pub(crate) mod readers;
+pub mod vector;
+pub(crate) mod verify;
+pub(crate) mod write_guard;
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use imbl::Vector;
+
+use self::access_filter::AccessFilter;
+use crate::databases::{Databases, NO_DATABASES};
+use crate::index::schema_catalog::SchemaCatalog;
+use crate::index::{FieldStatistics, Index, Occurrence};
+use crate::store::adjacency::{Adjacency, AdjacencyChunks};
+use crate::store::id_set::IdSet;
+use crate::store::nodes::Nodes;
+use crate::store::pattern_counts::PatternCounts;
+use crate::store::properties::PropertyStore;
+use crate::store::record::{Adjacent, NodeRecord, RelationshipEnds, RelationshipRecord};
+use crate::store::relationships::Relationships;
+use crate::tokens::Tokens;
+use crate::{
+    Accounts, ConstraintDefinition, Direction, EntityKind, IndexDefinition, IndexId, IndexRange, KeyId,
+    LabelId, NodeId, RelationshipId, TokenKind, TypeId, Value,
+};
+
+/// A whole graph. [`Graph::verify`] checks that its fields agree with each other.
+#[derive(Clone, Default)]
+pub struct Graph {
+    /// The names of labels, relationship types and property keys.
+    pub(crate) tokens: Tokens,
+    /// Node records by node id, including those of deleted nodes.
+    pub(crate) nodes: Nodes,
+    /// Relationship records by relationship id, including those of deleted relationships.
+    pub(crate) relationships: Relationships,
+    /// The properties of the nodes that exist.
+    pub(crate) node_properties: PropertyStore,
+    /// The properties of the relationships that exist.
+    pub(crate) relationship_properties: PropertyStore,
+    /// The relationships at each node, indexed by direction.
+    pub(crate) sides: [Adjacency; 2],
+    /// The ids of all nodes that exist.
+    pub(crate) all_nodes: IdSet,
+    /// The ids of all relationships that exist.
+    pub(crate) all_relationships: IdSet,
+    /// The nodes with each label, by label id.
+    pub(crate) by_label: Vector<IdSet>,
+    /// The relationships of each type, by type id.
+    pub(crate) by_type: Vector<IdSet>,
+    /// The number of relationships by label, direction and type.
+    pub(crate) pattern_counts: PatternCounts,
+    /// All indexes. Their numbers in the collection are their ids.
+    pub(crate) indexes: SchemaCatalog<Index>,
+    /// The content of the vector indexes.
+    pub(crate) vectors: crate::graph::vector::VectorIndexes,
+    /// All constraints, including those that own an index.
+    pub(crate) constraints: SchemaCatalog<ConstraintDefinition>,
+    /// The number of constraints on single entities, which are all constraints except uniqueness.
+    pub(crate) rules: u32,
+    /// A fingerprint of the indexes and constraints alone.
+    pub(crate) schema_fingerprint: u128,
+    /// The users and roles.
+    pub(crate) accounts: Arc<Accounts>,
+    /// The databases of the cluster. None if there are none, as in every graph but that of the system database.
+    pub(crate) databases: Option<Arc<Databases>>,
+    /// The next free node id.
+    pub(crate) next_node: u64,
+    /// The next free relationship id.
+    pub(crate) next_relationship: u64,
+    /// The next free index id.
+    pub(crate) next_index: u32,
+    pub(crate) transaction_number: u64,
+    pub(crate) schema_epoch: u64,
+    pub(crate) fingerprint: u128,
+    /// See [`Graph::is_outline`].
+    pub(crate) is_outline: bool,
+    /// What the reader of this graph may see. None if that is everything.
+    pub(crate) filter: Option<AccessFilter>,
+}
+
+impl Graph {
+    // ------------------------------------------------------------------------------------------ transactions
+
+    /// Returns the number of the last transaction that was applied, or 0 for an empty graph.
+    pub fn transaction_number(&self) -> u64 {
+        self.transaction_number
+    }
+
+    /// Returns whether the nodes and relationships were left out ([`View::outline`](crate::View::outline)). No statement
+    /// may run on such a graph.
+    pub fn is_outline(&self) -> bool {
+        self.is_outline
+    }
+
+    /// Returns a number that changes whenever a token, index or constraint is created or dropped. A plan that
+    /// was made at another schema epoch must be bound again.
+    pub fn schema_epoch(&self) -> u64 {
+        self.schema_epoch
+    }
+
+    /// Returns the incremental fingerprint of the whole content. Equal graphs have equal fingerprints on
+    /// every member of the cluster. The next free ids are not part of it.
+    pub fn fingerprint(&self) -> u128 {
+        self.fingerprint
+    }
+
+    // ------------------------------------------------------------------------------------------------ tokens
+
+    pub fn label(&self, name: &str) -> Option<LabelId> {
+        self.tokens.labels.id(name).map(|id| LabelId(id as u16))
+    }
+
+    pub fn relationship_type(&self, name: &str) -> Option<TypeId> {
+        self.tokens.types.id(name).map(|id| TypeId(id as u16))
+    }
+
+    pub fn property_key(&self, name: &str) -> Option<KeyId> {
+        self.tokens.keys.id(name).map(KeyId)
+    }
+
+    /// # Panics
+    /// If the label does not exist. Only ids from this graph are valid.
+    pub fn label_name(&self, id: LabelId) -> &Arc<str> {
+        self.name(TokenKind::Label, u32::from(id.0))
+    }
+
+    /// # Panics
+    /// If the relationship type does not exist.
+    pub fn relationship_type_name(&self, id: TypeId) -> &Arc<str> {
+        self.name(TokenKind::RelationshipType, u32::from(id.0))
+    }
+
+    /// # Panics
+    /// If the property key does not exist.
+    pub fn property_key_name(&self, id: KeyId) -> &Arc<str> {
+        self.name(TokenKind::PropertyKey, id.0)
+    }
+
+    fn name(&self, kind: TokenKind, id: u32) -> &Arc<str> {
+        match self.tokens.of(kind).name(id) {
+            Some(name) => name,
+            None => panic!("{kind:?} {id} was never made in this graph: an id of another graph was used"),
+        }
+    }
+
+    /// Returns the numbers of labels, relationship types and property keys, which are also the next free ids.
+    pub fn token_counts(&self) -> (u32, u32, u32) {
+        (self.tokens.labels.len(), self.tokens.types.len(), self.tokens.keys.len())
+    }
+
+    // ------------------------------------------------------------------------------------------------- nodes
+
+    pub fn next_node_id(&self) -> NodeId {
+        NodeId(self.next_node)
+    }
+
+    /// Returns a node even if it is hidden from the reader.
+    #[inline]
+    pub(crate) fn node(&self, id: NodeId) -> Option<&NodeRecord> {
+        self.nodes.get(id.0)
+    }
+
+    #[inline]
+    pub fn node_exists(&self, id: NodeId) -> bool {
+        self.seen_node(id).is_some()
+    }
+
+    /// Yields the labels in ascending order, or nothing if the node does not exist.
+    pub fn labels(&self, id: NodeId) -> impl Iterator<Item = LabelId> + '_ {
+        self.seen_node(id).map_or(&[][..], |node| node.labels.as_slice()).iter().copied()
+    }
+
+    #[inline]
+    pub fn has_label(&self, id: NodeId, label: LabelId) -> bool {
+        self.seen_node(id).is_some_and(|node| node.labels.contains(label))
+    }
+
+    /// Returns null if the node does not exist or does not have the property.
+    pub fn node_property(&self, id: NodeId, key: KeyId) -> Value {
+        if self.reads_node_key(id, key) {
+            self.node_properties.get(id.0, key).to_value()
+        } else {
+            Value::Null
+        }
+    }
+
+    /// Yields the properties in ascending order of their key ids.
+    pub fn node_properties(&self, id: NodeId) -> impl Iterator<Item = (KeyId, Value)> + '_ {
+        self.node_properties.of(id.0).filter(move |(key, _)| self.reads_node_key(id, *key))
+    }
+
+    // ----------------------------------------------------------------------------------------- relationships
+
+    pub fn next_relationship_id(&self) -> RelationshipId {
+        RelationshipId(self.next_relationship)
+    }
+
+    #[inline]
+    pub fn relationship(&self, id: RelationshipId) -> Option<RelationshipEnds> {
+        self.seen_relationship(id).map(RelationshipRecord::ends)
+    }
+
+    pub fn relationship_property(&self, id: RelationshipId, key: KeyId) -> Value {
+        if self.reads_relationship_key(id, key) {
+            self.relationship_properties.get(id.0, key).to_value()
+        } else {
+            Value::Null
+        }
+    }
+
+    pub fn relationship_properties(&self, id: RelationshipId) -> impl Iterator<Item = (KeyId, Value)> + '_ {
+        self.relationship_properties.of(id.0).filter(move |(key, _)| self.reads_relationship_key(id, *key))
+    }
+
+    // --------------------------------------------------------------------------------------------- adjacency
+
+    /// Yields a node's relationships in one direction, as slices: those of one type, or of all types if
+    /// `type_id` is None. Within a type, entries are ordered by neighbour, then by relationship. A self-loop
+    /// appears once in each direction.
+    #[inline]
+    pub fn adjacency(
+        &self,
+        id: NodeId,
+        direction: Direction,
+        type_id: Option<TypeId>,
+    ) -> impl Iterator<Item = &[Adjacent]> + '_ {
+        // A hidden node needs no test of its own, because all its relationships are hidden.
+        let restricted = self.relationship_filter().map(|_| self);
+        Slices { chunks: self.sides[direction as usize].chunks(id, type_id), restricted, rest: &[] }
+    }
+
+    #[inline]
+    pub fn degree(&self, id: NodeId, direction: Direction, type_id: Option<TypeId>) -> u64 {
+        match self.relationship_filter() {
+            None => self.sides[direction as usize].degree(id, type_id),
+            Some(_) => self.seen_degree(id, direction, type_id),
+        }
+    }
+
+    // ------------------------------------------------------------------------------------------------- scans
+
+    /// Appends at most `limit` node ids to `out`, in ascending order and starting at `from`. Returns the id
+    /// at which to continue, or None at the end.
+    pub fn nodes_from(&self, from: NodeId, limit: usize, out: &mut Vec<NodeId>) -> Option<NodeId> {
+        self.scan_nodes(&self.all_nodes, from, limit, out)
+    }
+
+    pub fn nodes_with_label_from(
+        &self,
+        label: LabelId,
+        from: NodeId,
+        limit: usize,
+        out: &mut Vec<NodeId>,
+    ) -> Option<NodeId> {
+        self.scan_nodes(self.by_label.get(usize::from(label.0))?, from, limit, out)
+    }
+
+    fn scan_nodes(&self, set: &IdSet, from: NodeId, limit: usize, out: &mut Vec<NodeId>) -> Option<NodeId> {
+        let next = match self.node_filter() {
+            None => set.append(from.0, limit, out, NodeId),
+            Some(_) => {
+                set.scan_where(from.0, limit, |id| self.node_exists(NodeId(id)), |id| out.push(NodeId(id)))
+            }
+        };
+        next.map(NodeId)
+    }
+
+    pub fn relationships_from(
+        &self,
+        type_id: Option<TypeId>,
+        from: RelationshipId,
+        limit: usize,
+        out: &mut Vec<RelationshipId>,
+    ) -> Option<RelationshipId> {
+        let set = match type_id {
+            None => &self.all_relationships,
+            Some(type_id) => self.by_type.get(usize::from(type_id.0))?,
+        };
+        let is_seen = |id| self.seen_relationship(RelationshipId(id)).is_some();
+        let next = match self.relationship_filter() {
+            None => set.append(from.0, limit, out, RelationshipId),
+            Some(_) => set.scan_where(from.0, limit, is_seen, |id| out.push(RelationshipId(id))),
+        };
+        next.map(RelationshipId)
+    }
+
+    // ------------------------------------------------------------------------------------------------ counts
+
+    pub fn node_count(&self) -> u64 {
+        self.count_nodes(&self.all_nodes)
+    }
+
+    pub fn relationship_count(&self) -> u64 {
+        match self.relationship_filter() {
+            None => self.all_relationships.len(),
+            Some(_) => (0..self.by_type.len()).map(|id| self.type_count(TypeId(id as u16))).sum(),
+        }
+    }
+
+    pub fn label_count(&self, label: LabelId) -> u64 {
+        self.by_label.get(usize::from(label.0)).map_or(0, |set| self.count_nodes(set))
+    }
+
+    fn count_nodes(&self, set: &IdSet) -> u64 {
+        match self.node_filter() {
+            None => set.len(),
+            Some(_) => set.count_from(0, |id| self.node_exists(NodeId(id))),
+        }
+    }
+
+    pub fn type_count(&self, type_id: TypeId) -> u64 {
+        match self.relationship_filter() {
+            None => self.by_type.get(usize::from(type_id.0)).map_or(0, IdSet::len),
+            Some(filter) => self.count_seen_type(filter, type_id),
+        }
+    }
+
+    /// Returns the number of relationships of `type_id` (None for all types) that have a node with `label` at
+    /// one end. That end is the start of the relationship for `Outgoing`, and its end for `Incoming`.
+    pub fn pattern_count(&self, label: LabelId, direction: Direction, type_id: Option<TypeId>) -> u64 {
+        match self.relationship_filter() {
+            None => self.pattern_counts.get((label, direction, type_id)),
+            Some(filter) => self.count_seen_pattern(filter, label, direction, type_id),
+        }
+    }
+
+    // ------------------------------------------------------------------------------------------------ schema
+
+    pub fn indexes(&self) -> impl Iterator<Item = &IndexDefinition> + '_ {
+        self.indexes.iter().map(|index| &index.definition)
+    }
+
+    pub fn constraints(&self) -> impl Iterator<Item = &ConstraintDefinition> + '_ {
+        self.constraints.iter()
+    }
+
+    pub fn index_named(&self, name: &str) -> Option<&IndexDefinition> {
+        self.indexes.named(name).map(|index| &index.definition)
+    }
+
+    pub fn constraint_named(&self, name: &str) -> Option<&ConstraintDefinition> {
+        self.constraints.named(name)
+    }
+
+    /// Yields the indexes that cover a label or type, in the order in which they were created.
+    pub fn indexes_on(&self, entity: EntityKind) -> impl Iterator<Item = &IndexDefinition> + '_ {
+        let numbers = self.indexes.about(std::iter::once(entity));
+        numbers.into_iter().filter_map(move |number| self.indexes.get(number)).map(|index| &index.definition)
+    }
+
+    /// Yields the constraints on a label or type, in the order in which they were created.
+    pub fn constraints_on(&self, entity: EntityKind) -> impl Iterator<Item = &ConstraintDefinition> + '_ {
+        let numbers = self.constraints.about(std::iter::once(entity));
+        numbers.into_iter().filter_map(move |number| self.constraints.get(number))
+    }
+
+    /// Returns a fingerprint of the indexes and constraints alone. Graphs with the same schema have the same
+    /// one.
+    pub fn schema_fingerprint(&self) -> u128 {
+        self.schema_fingerprint
+    }
+
+    /// Returns the users and roles.
+    pub fn accounts(&self) -> &Arc<Accounts> {
+        &self.accounts
+    }
+
+    /// Returns the databases of the cluster.
+    pub fn databases(&self) -> &Databases {
+        self.databases.as_deref().unwrap_or(&NO_DATABASES)
+    }
+
+    pub fn next_index_id(&self) -> IndexId {
+        IndexId(self.next_index)
+    }
+
+    pub(crate) fn index(&self, id: IndexId) -> Option<&Index> {
+        self.indexes.get(id.0)
+    }
+
+    /// Looks up entities in an index, and appends their ids (of nodes or relationships) to `out`, in index
+    /// order. An entity is found if its first values are those of `range.equal` under Cypher's `=`, and its
+    /// next value lies between the bounds under Cypher's `<`. If a value of `range.equal` is a list or a map,
+    /// the executor checks the entities again.
+    pub fn index_seek(&self, index: IndexId, range: &IndexRange, out: &mut Vec<u64>) {
+        let Some(index) = self.index(index) else { return };
+        let before = out.len();
+        index.seek(range, out);
+        if self.filter.is_some() {
+            let (entity, keys) = (index.definition.entity, &index.definition.keys);
+            let found = out.split_off(before);
+            out.extend(found.into_iter().filter(|id| self.sees_values(entity, *id, keys)));
+        }
+    }
+
+    /// Returns the first `count` entities between the bounds of a range, from either end. The index has one key.
+    pub fn first_in_index(
+        &self,
+        index: IndexId,
+        range: &IndexRange,
+        descending: bool,
+        count: usize,
+    ) -> Vec<u64> {
+        let mut found = Vec::new();
+        if let Some(index) = self.index(index) {
+            index.walk(range, descending, |id| {
+                if self.filter.is_none()
+                    || self.sees_values(index.definition.entity, id, &index.definition.keys)
+                {
+                    found.push(id);
+                }
+                found.len() < count
+            });
+        }
+        found
+    }
+
+    /// Visits the occurrences of words in a full-text index in the order of the words, starting at the word
+    /// `from`, until `visit` returns false.
+    pub fn fulltext_words(&self, index: IndexId, from: &str, mut visit: impl FnMut(Occurrence<'_>) -> bool) {
+        if let Some(index) = self.index(index) {
+            index.words_from(from, &mut |found| {
+                (self.filter.is_some() && !self.sees_occurrence(&index.definition, &found)) || visit(found)
+            });
+        }
+    }
+
+    /// Returns the statistics of each property key of a full-text index.
+    pub fn fulltext_fields(&self, index: IndexId) -> Cow<'_, [FieldStatistics]> {
+        match self.index(index) {
+            None => Cow::Borrowed(&[]),
+            Some(index) if self.filter.is_some() => Cow::Owned(self.seen_fields(index)),
+            Some(index) => Cow::Borrowed(index.fields()),
+        }
+    }
+
+    /// Returns the number of entries and the number of distinct keys of an index. The planner uses them.
+    pub fn index_statistics(&self, index: IndexId) -> (u64, u64) {
+        match self.index(index) {
+            None => (0, 0),
+            Some(index) if self.filter.is_some() => self.seen_statistics(index),
+            Some(index) => index.statistics(),
+        }
+    }
+}
+
+/// The relationships of a node: all of them, or those that are not hidden.
+struct Slices<'a> {
+    chunks: AdjacencyChunks<'a>,
+    /// The graph, if it hides relationships.
+    restricted: Option<&'a Graph>,
+    /// The entries of the last chunk that were not yet tested for whether they are hidden.
+    rest: &'a [Adjacent],
+}
+
+impl<'a> Iterator for Slices<'a> {
+    type Item = &'a [Adjacent];
+
+    #[inline(always)]
+    fn next(&mut self) -> Option<Self::Item> {
+        loop {
+            if let Some(graph) = self.restricted
+                && let Some(at) = graph.first_seen(self.rest)
+            {
+                let (seen, rest) = self.rest[at..].split_at(1);
+                self.rest = rest;
+                return Some(seen);
+            }
+            let chunk = self.chunks.next()?;
+            if self.restricted.is_none() {
+                return Some(chunk);
+            }
+            self.rest = chunk;
+        }
+    }
+}

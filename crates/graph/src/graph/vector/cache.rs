@@ -1,0 +1,192 @@
+//! The HNSW graph of an index as a cache that all versions of the index share, and the builder that keeps it up
+//! to date. The cache is not replicated state: it is in no log, snapshot or fingerprint, and may be of any age.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+
+use imbl::OrdMap;
+use imbl::ordmap::DiffItem;
+
+use super::hnsw::Hnsw;
+use super::{APPROXIMATE_MIN, Vector};
+use crate::schema::Similarity;
+
+/// The vectors of one length in an index, by the id of their entity.
+pub(super) type Vectors = OrdMap<u64, Vector>;
+
+/// A step takes at least this many changes, if there are so many. A step copies much of the HNSW graph's links,
+/// so large indexes take larger steps.
+const STEP_CHANGES_MIN: usize = 1_024;
+const STEPS_PER_BUILD_MAX: usize = 64;
+
+/// An HNSW graph together with the vectors that it contains.
+#[derive(Clone)]
+pub(super) struct Built {
+    pub(super) hnsw: Hnsw,
+    pub(super) vectors: Vectors,
+}
+
+impl Built {
+    fn new(similarity: Similarity) -> Self {
+        Built { hnsw: Hnsw::new(similarity), vectors: Vectors::new() }
+    }
+
+    /// Takes over some of the changes that lead to `wanted`. Returns true if these were all.
+    fn advance(&mut self, wanted: &Vectors) -> bool {
+        let before = self.vectors.clone();
+        let mut changes = before.diff(wanted);
+        for change in changes.by_ref().take(STEP_CHANGES_MIN.max(wanted.len() / STEPS_PER_BUILD_MAX)) {
+            match change {
+                DiffItem::Add(id, vector) | DiffItem::Update { new: (id, vector), .. } => {
+                    self.hnsw.insert(*id, vector);
+                    self.vectors.insert(*id, vector.clone());
+                }
+                DiffItem::Remove(id, _) => {
+                    self.hnsw.remove(*id);
+                    self.vectors.remove(id);
+                }
+            }
+        }
+        let is_complete = changes.next().is_none();
+        if is_complete {
+            // The maps are equal. Sharing the tree with the views lets a comparison with them skip most of it.
+            self.vectors = wanted.clone();
+        }
+        is_complete
+    }
+}
+
+#[derive(Default)]
+struct CacheState {
+    built: Option<Arc<Built>>,
+    /// The newest committed vectors. Empty if they are too few for an HNSW graph.
+    wanted: Vectors,
+    /// The transaction number at which `wanted` was set.
+    wanted_at: u64,
+    /// The oldest transaction number whose vectors may be missing in `built`. None if none are missing.
+    behind_since: Option<u64>,
+    has_builder: bool,
+}
+
+/// Its lock is only held to copy or exchange pointers.
+#[derive(Default)]
+pub(super) struct Cache(Mutex<CacheState>);
+
+impl Cache {
+    fn lock(&self) -> MutexGuard<'_, CacheState> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn built(&self) -> Option<Arc<Built>> {
+        self.lock().built.clone()
+    }
+
+    /// Notes the newest committed vectors. Returns a builder if there is work and no builder yet.
+    pub(super) fn request(
+        self: &Arc<Self>,
+        vectors: &Vectors,
+        transaction: u64,
+        similarity: Similarity,
+    ) -> Option<HnswBuilder> {
+        let mut state = self.lock();
+        // An HNSW graph is kept down to half of the size at which it is built, so that an index of about that
+        // size is not built again and again.
+        let len_min = if state.wanted.is_empty() { APPROXIMATE_MIN } else { APPROXIMATE_MIN / 2 };
+        let wanted = if vectors.len() < len_min { Vectors::new() } else { vectors.clone() };
+        if wanted.ptr_eq(&state.wanted) || (wanted.is_empty() && state.wanted.is_empty()) {
+            return None;
+        }
+        let _before = std::mem::replace(&mut state.wanted, wanted);
+        state.wanted_at = transaction;
+        state.behind_since.get_or_insert(transaction);
+        let had_builder = std::mem::replace(&mut state.has_builder, true);
+        drop(state);
+        (!had_builder).then(|| HnswBuilder { cache: Arc::downgrade(self), similarity, replacement: None })
+    }
+
+    /// Returns how many committed vectors a builder has yet to add. That is 0 once it has reached `transaction`.
+    pub(super) fn missing(&self, transaction: u64) -> usize {
+        let state = self.lock();
+        if !state.has_builder || state.behind_since.is_none_or(|since| since > transaction) {
+            return 0;
+        }
+        let (built, wanted) = (state.built.clone(), state.wanted.clone());
+        drop(state);
+        built.map_or(wanted.len(), |built| {
+            built.vectors.diff(&wanted).filter(|change| !matches!(change, DiffItem::Remove(..))).count()
+        })
+    }
+}
+
+/// What a step of a [`HnswBuilder`] has reached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BuildProgress {
+    /// More work is waiting.
+    Behind,
+    /// The work that was known at the beginning of the step is done. New work may have come.
+    CaughtUp,
+    /// There was no work, or the index no longer exists. New work gets a new builder.
+    Finished,
+}
+
+/// Brings one HNSW graph up to date. Its owner calls [`HnswBuilder::step`] on a thread that nobody waits for.
+pub struct HnswBuilder {
+    cache: Weak<Cache>,
+    similarity: Similarity,
+    /// A new HNSW graph, which replaces one with many vacant points when it is complete.
+    replacement: Option<Built>,
+}
+
+impl HnswBuilder {
+    /// Does a part of the work, and makes the result available to searches.
+    pub fn step(&mut self) -> BuildProgress {
+        let Some(cache) = self.cache.upgrade() else { return BuildProgress::Finished };
+        let mut state = cache.lock();
+        if state.behind_since.is_none() && self.replacement.is_none() {
+            state.has_builder = false;
+            self.cache = Weak::new();
+            return BuildProgress::Finished;
+        }
+        // `before` keeps the old version alive, so that it is not freed under the lock.
+        let (before, wanted, wanted_at) = (state.built.clone(), state.wanted.clone(), state.wanted_at);
+        drop(state);
+        let (built, is_complete) = self.advance(before.as_deref(), &wanted);
+        let built = Arc::new(built);
+        let mut state = cache.lock();
+        state.built = Some(built);
+        if is_complete {
+            state.behind_since = (!state.wanted.ptr_eq(&wanted)).then_some(wanted_at + 1);
+        }
+        if is_complete && self.replacement.is_none() {
+            BuildProgress::CaughtUp
+        } else {
+            BuildProgress::Behind
+        }
+    }
+
+    fn advance(&mut self, before: Option<&Built>, wanted: &Vectors) -> (Built, bool) {
+        let empty = || Built::new(self.similarity);
+        let mut built = before.filter(|_| !wanted.is_empty()).cloned().unwrap_or_else(empty);
+        let is_complete = built.advance(wanted);
+        let replacement = self.replacement.take();
+        if built.hnsw.needs_rebuild() {
+            let mut replacement = replacement.unwrap_or_else(empty);
+            let is_ready = replacement.advance(wanted);
+            // If writes never let the builder catch up, the replacement is never complete. It is taken
+            // nevertheless when it has many vacant points itself, so that the memory stays bounded.
+            if is_ready || replacement.hnsw.needs_rebuild() {
+                return (replacement, is_ready);
+            }
+            self.replacement = Some(replacement);
+        }
+        (built, is_complete)
+    }
+}
+
+/// If a builder ends before its work is done, the next change of the index gets a new one.
+impl Drop for HnswBuilder {
+    fn drop(&mut self) {
+        if let Some(cache) = self.cache.upgrade() {
+            cache.lock().has_builder = false;
+        }
+    }
+}

@@ -1,0 +1,277 @@
+//! A hierarchical navigable small world graph (HNSW; Malkov and Yashunin, 2016) that is copied on write.
+//!
+//! Each distinct vector is a point with links to near points. Layer 0 has all points, and each higher layer has a
+//! sixteenth of the one below. A search follows the links towards the query, from the top layer down.
+//!
+//! Entities with equal vectors share one point, because many equal points would only link to each other. A point
+//! whose entities were all removed is vacant: searches still pass through it.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+
+use imbl::OrdMap;
+use smallvec::{SmallVec, smallvec};
+
+use super::chunks::ChunkedVec;
+use super::numbers::{Quantized, Vector};
+use crate::schema::Similarity;
+use crate::store::prefetch::prefetch;
+
+/// The most links of a point in one layer. With their number they fill two cache lines.
+const LINKS_MAX: usize = 31;
+/// The most links that a new point chooses. Later points add others.
+const NEW_LINKS_MAX: usize = 20;
+/// The number of near points among which a new point chooses.
+const INSERT_CANDIDATES: usize = 100;
+/// The number of points that a search takes from one layer to the next. With a single one, it can end in the
+/// wrong cluster.
+const DESCENT_CANDIDATES: usize = 4;
+/// The number of points from which a search estimates the share that its filter accepts.
+const SAMPLE_POINTS: usize = 256;
+/// A search without a filter compares at least this many points for each one that it finds.
+const VISITS_PER_FIND_MIN: usize = 8;
+
+#[derive(Clone, Copy, Default)]
+#[repr(align(64))]
+struct Links {
+    len: u32,
+    points: [u32; LINKS_MAX],
+}
+
+impl Links {
+    fn as_slice(&self) -> &[u32] {
+        &self.points[..self.len as usize]
+    }
+
+    fn push(&mut self, point: u32) {
+        self.points[self.len as usize] = point;
+        self.len += 1;
+    }
+}
+
+/// A point and its distance from a query. The bits of floats that are not negative sort like their values.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Near {
+    distance_bits: u64,
+    point: u32,
+}
+
+/// What a search in one layer looks for.
+pub(super) struct Beam<'a> {
+    /// The number of points to find.
+    pub(super) width: usize,
+    /// The search gives up when it has compared this many points.
+    pub(super) visits_max: usize,
+    /// Only points with an entity that this accepts are found. With None, all points are, also vacant ones.
+    pub(super) accepts: Option<&'a dyn Fn(u64) -> bool>,
+}
+
+#[derive(Clone)]
+pub(super) struct Hnsw {
+    similarity: Similarity,
+    points: ChunkedVec<Quantized>,
+    /// The links of each point in layer 0.
+    bottom: ChunkedVec<Links>,
+    /// The links of each point in the layers from 1 on.
+    upper: ChunkedVec<Box<[Links]>>,
+    /// The entities of each point, in ascending order.
+    entities: ChunkedVec<SmallVec<[u64; 1]>>,
+    point_of: OrdMap<u64, u32>,
+    /// A point of the top layer.
+    entry: Option<u32>,
+    vacant: usize,
+}
+
+impl Hnsw {
+    pub(super) fn new(similarity: Similarity) -> Self {
+        Hnsw {
+            similarity,
+            points: ChunkedVec::new(),
+            bottom: ChunkedVec::new(),
+            upper: ChunkedVec::new(),
+            entities: ChunkedVec::new(),
+            point_of: OrdMap::new(),
+            entry: None,
+            vacant: 0,
+        }
+    }
+
+    /// Returns true if more than a third of the points are vacant.
+    pub(super) fn needs_rebuild(&self) -> bool {
+        self.vacant * 3 > self.points.len()
+    }
+
+    pub(super) fn remove(&mut self, entity: u64) {
+        let Some(point) = self.point_of.remove(&entity) else { return };
+        let entities = self.entities.get_mut(point);
+        if let Ok(place) = entities.binary_search(&entity) {
+            entities.remove(place);
+        }
+        self.vacant += usize::from(entities.is_empty());
+    }
+
+    /// Adds an entity, or replaces its vector.
+    pub(super) fn insert(&mut self, entity: u64, vector: &Vector) {
+        self.remove(entity);
+        let (new, point) = (Quantized::new(vector, self.similarity), self.points.len() as u32);
+        let top = top_layer(point);
+        let mut nearest = self.descend(&new, top);
+        let mut links = vec![Links::default(); top + 1];
+        let beam = Beam { width: INSERT_CANDIDATES, visits_max: usize::MAX, accepts: None };
+        for layer in (0..=top.min(self.height())).rev() {
+            nearest = self.search_layer(&new, &nearest, layer, &beam).unwrap_or_default();
+            links[layer] = self.choose(&nearest, NEW_LINKS_MAX);
+        }
+        if let Some(same) = nearest.first().filter(|near| near.distance_bits == 0) {
+            let entities = self.entities.get_mut(same.point);
+            self.vacant -= usize::from(entities.is_empty());
+            entities.insert(entities.partition_point(|other| *other < entity), entity);
+            self.point_of.insert(entity, same.point);
+            return;
+        }
+        self.points.push(new);
+        self.bottom.push(links[0]);
+        self.upper.push(links[1..].into());
+        self.entities.push(smallvec![entity]);
+        self.point_of.insert(entity, point);
+        for (layer, links) in links.iter().enumerate() {
+            links.as_slice().iter().for_each(|neighbour| self.link(*neighbour, point, layer));
+        }
+        if self.entry.is_none() || top > self.height() {
+            self.entry = Some(point);
+        }
+    }
+
+    /// Returns the vectors and entities of points near the query, about the nearest first. Returns None if the
+    /// search gave up.
+    pub(super) fn search(&self, query: &Vector, beam: &Beam<'_>) -> Option<Vec<(&Vector, &[u64])>> {
+        if !self.accepts_enough(beam) {
+            return None;
+        }
+        let query = Quantized::new(query, self.similarity);
+        let found = self.search_layer(&query, &self.descend(&query, 0), 0, beam)?;
+        let content = |near: &Near| (&self.points.get(near.point).vector, &self.entities.get(near.point)[..]);
+        Some(found.iter().map(content).collect())
+    }
+
+    /// Returns false if a sample shows that so few points are accepted that the search would give up later anyway.
+    fn accepts_enough(&self, beam: &Beam<'_>) -> bool {
+        let (Some(accepts), len @ 1..) = (beam.accepts, self.points.len() as u64) else { return true };
+        let needed = (SAMPLE_POINTS * beam.width * VISITS_PER_FIND_MIN) / beam.visits_max;
+        let sample = (0..SAMPLE_POINTS as u32).map(|number| (hash(number) % len) as u32);
+        let accepted = sample.filter(|point| self.entities.get(*point).iter().any(|id| accepts(*id)));
+        accepted.take(needed).count() == needed
+    }
+
+    fn height(&self) -> usize {
+        self.entry.map_or(0, top_layer)
+    }
+
+    fn links(&self, point: u32, layer: usize) -> &Links {
+        if layer == 0 { self.bottom.get(point) } else { &self.upper.get(point)[layer - 1] }
+    }
+
+    fn near(&self, query: &Quantized, point: u32) -> Near {
+        Near { distance_bits: query.distance(self.points.get(point), self.similarity).to_bits(), point }
+    }
+
+    /// Returns the points at which a search in `layer` begins.
+    fn descend(&self, query: &Quantized, layer: usize) -> Vec<Near> {
+        let beam = Beam { width: DESCENT_CANDIDATES, visits_max: usize::MAX, accepts: None };
+        let mut nearest: Vec<_> = self.entry.iter().map(|entry| self.near(query, *entry)).collect();
+        for layer in (layer + 1..=self.height()).rev() {
+            nearest = self.search_layer(query, &nearest, layer, &beam).unwrap_or_default();
+        }
+        nearest
+    }
+
+    /// Follows the links of the nearest open point until that is farther away than all points that were found.
+    fn search_layer(
+        &self,
+        query: &Quantized,
+        start: &[Near],
+        layer: usize,
+        beam: &Beam<'_>,
+    ) -> Option<Vec<Near>> {
+        let mut visited = vec![0_u64; self.points.len().div_ceil(64)];
+        let mut is_first_visit = |point: u32| {
+            let (word, bit) = (&mut visited[point as usize / 64], 1 << (point % 64));
+            std::mem::replace(word, *word | bit) & bit == 0
+        };
+        let (mut open, mut found) =
+            (BinaryHeap::with_capacity(4 * beam.width), BinaryHeap::with_capacity(beam.width + 1));
+        let is_too_far =
+            |found: &BinaryHeap<Near>, near| found.len() >= beam.width && found.peek() < Some(&near);
+        let mut fresh: Vec<u32> =
+            start.iter().map(|near| near.point).filter(|p| is_first_visit(*p)).collect();
+        let mut visits = 0;
+        loop {
+            fresh.iter().for_each(|point| prefetch(self.points.get(*point)));
+            fresh.iter().for_each(|point| self.points.get(*point).prefetch_bytes());
+            visits += fresh.len();
+            for point in fresh.drain(..) {
+                let near = self.near(query, point);
+                if is_too_far(&found, near) {
+                    continue;
+                }
+                open.push(Reverse(near));
+                prefetch(self.links(point, layer));
+                if beam.accepts.is_none_or(|accepts| self.entities.get(point).iter().any(|id| accepts(*id))) {
+                    found.push(near);
+                }
+                if found.len() > beam.width {
+                    found.pop();
+                }
+            }
+            let Some(Reverse(next)) = open.pop().filter(|next| !is_too_far(&found, next.0)) else {
+                return Some(found.into_sorted_vec());
+            };
+            if visits > beam.visits_max {
+                return None;
+            }
+            fresh.extend(self.links(next.point, layer).as_slice().iter().filter(|p| is_first_visit(**p)));
+        }
+    }
+
+    /// Chooses links in different directions from sorted candidates: a candidate is left out if it is nearer to
+    /// a chosen one than to the point itself.
+    fn choose(&self, candidates: &[Near], count_max: usize) -> Links {
+        let mut chosen = Links::default();
+        for candidate in candidates {
+            let vector = self.points.get(candidate.point);
+            let is_nearer = |other: &u32| self.near(vector, *other).distance_bits < candidate.distance_bits;
+            if chosen.as_slice().len() < count_max && !chosen.as_slice().iter().any(is_nearer) {
+                chosen.push(candidate.point);
+            }
+        }
+        chosen
+    }
+
+    fn link(&mut self, from: u32, to: u32, layer: usize) {
+        let mut links = *self.links(from, layer);
+        if links.as_slice().len() < LINKS_MAX {
+            links.push(to);
+        } else {
+            let all = links.as_slice().iter().chain([&to]);
+            let mut candidates: Vec<_> = all.map(|point| self.near(self.points.get(from), *point)).collect();
+            candidates.sort_unstable();
+            links = self.choose(&candidates, LINKS_MAX);
+        }
+        match layer {
+            0 => *self.bottom.get_mut(from) = links,
+            _ => self.upper.get_mut(from)[layer - 1] = links,
+        }
+    }
+}
+
+/// Returns a hash of a number, which takes the place of a random number.
+fn hash(number: u32) -> u64 {
+    const MULTIPLIER: u64 = 0x9E37_79B9_7F4A_7C15;
+    let hash = (u64::from(number) + 1).wrapping_mul(MULTIPLIER);
+    (hash ^ (hash >> 32)).wrapping_mul(MULTIPLIER)
+}
+
+/// Returns the highest layer of a point.
+fn top_layer(point: u32) -> usize {
+    hash(point).leading_zeros() as usize / 4
+}

@@ -1,0 +1,57 @@
+//! Vectors, their similarity on Neo4j's scale of 0 to 1, and the search for the nearest ones.
+//!
+//! A vector index has two parts. Its vectors (`entries.rs`) belong to a version of the graph, like the entries of
+//! every other index. Its HNSW graph (`hnsw.rs`) takes long to build, so it is a cache that follows the committed
+//! vectors in the background (`cache.rs`). A search (`nearest.rs`) asks the HNSW graph, and corrects the answer by
+//! the difference between the two parts.
+
+mod cache;
+mod chunks;
+mod entries;
+mod hnsw;
+mod nearest;
+mod numbers;
+#[cfg(test)]
+mod tests;
+
+pub use self::cache::{BuildProgress, HnswBuilder};
+pub(crate) use self::entries::VectorIndexes;
+pub use self::nearest::VectorSearch;
+pub use self::numbers::Vector;
+pub use crate::schema::Similarity;
+
+use crate::Value;
+
+/// A search among fewer vectors than this compares all of them, and is exact.
+pub const APPROXIMATE_MIN: usize = 4_096;
+
+/// Returns the numbers of a list. Returns None if the value is not a list, if the list is empty, or if it
+/// contains anything but finite numbers.
+pub fn components(value: &Value) -> Option<Vec<f64>> {
+    let Value::List(items) = value else { return None };
+    let number = |item: &Value| match item {
+        Value::Integer(integer) => Some(*integer as f64),
+        Value::Float(float) if float.is_finite() => Some(*float),
+        _ => None,
+    };
+    items.iter().map(number).collect::<Option<Vec<_>>>().filter(|numbers| !numbers.is_empty())
+}
+
+impl Similarity {
+    /// Returns the similarity: 1 for equal vectors, and closer to 0 the more they differ. Returns None for
+    /// the cosine similarity with a vector that is all zeros.
+    pub fn score(self, a: &[f64], b: &[f64]) -> Option<f64> {
+        assert_eq!(a.len(), b.len(), "vectors of different lengths have no similarity");
+        match self {
+            Similarity::Euclidean => {
+                let squared: f64 = a.iter().zip(b).map(|(x, y)| (x - y).powi(2)).sum();
+                Some(1.0 / (1.0 + squared))
+            }
+            Similarity::Cosine => {
+                let dot = |x: &[f64], y: &[f64]| x.iter().zip(y).map(|(x, y)| x * y).sum::<f64>();
+                let norms = (dot(a, a) * dot(b, b)).sqrt();
+                (norms > 0.0).then(|| ((1.0 + dot(a, b) / norms) / 2.0).clamp(0.0, 1.0))
+            }
+        }
+    }
+}

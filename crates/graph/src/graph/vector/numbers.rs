@@ -1,0 +1,204 @@
+//! Vectors of 32-bit floats, their rounded form of one byte for each number, and the distances between them.
+//!
+//! The distance is the square of the Euclidean distance. For the cosine similarity, both vectors are first
+//! scaled to the length 1. Sums are added in a fixed order, so every processor computes the same result.
+
+use std::sync::Arc;
+
+use crate::Value;
+use crate::schema::Similarity;
+use crate::store::prefetch::prefetch;
+
+/// A distance between rounded vectors is used if it is this many times as large as its largest possible error.
+const DISTANCE_PER_ERROR_MIN: f64 = 8.0;
+/// Up to this many products of two bytes can be added in 32 bits.
+const PRODUCTS_MAX: usize = 1 << 16;
+/// The number of sums that are kept side by side, so that the compiler uses SIMD instructions.
+const LANES: usize = 16;
+
+/// At least one number, all of them finite.
+#[derive(Clone, Debug)]
+pub struct Vector {
+    numbers: Arc<[f32]>,
+    /// The square of the length.
+    square: f64,
+}
+
+impl PartialEq for Vector {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.numbers, &other.numbers) || self.numbers == other.numbers
+    }
+}
+
+impl Vector {
+    /// Rounds the numbers of a list to 32 bits. Returns None if the value is no list, is empty, or contains
+    /// anything but numbers that are finite in 32 bits.
+    pub fn from_value(value: &Value) -> Option<Self> {
+        let Value::List(items) = value else { return None };
+        let number = |item: &Value| match item {
+            Value::Integer(integer) => *integer as f32,
+            Value::Float(float) => *float as f32,
+            _ => f32::NAN,
+        };
+        Self::new(items.iter().map(number).collect())
+    }
+
+    pub(super) fn new(numbers: Arc<[f32]>) -> Option<Self> {
+        let square = sum(&numbers, &numbers, |x, y| x * y);
+        (square.is_finite() && !numbers.is_empty()).then_some(Vector { numbers, square })
+    }
+
+    pub fn numbers(&self) -> &[f32] {
+        &self.numbers
+    }
+
+    /// Returns false for a vector of zeros under the cosine similarity, because it has no direction.
+    pub(super) fn is_comparable(&self, similarity: Similarity) -> bool {
+        similarity == Similarity::Euclidean || self.square > 0.0
+    }
+
+    pub(super) fn distance(&self, other: &Vector, similarity: Similarity) -> f64 {
+        match similarity {
+            Similarity::Euclidean => sum(&self.numbers, &other.numbers, |x, y| (x - y) * (x - y)),
+            Similarity::Cosine => {
+                let product = sum(&self.numbers, &other.numbers, |x, y| x * y);
+                (2.0 - 2.0 * product / (self.square * other.square).sqrt()).clamp(0.0, 4.0)
+            }
+        }
+    }
+}
+
+/// A vector together with a copy that is rounded to bytes. Comparing the copies reads a quarter of the memory.
+#[derive(Clone)]
+#[repr(align(64))]
+pub(super) struct Quantized {
+    pub(super) vector: Vector,
+    bytes: Arc<[i8]>,
+    /// The number for which a byte with the value 1 stands.
+    unit: f64,
+    /// The square of the length of the copy.
+    square: f64,
+    /// The Euclidean distance between the vector and the copy.
+    error: f64,
+}
+
+impl Quantized {
+    pub(super) fn new(vector: &Vector, similarity: Similarity) -> Self {
+        let numbers = vector.numbers.iter().map(|number| f64::from(*number));
+        let largest = vector.numbers.iter().fold(f32::MIN_POSITIVE, |most, number| most.max(number.abs()));
+        let (step, factor) = (f64::from(largest) / 127.0, 127.0 / f64::from(largest));
+        let bytes: Arc<[i8]> = numbers.clone().map(|x| (x * factor + 0.5_f64.copysign(x)) as i8).collect();
+        let lost: f64 =
+            numbers.zip(bytes.iter()).map(|(x, byte)| (x - f64::from(*byte) * step).powi(2)).sum();
+        let scale = if similarity == Similarity::Cosine { vector.square.sqrt().recip() } else { 1.0 };
+        let unit = step * scale;
+        let square = unit * unit * byte_product(&bytes, &bytes);
+        // The second term covers the rounding errors of `distance` itself.
+        let error = lost.sqrt() * scale + square.sqrt() * 1e-7;
+        Quantized { vector: vector.clone(), bytes, unit, square, error }
+    }
+
+    /// Returns about the distance. It is exact for vectors that are too close for bytes to tell them apart.
+    #[inline]
+    pub(super) fn distance(&self, other: &Quantized, similarity: Similarity) -> f64 {
+        let product = self.unit * other.unit * byte_product(&self.bytes, &other.bytes);
+        let distance = self.square + other.square - 2.0 * product;
+        if distance > (DISTANCE_PER_ERROR_MIN * (self.error + other.error)).powi(2) {
+            distance
+        } else {
+            self.vector.distance(&other.vector, similarity)
+        }
+    }
+
+    #[inline]
+    pub(super) fn prefetch_bytes(&self) {
+        prefetch(&*self.bytes);
+    }
+}
+
+/// Adds `term` over all pairs of numbers. It computes with 64 bits, in which finite numbers cannot overflow.
+fn sum(a: &[f32], b: &[f32], term: impl Fn(f64, f64) -> f64) -> f64 {
+    with_simd(
+        #[inline(always)]
+        || {
+            let ((a, a_rest), (b, b_rest)) = (a.as_chunks::<LANES>(), b.as_chunks::<LANES>());
+            let mut sums = [0.0; LANES];
+            for (a, b) in a.iter().zip(b) {
+                for lane in 0..LANES {
+                    sums[lane] += term(f64::from(a[lane]), f64::from(b[lane]));
+                }
+            }
+            let rest = a_rest.iter().zip(b_rest).map(|(x, y)| term(f64::from(*x), f64::from(*y)));
+            sums.iter().sum::<f64>() + rest.sum::<f64>()
+        },
+    )
+}
+
+/// Returns the dot product of two lists of the same length. No byte may be -128.
+#[inline]
+fn byte_product(a: &[i8], b: &[i8]) -> f64 {
+    #[cfg(target_arch = "x86_64")]
+    if a.len() <= PRODUCTS_MAX && is_x86_feature_detected!("avx2") {
+        // SAFETY: The function only requires AVX2, which the processor has just reported.
+        return unsafe { byte_product_avx2(a, b) };
+    }
+    byte_product_portable(a, b)
+}
+
+#[inline]
+fn byte_product_portable(a: &[i8], b: &[i8]) -> f64 {
+    let part = |a: &[i8], b: &[i8]| a.iter().zip(b).map(|(x, y)| i32::from(*x) * i32::from(*y)).sum::<i32>();
+    a.chunks(PRODUCTS_MAX).zip(b.chunks(PRODUCTS_MAX)).map(|(a, b)| f64::from(part(a, b))).sum()
+}
+
+/// Multiplies 32 bytes at a time, where the compiler's own code multiplies 8.
+#[cfg(target_arch = "x86_64")]
+#[target_feature(enable = "avx2")]
+fn byte_product_avx2(a: &[i8], b: &[i8]) -> f64 {
+    use std::arch::x86_64::*;
+    let ((a, a_rest), (b, b_rest)) = (a.as_chunks::<32>(), b.as_chunks::<32>());
+    let mut sums = _mm256_setzero_si256();
+    for (a, b) in a.iter().zip(b) {
+        // SAFETY: Both arrays have the 32 bytes that are loaded, and the instruction needs no alignment.
+        let (a, b) =
+            unsafe { (_mm256_loadu_si256(a.as_ptr().cast()), _mm256_loadu_si256(b.as_ptr().cast())) };
+        // The multiplication takes its first operand as unsigned, so the signs of `a` are moved to `b`.
+        let pairs = _mm256_maddubs_epi16(_mm256_abs_epi8(a), _mm256_sign_epi8(b, a));
+        sums = _mm256_add_epi32(sums, _mm256_madd_epi16(pairs, _mm256_set1_epi16(1)));
+    }
+    // SAFETY: Both types have 32 bytes, and any bits are valid integers.
+    let sums = unsafe { std::mem::transmute::<__m256i, [i32; 8]>(sums) };
+    f64::from(sums.iter().sum::<i32>()) + byte_product_portable(a_rest, b_rest)
+}
+
+/// Runs a version of `work` that is compiled for AVX2, if the processor has these instructions.
+#[inline(always)]
+fn with_simd(work: impl FnOnce() -> f64) -> f64 {
+    #[cfg(target_arch = "x86_64")]
+    if is_x86_feature_detected!("avx2") {
+        #[target_feature(enable = "avx2")]
+        fn run(work: impl FnOnce() -> f64) -> f64 {
+            work()
+        }
+        // SAFETY: `run` only requires AVX2, which the processor has just reported.
+        return unsafe { run(work) };
+    }
+    work()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn products_of_bytes_are_exact_for_every_length() {
+        for len in [1, 31, 32, 33, 384, PRODUCTS_MAX, 3 * PRODUCTS_MAX] {
+            let bytes =
+                |step: usize| (0..len).map(|i| ((i * step % 255) as i32 - 127) as i8).collect::<Vec<_>>();
+            for (a, b) in [(bytes(7), bytes(101)), (bytes(0), bytes(0))] {
+                let expected: f64 = a.iter().zip(&b).map(|(x, y)| f64::from(*x) * f64::from(*y)).sum();
+                assert_eq!((byte_product(&a, &b), byte_product_portable(&a, &b)), (expected, expected));
+            }
+        }
+    }
+}

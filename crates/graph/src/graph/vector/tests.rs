@@ -1,0 +1,179 @@
+//! Compares searches with a plain computation on the properties, for HNSW graphs of every age.
+
+use std::cell::Cell;
+
+use super::*;
+use crate::{
+    Draft, Effect, EntityKind, Graph, IndexDefinition, IndexId, IndexKind, KeyId, LabelId, NodeId, TokenKind,
+    read_snapshot,
+};
+
+const LEN: u64 = 6_000;
+const INDEX: IndexId = IndexId(0);
+
+/// Returns a point of a cube with its corner at `offset`.
+fn point(seed: u64, offset: f32) -> Value {
+    let mut state = seed;
+    let number = |_| {
+        for _ in 0..3 {
+            state = (state ^ (state >> 29)).wrapping_mul(0xBF58_476D_1CE4_E5B9).wrapping_add(1);
+        }
+        Value::Float(f64::from((state >> 48) as f32 / 65_536.0 + offset))
+    };
+    Value::from((0..18).map(number).collect::<Vec<_>>())
+}
+
+fn apply(draft: &mut Draft, effects: impl IntoIterator<Item = Effect>) {
+    effects.into_iter().for_each(|effect| draft.apply(&effect).expect("the effect fits"));
+    draft.finish_transaction(draft.transaction_number() + 1);
+}
+
+fn create(id: u64, vector: Value) -> Effect {
+    Effect::CreateNode { id: NodeId(id), labels: vec![LabelId(0)], properties: vec![(KeyId(0), vector)] }
+}
+
+fn set(id: u64, value: Value) -> Effect {
+    Effect::SetNodeProperty { id: NodeId(id), key: KeyId(0), value }
+}
+
+fn indexed(similarity: Similarity, vector: impl Fn(u64) -> Value) -> Draft {
+    let mut draft = Draft::default();
+    let token = |kind| Effect::CreateToken { kind, id: 0, name: "v".into() };
+    apply(&mut draft, [TokenKind::Label, TokenKind::PropertyKey].map(token));
+    apply(&mut draft, (0..LEN).map(|id| create(id, vector(id))));
+    let (kind, entity) = (IndexKind::Vector { dimensions: None, similarity }, EntityKind::Node(LabelId(0)));
+    let index =
+        IndexDefinition { id: INDEX, name: "v".into(), kind, entity, keys: vec![KeyId(0)], owner: None };
+    apply(&mut draft, [Effect::CreateIndex(index)]);
+    draft
+}
+
+fn build(graph: &Graph) {
+    for mut builder in graph.request_vector_builds() {
+        while builder.step() != BuildProgress::Finished {}
+    }
+}
+
+/// Checks the scores and the recall of searches, and returns at how many entities they looked on average.
+fn check(graph: &Graph, offset: f32, accepts: fn(u64) -> bool) -> u64 {
+    const QUERIES: u64 = 20;
+    let similarity = graph.vectors.get(INDEX).expect("the index exists").similarity;
+    let stored: Vec<_> = (0..graph.next_node_id().0)
+        .filter(|id| accepts(*id) && graph.has_label(NodeId(*id), LabelId(0)))
+        .filter_map(|id| Some((id, components(&graph.node_property(NodeId(id), KeyId(0)))?)))
+        .filter(|(_, numbers)| numbers.len() == 18)
+        .collect();
+    let (looks, mut hits) = (Cell::new(0), 0);
+    let filter = &|id| {
+        looks.set(looks.get() + 1);
+        accepts(id)
+    };
+    for value in (0..QUERIES).map(|seed| point(seed * 501, offset)) {
+        let (numbers, query) = (components(&value).unwrap(), &Vector::from_value(&value).unwrap());
+        let mut all: Vec<_> =
+            stored.iter().map(|(id, v)| (*id, similarity.score(v, &numbers).unwrap())).collect();
+        all.sort_by(|a, b| b.1.total_cmp(&a.1));
+        let search =
+            VectorSearch { query, count: 10, is_exact: false, candidates: None, among: None, filter };
+        let ranks = |search| -> Vec<usize> {
+            let found = graph.nearest_vectors::<()>(INDEX, search, &|| Ok(())).unwrap();
+            let rank =
+                |(id, score): (u64, f64)| all.iter().position(|a| a.0 == id && (a.1 - score).abs() < 1e-14);
+            found.into_iter().map(|one| rank(one).expect("the entity is there with this score")).collect()
+        };
+        assert_eq!(ranks(VectorSearch { is_exact: true, filter: &accepts, ..search }), Vec::from_iter(0..10));
+        let found = ranks(search);
+        assert!(found.len() == 10 && found.is_sorted_by(|a, b| a < b), "{found:?}");
+        hits += found.iter().filter(|rank| **rank < 10).count() as u64;
+    }
+    assert!(hits * 100 >= QUERIES * 10 * 95, "only {hits} of the nearest were found");
+    looks.get() / QUERIES
+}
+
+#[test]
+fn equal_vectors_score_one_and_opposite_ones_zero() {
+    assert_eq!(Similarity::Cosine.score(&[1.0, 0.0], &[2.0, 0.0]), Some(1.0));
+    assert_eq!(Similarity::Cosine.score(&[1.0, 0.0], &[-1.0, 0.0]), Some(0.0));
+    assert_eq!(Similarity::Cosine.score(&[1.0, 0.0], &[0.0, 3.0]), Some(0.5));
+    assert_eq!(Similarity::Cosine.score(&[0.0, 0.0], &[0.0, 3.0]), None);
+    assert_eq!(Similarity::Euclidean.score(&[1.0, 1.0], &[1.0, 1.0]), Some(1.0));
+    assert_eq!(Similarity::Euclidean.score(&[0.0], &[3.0]), Some(0.1));
+}
+
+#[test]
+fn searches_are_right_before_during_and_after_the_build() {
+    let bytes = indexed(Similarity::Cosine, |id| point(id, -0.5)).freeze().to_snapshot_bytes().unwrap();
+    let view = read_snapshot(&mut &bytes[..]).unwrap();
+    let mut builder = view.request_vector_builds().pop().expect("the index is large enough");
+    assert_eq!((view.index_progress(INDEX), check(&view, -0.5, |_| true)), (0.0, LEN));
+    while builder.step() == BuildProgress::Behind {
+        assert!((0.1..1.0).contains(&view.index_progress(INDEX)));
+        check(&view, -0.5, |_| true);
+    }
+    assert_eq!((view.index_progress(INDEX), builder.step()), (1.0, BuildProgress::Finished));
+    assert!(view.request_vector_builds().is_empty());
+    assert!(check(&view, -0.5, |_| true) < LEN / 10);
+    assert!(check(&view, -0.5, |id| id % 2 == 0) < LEN / 5);
+    let looks = check(&view, -0.5, |id| id % 500 == 0);
+    assert!((LEN..LEN + 300).contains(&looks), "a narrow filter leads to the scan at once: {looks}");
+}
+
+#[test]
+fn each_version_finds_its_own_vectors_whichever_one_was_built() {
+    let mut draft = indexed(Similarity::Euclidean, |id| point(id, 0.0));
+    let old = draft.view();
+    let change = |id: u64| match id / 3 % 6 {
+        0 => Effect::DeleteNode { id: NodeId(id) },
+        1 => Effect::RemoveLabel { id: NodeId(id), label: LabelId(0) },
+        2 => set(id, Value::from(vec![Value::Float(1.0)])),
+        3 => set(id, Value::Null),
+        4 => set(id, point(id + LEN, 0.0)),
+        _ => create(id + LEN, point(id + LEN, 0.0)),
+    };
+    apply(&mut draft, (0..LEN / 2).step_by(3).map(change));
+    assert_eq!((old.verify(), draft.verify()), (Ok(()), Ok(())));
+    for built in [&*old, &*draft] {
+        build(built);
+        assert!(check(&old, 0.0, |_| true) < LEN / 4);
+        assert!(check(&draft, 0.0, |_| true) < LEN / 4);
+    }
+}
+
+#[test]
+fn vectors_that_are_equal_or_that_bytes_cannot_tell_apart_are_found() {
+    let draft = indexed(Similarity::Euclidean, |id| point(if id % 2 == 0 { id % 20 * 501 } else { id }, 1e3));
+    build(&draft);
+    assert!(check(&draft, 1e3, |_| true) < LEN / 10);
+}
+
+#[test]
+fn the_memory_of_replaced_and_deleted_vectors_is_given_back() {
+    let mut draft = indexed(Similarity::Cosine, |id| point(id, -0.5));
+    let built = |graph: &Graph| graph.vectors.get(INDEX).unwrap().spaces[&18].cache.built().unwrap();
+    build(&draft);
+    apply(&mut draft, (0..4_000).map(|id| set(id, point(id + LEN, -0.5))));
+    build(&draft);
+    assert!(!built(&draft).hnsw.needs_rebuild());
+    assert!(check(&draft, -0.5, |_| true) < LEN / 10);
+    apply(&mut draft, (100..LEN).map(|id| Effect::DeleteNode { id: NodeId(id) }));
+    build(&draft);
+    assert!(built(&draft).vectors.is_empty());
+    assert_eq!(check(&draft, -0.5, |_| true), 100);
+}
+
+#[test]
+fn an_index_has_one_builder_from_the_threshold_on_until_it_is_dropped() {
+    let last = APPROXIMATE_MIN as u64 - 1;
+    let mut draft = indexed(Similarity::Cosine, |id| if id < last { point(id, 0.0) } else { "text".into() });
+    assert!(draft.request_vector_builds().is_empty());
+    let mut add = |id| {
+        apply(&mut draft, [set(id, point(id, 0.0))]);
+        draft.request_vector_builds().pop()
+    };
+    let first = add(last).expect("the threshold is reached");
+    assert!(add(last + 1).is_none());
+    drop(first);
+    let mut second = add(last + 2).expect("the first builder is gone");
+    apply(&mut draft, [Effect::DropIndex { name: "v".into() }]);
+    assert_eq!(second.step(), BuildProgress::Finished);
+}

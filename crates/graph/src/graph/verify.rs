@@ -1,0 +1,232 @@
+//! The full self-check: recomputes everything that is derived from the records, and compares it with what the
+//! graph holds.
+
+use std::collections::BTreeMap;
+
+use super::draft::{constraint_fact, index_fact, label_fact, property_fact, relationship_fact, token_fact};
+use super::indexing::index_keys;
+use crate::fingerprint::{Fact, FactHasher};
+use crate::store::pattern_counts::PatternKey;
+use crate::{Direction, EntityKind, Graph, NodeId, RelationshipId, TokenKind};
+
+impl Graph {
+    /// Recomputes every count, bitmap, index, both adjacencies and the fingerprint, and compares them with
+    /// those of the graph.
+    ///
+    /// # Errors
+    /// A description of the first difference.
+    pub fn verify(&self) -> Result<(), String> {
+        if self.filter.is_some() {
+            return self.unrestricted().verify();
+        }
+        let mut fingerprint = self.verify_nodes()?;
+        fingerprint = fingerprint.wrapping_add(self.verify_relationships()?);
+        self.verify_properties()?;
+        self.verify_indexes()?;
+        self.verify_vectors()?;
+        self.verify_rules()?;
+        for kind in [TokenKind::Label, TokenKind::RelationshipType, TokenKind::PropertyKey] {
+            for (id, name) in (0..).zip(self.tokens.of(kind).iter()) {
+                fingerprint = fingerprint.wrapping_add(token_fact(kind, id, name));
+            }
+        }
+        let schema = self.indexes().map(index_fact).chain(self.constraints().map(constraint_fact));
+        let schema = schema.fold(0, u128::wrapping_add);
+        if schema != self.schema_fingerprint {
+            return Err(format!(
+                "schema fingerprint {:032x}, recomputed {schema:032x}",
+                self.schema_fingerprint
+            ));
+        }
+        fingerprint = fingerprint.wrapping_add(schema);
+        let accounts = self.accounts.recomputed_fingerprint();
+        if accounts != self.accounts.fingerprint() {
+            return Err(format!(
+                "fingerprint of users and roles {:032x}, recomputed {accounts:032x}",
+                self.accounts.fingerprint()
+            ));
+        }
+        fingerprint = fingerprint.wrapping_add(accounts);
+        let databases = self.databases().recomputed_fingerprint();
+        if databases != self.databases().fingerprint() {
+            return Err(format!(
+                "fingerprint of the databases {:032x}, recomputed {databases:032x}",
+                self.databases().fingerprint()
+            ));
+        }
+        fingerprint = fingerprint.wrapping_add(databases);
+        if fingerprint != self.fingerprint {
+            return Err(format!("fingerprint {:032x}, recomputed {fingerprint:032x}", self.fingerprint));
+        }
+        Ok(())
+    }
+
+    fn verify_nodes(&self) -> Result<u128, String> {
+        let (mut fingerprint, mut nodes) = (0_u128, 0);
+        let mut by_label = vec![0_u64; self.by_label.len()];
+        let mut problem = None;
+        self.nodes.for_each(|id, node| {
+            let Some(node) = node else { return };
+            nodes += 1;
+            fingerprint = fingerprint.wrapping_add(FactHasher::new(Fact::Node).word(id).finish());
+            for label in node.labels.as_slice() {
+                by_label[usize::from(label.0)] += 1;
+                fingerprint = fingerprint.wrapping_add(label_fact(NodeId(id), *label));
+                if !self.by_label[usize::from(label.0)].contains(id) {
+                    problem = Some(format!("node {id} has label {} and is not in its bitmap", label.0));
+                }
+            }
+            for (key, value) in &self.node_properties.list(id) {
+                fingerprint = fingerprint.wrapping_add(property_fact(Fact::NodeProperty, id, *key, value));
+            }
+            if !self.all_nodes.contains(id) {
+                problem = Some(format!("node {id} is not in the bitmap of all nodes"));
+            }
+        });
+        if let Some(problem) = problem {
+            return Err(problem);
+        }
+        if nodes != self.node_count() {
+            return Err(format!("{} nodes counted, {nodes} found", self.node_count()));
+        }
+        for (label, found) in by_label.iter().enumerate() {
+            if self.by_label[label].len() != *found {
+                return Err(format!("label {label}: {} counted, {found} found", self.by_label[label].len()));
+            }
+        }
+        Ok(fingerprint)
+    }
+
+    fn verify_relationships(&self) -> Result<u128, String> {
+        let (mut fingerprint, mut count) = (0_u128, 0_u64);
+        let mut patterns: BTreeMap<PatternKey, u64> = BTreeMap::new();
+        let mut by_type = vec![0_u64; self.by_type.len()];
+        let mut problem = None;
+        self.relationships.for_each(|id, record| {
+            let Some(record) = record else { return };
+            let (ends, number) = (record.ends(), RelationshipId(id));
+            count += 1;
+            by_type[usize::from(ends.type_id.0)] += 1;
+            fingerprint = fingerprint.wrapping_add(relationship_fact(number, ends));
+            for (key, value) in &self.relationship_properties.list(id) {
+                fingerprint =
+                    fingerprint.wrapping_add(property_fact(Fact::RelationshipProperty, id, *key, value));
+            }
+            let sides =
+                [(ends.start, ends.end, Direction::Outgoing), (ends.end, ends.start, Direction::Incoming)];
+            for (node, neighbour, direction) in sides {
+                let mut entries = self.adjacency(node, direction, Some(ends.type_id)).flatten();
+                if !entries.any(|entry| entry.relationship() == number && entry.neighbour() == neighbour) {
+                    problem =
+                        Some(format!("relationship {id} is missing in the adjacency of node {}", node.0));
+                }
+                for label in self.labels(node) {
+                    *patterns.entry((label, direction, Some(ends.type_id))).or_default() += 1;
+                    *patterns.entry((label, direction, None)).or_default() += 1;
+                }
+            }
+        });
+        if let Some(problem) = problem {
+            return Err(problem);
+        }
+        if count != self.relationship_count() {
+            return Err(format!("{} relationships counted, {count} found", self.relationship_count()));
+        }
+        for (type_id, found) in by_type.iter().enumerate() {
+            if self.by_type[type_id].len() != *found {
+                return Err(format!(
+                    "type {type_id}: {} counted, {found} found",
+                    self.by_type[type_id].len()
+                ));
+            }
+        }
+        if self.pattern_counts.all() != patterns {
+            return Err("the counts of (label, side, type) differ from a recount".into());
+        }
+        self.verify_degrees(count)?;
+        Ok(fingerprint)
+    }
+
+    /// Checks that only entities that exist have properties. The functions that read rely on it.
+    fn verify_properties(&self) -> Result<(), String> {
+        for (store, ids) in [
+            (&self.node_properties, &self.all_nodes),
+            (&self.relationship_properties, &self.all_relationships),
+        ] {
+            let mut found = 0;
+            ids.scan(0, usize::MAX, |id| found += store.of(id).count());
+            if found != store.count() {
+                return Err(format!(
+                    "{} properties are stored, and {found} belong to entities",
+                    store.count()
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that every relationship in an adjacency has a record.
+    fn verify_degrees(&self, relationships: u64) -> Result<(), String> {
+        let (mut outgoing, mut incoming) = (0, 0);
+        let mut problem = None;
+        self.nodes.for_each(|id, _| {
+            let node = NodeId(id);
+            outgoing += self.degree(node, Direction::Outgoing, None);
+            incoming += self.degree(node, Direction::Incoming, None);
+            for side in &self.sides {
+                let found: u64 = side.chunks(node, None).map(|chunk| chunk.len() as u64).sum();
+                if found != side.degree(node, None) {
+                    problem = Some(format!("node {id}: degree {}, {found} entries", side.degree(node, None)));
+                }
+            }
+        });
+        if let Some(problem) = problem {
+            return Err(problem);
+        }
+        if (outgoing, incoming) != (relationships, relationships) {
+            return Err(format!("{relationships} relationships, degrees sum to {outgoing} and {incoming}"));
+        }
+        Ok(())
+    }
+
+    fn verify_indexes(&self) -> Result<(), String> {
+        for index in self.indexes.iter() {
+            let definition = &index.definition;
+            let mut expected = BTreeMap::new();
+            for entity in definition.entities() {
+                match entity {
+                    EntityKind::Node(label) => self.nodes.for_each(|id, node| {
+                        if node.is_some_and(|node| node.labels.contains(label)) {
+                            let keys = index_keys(definition, &self.node_properties.list(id));
+                            expected.extend(keys.into_iter().map(|key| ((key, id), ())));
+                        }
+                    }),
+                    EntityKind::Relationship(type_id) => self.relationships.for_each(|id, record| {
+                        let properties = self.relationship_properties.list(id);
+                        if record.is_some_and(|record| record.type_id == type_id.0) {
+                            let keys = index_keys(definition, &properties);
+                            expected.extend(keys.into_iter().map(|key| ((key, id), ())));
+                        }
+                    }),
+                }
+            }
+            let (mut rest, mut is_same) = (expected.keys(), true);
+            index.for_each(|key, id| {
+                is_same &= rest.next().is_some_and(|next| next.0[..] == *key && next.1 == id)
+            });
+            if !is_same || rest.next().is_some() || !index.trigrams_fit_keys() {
+                return Err(format!("index `{}` differs from a scan", definition.name));
+            }
+            let mut keys: Vec<_> = expected.keys().map(|(key, _)| key).collect();
+            keys.dedup();
+            if index.statistics() != (expected.len() as u64, keys.len() as u64) {
+                return Err(format!("the statistics of index `{}` are wrong", definition.name));
+            }
+            let is_unique = definition.owner.is_none() || keys.len() == expected.len();
+            if !is_unique {
+                return Err(format!("constraint of index `{}` is violated", definition.name));
+            }
+        }
+        Ok(())
+    }
+}

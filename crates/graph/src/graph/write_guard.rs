@@ -1,0 +1,166 @@
+//! Refuses the changes that a user may not make.
+
+use std::sync::Arc;
+
+use super::access_filter::AccessFilter;
+use crate::security::resolved::ResolvedPrivileges;
+use crate::security::rights::Rights;
+use crate::tokens::{Names, Tokens};
+use crate::{
+    ApplyError, Direction, Effect, Graph, KeyId, LabelId, NodeId, RelationshipId, TokenKind, TypeId, Value,
+};
+
+/// The user for whom a draft is changed.
+#[derive(Clone)]
+pub(crate) struct WriteGuard {
+    rights: Arc<Rights>,
+    resolved: Arc<ResolvedPrivileges>,
+    /// The next free ids when the user's statement began. What it creates has at least these ids.
+    next: (u64, u64),
+}
+
+impl WriteGuard {
+    pub(crate) fn new(rights: &Arc<Rights>, graph: &Graph) -> Self {
+        let resolved = rights.resolved(&graph.tokens);
+        Self { rights: Arc::clone(rights), resolved, next: (graph.next_node, graph.next_relationship) }
+    }
+
+    /// Resolves the names in the privileges again after a name was created.
+    pub(crate) fn renew(&mut self, tokens: &Tokens) {
+        self.resolved = self.rights.resolved(tokens);
+    }
+
+    /// Returns what the user may see of the draft. None if that is everything.
+    pub(crate) fn filter(&self) -> Option<AccessFilter> {
+        self.resolved.hides().then(|| AccessFilter::new(Arc::clone(&self.resolved), self.next.0, self.next.1))
+    }
+
+    /// Checks one effect before it is applied. `graph` must have the access filter of this user.
+    ///
+    /// Users, roles, indexes and constraints are not checked here, but before the statement runs
+    /// (`Plan::requirements`).
+    pub(crate) fn check(&self, graph: &Graph, effect: &Effect) -> Result<(), ApplyError> {
+        let changes = &self.resolved.changes;
+        match effect {
+            Effect::CreateToken { kind, .. } => {
+                let what = match kind {
+                    TokenKind::Label => "Creating new node label",
+                    TokenKind::RelationshipType => "Creating new relationship type",
+                    TokenKind::PropertyKey => "Creating new property name",
+                };
+                self.demand(changes.new_names.contains(kind), || what.into())
+            }
+            Effect::CreateNode { labels, properties, .. } => {
+                self.demand(changes.create_nodes.allows_every(labels), || {
+                    format!("Create node with labels '{}'", label_names(graph, labels))
+                })?;
+                self.check_keys(graph, properties, |key| changes.set_node_properties.allows(labels, key))
+            }
+            Effect::DeleteNode { id } => self.check_delete(graph, *id),
+            Effect::CreateRelationship { start, end, type_id, properties, .. } => {
+                if let Some(hidden) = [*start, *end].into_iter().find(|end| !graph.node_exists(*end)) {
+                    return Err(ApplyError::NodeMissing(hidden));
+                }
+                self.demand(changes.create_relationships.allows_every(&[*type_id]), || {
+                    let name = name_of(&graph.tokens.types, u32::from(type_id.0));
+                    format!("Create relationship with type '{name}'")
+                })?;
+                let scope = &changes.set_relationship_properties;
+                self.check_keys(graph, properties, |key| scope.allows(&[*type_id], key))
+            }
+            Effect::DeleteRelationship { id } => {
+                let type_id = seen_type(graph, *id)?;
+                self.demand(changes.delete_relationships.allows_every(&[type_id]), || {
+                    let name = name_of(&graph.tokens.types, u32::from(type_id.0));
+                    format!("Delete relationship with type '{name}'")
+                })
+            }
+            Effect::SetNodeProperty { id, key, .. } => {
+                let labels = seen_labels(graph, *id)?;
+                self.check_key(graph, *key, changes.set_node_properties.allows(labels, *key))
+            }
+            Effect::SetRelationshipProperty { id, key, .. } => {
+                let type_id = seen_type(graph, *id)?;
+                self.check_key(graph, *key, changes.set_relationship_properties.allows(&[type_id], *key))
+            }
+            Effect::AddLabel { id, label } => {
+                seen_labels(graph, *id)?;
+                self.demand(changes.set_labels.allows_any(&[*label]), || {
+                    format!("Set label for label '{}'", label_names(graph, &[*label]))
+                })
+            }
+            Effect::RemoveLabel { id, label } => {
+                seen_labels(graph, *id)?;
+                self.demand(changes.remove_labels.allows_any(&[*label]), || {
+                    format!("Remove label for label '{}'", label_names(graph, &[*label]))
+                })
+            }
+            Effect::CreateIndex(_)
+            | Effect::DropIndex { .. }
+            | Effect::CreateConstraint { .. }
+            | Effect::DropConstraint { .. }
+            | Effect::SetUser { .. }
+            | Effect::SetRole { .. }
+            | Effect::SetDatabase { .. }
+            | Effect::SetAlias { .. } => Ok(()),
+        }
+    }
+
+    /// Returns an error that begins with `what` if the user may not do it.
+    fn demand(&self, is_allowed: bool, what: impl FnOnce() -> String) -> Result<(), ApplyError> {
+        if is_allowed {
+            return Ok(());
+        }
+        let (what, rights) = (what(), &self.rights);
+        Err(ApplyError::Forbidden(format!(
+            "{what} on database '{}' is not allowed for {rights}.",
+            rights.database
+        )))
+    }
+
+    /// A node with hidden relationships cannot be deleted. The error is the same as without the privilege to
+    /// delete the node, because it must not tell that there are such relationships.
+    fn check_delete(&self, graph: &Graph, id: NodeId) -> Result<(), ApplyError> {
+        let node = graph.seen_node(id).ok_or(ApplyError::NodeMissing(id))?;
+        let has_hidden =
+            |direction| graph.sides[direction as usize].degree(id, None) > graph.degree(id, direction, None);
+        let labels = node.labels.as_slice();
+        let is_allowed = self.resolved.changes.delete_nodes.allows_every(labels)
+            && !has_hidden(Direction::Outgoing)
+            && !has_hidden(Direction::Incoming);
+        self.demand(is_allowed, || format!("Delete node with labels '{}'", label_names(graph, labels)))
+    }
+
+    fn check_keys(
+        &self,
+        graph: &Graph,
+        properties: &[(KeyId, Value)],
+        allows: impl Fn(KeyId) -> bool,
+    ) -> Result<(), ApplyError> {
+        properties.iter().try_for_each(|(key, _)| self.check_key(graph, *key, allows(*key)))
+    }
+
+    fn check_key(&self, graph: &Graph, key: KeyId, is_allowed: bool) -> Result<(), ApplyError> {
+        self.demand(is_allowed, || {
+            format!("Set property for property '{}'", name_of(&graph.tokens.keys, key.0))
+        })
+    }
+}
+
+fn seen_type(graph: &Graph, id: RelationshipId) -> Result<TypeId, ApplyError> {
+    graph.relationship(id).map(|ends| ends.type_id).ok_or(ApplyError::RelationshipMissing(id))
+}
+
+fn seen_labels(graph: &Graph, id: NodeId) -> Result<&[LabelId], ApplyError> {
+    graph.seen_node(id).map(|node| node.labels.as_slice()).ok_or(ApplyError::NodeMissing(id))
+}
+
+/// Returns the name, or nothing if the effect names an id that the graph does not have.
+fn name_of(names: &Names, id: u32) -> &str {
+    names.name(id).map_or("", |name| name)
+}
+
+fn label_names(graph: &Graph, labels: &[LabelId]) -> String {
+    let names = labels.iter().map(|label| name_of(&graph.tokens.labels, u32::from(label.0)));
+    names.collect::<Vec<_>>().join(",")
+}

@@ -1,0 +1,371 @@
+//! The content of one index: a persistent ordered set of (key values, entity id).
+//!
+//! A range, text or point index contains an entity if the entity has the label (or type) and every property
+//! key of the index. `fulltext.rs` describes the entries of full-text indexes. Vector indexes have no
+//! entries. Entries are sorted by orderability, so 1 and 1.0 are the same key. Uniqueness constraints are
+//! checked with the same set. The planner uses the number of distinct keys.
+
+pub(crate) mod entries;
+pub(crate) mod schema_catalog;
+pub(crate) mod trigrams;
+
+use std::cmp::Ordering;
+
+use smallvec::SmallVec;
+
+use self::entries::{Entries, Unsorted};
+use self::trigrams::Trigrams;
+use crate::compare::{self, Equivalent};
+use crate::{Bound, IndexDefinition, IndexKind, IndexRange, Value};
+
+/// The values of one entry, in the order of the index's property keys.
+pub(crate) type IndexKey = SmallVec<[Equivalent; 1]>;
+
+#[derive(Clone)]
+pub(crate) struct Index {
+    pub(crate) definition: IndexDefinition,
+    pub(crate) entries: Entries,
+    /// The number of entries.
+    len: u64,
+    /// The number of distinct keys in `entries`.
+    distinct: u64,
+    /// Statistics for each property key of a full-text index. Empty for other kinds of index.
+    fields: Vec<FieldStatistics>,
+    /// Empty unless this is a text index.
+    trigrams: Trigrams,
+}
+
+/// A word in one field of one entity, as stored in a full-text index.
+#[derive(Clone, Copy, Debug)]
+pub struct Occurrence<'a> {
+    /// The id of the node or relationship.
+    pub entity: u64,
+    /// The field, as a position in the property keys of the index.
+    pub field: usize,
+    /// How often the word occurs in the field.
+    pub count: u64,
+    /// The number of words in the field.
+    pub length: u64,
+    pub word: &'a str,
+}
+
+/// Totals over all entities for one field of a full-text index: how many entities have words in the field,
+/// and how many words these are.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct FieldStatistics {
+    pub entities: u64,
+    pub words: u64,
+}
+
+impl Index {
+    pub(crate) fn new(definition: IndexDefinition) -> Self {
+        let is_fulltext = matches!(definition.kind, IndexKind::Fulltext { .. });
+        let fields = vec![FieldStatistics::default(); if is_fulltext { definition.keys.len() } else { 0 }];
+        Index {
+            definition,
+            entries: Entries::default(),
+            len: 0,
+            distinct: 0,
+            fields,
+            trigrams: Trigrams::default(),
+        }
+    }
+
+    fn has_trigrams(&self) -> bool {
+        self.definition.kind == IndexKind::Text && self.definition.keys.len() == 1
+    }
+
+    /// Returns the text of a key, if the index keeps its trigrams.
+    fn text_of<'k>(&self, key: &'k [Equivalent]) -> Option<&'k str> {
+        match key {
+            [Equivalent(Value::String(text))] if self.has_trigrams() => Some(text),
+            _ => None,
+        }
+    }
+
+    /// Computes the trigrams from the keys.
+    fn build_trigrams(&self) -> Trigrams {
+        let mut entries = Vec::new();
+        if self.has_trigrams() {
+            self.for_each(|key, id| {
+                entries.extend(trigrams::entries_of(self.text_of(key).unwrap_or(""), id))
+            });
+        }
+        Trigrams::from_entries(entries)
+    }
+
+    pub(crate) fn trigrams_fit_keys(&self) -> bool {
+        self.trigrams == self.build_trigrams()
+    }
+
+    /// Returns an entity with exactly these values, or None if there is none.
+    pub(crate) fn find(&self, key: &IndexKey) -> Option<u64> {
+        self.entries.find(key)
+    }
+
+    pub(crate) fn insert(&mut self, key: IndexKey, id: u64) {
+        self.distinct += u64::from(self.is_only_one_with(&key));
+        self.count_words(&key, true);
+        self.entries.insert(&key, id);
+        if let Some(text) = self.text_of(&key) {
+            self.trigrams.insert(text, id);
+        }
+        self.len += 1;
+    }
+
+    pub(crate) fn remove(&mut self, key: IndexKey, id: u64) {
+        self.count_words(&key, false);
+        let is_removed = self.entries.remove(&key, id);
+        assert!(is_removed, "index `{}`: entity {id} was not in it", self.definition.name);
+        if let Some(text) = self.text_of(&key) {
+            self.trigrams.remove(text, id);
+        }
+        self.len -= 1;
+        self.distinct -= u64::from(self.is_only_one_with(&key));
+    }
+
+    /// Returns whether an entity that is not in the index would be the only one with this key. For the index of a
+    /// constraint, the caller has checked that.
+    fn is_only_one_with(&self, key: &IndexKey) -> bool {
+        self.definition.owner.is_some() || self.find(key).is_none()
+    }
+
+    /// Fills a new index. If entities have the same key, returns the lowest id that repeats a key, and the id of
+    /// the first entity with that key.
+    pub(crate) fn fill(&mut self, entries: impl Iterator<Item = (IndexKey, u64)>) -> Option<(u64, u64)> {
+        let mut unsorted = Unsorted::default();
+        entries.for_each(|(key, id)| {
+            self.count_words(&key, true);
+            self.len += 1;
+            unsorted.push(&key, id);
+        });
+        let (entries, duplicates) = unsorted.sort();
+        (self.entries, self.distinct) = (entries, self.len - duplicates.count);
+        self.trigrams = self.build_trigrams();
+        duplicates.first.map(|(later, earlier)| (later.into(), earlier.into()))
+    }
+
+    /// Updates `fields` if `key` has the form `["", field, length]`, which `fulltext.rs` describes.
+    fn count_words(&mut self, key: &IndexKey, is_there: bool) {
+        let [
+            Equivalent(Value::String(word)),
+            Equivalent(Value::Integer(field)),
+            Equivalent(Value::Integer(length)),
+        ] = &key[..]
+        else {
+            return;
+        };
+        if let Some(field) = self.fields.get_mut(*field as usize).filter(|_| word.is_empty()) {
+            if is_there {
+                field.entities += 1;
+                field.words += *length as u64;
+            } else {
+                field.entities -= 1;
+                field.words -= *length as u64;
+            }
+        }
+    }
+
+    pub(crate) fn fields(&self) -> &[FieldStatistics] {
+        &self.fields
+    }
+
+    /// Returns the number of entries and the number of distinct keys.
+    pub(crate) fn statistics(&self) -> (u64, u64) {
+        (self.len, self.distinct)
+    }
+
+    /// Visits every entry in order.
+    pub(crate) fn for_each(&self, mut visit: impl FnMut(&[Equivalent], u64)) {
+        self.entries.scan(&[], |key, id| {
+            visit(key, id);
+            true
+        });
+    }
+
+    /// Yields the entries `["", field, length]` of a full-text index as (field, length, entity). Yields nothing
+    /// for other kinds of index.
+    pub(crate) fn lengths(&self) -> impl Iterator<Item = (usize, u64, u64)> + '_ {
+        self.entries.others_from(&[]).map_while(|(key, id)| match &key[..] {
+            [
+                Equivalent(Value::String(word)),
+                Equivalent(Value::Integer(field)),
+                Equivalent(Value::Integer(length)),
+            ] if word.is_empty() && !self.fields.is_empty() => Some((*field as usize, *length as u64, id)),
+            _ => None,
+        })
+    }
+
+    /// Visits the occurrences of words in a full-text index in the order of the words, starting at the word
+    /// `from`, until `visit` returns false.
+    pub(crate) fn words_from(&self, from: &str, visit: &mut dyn FnMut(Occurrence<'_>) -> bool) {
+        for (key, id) in self.entries.others_from(&[Equivalent(Value::from(from))]) {
+            let [word, field, count, length] = &key[..] else { continue };
+            let (Value::String(word), Value::Integer(field), Value::Integer(count), Value::Integer(length)) =
+                (&word.0, &field.0, &count.0, &length.0)
+            else {
+                continue;
+            };
+            let occurrence = Occurrence {
+                entity: id,
+                field: *field as usize,
+                count: *count as u64,
+                length: *length as u64,
+                word,
+            };
+            if !visit(occurrence) {
+                break;
+            }
+        }
+    }
+
+    /// Appends the entities in the range to `out`. Without a fragment, they are in index order.
+    pub(crate) fn seek(&self, range: &IndexRange, out: &mut Vec<u64>) {
+        let depth = range.equal.len();
+        assert!(depth <= self.definition.keys.len(), "a look-up has more values than the index has keys");
+        if let Some(fragment) = range.fragment.as_ref().filter(|_| self.has_trigrams()) {
+            return match self.trigrams.candidates(fragment) {
+                Some(ids) => out.extend(ids),
+                None => out.extend(self.entries.with_fragment(fragment)),
+            };
+        }
+        if self.seek_directly(range, out) || range.equal.iter().any(never_equal) {
+            return;
+        }
+        let prefix: IndexKey = range.equal.iter().cloned().map(Equivalent).collect();
+        let mut start = prefix.clone();
+        if let Some(text) = &range.prefix {
+            start.push(Equivalent(Value::String(text.clone())));
+        } else if let Bound::Included(value) | Bound::Excluded(value) = &range.lower {
+            start.push(Equivalent(value.clone()));
+        }
+        // A key sorts before all longer keys that begin with it. The scan can therefore start at the key that
+        // consists of `prefix` and the lower bound.
+        let has_range = range.prefix.is_some()
+            || !matches!((&range.lower, &range.upper), (Bound::Unbounded, Bound::Unbounded));
+        self.entries.scan(&start, |key, id| {
+            if key[..depth] != prefix[..] {
+                return false;
+            }
+            match if has_range { within(&key[depth].0, range) } else { Within::Yes } {
+                Within::Yes => out.push(id),
+                Within::NotYet => {}
+                Within::Past => return false,
+            }
+            true
+        });
+    }
+
+    /// Visits the entities between the bounds of a range on the only key, until `visit` returns false.
+    pub(crate) fn walk(&self, range: &IndexRange, descending: bool, mut visit: impl FnMut(u64) -> bool) {
+        let [lower, upper] = [&range.lower, &range.upper].map(|bound| match bound {
+            Bound::Included(value) | Bound::Excluded(value) => Some(Equivalent(value.clone())),
+            Bound::Unbounded => None,
+        });
+        let step = |key: &[Equivalent], id| match within(&key[0].0, range) {
+            Within::Yes => visit(id),
+            _ if descending => key >= lower.as_slice(),
+            outside => matches!(outside, Within::NotYet),
+        };
+        if descending {
+            // Null sorts behind all other values.
+            self.entries.scan_back(&[upper.unwrap_or_default()], step);
+        } else {
+            self.entries.scan(lower.as_slice(), step);
+        }
+    }
+
+    /// Answers the most common lookups in an index on one property. Returns false for all others.
+    fn seek_directly(&self, range: &IndexRange, out: &mut Vec<u64>) -> bool {
+        match (&range.equal[..], &range.prefix) {
+            _ if self.definition.keys.len() > 1 => return false,
+            ([Value::Integer(key)], _) => out.extend(self.entries.with_integers(*key..=*key)),
+            ([Value::String(key)], _) => out.extend(self.entries.with_string(key)),
+            ([], Some(prefix)) => out.extend(self.entries.with_prefix(prefix)),
+            ([], None)
+                if let Some(keys) = integers_in(range)
+                    && self.entries.others_from(&[]).next().is_none() =>
+            {
+                out.extend(self.entries.with_integers(keys));
+            }
+            _ => return false,
+        }
+        true
+    }
+}
+
+/// Returns the integers between the bounds, if there is a bound and all bounds are integers.
+fn integers_in(range: &IndexRange) -> Option<std::ops::RangeInclusive<i64>> {
+    let end = |bound: &Bound, inwards, extreme| match bound {
+        Bound::Unbounded => Some(extreme),
+        Bound::Included(Value::Integer(limit)) => Some(*limit),
+        Bound::Excluded(Value::Integer(limit)) => limit.checked_add(inwards),
+        _ => None,
+    };
+    let has_bound = !matches!((&range.lower, &range.upper), (Bound::Unbounded, Bound::Unbounded));
+    has_bound.then_some(end(&range.lower, 1, i64::MIN)?..=end(&range.upper, -1, i64::MAX)?)
+}
+
+/// Whether an entry is in the range of a lookup. `NotYet`: it is not, but later entries may be. `Past`:
+/// neither it nor any later entry is.
+enum Within {
+    NotYet,
+    Yes,
+    Past,
+}
+
+/// Tells whether a value is in the range. Cypher's comparison decides this; orderability only decides when
+/// the scan can end.
+fn within(value: &Value, range: &IndexRange) -> Within {
+    if let Some(prefix) = &range.prefix {
+        return match value {
+            Value::String(text) if text.starts_with(prefix.as_ref()) => Within::Yes,
+            _ => Within::Past,
+        };
+    }
+    let side = |bound: &Bound, wanted: Ordering| match bound {
+        Bound::Unbounded => Some(true),
+        Bound::Included(limit) | Bound::Excluded(limit) => match compare::compare(value, limit) {
+            compare::Comparison::Ordered(Ordering::Equal) => Some(matches!(bound, Bound::Included(_))),
+            compare::Comparison::Ordered(ordering) => Some(ordering == wanted),
+            compare::Comparison::Unordered => Some(false),
+            // A value without an order, such as a duration, is at most itself.
+            compare::Comparison::Null => (matches!(bound, Bound::Included(_))
+                && compare::equals(value, limit) == Some(true))
+            .then_some(true),
+        },
+    };
+    match (side(&range.lower, Ordering::Greater), side(&range.upper, Ordering::Less)) {
+        (Some(true), Some(true)) => Within::Yes,
+        // The scan ends at a value that sorts after the upper bound. Without an upper bound, it ends at the
+        // first value whose type sorts after that of the lower bound.
+        _ => match &range.upper {
+            Bound::Included(limit) | Bound::Excluded(limit) if compare::order(value, limit).is_gt() => {
+                Within::Past
+            }
+            Bound::Unbounded if behind_type_of(&range.lower, value) => Within::Past,
+            _ => Within::NotYet,
+        },
+    }
+}
+
+/// Returns true if the type of `value` sorts after the type of the lower bound.
+fn behind_type_of(lower: &Bound, value: &Value) -> bool {
+    match lower {
+        Bound::Unbounded => false,
+        Bound::Included(limit) | Bound::Excluded(limit) => {
+            compare::type_rank(value) > compare::type_rank(limit)
+        }
+    }
+}
+
+/// Returns true for values that are equal to nothing in Cypher: null, NaN, and lists that contain one of
+/// them.
+fn never_equal(value: &Value) -> bool {
+    match value {
+        Value::Null => true,
+        Value::Float(x) => x.is_nan(),
+        Value::List(items) => items.iter().any(never_equal),
+        _ => false,
+    }
+}

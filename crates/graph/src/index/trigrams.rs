@@ -1,0 +1,98 @@
+//! The part of a text index that serves `CONTAINS` and `ENDS WITH`.
+//!
+//! A trigram is a sequence of three bytes. For each trigram, the index has the entities whose text contains it. A text
+//! that contains "graph" contains "gra", "rap" and "aph", so only the entities in all three lists can match. The query
+//! tests each of them afterwards.
+
+use crate::store::sorted_set::SortedSet;
+
+/// Each different trigram of a text costs eight bytes. A longer text is listed only under `LONG`, and is a candidate
+/// of every search.
+pub(crate) const TEXT_BYTES_MAX: usize = 1_024;
+/// No trigram has this number.
+const LONG: u32 = 1 << 24;
+/// A search uses at most this many lists. More would exclude few further candidates.
+const LISTS_MAX: usize = 8;
+/// Passing this many entries costs about as much as a search from the root of the set.
+const PASSED_MAX: usize = 32;
+
+/// Each entry has the trigram in its upper half and the entity in its lower half.
+#[derive(Clone, Default)]
+pub(crate) struct Trigrams(SortedSet<u64, 126>);
+
+fn entry(trigram: u32, id: u64) -> u64 {
+    u64::from(trigram) << 32 | id
+}
+
+/// Returns the different trigrams of a text.
+fn trigrams_of(text: &[u8]) -> Vec<u32> {
+    let mut all: Vec<_> = text.windows(3).map(|at| u32::from_be_bytes([0, at[0], at[1], at[2]])).collect();
+    all.sort_unstable();
+    all.dedup();
+    all
+}
+
+/// Yields the entries for the text of one entity.
+pub(crate) fn entries_of(text: &str, id: u64) -> impl Iterator<Item = u64> + use<> {
+    let trigrams = if text.len() > TEXT_BYTES_MAX { vec![LONG] } else { trigrams_of(text.as_bytes()) };
+    trigrams.into_iter().map(move |trigram| entry(trigram, id))
+}
+
+impl Trigrams {
+    /// Builds the lists from the results of [`entries_of`], in any order.
+    pub(crate) fn from_entries(mut entries: Vec<u64>) -> Self {
+        entries.sort_unstable();
+        Trigrams(SortedSet::from_sorted(entries))
+    }
+
+    pub(crate) fn insert(&mut self, text: &str, id: u64) {
+        entries_of(text, id).for_each(|entry| self.0.insert(entry));
+    }
+
+    pub(crate) fn remove(&mut self, text: &str, id: u64) {
+        for entry in entries_of(text, id) {
+            assert!(self.0.remove(&entry), "a text index lacks a trigram of entity {id}");
+        }
+    }
+
+    /// Returns the entities whose text may contain `fragment`, or None if the fragment has no trigram.
+    pub(crate) fn candidates(&self, fragment: &str) -> Option<Vec<u64>> {
+        let trigrams = trigrams_of(&fragment.as_bytes()[..fragment.len().min(TEXT_BYTES_MAX)]);
+        let mut chosen = trigrams.iter().step_by(trigrams.len().div_ceil(LISTS_MAX).max(1));
+        let mut ids: Vec<_> = self.list(*chosen.next()?).collect();
+        chosen.for_each(|trigram| self.keep_listed(*trigram, &mut ids));
+        ids.extend(self.list(LONG));
+        Some(ids)
+    }
+
+    fn entries_from(&self, first: u64) -> impl Iterator<Item = u64> {
+        self.0.after(|entry| *entry < first).copied()
+    }
+
+    fn list(&self, trigram: u32) -> impl Iterator<Item = u64> {
+        let first = entry(trigram, 0);
+        self.entries_from(first).map(move |entry| entry - first).take_while(|id| id >> 32 == 0)
+    }
+
+    /// Keeps those of the ascending ids that are in the list of a trigram.
+    fn keep_listed(&self, trigram: u32, ids: &mut Vec<u64>) {
+        let mut rest = self.entries_from(entry(trigram, 0));
+        let mut next = rest.next();
+        ids.retain(|id| {
+            let wanted = entry(trigram, *id);
+            if next.is_some_and(|next| next < wanted) {
+                next = rest.by_ref().take(PASSED_MAX).find(|entry| *entry >= wanted).or_else(|| {
+                    rest = self.entries_from(wanted);
+                    rest.next()
+                });
+            }
+            next == Some(wanted)
+        });
+    }
+}
+
+impl PartialEq for Trigrams {
+    fn eq(&self, other: &Self) -> bool {
+        self.entries_from(0).eq(other.entries_from(0))
+    }
+}

@@ -1,0 +1,204 @@
+//! The relationships of one type and one direction at the 32 nodes of a page.
+//!
+//! The entries of all these nodes lie in one array, node after node (compressed sparse rows). A node with more
+//! than `INLINE_MAX` entries has a [`Group`] of its own instead, which limits what a change has to copy.
+
+use triomphe::{Arc, HeaderSlice};
+
+use super::group::Group;
+use crate::store::column::rank;
+use crate::store::prefetch::{Counted, prefetch};
+use crate::{Adjacent, TypeId};
+
+/// The number of nodes in a page.
+pub(super) const SLOTS: usize = 32;
+/// The most entries that one node has in the common array.
+const INLINE_MAX: usize = 32;
+
+#[derive(Clone)]
+pub(super) struct Block {
+    pub(super) type_id: TypeId,
+    /// One bit for each node that has entries.
+    present: u32,
+    content: Arc<Content>,
+}
+
+/// The header and the common array in one allocation. The end of the array is room for more entries.
+type Content = HeaderSlice<Header, [Adjacent]>;
+
+#[derive(Clone)]
+#[repr(C)]
+struct Header {
+    /// The entries of the node in slot `i` are `starts[i]..starts[i + 1]` of the common array.
+    starts: [u16; SLOTS + 1],
+    /// One bit for each node that has a group.
+    grouped: u32,
+    /// The groups, in the order of their nodes.
+    groups: Vec<Group>,
+}
+
+/// The entries of one node.
+pub(super) enum Entries<'a> {
+    Inline(&'a [Adjacent]),
+    Group(&'a Group),
+}
+
+impl Header {
+    #[inline]
+    fn range(&self, slot: usize) -> std::ops::Range<usize> {
+        usize::from(self.starts[slot])..usize::from(self.starts[slot + 1])
+    }
+
+    #[inline]
+    fn group_position(&self, slot: usize) -> usize {
+        rank(u64::from(self.grouped), slot)
+    }
+
+    fn len(&self) -> usize {
+        usize::from(self.starts[SLOTS])
+    }
+}
+
+/// Returns the length of an array for at least `len` entries. Allocators round a size up to one of four steps
+/// between two powers of two, so the array gets the room that would be wasted otherwise.
+fn capacity_for(len: usize) -> usize {
+    let fixed_bytes = size_of::<usize>() + size_of::<Header>();
+    let bytes = fixed_bytes + len * size_of::<Adjacent>();
+    (bytes.next_multiple_of(bytes.next_power_of_two() / 8) - fixed_bytes) / size_of::<Adjacent>()
+}
+
+fn allocate(header: Header, entries: &[Adjacent], capacity: usize) -> Arc<Content> {
+    if let Some(entries) = entries.get(..capacity) {
+        return Arc::from_header_and_slice(header, entries);
+    }
+    let mut padded = Vec::with_capacity(capacity);
+    padded.extend_from_slice(entries);
+    padded.resize(capacity, Adjacent { neighbour: 0, relationship: 0 });
+    Arc::from_header_and_slice(header, &padded)
+}
+
+/// Moves the entries from the position `from` on, so that the node in `slot` has `change` entries more.
+fn shift(content: &mut Content, slot: usize, from: usize, change: i16) {
+    content.slice.copy_within(from..content.header.len(), from.wrapping_add_signed(change.into()));
+    for start in &mut content.header.starts[slot + 1..] {
+        *start = start.wrapping_add_signed(change);
+    }
+}
+
+impl Counted for Block {
+    #[inline(always)]
+    fn prefetch_count(&self) {
+        self.content.prefetch_count();
+    }
+}
+
+impl Block {
+    /// Builds a block from pairs of a slot and an entry, which must be sorted.
+    pub(super) fn from_sorted(type_id: TypeId, pairs: impl Iterator<Item = (usize, Adjacent)>) -> Self {
+        let mut header = Header { starts: [0; SLOTS + 1], grouped: 0, groups: Vec::new() };
+        let mut entries = Vec::with_capacity(pairs.size_hint().0);
+        let (mut pairs, mut present) = (pairs.peekable(), 0);
+        for slot in 0..SLOTS {
+            let start = entries.len();
+            while let Some((_, entry)) = pairs.next_if(|(own, _)| *own == slot) {
+                entries.push(entry);
+                present |= 1 << slot;
+            }
+            if entries.len() - start > INLINE_MAX {
+                header.groups.push(Group::from_sorted(&entries[start..]));
+                header.grouped |= 1 << slot;
+                entries.truncate(start);
+            }
+            header.starts[slot + 1] = entries.len() as u16;
+        }
+        Block { type_id, present, content: allocate(header, &entries, capacity_for(entries.len())) }
+    }
+
+    /// Returns the common array from the entries of a node on.
+    #[inline]
+    pub(super) fn entries_from(&self, slot: usize) -> &[Adjacent] {
+        &self.content.slice[self.content.header.range(slot).start..]
+    }
+
+    /// Starts to load everything that a change has to copy.
+    #[inline]
+    pub(super) fn prefetch(&self) {
+        prefetch(&*self.content);
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.present == 0
+    }
+
+    /// Returns the entries of a node, or None if it has none.
+    #[inline]
+    pub(super) fn entries(&self, slot: usize) -> Option<Entries<'_>> {
+        if self.present >> slot & 1 == 0 {
+            return None;
+        }
+        let header = &self.content.header;
+        Some(match header.range(slot) {
+            range if range.is_empty() => Entries::Group(&header.groups[header.group_position(slot)]),
+            range => Entries::Inline(&self.content.slice[range]),
+        })
+    }
+
+    #[inline]
+    pub(super) fn degree(&self, slot: usize) -> u64 {
+        match self.entries(slot) {
+            None => 0,
+            Some(Entries::Inline(entries)) => entries.len() as u64,
+            Some(Entries::Group(group)) => group.len(),
+        }
+    }
+
+    /// Returns the content for writing, with room for `more` entries. Content that is shared is copied first.
+    fn own(&mut self, more: usize) -> &mut Content {
+        let Content { header, slice } = &*self.content;
+        let needed = header.len() + more;
+        if !self.content.is_unique() || needed > slice.len() {
+            self.content = allocate(header.clone(), slice, capacity_for(needed));
+        }
+        Arc::get_mut(&mut self.content).unwrap_or_else(|| unreachable!("a new copy has one owner"))
+    }
+
+    pub(super) fn insert(&mut self, slot: usize, entry: Adjacent) {
+        self.present |= 1 << slot;
+        let content = self.own(1);
+        let (range, group) = (content.header.range(slot), content.header.group_position(slot));
+        if range.len() == INLINE_MAX {
+            content.header.groups.insert(group, Group::from_sorted(&content.slice[range.clone()]));
+            content.header.grouped |= 1 << slot;
+            shift(content, slot, range.end, -(INLINE_MAX as i16));
+        }
+        if content.header.grouped >> slot & 1 == 1 {
+            return content.header.groups[group].insert(entry);
+        }
+        let at = range.start + content.slice[range].iter().filter(|other| **other < entry).count();
+        shift(content, slot, at, 1);
+        content.slice[at] = entry;
+    }
+
+    /// Removes an entry. Returns false if it was not there.
+    pub(super) fn remove(&mut self, slot: usize, entry: Adjacent) -> bool {
+        let content = self.own(0);
+        let header = &mut content.header;
+        if header.grouped >> slot & 1 == 1 {
+            let group = header.group_position(slot);
+            let is_removed = header.groups[group].remove(entry);
+            if header.groups[group].len() == 0 {
+                header.groups.remove(group);
+                header.grouped &= !(1 << slot);
+                self.present &= !(1 << slot);
+            }
+            return is_removed;
+        }
+        let range = header.range(slot);
+        let Some(at) = range.clone().find(|at| content.slice[*at] == entry) else { return false };
+        shift(content, slot, at + 1, -1);
+        if range.len() == 1 {
+            self.present &= !(1 << slot);
+        }
+        true
+    }
+}

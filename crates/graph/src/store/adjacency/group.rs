@@ -1,0 +1,223 @@
+//! The relationships of one type and one direction at a node that has many of them.
+//!
+//! A group is one shared slice of exact size. With more than `SMALL_MAX` entries it becomes a persistent
+//! B+-tree of chunks, so that an insert at a node with a million relationships copies only one chunk and the
+//! path to it. Because the entries are sorted, a removal costs no more than an insertion.
+
+use std::sync::Arc;
+
+use crate::Adjacent;
+
+/// A group with at most this many entries is one slice.
+const SMALL_MAX: usize = 256;
+/// A chunk of a tree with more entries than this is split.
+const CHUNK_MAX: usize = 128;
+/// A tree node with more branches than this is split.
+const FAN_OUT_MAX: usize = 64;
+
+/// The relationships of one type.
+#[derive(Clone)]
+pub(super) enum Group {
+    Small(Arc<[Adjacent]>),
+    Large(GroupTree),
+}
+
+impl Group {
+    pub(super) fn from_sorted(entries: &[Adjacent]) -> Self {
+        if entries.len() <= SMALL_MAX {
+            Group::Small(entries.into())
+        } else {
+            Group::Large(GroupTree::from_sorted(entries))
+        }
+    }
+
+    /// Returns the slice to which `entry` belongs, and the first entry of the next slice if there is one.
+    #[inline]
+    pub(super) fn chunk_at(&self, entry: Adjacent) -> (&[Adjacent], Option<Adjacent>) {
+        match self {
+            Group::Small(entries) => (entries, None),
+            Group::Large(tree) => tree.chunk_at(entry),
+        }
+    }
+
+    #[inline]
+    pub(super) fn len(&self) -> u64 {
+        match self {
+            Group::Small(entries) => entries.len() as u64,
+            Group::Large(tree) => tree.len,
+        }
+    }
+
+    pub(super) fn insert(&mut self, entry: Adjacent) {
+        match self {
+            Group::Small(entries) if entries.len() < SMALL_MAX => *entries = with(entries, entry),
+            Group::Small(entries) => {
+                let mut tree = GroupTree::from_sorted(entries);
+                tree.insert(entry);
+                *self = Group::Large(tree);
+            }
+            Group::Large(tree) => tree.insert(entry),
+        }
+    }
+
+    pub(super) fn remove(&mut self, entry: Adjacent) -> bool {
+        match self {
+            Group::Small(entries) => match without(entries, entry) {
+                Some(rest) => {
+                    *entries = rest;
+                    true
+                }
+                None => false,
+            },
+            Group::Large(tree) => tree.remove(entry),
+        }
+    }
+}
+
+fn with(entries: &[Adjacent], entry: Adjacent) -> Arc<[Adjacent]> {
+    let at = entries.partition_point(|e| *e < entry);
+    entries[..at].iter().copied().chain([entry]).chain(entries[at..].iter().copied()).collect()
+}
+
+fn without(entries: &[Adjacent], entry: Adjacent) -> Option<Arc<[Adjacent]>> {
+    let at = entries.binary_search(&entry).ok()?;
+    Some(entries[..at].iter().chain(&entries[at + 1..]).copied().collect())
+}
+
+/// A B+-tree of chunks. A removal does not rebalance the tree: it drops a chunk that has become empty, and
+/// leaves chunks that are nearly empty as they are.
+#[derive(Clone)]
+pub(super) struct GroupTree {
+    root: Arc<Vec<Branch>>,
+    len: u64,
+}
+
+#[derive(Clone)]
+pub(super) struct Branch {
+    /// The smallest entry in this branch.
+    first: Adjacent,
+    below: Below,
+}
+
+#[derive(Clone)]
+enum Below {
+    Chunk(Arc<Vec<Adjacent>>),
+    Branches(Arc<Vec<Branch>>),
+}
+
+impl GroupTree {
+    fn from_sorted(entries: &[Adjacent]) -> Self {
+        let leaf =
+            |chunk: &[Adjacent]| Branch { first: chunk[0], below: Below::Chunk(Arc::new(chunk.to_vec())) };
+        let inner =
+            |all: &[Branch]| Branch { first: all[0].first, below: Below::Branches(Arc::new(all.to_vec())) };
+        let mut root: Vec<_> = entries.chunks(CHUNK_MAX).map(leaf).collect();
+        while root.len() > FAN_OUT_MAX {
+            root = root.chunks(FAN_OUT_MAX).map(inner).collect();
+        }
+        GroupTree { root: Arc::new(root), len: entries.len() as u64 }
+    }
+
+    fn chunk_at(&self, entry: Adjacent) -> (&[Adjacent], Option<Adjacent>) {
+        let (mut branches, mut next) = (&self.root, None);
+        loop {
+            let at = branch_for(branches, entry);
+            next = branches.get(at + 1).map(|branch| branch.first).or(next);
+            match &branches[at].below {
+                Below::Chunk(entries) => return (entries, next),
+                Below::Branches(children) => branches = children,
+            }
+        }
+    }
+
+    fn insert(&mut self, entry: Adjacent) {
+        let root = Arc::make_mut(&mut self.root);
+        insert_below(root, entry);
+        if root.len() > FAN_OUT_MAX {
+            let right = root.split_off(root.len() / 2);
+            let left = std::mem::take(root);
+            *root = [left, right]
+                .into_iter()
+                .map(|half| Branch { first: half[0].first, below: Below::Branches(Arc::new(half)) })
+                .collect();
+        }
+        self.len += 1;
+    }
+
+    fn remove(&mut self, entry: Adjacent) -> bool {
+        let removed = remove_below(Arc::make_mut(&mut self.root), entry);
+        self.len -= u64::from(removed);
+        removed
+    }
+}
+
+fn branch_for(branches: &[Branch], entry: Adjacent) -> usize {
+    branches.partition_point(|branch| branch.first <= entry).saturating_sub(1)
+}
+
+fn insert_below(branches: &mut Vec<Branch>, entry: Adjacent) {
+    if branches.is_empty() {
+        branches.push(Branch { first: entry, below: Below::Chunk(Arc::new(vec![entry])) });
+        return;
+    }
+    let at = branch_for(branches, entry);
+    let branch = &mut branches[at];
+    branch.first = branch.first.min(entry);
+    let split = match &mut branch.below {
+        Below::Chunk(chunk) => {
+            let chunk = Arc::make_mut(chunk);
+            let place = chunk.partition_point(|e| *e < entry);
+            // Ids grow, so most inserts go to the end of a chunk. A chunk that overflows there stays full and
+            // the new entry starts the next chunk; any other chunk that overflows is split in half.
+            let cut = if place == chunk.len() { chunk.len() } else { chunk.len() / 2 };
+            if chunk.len() == chunk.capacity() {
+                chunk.reserve_exact(16 - chunk.len() % 16); // Doubling would leave much of the memory unused.
+            }
+            chunk.insert(place, entry);
+            (chunk.len() > CHUNK_MAX).then(|| {
+                let right = chunk.split_off(cut);
+                *chunk = chunk.to_vec(); // This frees the unused room.
+                Branch { first: right[0], below: Below::Chunk(Arc::new(right)) }
+            })
+        }
+        Below::Branches(children) => {
+            let children = Arc::make_mut(children);
+            insert_below(children, entry);
+            (children.len() > FAN_OUT_MAX).then(|| {
+                let right = children.split_off(children.len() / 2);
+                Branch { first: right[0].first, below: Below::Branches(Arc::new(right)) }
+            })
+        }
+    };
+    if let Some(right) = split {
+        branches.insert(at + 1, right);
+    }
+}
+
+fn remove_below(branches: &mut Vec<Branch>, entry: Adjacent) -> bool {
+    if branches.is_empty() {
+        return false;
+    }
+    let at = branch_for(branches, entry);
+    let (removed, first) = match &mut branches[at].below {
+        Below::Chunk(chunk) => match chunk.binary_search(&entry) {
+            Ok(place) => {
+                let chunk = Arc::make_mut(chunk);
+                chunk.remove(place);
+                (true, chunk.first().copied())
+            }
+            Err(_) => return false,
+        },
+        Below::Branches(children) => {
+            let children = Arc::make_mut(children);
+            (remove_below(children, entry), children.first().map(|branch| branch.first))
+        }
+    };
+    match first {
+        Some(first) => branches[at].first = first,
+        None => {
+            branches.remove(at);
+        }
+    }
+    removed
+}

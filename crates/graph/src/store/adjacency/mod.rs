@@ -1,0 +1,299 @@
+//! The relationships of all nodes in one direction. Those of one node are grouped by type, sorted by
+//! (neighbour, relationship), and read as slices.
+//!
+//! A page belongs to 32 consecutive node ids, and has one [`Block`] for each type that occurs at these nodes.
+
+mod block;
+mod group;
+
+use std::hint::black_box;
+
+use triomphe::Arc;
+
+use self::block::{Block, Entries, SLOTS};
+use self::group::Group;
+use super::pages::{Pages, own_slice};
+use super::prefetch::{Counted, prefetch};
+use super::record::RelationshipRecord;
+use super::relationships::Relationships;
+use crate::{Adjacent, Direction, NodeId, TypeId};
+
+/// `Adjacency::build` sorts the entries of this many nodes at a time, so that they fit into the processor's cache.
+const SORTED_TOGETHER: u32 = 2048;
+
+#[derive(Clone, Default)]
+pub(crate) struct Adjacency {
+    pages: Pages<AdjacencyPage>,
+}
+
+/// The blocks of a page, sorted by type. None of them is empty.
+#[derive(Clone)]
+enum AdjacencyPage {
+    One(Block),
+    Other(Option<Arc<[Block]>>),
+}
+
+impl Default for AdjacencyPage {
+    fn default() -> Self {
+        AdjacencyPage::Other(None)
+    }
+}
+
+impl Counted for AdjacencyPage {
+    #[inline(always)]
+    fn prefetch_count(&self) {
+        match self {
+            AdjacencyPage::One(block) => block.prefetch_count(),
+            AdjacencyPage::Other(blocks) => blocks.prefetch_count(),
+        }
+    }
+}
+
+impl AdjacencyPage {
+    fn new(blocks: Vec<Block>) -> Self {
+        match <[Block; 1]>::try_from(blocks) {
+            Ok([block]) => AdjacencyPage::One(block),
+            Err(blocks) => AdjacencyPage::Other((!blocks.is_empty()).then(|| blocks.into())),
+        }
+    }
+
+    #[inline]
+    fn blocks(&self) -> &[Block] {
+        match self {
+            AdjacencyPage::One(block) => std::slice::from_ref(block),
+            AdjacencyPage::Other(blocks) => blocks.as_deref().unwrap_or_default(),
+        }
+    }
+
+    fn block_mut(&mut self, type_id: TypeId) -> Option<&mut Block> {
+        let at = position(self.blocks(), type_id)?;
+        match self {
+            AdjacencyPage::One(block) => Some(block),
+            AdjacencyPage::Other(blocks) => own_slice(blocks.as_mut()?).get_mut(at),
+        }
+    }
+}
+
+#[inline]
+fn position(blocks: &[Block], type_id: TypeId) -> Option<usize> {
+    if blocks.len() <= 16 {
+        return blocks.iter().position(|block| block.type_id == type_id);
+    }
+    blocks.binary_search_by_key(&type_id, |block| block.type_id).ok()
+}
+
+#[inline]
+fn slot(node: NodeId) -> usize {
+    node.0 as usize % SLOTS
+}
+
+fn node_and_neighbour(record: RelationshipRecord, direction: Direction) -> (u32, u32) {
+    match direction {
+        Direction::Outgoing => (record.start, record.end),
+        Direction::Incoming => (record.end, record.start),
+    }
+}
+
+/// Counts the entries of each `SORTED_TOGETHER` nodes. Buckets that grew as they were filled would need twice the
+/// memory.
+fn bucket_sizes(relationships: &Relationships, direction: Direction) -> Vec<usize> {
+    let mut sizes = Vec::new();
+    relationships.for_each(|_, record| {
+        let Some(record) = record else { return };
+        let bucket = (node_and_neighbour(record, direction).0 / SORTED_TOGETHER) as usize;
+        if bucket >= sizes.len() {
+            sizes.resize(bucket + 1, 0);
+        }
+        sizes[bucket] += 1;
+    });
+    sizes
+}
+
+impl Adjacency {
+    /// Builds the adjacency of all relationships, which is several times as fast as inserting each.
+    pub(crate) fn build(relationships: &Relationships, direction: Direction) -> Self {
+        // The number beside an entry has the page within the bucket in its highest byte, then the type, then the slot.
+        let mut buckets: Vec<Vec<(u32, Adjacent)>> =
+            bucket_sizes(relationships, direction).into_iter().map(Vec::with_capacity).collect();
+        relationships.for_each(|id, record| {
+            let Some(record) = record else { return };
+            let (node, neighbour) = node_and_neighbour(record, direction);
+            let (bucket, within) = ((node / SORTED_TOGETHER) as usize, node % SORTED_TOGETHER);
+            let place =
+                (within / SLOTS as u32) << 24 | u32::from(record.type_id) << 8 | (within % SLOTS as u32);
+            buckets[bucket].push((place, Adjacent { neighbour, relationship: id as u32 }));
+        });
+        let mut pages = Pages::default();
+        for (first_page, mut bucket) in (0_u64..).step_by(SORTED_TOGETHER as usize / SLOTS).zip(buckets) {
+            // The sort is stable, so relationships with the same neighbour stay in the order of their ids.
+            bucket.sort_by_key(|(place, entry)| u64::from(*place) << 32 | u64::from(entry.neighbour));
+            for page in bucket.chunk_by(|a, b| a.0 >> 24 == b.0 >> 24) {
+                let blocks = page.chunk_by(|a, b| a.0 >> 8 == b.0 >> 8).map(|block| {
+                    let pairs = block.iter().map(|(place, entry)| (usize::from(*place as u8), *entry));
+                    Block::from_sorted(TypeId((block[0].0 >> 8) as u16), pairs)
+                });
+                *pages.get_mut(first_page + u64::from(page[0].0 >> 24)) =
+                    AdjacencyPage::new(blocks.collect());
+            }
+        }
+        Adjacency { pages }
+    }
+
+    pub(crate) fn insert(&mut self, node: NodeId, type_id: TypeId, entry: Adjacent) {
+        let page = self.pages.get_mut(node.0 / SLOTS as u64);
+        if let Some(block) = page.block_mut(type_id) {
+            return block.insert(slot(node), entry);
+        }
+        let (before, after) =
+            page.blocks().split_at(page.blocks().partition_point(|block| block.type_id < type_id));
+        let block = Block::from_sorted(type_id, std::iter::once((slot(node), entry)));
+        *page = AdjacencyPage::new([before, &[block], after].concat());
+    }
+
+    /// Removes an entry. Returns false if it was not there.
+    pub(crate) fn remove(&mut self, node: NodeId, type_id: TypeId, entry: Adjacent) -> bool {
+        let page = self.pages.get_mut(node.0 / SLOTS as u64);
+        let Some(block) = page.block_mut(type_id) else { return false };
+        let is_removed = block.remove(slot(node), entry);
+        if block.is_empty() {
+            *page =
+                AdjacencyPage::new(page.blocks().iter().filter(|block| !block.is_empty()).cloned().collect());
+        }
+        is_removed
+    }
+
+    /// Returns the blocks of a node's page: that of one type, or all if `type_id` is None.
+    #[inline(always)]
+    fn blocks(&self, node: NodeId, type_id: Option<TypeId>) -> &[Block] {
+        let blocks = self.pages.get(node.0 / SLOTS as u64).map_or(&[][..], AdjacencyPage::blocks);
+        match type_id {
+            None => blocks,
+            Some(type_id) => position(blocks, type_id).map_or(&[], |at| std::slice::from_ref(&blocks[at])),
+        }
+    }
+
+    #[inline]
+    pub(crate) fn degree(&self, node: NodeId, type_id: Option<TypeId>) -> u64 {
+        self.blocks(node, type_id).iter().map(|block| block.degree(slot(node))).sum()
+    }
+
+    /// Reads the way to the entries of many nodes, one level at a time. The loads of one level do not depend on
+    /// each other, so the processor waits for many cache misses at once.
+    pub(crate) fn prefetch(&self, ids: &[u32], type_id: Option<TypeId>) {
+        let nodes = ids.iter().map(|id| NodeId((*id).into()));
+        let pages: Vec<_> = nodes.clone().map(|node| self.blocks(node, None)).collect();
+        black_box(pages.iter().filter_map(|all| Some(all.first()?.type_id.0 ^ all.last()?.type_id.0)).max());
+        let mut blocks = Vec::with_capacity(ids.len());
+        for (all, node) in pages.into_iter().zip(nodes) {
+            let block = type_id.map_or(all.first(), |type_id| all.get(position(all, type_id)?));
+            blocks.extend(block.map(|block| (block, slot(node))));
+        }
+        let starts: Vec<_> = blocks.iter().map(|(block, slot)| block.entries_from(*slot)).collect();
+        black_box(starts.iter().filter_map(|entries| Some(entries.first()?.neighbour)).max());
+    }
+
+    /// Does the same as `prefetch` for nodes that will get a relationship, which copies their whole blocks.
+    pub(crate) fn prefetch_for_insert(&self, nodes: &[NodeId], type_id: TypeId) {
+        let pages: Vec<_> = nodes.iter().filter_map(|node| self.pages.get(node.0 / SLOTS as u64)).collect();
+        pages.iter().for_each(|page| prefetch(*page));
+        pages.iter().for_each(|page| prefetch(page.blocks()));
+        for blocks in pages.iter().map(|page| page.blocks()) {
+            if let Some(at) = position(blocks, type_id) {
+                blocks[at].prefetch();
+            }
+        }
+    }
+
+    /// Yields each type that occurs at a node, with its number of relationships.
+    pub(crate) fn types(&self, node: NodeId) -> impl Iterator<Item = (TypeId, u64)> + '_ {
+        let all = self.blocks(node, None).iter().map(move |block| (block.type_id, block.degree(slot(node))));
+        all.filter(|(_, degree)| *degree > 0)
+    }
+
+    /// Yields a node's relationships of one type, or of all types if `type_id` is None, as slices.
+    #[inline(always)]
+    pub(crate) fn chunks(&self, node: NodeId, type_id: Option<TypeId>) -> AdjacencyChunks<'_> {
+        AdjacencyChunks { blocks: self.blocks(node, type_id).iter(), slot: slot(node), unfinished: None }
+    }
+}
+
+/// Iterates over the slices of one node. No slice is empty.
+pub(crate) struct AdjacencyChunks<'a> {
+    blocks: std::slice::Iter<'a, Block>,
+    slot: usize,
+    /// A group that has more slices, with the first entry of the next one.
+    unfinished: Option<(&'a Group, Adjacent)>,
+}
+
+impl<'a> Iterator for AdjacencyChunks<'a> {
+    type Item = &'a [Adjacent];
+
+    #[inline(always)]
+    fn next(&mut self) -> Option<&'a [Adjacent]> {
+        let (group, from) = match self.unfinished {
+            Some(unfinished) => unfinished,
+            None => match self.blocks.find_map(|block| block.entries(self.slot))? {
+                Entries::Inline(entries) => return Some(entries),
+                Entries::Group(group) => (group, Adjacent { neighbour: 0, relationship: 0 }),
+            },
+        };
+        let (entries, next) = group.chunk_at(from);
+        self.unfinished = next.map(|next| (group, next));
+        Some(entries)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const COUNT: u32 = 60_000;
+
+    /// Returns a relationship. The degrees of the start nodes range from one to more than ten thousand.
+    fn link(id: u32) -> (NodeId, TypeId, Adjacent) {
+        let mixed = id.wrapping_mul(2_654_435_761);
+        let node = 3_000 / (1 + (mixed >> 8) % 3_000);
+        let type_id = if id.is_multiple_of(4) { id % 23 } else { 1 };
+        (NodeId(node.into()), TypeId(type_id as u16), Adjacent { neighbour: mixed % 5_000, relationship: id })
+    }
+
+    fn assert_holds(adjacency: &Adjacency, ids: impl Iterator<Item = u32>) {
+        let (mut expected, mut found) = (ids.map(link).collect::<Vec<_>>(), Vec::new());
+        expected.sort();
+        for node in (0..=3_000).map(NodeId) {
+            let before = found.len();
+            for (type_id, degree) in adjacency.types(node) {
+                let entries = || adjacency.chunks(node, Some(type_id)).flatten();
+                assert_eq!(entries().count() as u64, degree);
+                found.extend(entries().map(|entry| (node, type_id, *entry)));
+            }
+            assert!(adjacency.chunks(node, None).flatten().eq(found[before..].iter().map(|link| &link.2)));
+            assert_eq!(adjacency.degree(node, None), (found.len() - before) as u64);
+        }
+        assert!(found == expected);
+    }
+
+    #[test]
+    fn entries_stay_sorted_and_complete_in_every_version_however_they_were_added() {
+        let (mut inserted, mut records) = (Adjacency::default(), Relationships::default());
+        for (node, type_id, entry) in (0..COUNT).map(link) {
+            inserted.insert(node, type_id, entry);
+            let record =
+                RelationshipRecord { start: node.0 as u32, end: entry.neighbour, type_id: type_id.0 };
+            records.insert(entry.relationship.into(), record);
+        }
+        for old in [inserted, Adjacency::build(&records, Direction::Outgoing)] {
+            let mut new = old.clone();
+            for round in 0..3 {
+                for (node, type_id, entry) in (round..COUNT).step_by(3).map(link) {
+                    assert!(new.remove(node, type_id, entry) && !new.remove(node, type_id, entry));
+                }
+                assert_holds(&new, (0..COUNT).filter(|id| id % 3 > round));
+            }
+            new = old.clone();
+            (COUNT..2 * COUNT).map(link).for_each(|(node, type_id, entry)| new.insert(node, type_id, entry));
+            assert_holds(&new, 0..2 * COUNT);
+            assert_holds(&old, 0..COUNT);
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! A persistent set of ids, stored as a sparse bitmap: for example the nodes that have a label, or the
+//! relationships of a type.
+
+use super::column::slots_of;
+use super::pages::Pages;
+
+#[derive(Clone, Default)]
+pub(crate) struct IdSet {
+    words: Pages<u64>,
+    len: u64,
+}
+
+impl IdSet {
+    pub(crate) fn len(&self) -> u64 {
+        self.len
+    }
+
+    /// Returns one bit for each of the 64 ids from `64 * number` on.
+    #[inline]
+    pub(crate) fn word(&self, number: u64) -> u64 {
+        self.words.get(number).copied().unwrap_or(0)
+    }
+
+    pub(crate) fn contains(&self, id: u64) -> bool {
+        self.word(id / 64) >> (id % 64) & 1 == 1
+    }
+
+    /// Does the same as `scan`, but appends to a vector, and is faster.
+    pub(crate) fn append<T>(
+        &self,
+        from: u64,
+        limit: usize,
+        out: &mut Vec<T>,
+        wrap: impl Fn(u64) -> T,
+    ) -> Option<u64> {
+        let mut left = limit;
+        self.words.find_from(from / 64, |number, &word| {
+            let word = if number == from / 64 { word & (u64::MAX << (from % 64)) } else { word };
+            let (first, count) = (number * 64, word.count_ones() as usize);
+            let mut ids = slots_of(word).map(|slot| first + slot as u64);
+            if count > left {
+                out.extend(ids.by_ref().take(left).map(&wrap));
+                return ids.next();
+            }
+            if count == 64 {
+                out.extend((0..64).map(|slot| wrap(first + slot)));
+            } else {
+                out.extend(ids.map(&wrap));
+            }
+            left -= count;
+            None
+        })
+    }
+
+    /// Adds an id. Returns true if it was not in the set.
+    pub(crate) fn insert(&mut self, id: u64) -> bool {
+        let word = self.words.get_mut(id / 64);
+        let bit = 1 << (id % 64);
+        let is_new = *word & bit == 0;
+        *word |= bit;
+        self.len += u64::from(is_new);
+        is_new
+    }
+
+    /// Removes an id. Returns true if it was in the set.
+    pub(crate) fn remove(&mut self, id: u64) -> bool {
+        if !self.contains(id) {
+            return false;
+        }
+        *self.words.get_mut(id / 64) &= !(1 << (id % 64));
+        self.len -= 1;
+        true
+    }
+
+    /// Calls `take` with at most `limit` ids, in ascending order and starting at `from`. Returns the id at
+    /// which to continue, or None at the end.
+    pub(crate) fn scan(&self, from: u64, limit: usize, take: impl FnMut(u64)) -> Option<u64> {
+        self.scan_where(from, limit, |_| true, take)
+    }
+
+    /// Returns how many ids from `from` on fulfil a condition.
+    pub(crate) fn count_from(&self, from: u64, keep: impl Fn(u64) -> bool) -> u64 {
+        let mut count = 0;
+        self.scan_where(from, usize::MAX, keep, |_| count += 1);
+        count
+    }
+
+    /// Does the same as `scan` with those ids that fulfil a condition.
+    pub(crate) fn scan_where(
+        &self,
+        from: u64,
+        limit: usize,
+        keep: impl Fn(u64) -> bool,
+        mut take: impl FnMut(u64),
+    ) -> Option<u64> {
+        let mut taken = 0;
+        self.words.find_from(from / 64, |number, &word| {
+            let mut rest = if number == from / 64 { word & (u64::MAX << (from % 64)) } else { word };
+            while rest != 0 {
+                let id = number * 64 + u64::from(rest.trailing_zeros());
+                rest &= rest - 1;
+                if !keep(id) {
+                    continue;
+                }
+                if taken == limit {
+                    return Some(id);
+                }
+                take(id);
+                taken += 1;
+            }
+            None
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn scans_go_on_where_they_stopped() {
+        let mut set = IdSet::default();
+        let ids = [0, 1, 63, 64, 100, 9_999, 1_000_000];
+        for id in ids {
+            assert!(set.insert(id));
+            assert!(!set.insert(id));
+        }
+        assert!(set.remove(100) && !set.remove(100));
+        for limit in 1..8 {
+            let (mut seen, mut next) = (Vec::new(), Some(0));
+            while let Some(from) = next {
+                next = set.scan(from, limit, |id| seen.push(id));
+            }
+            assert_eq!(seen, [0, 1, 63, 64, 9_999, 1_000_000]);
+        }
+        assert_eq!(set.len(), 6);
+        (120..300).for_each(|id| assert!(set.insert(id)));
+        for (from, limit) in (0..200).flat_map(|from| [0, 1, 64, 70, 500].map(|limit| (from, limit))) {
+            let (mut scanned, mut appended) = (Vec::new(), Vec::new());
+            let next = set.scan(from, limit, |id| scanned.push(id));
+            assert_eq!((set.append(from, limit, &mut appended, |id| id), appended), (next, scanned));
+        }
+    }
+}

@@ -1,0 +1,14 @@
+//! The copy-on-write data structures in which nodes, relationships and properties are kept. They know nothing of
+//! indexes, constraints or privileges.
+
+pub(crate) mod adjacency;
+pub(crate) mod column;
+pub(crate) mod id_set;
+pub(crate) mod nodes;
+pub(crate) mod pages;
+pub(crate) mod pattern_counts;
+pub(crate) mod prefetch;
+pub(crate) mod properties;
+pub(crate) mod record;
+pub(crate) mod relationships;
+pub(crate) mod sorted_set;

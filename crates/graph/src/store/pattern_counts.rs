@@ -1,0 +1,63 @@
+//! How many relationships of each type start or end at nodes with each label.
+
+use std::collections::BTreeMap;
+
+use super::pages::Pages;
+use super::prefetch::Counted;
+use crate::{Direction, LabelId, TypeId};
+
+/// The key of a count of relationships: the label of the node at one end, whether that is the start
+/// (`Outgoing`) or the end (`Incoming`), and the relationship type, where None stands for all types.
+pub(crate) type PatternKey = (LabelId, Direction, Option<TypeId>);
+
+#[derive(Clone, Default)]
+pub(crate) struct PatternCounts {
+    by_label: Pages<OfLabel>,
+}
+
+/// The counts of one label. Each array is indexed by direction.
+#[derive(Clone, Default)]
+struct OfLabel {
+    total: [u64; 2],
+    by_type: Pages<[u64; 2]>,
+}
+
+impl Counted for OfLabel {}
+
+impl PatternCounts {
+    pub(crate) fn get(&self, (label, direction, type_id): PatternKey) -> u64 {
+        let counts = self.by_label.get(u64::from(label.0)).and_then(|counts| match type_id {
+            None => Some(&counts.total),
+            Some(type_id) => counts.by_type.get(u64::from(type_id.0)),
+        });
+        counts.map_or(0, |counts| counts[direction as usize])
+    }
+
+    pub(crate) fn add(&mut self, label: LabelId, direction: Direction, type_id: TypeId, change: i64) {
+        let OfLabel { total, by_type } = self.by_label.get_mut(u64::from(label.0));
+        for counts in [total, by_type.get_mut(u64::from(type_id.0))] {
+            let count = &mut counts[direction as usize];
+            let Some(changed) = count.checked_add_signed(change) else {
+                panic!(
+                    "the count of {label:?}, {direction:?}, {type_id:?} is {count} and was to change by {change}"
+                )
+            };
+            *count = changed;
+        }
+    }
+
+    /// Returns all counts that are not 0, for the self-check.
+    pub(crate) fn all(&self) -> BTreeMap<PatternKey, u64> {
+        let mut all = BTreeMap::new();
+        self.by_label.for_each(|label, of_label| {
+            let mut add = |type_id, counts: [u64; 2]| {
+                let keys = [Direction::Outgoing, Direction::Incoming]
+                    .map(|side| (LabelId(label as u16), side, type_id));
+                all.extend(keys.into_iter().zip(counts).filter(|(_, count)| *count > 0));
+            };
+            add(None, of_label.total);
+            of_label.by_type.for_each(|type_id, counts| add(Some(TypeId(type_id as u16)), *counts));
+        });
+        all
+    }
+}

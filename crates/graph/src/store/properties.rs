@@ -1,0 +1,166 @@
+//! The properties of all nodes, or of all relationships, stored by column.
+//!
+//! A page belongs to 64 consecutive ids. It has one [`PropertyColumn`] for each key that any of these entities has.
+//! A key therefore costs nothing in the pages that do not use it, however many keys the graph has. A change
+//! copies the list of columns of one page, and the values of one column.
+
+use triomphe::Arc;
+
+use super::column::{PropertyColumn, SLOTS};
+use super::pages::{Pages, own_slice};
+use super::record::PropertyList;
+use crate::{KeyId, Value, ValueRef};
+
+/// The columns of a page, sorted by key. None of them is empty.
+type PropertyPage = Option<Arc<[PropertyColumn]>>;
+
+#[derive(Clone, Default)]
+pub(crate) struct PropertyStore {
+    pages: Pages<PropertyPage>,
+}
+
+/// Returns the number of an id's page, and its slot in that page.
+#[inline]
+pub(crate) fn place(id: u64) -> (u64, usize) {
+    (id / SLOTS as u64, id as usize % SLOTS)
+}
+
+/// Returns the position of a key among the columns of a page.
+#[inline]
+pub(crate) fn position(columns: &[PropertyColumn], key: KeyId) -> Option<usize> {
+    if columns.len() <= 8 {
+        return columns.iter().position(|column| column.key == key);
+    }
+    columns.binary_search_by_key(&key, |column| column.key).ok()
+}
+
+impl PropertyStore {
+    #[inline]
+    pub(crate) fn columns(&self, page: u64) -> &[PropertyColumn] {
+        self.pages.get(page).and_then(Option::as_deref).unwrap_or_default()
+    }
+
+    #[inline]
+    pub(crate) fn get(&self, id: u64, key: KeyId) -> ValueRef<'_> {
+        let (page, slot) = place(id);
+        let columns = self.columns(page);
+        position(columns, key).map_or(ValueRef::Null, |at| columns[at].get(slot))
+    }
+
+    /// Yields the properties of an entity in ascending order of their keys.
+    #[inline]
+    pub(crate) fn of(&self, id: u64) -> impl Iterator<Item = (KeyId, Value)> + '_ {
+        let (page, slot) = place(id);
+        let own = self.columns(page).iter().filter(move |column| column.has(slot));
+        own.map(move |column| (column.key, column.get(slot).to_value()))
+    }
+
+    pub(crate) fn list(&self, id: u64) -> PropertyList {
+        self.of(id).collect()
+    }
+
+    /// Returns those properties of an entity that have one of these keys.
+    pub(crate) fn list_of_keys(&self, id: u64, keys: &[KeyId]) -> PropertyList {
+        let all = keys.iter().map(|key| (*key, self.get(id, *key).to_value()));
+        all.filter(|(_, value)| !value.is_null()).collect()
+    }
+
+    /// Sets properties of an entity. No key may occur twice, and no value may be null.
+    pub(crate) fn insert(&mut self, id: u64, properties: impl ExactSizeIterator<Item = (KeyId, Value)>) {
+        if properties.len() == 0 {
+            return;
+        }
+        let (page, slot) = place(id);
+        let page = self.pages.get_mut(page);
+        let columns = page.as_mut().map(own_slice).unwrap_or_default();
+        let mut new = Vec::new();
+        for (key, value) in properties {
+            match position(columns, key) {
+                Some(at) => columns[at].set(slot, value),
+                None => new.push(PropertyColumn::new(key, slot, value)),
+            }
+        }
+        if !new.is_empty() {
+            new.extend_from_slice(columns);
+            new.sort_by_key(|column| column.key);
+            *page = Some(new.into());
+        }
+    }
+
+    /// Removes one property of an entity, or all of them if `key` is None.
+    pub(crate) fn remove(&mut self, id: u64, key: Option<KeyId>) {
+        let (page, slot) = place(id);
+        let is_meant = |column: &PropertyColumn| column.has(slot) && key.is_none_or(|key| key == column.key);
+        if !self.columns(page).iter().any(is_meant) {
+            return;
+        }
+        let page = self.pages.get_mut(page);
+        let columns = page.as_mut().map(own_slice).unwrap_or_default();
+        columns.iter_mut().filter(|column| is_meant(column)).for_each(|column| column.remove(slot));
+        if columns.iter().any(|column| column.len() == 0) {
+            let rest: Vec<_> = columns.iter().filter(|column| column.len() > 0).cloned().collect();
+            *page = (!rest.is_empty()).then(|| rest.into());
+        }
+    }
+
+    /// Counts the properties of all entities, for the self-check.
+    pub(crate) fn count(&self) -> usize {
+        let mut count = 0;
+        self.pages
+            .for_each(|page, _| count += self.columns(page).iter().map(PropertyColumn::len).sum::<usize>());
+        count
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(60))]
+
+        #[test]
+        fn every_version_agrees_with_a_map(
+            keys in 1..14_u32,
+            steps in prop::collection::vec((0..130_u64, any::<u32>(), 0..200_i64), 0..1500),
+        ) {
+            let (mut store, mut model, mut versions) = (PropertyStore::default(), BTreeMap::new(), Vec::new());
+            for (id, key, number) in steps {
+                let key = KeyId(key % keys);
+                // A key has its own type, with rare exceptions.
+                let value = match (key.0 + u32::from(number == 199)) % 4 {
+                    0 => Value::Integer(number),
+                    1 => Value::Float(number as f64),
+                    2 => Value::from(number.to_string()),
+                    _ => Value::Boolean(number % 2 == 0),
+                };
+                match number {
+                    0..3 => versions.push((store.clone(), model.clone())),
+                    3..8 => {
+                        store.remove(id, None);
+                        model.retain(|(own, _), _| *own != id);
+                    }
+                    8..40 => {
+                        store.remove(id, Some(key));
+                        model.remove(&(id, key));
+                    }
+                    _ => {
+                        model.insert((id, key), format!("{value:?}"));
+                        store.insert(id, [(key, value)].into_iter());
+                    }
+                }
+            }
+            versions.push((store, model));
+            for (store, model) in versions {
+                prop_assert_eq!(store.count(), model.len());
+                let all = (0..130).flat_map(|id| store.of(id).map(move |(key, _)| (id, key)));
+                let all = all.map(|(id, key)| ((id, key), format!("{:?}", store.get(id, key).to_value())));
+                prop_assert!(all.eq(model));
+            }
+        }
+    }
+}

@@ -1,0 +1,37 @@
+//! The procedures that are written in Rust, because they work on each row or entity. All others are written in Python
+//! (`python/samyama/procedures`), except those that read the memory of the node (`samyama-session`).
+//!
+//! Each file declares its procedures in a constant `PROCEDURES`, next to their code. They reach the graph only through
+//! [`samyama_exec::procedure::ProcedureContext`]. `docs/contributing.md` shows how to add one.
+
+mod load_json;
+mod merge;
+mod merge_nodes;
+pub mod native;
+mod queries;
+mod schema;
+mod search;
+mod subgraph;
+mod tokens;
+mod utilities;
+
+pub use queries::NamedQuery;
+
+pub const LIBRARY: &[&[native::Native]] = &[
+    load_json::PROCEDURES,
+    merge::PROCEDURES,
+    merge_nodes::PROCEDURES,
+    queries::PROCEDURES,
+    schema::PROCEDURES,
+    search::fulltext::PROCEDURES,
+    search::vector::PROCEDURES,
+    subgraph::PROCEDURES,
+    tokens::PROCEDURES,
+    utilities::PROCEDURES,
+];
+
+/// Parses a full-text query, for the fuzzer in `tools/fuzz`.
+#[doc(hidden)]
+pub fn fuzz_search_text(text: &str) {
+    drop(search::query::parse(text));
+}

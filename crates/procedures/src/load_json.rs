@@ -1,0 +1,69 @@
+//! `apoc.load.json`: returns a row for each document in a file, or for each map if the document is a list of
+//! maps. It can read the same files and addresses as LOAD CSV.
+
+use std::io::Read as _;
+
+use samyama_exec::ExecError;
+use samyama_exec::expression::functions::json::from_json;
+use samyama_exec::procedure::ProcedureContext;
+use samyama_graph::{Map, Value};
+
+use crate::native::{Native, Opened, rows};
+
+pub const PROCEDURES: &[Native] = &[Native {
+    signature: "apoc.load.json(urlOrKeyOrBinary :: STRING, path = '' :: STRING, config = \
+            {} :: MAP) :: (value :: MAP)",
+    description: "The documents of a JSON file, or the maps of the list in it. Files and addresses are those that \
+            LOAD CSV may read; a path is refused.",
+    privileges: &["load"],
+    ..Native::read(load)
+}];
+
+/// Estimated memory of a parsed document, as a multiple of its text.
+const GROWTH: usize = 8;
+
+fn load(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let [Value::String(url), path, _] = arguments else {
+        let what = "apoc.load.json takes the address of a file as a String";
+        return Err(ExecError::type_error("InvalidArgumentValue", what));
+    };
+    if !matches!(path, Value::Null)
+        && !matches!(path, Value::String(path) if path.is_empty() || **path == *"$")
+    {
+        let what = "apoc.load.json takes no path here: choose the part behind YIELD, as in UNWIND value.items AS item";
+        return Err(ExecError::argument_error("InvalidArgumentValue", what));
+    }
+    let wait_limits = context.wait_limits();
+
+    let ended = |error: ExecError| wait_limits.check().err().unwrap_or(error);
+    let mut file = context.open_file(url).map_err(ended)?;
+    let refuse = |why: String| ended(ExecError::call_failed("procedure", "apoc.load.json", &why));
+    let mut text = Vec::new();
+    let mut piece = vec![0; 1 << 16];
+    loop {
+        wait_limits.check()?;
+        match file.read(&mut piece).map_err(|error| refuse(format!("{url}: {error}")))? {
+            0 => break,
+            read => text.extend_from_slice(&piece[..read]),
+        }
+        context.ensure_memory(text.len().saturating_mul(GROWTH))?;
+    }
+    let mut found = Vec::new();
+    for document in serde_json::Deserializer::from_slice(&text).into_iter::<serde_json::Value>() {
+        let document = document.map_err(|error| refuse(format!("{url}: {error}")))?;
+        add(from_json(document).map_err(&refuse)?, &mut found);
+    }
+    rows(found)
+}
+
+/// Adds the rows of a document: one row for a map, one row per element for a list of maps. Any other value is
+/// put into a map under the key `result`.
+fn add(document: Value, found: &mut Vec<Vec<Value>>) {
+    match document {
+        Value::Map(_) => found.push(vec![document]),
+        Value::List(items) if matches!(items.first(), None | Some(Value::Map(_))) => {
+            found.extend(items.iter().map(|item| vec![item.clone()]));
+        }
+        other => found.push(vec![Map::from_pairs([("result".into(), other)]).into()]),
+    }
+}

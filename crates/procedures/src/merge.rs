@@ -1,0 +1,248 @@
+//! Procedures that write. Graph libraries call `apoc.merge.*` and `apoc.create.addLabels`, because these take
+//! labels and types as values.
+//!
+//! To find existing nodes, they use an index on one of the labels whose keys are all given. Without such an
+//! index, they scan the label with the fewest nodes.
+
+use std::sync::Arc;
+
+use samyama_exec::expression::functions::names_in;
+use samyama_exec::procedure::ProcedureContext;
+use samyama_exec::{ExecError, Lookup, Read, Side};
+use samyama_graph::compare::equals;
+use samyama_graph::{
+    Bound, Direction, EntityKind, Graph, IndexRange, KeyId, LabelId, Map, NodeId, RelationshipId, Value,
+};
+
+use crate::native::{Native, Opened, rows};
+
+pub const PROCEDURES: &[Native] = &[
+    Native {
+        signature: "apoc.merge.node(labels :: LIST<STRING>, identProps :: MAP, onCreateProps = {} :: MAP, \
+            onMatchProps = {} :: MAP) :: (node :: NODE)",
+        description: "MERGE of a node whose labels are values.",
+        ..Native::write(merge_node)
+    },
+    Native {
+        signature: "apoc.merge.relationship(startNode :: NODE, relType :: STRING, identProps :: MAP, \
+            onCreateProps :: MAP, endNode :: NODE, onMatchProps = {} :: MAP) :: (rel :: RELATIONSHIP)",
+        description: "MERGE of a relationship whose type is a value.",
+        ..Native::write(merge_relationship)
+    },
+    Native {
+        signature: "apoc.create.addLabels(nodes :: ANY, labels :: LIST<STRING>) :: (node :: NODE)",
+        description: "Add labels that are values.",
+        ..Native::write(create_labels)
+    },
+    Native {
+        signature: "db.create.setNodeVectorProperty(node :: NODE, key :: STRING, vector :: LIST<FLOAT>)",
+        description: "Set a vector property, rounded to 32-bit floats.",
+        ..Native::write(set_vector)
+    },
+    Native {
+        signature: "db.create.setRelationshipVectorProperty(relationship :: RELATIONSHIP, key :: STRING, \
+            vector :: LIST<FLOAT>)",
+        description: "Set a vector property, rounded to 32-bit floats.",
+        ..Native::write(set_vector)
+    },
+];
+
+fn wrong(what: &str, value: &Value) -> ExecError {
+    ExecError::type_error("InvalidArgumentValue", format!("expected {what}, got {}", value.type_name()))
+}
+
+fn map(value: &Value) -> Result<Map, ExecError> {
+    match value {
+        Value::Null => Ok(Map::new()),
+        Value::Map(map) => Ok((**map).clone()),
+        other => Err(wrong("a Map of properties", other)),
+    }
+}
+
+/// Returns the identifying properties. A null among them is an error.
+fn identifying(value: &Value) -> Result<Map, ExecError> {
+    let map = map(value)?;
+    if let Some((key, _)) = map.iter().find(|(_, value)| value.is_null()) {
+        let what = format!("Cannot merge using null as the value of the identifying property `{key}`");
+        return Err(ExecError::semantic_error("MergeReadOwnWrites", what));
+    }
+    Ok(map)
+}
+
+/// Returns the identifying properties together with those that are only set on a new entity.
+fn with(ident: &Map, more: &Map) -> Map {
+    let mut all = ident.clone();
+    more.iter().for_each(|(key, value)| all.insert(Arc::clone(key), value.clone()));
+    all
+}
+
+fn miscounted() -> ExecError {
+    ExecError::internal("a procedure was called with another number of arguments than it has")
+}
+
+/// `apoc.merge.node`: returns the nodes that match, or creates one.
+fn merge_node(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let [labels, ident, on_create, on_match] = arguments else { return Err(miscounted()) };
+    let (labels, ident) = (names_in(labels)?, identifying(ident)?);
+    let mut found = find_nodes(&labels, &ident, context)?;
+    if found.is_empty() {
+        found.push(context.create_node(&labels, &with(&ident, &map(on_create)?))?);
+    } else {
+        let on_match = map(on_match)?;
+        for id in &found {
+            context.set_properties(&Value::Node(*id), &on_match)?;
+        }
+    }
+    rows(found.into_iter().map(|id| vec![Value::Node(id)]).collect())
+}
+
+/// Returns the nodes that have all the labels and properties.
+fn find_nodes(
+    labels: &[Arc<str>],
+    ident: &Map,
+    context: &mut dyn ProcedureContext,
+) -> Result<Vec<NodeId>, ExecError> {
+    let graph = context.graph_for(Read::Schema);
+    let ids: Option<Vec<LabelId>> = labels.iter().map(|name| graph.label(name)).collect();
+    let keys: Option<Vec<(KeyId, &Value)>> =
+        ident.iter().map(|(key, value)| Some((graph.property_key(key)?, value))).collect();
+    let indexed = ids.as_ref().zip(keys.as_ref()).and_then(|(ids, keys)| by_index(graph, ids, keys));
+    let (candidates, read) = match indexed {
+        Some(found) => found,
+        None => {
+            let smallest =
+                labels.iter().min_by_key(|name| graph.label(name).map_or(0, |id| graph.label_count(id)));
+            let mut found = Vec::new();
+            match smallest.map(|name| graph.label(name)) {
+                Some(Some(id)) => drop(graph.nodes_with_label_from(id, NodeId(0), usize::MAX, &mut found)),
+                Some(None) => {}
+                None => drop(graph.nodes_from(NodeId(0), usize::MAX, &mut found)),
+            }
+            (found, smallest.map_or(Read::AllNodes, |name| Read::Label(Arc::clone(name))))
+        }
+    };
+    context.graph_for(read);
+    let wanted = ids.zip(keys);
+    let mut found = Vec::new();
+    for id in candidates {
+        context.step()?;
+        // A candidate that does not match now could match after a change, even if the graph lacks one of the keys.
+        let graph = context.graph_for(Read::Node(id));
+        let Some((ids, keys)) = &wanted else { continue };
+        let fits = ids.iter().all(|label| graph.has_label(id, *label))
+            && keys.iter().all(|(key, value)| equals(&graph.node_property(id, *key), value) == Some(true));
+        if fits {
+            found.push(id);
+        }
+    }
+    Ok(found)
+}
+
+/// Searches the first index whose keys are all given. Returns the nodes and the read for the read set, or
+/// None if there is no such index.
+fn by_index(graph: &Graph, labels: &[LabelId], keys: &[(KeyId, &Value)]) -> Option<(Vec<NodeId>, Read)> {
+    let on_labels = labels
+        .iter()
+        .flat_map(|label| graph.indexes_on(EntityKind::Node(*label)).map(move |one| (*label, one)));
+    for (label, index) in on_labels.filter(|(_, index)| index.kind.is_ordered()) {
+        let value =
+            |key: &KeyId| keys.iter().find(|(given, _)| given == key).map(|(_, value)| (*value).clone());
+        let values: Option<Vec<Value>> = index.keys.iter().map(value).collect();
+        let Some(equal) = values else { continue };
+        let (lower, upper) = (Bound::Unbounded, Bound::Unbounded);
+        let range = IndexRange { equal: equal.clone(), lower, upper, prefix: None, fragment: None };
+        let mut found = Vec::new();
+        graph.index_seek(index.id, &range, &mut found);
+        let keys = index.keys.iter().map(|key| Arc::clone(graph.property_key_name(*key))).collect();
+        let read = Read::Index { label: Arc::clone(graph.label_name(label)), lookup: Lookup { keys, equal } };
+        return Some((found.into_iter().map(NodeId).collect(), read));
+    }
+    None
+}
+
+fn node(value: &Value) -> Result<NodeId, ExecError> {
+    if let Value::Node(id) = value { Ok(*id) } else { Err(wrong("a Node", value)) }
+}
+
+/// `apoc.merge.relationship`: returns the matching relationships between two nodes, or creates one.
+fn merge_relationship(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let [start, kind, ident, on_create, end, on_match] = arguments else { return Err(miscounted()) };
+    let (start, end, ident) = (node(start)?, node(end)?, identifying(ident)?);
+    let kind = names_in(kind)?;
+    let [kind] = &kind[..] else {
+        return Err(ExecError::type_error("InvalidArgumentValue", "a relationship has exactly one type"));
+    };
+    let mut found = find_relationships(start, end, kind, &ident, context)?;
+    if found.is_empty() {
+        found.push(context.create_relationship(start, kind, end, &with(&ident, &map(on_create)?))?);
+    } else {
+        let on_match = map(on_match)?;
+        for id in &found {
+            context.set_properties(&Value::Relationship(*id), &on_match)?;
+        }
+    }
+    rows(found.into_iter().map(|id| vec![Value::Relationship(id)]).collect())
+}
+
+fn find_relationships(
+    start: NodeId,
+    end: NodeId,
+    kind: &str,
+    ident: &Map,
+    context: &mut dyn ProcedureContext,
+) -> Result<Vec<RelationshipId>, ExecError> {
+    let types = Some(Arc::from([Arc::from(kind)]));
+    let graph =
+        context.graph_for(Read::Adjacency(Side { node: start, direction: Direction::Outgoing, types }));
+    let Some(kind) = graph.relationship_type(kind) else { return Ok(Vec::new()) };
+    let candidates: Vec<RelationshipId> = graph
+        .adjacency(start, Direction::Outgoing, Some(kind))
+        .flatten()
+        .filter(|entry| entry.neighbour() == end)
+        .map(|entry| entry.relationship())
+        .collect();
+    let mut found = Vec::new();
+    for relationship in candidates {
+        context.step()?;
+        let graph = context.graph_for(Read::Relationship(relationship));
+        let fits = ident.iter().all(|(key, value)| {
+            let stored = graph.property_key(key).map(|key| graph.relationship_property(relationship, key));
+            stored.is_some_and(|stored| equals(&stored, value) == Some(true))
+        });
+        if fits {
+            found.push(relationship);
+        }
+    }
+    Ok(found)
+}
+
+/// `apoc.create.addLabels`: adds labels to nodes and returns the nodes.
+fn create_labels(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let [nodes, labels] = arguments else { return Err(miscounted()) };
+    let labels = names_in(labels)?;
+    let ids: Vec<NodeId> = match nodes {
+        Value::Null => Vec::new(),
+        Value::List(items) => items.iter().map(node).collect::<Result<_, _>>()?,
+        single => vec![node(single)?],
+    };
+    for id in &ids {
+        context.add_labels(*id, &labels)?;
+    }
+    rows(ids.into_iter().map(|id| vec![Value::Node(id)]).collect())
+}
+
+/// `db.create.setNodeVectorProperty` and `setRelationshipVectorProperty`, which round the numbers to 32 bits.
+fn set_vector(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let [entity, key, vector] = arguments else { return Err(miscounted()) };
+    let Value::String(key) = key else { return Err(wrong("the name of a property", key)) };
+    if entity.is_null() {
+        return rows(Vec::new());
+    }
+    let mut rounded = Value::Null;
+    if !vector.is_null() {
+        let vector = crate::search::vector::vector_of(vector)?;
+        rounded = vector.numbers().iter().map(|x| Value::Float(f64::from(*x))).collect::<Vec<_>>().into();
+    }
+    context.set_properties(entity, &Map::from_pairs([(Arc::clone(key), rounded)]))?;
+    rows(Vec::new())
+}

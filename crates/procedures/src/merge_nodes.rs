@@ -1,0 +1,159 @@
+//! `apoc.refactor.mergeNodes`. Nodes that were deleted before are skipped. Of relationships that become the same, the one with
+//! the least id stays.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use samyama_exec::expression::functions::{names_in, to_text};
+use samyama_exec::procedure::ProcedureContext;
+use samyama_exec::{ExecError, Read};
+use samyama_graph::{Map, Value};
+
+use crate::native::{Native, Opened, rows};
+
+pub const PROCEDURES: &[Native] = &[Native {
+    signature: "apoc.refactor.mergeNodes(nodes :: LIST<NODE>, config = {} :: MAP) :: (node :: NODE)",
+    description: "Merge nodes into the first of them, with labels, properties (`properties`: 'overwrite', \
+        'discard' or 'combine') and relationships (`mergeRels`: those that become the same are one).",
+    ..Native::write(merge_nodes)
+}];
+
+const LOOPS: &str = "WITH $node AS node MATCH (node)-[loop]->(node) RETURN loop";
+const MOVE_RELATIONSHIPS: &str = "
+    UNWIND $others AS other MATCH (other)-[old]-()
+    WITH DISTINCT old ORDER BY id(old)
+    WITH old, CASE WHEN startNode(old) IN $others THEN $node ELSE startNode(old) END AS start,
+      CASE WHEN endNode(old) IN $others THEN $node ELSE endNode(old) END AS end
+    CREATE (start)-[new:$(type(old))]->(end) SET new = properties(old) DELETE old";
+const LABELS: &str = "UNWIND $others AS other UNWIND labels(other) AS label RETURN DISTINCT label";
+const PARALLEL_RELATIONSHIPS: &str = "
+    WITH $node AS node MATCH (node)-[one]-() WHERE NOT one IN $loops
+    WITH DISTINCT one ORDER BY id(one)
+    WITH startNode(one) AS start, endNode(one) AS end, type(one) AS type, collect(one) AS same WHERE size(same) > 1
+    RETURN same";
+/// The others are deleted first, because a uniqueness constraint does not let two entities have a value at the same time.
+const REPLACE: &str = "FOREACH (other IN $others | DELETE other) WITH $kept AS kept SET kept += $properties";
+const COMBINE: &str = "
+    WITH reduce(seen = [], value IN $values |
+      CASE WHEN any(one IN seen WHERE one = value AND valueType(one) = valueType(value)) THEN seen ELSE seen +
+      [value] END
+    ) AS found
+    RETURN CASE WHEN size(found) = 1 THEN found[0]
+      WHEN all(value IN found WHERE valueType(value) = valueType(found[0])) THEN found
+      ELSE [value IN found | toString(value)] END AS combined";
+
+/// What happens to a property that both entities have.
+#[derive(Clone, Copy, PartialEq)]
+enum Policy {
+    Discard,
+    Overwrite,
+    Combine,
+}
+
+#[derive(Default)]
+struct MergeOptions {
+    policy: Option<Policy>,
+    merges_relationships: bool,
+}
+
+impl MergeOptions {
+    fn read(config: &Value) -> Result<Self, String> {
+        let mut options = Self::default();
+        let Value::Map(config) = config else { return Ok(options) };
+        for (key, value) in config.iter() {
+            match (&**key, value) {
+                ("properties" | "mergeRels", Value::Null) => {}
+                ("properties", Value::String(name)) if &**name == "discard" => {
+                    options.policy = Some(Policy::Discard)
+                }
+                ("properties", Value::String(name)) if matches!(&**name, "overwrite" | "override") => {
+                    options.policy = Some(Policy::Overwrite)
+                }
+                ("properties", Value::String(name)) if &**name == "combine" => {
+                    options.policy = Some(Policy::Combine)
+                }
+                ("properties", other) => {
+                    let given = to_text(other);
+                    return Err(format!("`properties` is discard, overwrite or combine, not {given}"));
+                }
+                ("mergeRels", Value::Boolean(merges)) => options.merges_relationships = *merges,
+                ("mergeRels", _) => return Err("`mergeRels` is true or false".into()),
+                _ => return Err(format!("it takes `properties` and `mergeRels`; not supported: {key}")),
+            }
+        }
+        Ok(options)
+    }
+}
+
+/// Runs a query that has at most one column, and returns its values.
+fn run(
+    text: &str,
+    parameters: &[(&str, &Value)],
+    context: &mut dyn ProcedureContext,
+) -> Result<Vec<Value>, ExecError> {
+    let parameters =
+        Map::from_pairs(parameters.iter().map(|(name, value)| (Arc::from(*name), Value::clone(value))));
+    let query = context.compile(&text.into(), &Arc::new(parameters))?;
+    Ok(context.fetch_all(&query)?.into_iter().flatten().collect())
+}
+
+fn as_list(value: &Value) -> &[Value] {
+    if let Value::List(items) = value { items } else { std::slice::from_ref(value) }
+}
+
+fn merge_nodes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let options = MergeOptions::read(&arguments[1]);
+    let options =
+        options.map_err(|why| ExecError::call_failed("procedure", &context.declaration().name, &why))?;
+    let mut seen = BTreeSet::new();
+    let exists = |node: &&Value| match node {
+        Value::Node(id) if id.as_label().is_none() && seen.insert(*id) => {
+            context.graph_for(Read::Node(*id)).node_exists(*id)
+        }
+        _ => false,
+    };
+    let nodes: Vec<Value> = as_list(&arguments[0]).iter().filter(exists).cloned().collect();
+    let [node @ Value::Node(id), others @ ..] = &nodes[..] else { return rows(Vec::new()) };
+    if !others.is_empty() {
+        let others = Value::from(others.to_vec());
+        let loops = Value::from(run(LOOPS, &[("node", node)], context)?);
+        let labels = names_in(&run(LABELS, &[("others", &others)], context)?.into())?;
+        run(MOVE_RELATIONSHIPS, &[("node", node), ("others", &others)], context)?;
+        merge(&nodes, options.policy.unwrap_or(Policy::Overwrite), context)?;
+        context.add_labels(*id, &labels)?;
+        if options.merges_relationships {
+            for same in run(PARALLEL_RELATIONSHIPS, &[("node", node), ("loops", &loops)], context)? {
+                merge(as_list(&same), options.policy.unwrap_or(Policy::Combine), context)?;
+            }
+        }
+    }
+    rows(vec![vec![node.clone()]])
+}
+
+/// Gives the properties of all entities to the first one, and deletes the others.
+fn merge(entities: &[Value], policy: Policy, context: &mut dyn ProcedureContext) -> Result<(), ExecError> {
+    let [kept, others @ ..] = entities else { return Ok(()) };
+    let (own, mut changes) = (properties(kept, context)?, Map::new());
+    for other in others {
+        for (key, value) in properties(other, context)?.iter() {
+            let merged = match (changes.get(key).or(own.get(key)), policy) {
+                (None, _) | (_, Policy::Overwrite) => value.clone(),
+                (Some(_), Policy::Discard) => continue,
+                (Some(old), Policy::Combine) => {
+                    let values = Value::from([as_list(old), as_list(value)].concat());
+                    run(COMBINE, &[("values", &values)], context)?.pop().unwrap_or_default()
+                }
+            };
+            changes.insert(Arc::clone(key), merged);
+        }
+    }
+    let parameters = [("kept", kept), ("others", &others.to_vec().into()), ("properties", &changes.into())];
+    run(REPLACE, &parameters, context).map(drop)
+}
+
+fn properties(entity: &Value, context: &mut dyn ProcedureContext) -> Result<Arc<Map>, ExecError> {
+    match context.call_function("properties", std::slice::from_ref(entity))? {
+        Value::Map(properties) => Ok(properties),
+        _ => Err(ExecError::internal("the properties of an entity are no map")),
+    }
+}

@@ -1,0 +1,104 @@
+//! Procedures that are Rust functions.
+
+use std::sync::Arc;
+
+use samyama_exec::ExecError;
+use samyama_exec::procedure::{
+    Declaration, Field, Procedure, ProcedureContext, ProcedureMode, ProcedureRows, RowCursor,
+};
+use samyama_graph::Value;
+
+/// The result of beginning a call.
+pub type Opened = Result<Box<dyn RowCursor>, ExecError>;
+
+/// See [`Procedure::open`].
+pub type OpenFn = fn(&[Value], &mut dyn ProcedureContext) -> Opened;
+
+/// A procedure as a constant. [`Declaration`] explains the fields.
+pub struct Native {
+    /// `name(argument = default :: TYPE, ...) :: (column :: TYPE, ...)`. Without columns it ends after the arguments.
+    pub signature: &'static str,
+    pub description: &'static str,
+    pub privileges: &'static [&'static str],
+    pub is_deterministic: bool,
+    pub mode: ProcedureMode,
+    pub open: OpenFn,
+}
+
+impl Native {
+    pub const fn read(open: OpenFn) -> Self {
+        Self {
+            signature: "",
+            description: "",
+            privileges: &[],
+            is_deterministic: false,
+            mode: ProcedureMode::Read,
+            open,
+        }
+    }
+
+    pub const fn write(open: OpenFn) -> Self {
+        Self { mode: ProcedureMode::Write, ..Self::read(open) }
+    }
+
+    pub const fn dbms(open: OpenFn) -> Self {
+        Self { mode: ProcedureMode::Dbms, ..Self::read(open) }
+    }
+
+    /// # Panics
+    /// The signature has another form than the one that is described. No node starts then, so every test fails.
+    pub fn to_procedure(&self) -> Arc<dyn Procedure> {
+        let parsed = self.signature.strip_suffix(')').and_then(|text| text.split_once('(')).and_then(
+            |(name, rest)| {
+                let (arguments, columns) = rest.split_once(") :: (").unwrap_or((rest, ""));
+                Some((name, fields(arguments)?, fields(columns)?))
+            },
+        );
+        let Some((name, arguments, columns)) = parsed else { panic!("`{}` is no signature", self.signature) };
+        let declaration = Declaration {
+            name: name.into(),
+            arguments,
+            columns,
+            description: self.description.into(),
+            mode: self.mode,
+            privileges: self.privileges.iter().map(|action| action.to_string()).collect(),
+            is_deterministic: self.is_deterministic,
+            commits: false,
+        };
+        Arc::new(NativeProcedure { declaration, open: self.open })
+    }
+}
+
+/// Reads a list such as `keys = [1, 2] :: LIST<ANY>, limit :: INTEGER`. A default may contain commas, but a type does not.
+fn fields(mut text: &str) -> Option<Vec<Field>> {
+    let mut found = Vec::new();
+    while !text.is_empty() {
+        let (head, rest) = text.split_once(" :: ")?;
+        let (type_name, rest) = rest.split_once(", ").unwrap_or((rest, ""));
+        let (name, default) =
+            head.split_once(" = ").map_or((head, None), |(name, default)| (name, Some(default.into())));
+        found.push(Field { name: name.into(), type_name: type_name.into(), default });
+        text = rest;
+    }
+    Some(found)
+}
+
+struct NativeProcedure {
+    declaration: Declaration,
+    open: OpenFn,
+}
+
+impl Procedure for NativeProcedure {
+    fn declaration(&self) -> &Declaration {
+        &self.declaration
+    }
+
+    fn open(&self, arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+        (self.open)(arguments, context)
+    }
+}
+
+/// Returns a cursor over rows that are all known.
+pub fn rows(rows: ProcedureRows) -> Opened {
+    Ok(Box::new(rows))
+}

@@ -1,0 +1,101 @@
+//! Ranked search: full-text search and nearest vectors, for the procedures `db.index.fulltext.*`
+//! and `db.index.vector.*`.
+//!
+//! `query.rs` reads the part of Lucene's query language that is supported, and BM25 ranks the results.
+//! The graph itself finds the nearest vectors.
+
+pub(crate) mod fulltext;
+pub(crate) mod query;
+pub(crate) mod vector;
+mod vector_options;
+
+use std::sync::Arc;
+
+use samyama_exec::procedure::ProcedureContext;
+use samyama_exec::{ExecError, Lookup, Read};
+use samyama_graph::{EntityKind, Graph, IndexDefinition, IndexKind, KeyId, NodeId, RelationshipId, Value};
+
+use crate::native::{Opened, rows};
+
+/// Entity ids with their scores, the best score first. Equal scores are ordered by id.
+type Ranked = Vec<(u64, f64)>;
+
+/// Keeps the `count` best results, and sorts them.
+fn keep_best(found: &mut Ranked, count: usize) {
+    let order = |(one, a): &(u64, f64), (other, b): &(u64, f64)| b.total_cmp(a).then(one.cmp(other));
+    if count < found.len() {
+        found.select_nth_unstable_by(count, order);
+        found.truncate(count);
+    }
+    found.sort_unstable_by(order);
+}
+
+fn invalid(message: impl Into<String>) -> ExecError {
+    ExecError::argument_error("InvalidArgumentValue", message)
+}
+
+fn failed(why: String) -> ExecError {
+    ExecError { code: "Neo.ClientError.Procedure.ProcedureCallFailed", ..invalid(why) }
+}
+
+fn property(graph: &Graph, entity: EntityKind, id: u64, key: KeyId) -> Value {
+    match entity {
+        EntityKind::Node(_) => graph.node_property(NodeId(id), key),
+        EntityKind::Relationship(_) => graph.relationship_property(RelationshipId(id), key),
+    }
+}
+
+/// Returns the index with this name. Fails if there is none, or if it is not of the kind
+/// that the procedure searches.
+fn find<'g>(
+    graph: &'g Graph,
+    name: &Value,
+    nodes: bool,
+    wanted: fn(&IndexKind) -> bool,
+    what: &str,
+) -> Result<&'g IndexDefinition, ExecError> {
+    let Value::String(name) = name else {
+        let got = name.type_name();
+        return Err(ExecError::type_error(
+            "InvalidArgumentType",
+            format!("The name of an index is a String, got {got}"),
+        ));
+    };
+    let is_node = |index: &IndexDefinition| matches!(index.entity, EntityKind::Node(_));
+    let entities = if nodes { "nodes" } else { "relationships" };
+    match graph.index_named(name) {
+        None => Err(failed(format!("There is no such {what} index: {name}"))),
+        Some(index) if !wanted(&index.kind) => Err(failed(format!("`{name}` is not a {what} index"))),
+        Some(index) if is_node(index) != nodes => {
+            Err(failed(format!("`{name}` is an index on the other kind of entity, not on {entities}")))
+        }
+        Some(index) => Ok(index),
+    }
+}
+
+/// Returns the graph for reading every entity that the index covers, and the properties `more_keys` of these entities.
+fn graph_for_index<'c>(
+    index: &IndexDefinition,
+    more_keys: &[Arc<str>],
+    context: &'c dyn ProcedureContext,
+) -> &'c Graph {
+    let graph = context.graph_for(Read::Schema);
+    for entity in index.entities() {
+        for key in index.keys.iter().map(|key| graph.property_key_name(*key)).chain(more_keys) {
+            let lookup = Lookup::of_key(Arc::clone(key));
+            context.graph_for(match entity {
+                EntityKind::Node(label) => Read::Index { label: Arc::clone(graph.label_name(label)), lookup },
+                EntityKind::Relationship(type_id) => {
+                    let type_name = Arc::clone(graph.relationship_type_name(type_id));
+                    Read::RelationshipIndex { type_name, lookup }
+                }
+            });
+        }
+    }
+    graph
+}
+
+fn ranked_rows(found: Ranked, nodes: bool) -> Opened {
+    let entity = |id| if nodes { Value::Node(NodeId(id)) } else { Value::Relationship(RelationshipId(id)) };
+    rows(found.into_iter().map(|(id, score)| vec![entity(id), Value::Float(score)]).collect())
+}

@@ -1,0 +1,101 @@
+//! The procedures of vector indexes: the search for the nearest vectors, and the wait for the background work.
+
+use std::time::{Duration, Instant};
+
+use samyama_exec::procedure::ProcedureContext;
+use samyama_exec::{ExecError, Read};
+use samyama_graph::vector::{Vector, VectorSearch};
+use samyama_graph::{IndexKind, Value};
+
+use super::vector_options::Options;
+use super::{failed, find, graph_for_index, invalid, ranked_rows};
+use crate::native::{Native, Opened, rows};
+
+pub const PROCEDURES: &[Native] = &[
+    Native {
+        signature: "db.index.vector.queryNodes(indexName :: STRING, numberOfNearestNeighbours :: INTEGER, \
+            query :: LIST<FLOAT>, options = {} :: MAP) :: (node :: NODE, score :: FLOAT)",
+        description: "The nodes with the nearest vectors, nearest first. Options: exact, candidates, filter, among.",
+        ..Native::read(|arguments, context| nearest(arguments, true, context))
+    },
+    Native {
+        signature: "db.index.vector.queryRelationships(indexName :: STRING, numberOfNearestNeighbours :: INTEGER, \
+            query :: LIST<FLOAT>, options = {} :: MAP) :: (relationship :: RELATIONSHIP, score :: FLOAT)",
+        description: "The relationships with the nearest vectors, nearest first. Options: exact, candidates, filter, \
+            among.",
+        ..Native::read(|arguments, context| nearest(arguments, false, context))
+    },
+    Native {
+        signature: "db.awaitIndex(indexName :: STRING, timeOutSeconds = 300 :: INTEGER)",
+        description: "Wait until vector searches have their full speed. All indexes answer at once.",
+        ..Native::read(await_indexes)
+    },
+    Native {
+        signature: "db.awaitIndexes(timeOutSeconds = 300 :: INTEGER)",
+        description: "Wait until vector searches have their full speed. All indexes answer at once.",
+        ..Native::read(await_indexes)
+    },
+];
+
+/// How often `db.awaitIndexes` looks at the progress.
+const AWAIT_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Returns the rows of `db.index.vector.queryNodes(index, k, vector, options)`, or of
+/// `queryRelationships` if `nodes` is false.
+fn nearest(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext) -> Opened {
+    let [name, count, query, options] = arguments else {
+        return Err(ExecError::internal("a vector query has four arguments"));
+    };
+    let is_vector = |kind: &IndexKind| matches!(kind, IndexKind::Vector { .. });
+    let index = find(context.graph_for(Read::Schema), name, nodes, is_vector, "vector")?.clone();
+    let count = match count {
+        Value::Integer(count) if *count > 0 => *count as usize,
+        _ => return Err(invalid("the number of nearest neighbours is a positive integer")),
+    };
+    let query = &vector_of(query)?;
+    let length = query.numbers().len();
+    if let IndexKind::Vector { dimensions: Some(wanted), .. } = index.kind
+        && wanted as usize != length
+    {
+        return Err(invalid(format!("the index has {wanted} dimensions, the vector {length}")));
+    }
+    let options = Options::read(options, nodes, context.graph_for(Read::Schema))?;
+    let graph = graph_for_index(&index, &options.filtered_keys, context);
+    context.check()?;
+    let search = VectorSearch {
+        query,
+        count,
+        is_exact: options.is_exact,
+        candidates: options.candidates,
+        among: options.among.as_deref(),
+        filter: &|id| options.accepts(graph, index.entity, id),
+    };
+    let found = graph.nearest_vectors(index.id, search, &|| context.check())?;
+    ranked_rows(found, nodes)
+}
+
+pub(crate) fn vector_of(value: &Value) -> Result<Vector, ExecError> {
+    Vector::from_value(value).ok_or_else(|| invalid("the vector is a list of finite numbers"))
+}
+
+/// `db.awaitIndex(name, seconds)` and `db.awaitIndexes(seconds)`. Only vector indexes have work to wait for.
+fn await_indexes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let (name, seconds) = match arguments {
+        [Value::String(name), Value::Integer(seconds)] => (Some(name), *seconds),
+        [Value::Integer(seconds)] => (None, *seconds),
+        _ => return Err(invalid("the name of an index is a String, and the time to wait for it an Integer")),
+    };
+    let (graph, began) = (context.graph_for(Read::Schema), Instant::now());
+    for index in graph.indexes().filter(|index| name.is_none_or(|name| *name == index.name)) {
+        while graph.index_progress(index.id) < 1.0 {
+            if began.elapsed().as_secs() as i64 >= seconds {
+                let name = &index.name;
+                return Err(failed(format!(
+                    "The index `{name}` is still being built after {seconds} seconds"
+                )));
+            }
+            context.sleep(AWAIT_INTERVAL)?;
+        }
+    }
+    rows(Vec::new())
+}

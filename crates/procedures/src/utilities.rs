@@ -1,0 +1,63 @@
+//! Small procedures that neither read nor change nodes and relationships.
+
+use std::time::Duration;
+
+use samyama_exec::expression::functions::validate::validate;
+use samyama_exec::procedure::ProcedureContext;
+use samyama_exec::{ExecError, Read};
+use samyama_graph::Value;
+
+use crate::native::{Native, Opened, rows};
+
+pub const PROCEDURES: &[Native] = &[
+    Native {
+        signature: "apoc.create.vRelationship(from :: NODE, relType :: STRING, props :: MAP, \
+            to :: NODE) :: (rel :: RELATIONSHIP)",
+        description: "A relationship that is only in the result, not in the graph.",
+        ..Native::read(virtual_relationship)
+    },
+    Native {
+        signature: "apoc.util.sleep(duration :: INTEGER)",
+        description: "Wait so many milliseconds. Time limits and the end of the transaction end it.",
+        ..Native::read(sleep)
+    },
+    Native {
+        signature: "apoc.util.validate(predicate :: BOOLEAN, message :: STRING, params :: LIST<ANY>)",
+        description: "An error with that message if the predicate holds (or is null).",
+        ..Native::read(fail_if)
+    },
+    Native {
+        signature: "db.ping() :: (success :: BOOLEAN)",
+        description: "Whether the database answers.",
+        ..Native::dbms(|_, _| rows(vec![vec![true.into()]]))
+    },
+    Native {
+        signature: "samyama.seesEverything() :: (everything :: BOOLEAN)",
+        description: "Whether the user's privileges hide no node, relationship or property of this database.",
+        ..Native::read(sees_everything)
+    },
+];
+
+fn virtual_relationship(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    rows(vec![vec![context.call_function("apoc.create.vrelationship", arguments)?]])
+}
+
+fn sleep(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let [Value::Integer(time_ms)] = arguments else {
+        return Err(ExecError::type_error(
+            "InvalidArgumentValue",
+            "apoc.util.sleep takes milliseconds as an Integer",
+        ));
+    };
+    context.sleep(Duration::from_millis(u64::try_from(*time_ms).unwrap_or(0)))?;
+    rows(Vec::new())
+}
+
+fn fail_if(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    validate("procedure", &context.declaration().name, arguments)?;
+    rows(Vec::new())
+}
+
+fn sees_everything(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    rows(vec![vec![Value::Boolean(!context.graph_for(Read::Schema).is_restricted())]])
+}

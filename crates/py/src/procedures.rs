@@ -1,0 +1,302 @@
+//! Implements the interface of procedures for Python functions.
+//!
+//! Each call runs on a Python thread of its own (`samyama.procedures.host`), and sends requests to the thread of its
+//! statement. So Python never holds a reference to the graph, and the statement can end while the function still runs.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use pyo3::exceptions::PyValueError;
+use pyo3::prelude::*;
+use pyo3::types::PyDict;
+use samyama_api::RecordSink;
+use samyama_exec::procedure::{
+    Declaration, Procedure, ProcedureContext, ProcedureRegistry, ProcedureRows, RowCursor,
+};
+use samyama_exec::{CompiledText, ExecError, InnerOutcome, Read};
+use samyama_graph::{Map, Value};
+use samyama_procedures::NamedQuery;
+use samyama_replica::entities::GraphEntities;
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use crate::convert::{Collected, Opaque, from_procedure, rows_to_python};
+use crate::interpreter;
+
+/// How long a statement waits for its procedure before it checks again whether it has to end.
+const CANCEL_POLL_INTERVAL_S: f64 = 0.02;
+
+const STREAM_BATCH_BYTES: usize = 256 * 1024;
+
+/// Limits the calls that are open at one time, because each has a thread.
+static OPEN_CALLS: Semaphore = Semaphore::const_new(256);
+
+/// Returns the registry of all built-in procedures, of both languages.
+pub fn built_in(py: Python<'_>) -> PyResult<ProcedureRegistry> {
+    let mut all = samyama_session::procedures::native();
+    for entry in py.import("samyama.procedures.host")?.call_method0("library")?.try_iter()? {
+        let (declaration, start): (Vec<u8>, _) = entry?.extract()?;
+        all.push(Arc::new(PythonProcedure {
+            declaration: rmp_serde::from_slice(&declaration).map_err(invalid)?,
+            start,
+        }));
+    }
+    ProcedureRegistry::new(all).map_err(invalid)
+}
+
+/// Decodes what `samyama.procedures.defined.encode` returns.
+pub fn named_queries(document: &[u8]) -> PyResult<Vec<Arc<dyn Procedure>>> {
+    let queries: Vec<NamedQuery> = rmp_serde::from_slice(document).map_err(invalid)?;
+    Ok(queries.into_iter().map(|query| Arc::new(query) as _).collect())
+}
+
+fn invalid(error: impl ToString) -> PyErr {
+    PyValueError::new_err(error.to_string())
+}
+
+struct PythonProcedure {
+    declaration: Declaration,
+    /// Returns a new `samyama.procedures.host.Call`.
+    start: Py<PyAny>,
+}
+
+/// A `samyama.procedures.host.Call`. Dropping it interrupts the function.
+struct PythonCall {
+    call: Py<PyAny>,
+    /// The reply that lets the function go on. None after it has returned.
+    reply: Option<HostReply>,
+    stream: Option<(CompiledText, Box<dyn RowCursor>)>,
+    /// The size of the rows of streams that are alive in Python.
+    held_bytes: Arc<AtomicUsize>,
+    _permit: SemaphorePermit<'static>,
+}
+
+/// What a function asks for. `samyama.procedures.Context` explains the requests.
+enum HostRequest {
+    Rows {
+        rows: ProcedureRows,
+        is_last: bool,
+    },
+    Columns(HostQuery),
+    Run(HostQuery),
+    Stream(HostQuery),
+    /// The next batch of the open stream.
+    Fetch,
+    Commit(HostQuery),
+    Call {
+        name: String,
+        arguments: Vec<Value>,
+    },
+    Fail(String),
+}
+
+struct HostQuery {
+    text: Arc<str>,
+    parameters: Arc<Map>,
+}
+
+enum HostReply {
+    Nothing,
+    Table { columns: Vec<String>, rows: Collected },
+    Opaque(Vec<Opaque>),
+    Message(String),
+}
+
+fn failed(context: &dyn ProcedureContext, why: &str) -> ExecError {
+    ExecError::call_failed("procedure", &context.declaration().name, why)
+}
+
+fn in_python<T>(
+    context: &dyn ProcedureContext,
+    work: impl FnOnce(Python<'_>) -> PyResult<T>,
+) -> Result<T, ExecError> {
+    let done = interpreter::attach(|py| work(py).map_err(|error| failed(context, &error.to_string())));
+    done.unwrap_or_else(|| Err(failed(context, "the Python interpreter is shutting down")))
+}
+
+impl Procedure for PythonProcedure {
+    fn declaration(&self) -> &Declaration {
+        &self.declaration
+    }
+
+    fn open(
+        &self,
+        arguments: &[Value],
+        context: &mut dyn ProcedureContext,
+    ) -> Result<Box<dyn RowCursor>, ExecError> {
+        // Neither the writer nor a serving thread may wait for the interpreter.
+        if !context.wait_limits().may_wait {
+            return Err(ExecError::budget_spent());
+        }
+        let _permit = OPEN_CALLS.try_acquire().map_err(|_| { let why = "Too many calls of Python procedures are open on this node. Read their results, or try again.";
+ExecError::database_error("Neo.TransientError.Request.NoThreadsAvailable", "51N73", why) })?;
+        let reply = Some(HostReply::table(&[], &[arguments.to_vec()], context));
+        Ok(Box::new(PythonCall {
+            call: in_python(context, |py| self.start.call0(py))?,
+            reply,
+            stream: None,
+            held_bytes: Arc::default(),
+            _permit,
+        }))
+    }
+}
+
+impl HostQuery {
+    fn compile(&self, context: &dyn ProcedureContext) -> Result<CompiledText, ExecError> {
+        context.compile(&self.text, &self.parameters)
+    }
+
+    fn commit(&self, context: &dyn ProcedureContext) -> Result<HostReply, ExecError> {
+        Ok(match context.commit(self.compile(context)?)? {
+            InnerOutcome::Committed => HostReply::Nothing,
+            InnerOutcome::RolledBack(why) => HostReply::Message(why),
+        })
+    }
+}
+
+impl HostReply {
+    /// Copies rows with the content of their nodes and relationships, and records these as read.
+    fn table(columns: &[Arc<str>], values: &[Vec<Value>], context: &dyn ProcedureContext) -> Self {
+        let entities = GraphEntities {
+            graph: context.graph_for(Read::Schema),
+            uuid: &context.caller().resources.database_uuid,
+        };
+        let mut rows = Collected::default();
+        values.iter().for_each(|row| rows.record(row, &entities));
+        for id in rows.entities.nodes.keys().filter(|id| id.as_label().is_none()) {
+            context.graph_for(Read::Node(*id));
+        }
+        for id in rows.entities.relationships.keys().filter(|id| id.as_pattern().is_none()) {
+            context.graph_for(Read::Relationship(*id));
+        }
+        Self::Table { columns: columns.iter().map(ToString::to_string).collect(), rows }
+    }
+
+    fn into_python(self, py: Python<'_>) -> PyResult<Bound<'_, PyAny>> {
+        Ok(match self {
+            Self::Nothing => py.None().into_bound(py),
+            Self::Table { columns, rows } => {
+                (columns, rows_to_python(py, &rows)?).into_pyobject(py)?.into_any()
+            }
+            Self::Opaque(values) => values.into_pyobject(py)?,
+            Self::Message(text) => text.into_pyobject(py)?.into_any(),
+        })
+    }
+}
+
+impl HostRequest {
+    fn from_python(request: &Bound<'_, PyAny>) -> PyResult<Self> {
+        let (kind, text, data): (String, String, Bound<'_, PyAny>) = request.extract()?;
+        let values = |list: &Bound<'_, PyAny>| list.try_iter()?.map(|item| from_procedure(&item?)).collect();
+        let query = || match from_procedure(data.cast::<PyDict>()?)? {
+            Value::Map(parameters) => Ok(HostQuery { text: text.as_str().into(), parameters }),
+            _ => Err(invalid("the parameters of a query are a dictionary")),
+        };
+        Ok(match kind.as_str() {
+            "rows" | "last rows" => Self::Rows {
+                rows: data.try_iter()?.map(|row| values(&row?)).collect::<PyResult<_>>()?,
+                is_last: kind != "rows",
+            },
+            "columns" => Self::Columns(query()?),
+            "run" => Self::Run(query()?),
+            "stream" => Self::Stream(query()?),
+            "fetch" => Self::Fetch,
+            "commit" => Self::Commit(query()?),
+            "call" => Self::Call { arguments: values(&data)?, name: text },
+            "fail" => Self::Fail(text),
+            _ => return Err(invalid(format!("`{kind}` is no request"))),
+        })
+    }
+}
+
+impl PythonCall {
+    /// Returns the next rows of the open stream. Those that the function still holds count towards the memory of the statement.
+    fn fetch(&mut self, context: &mut dyn ProcedureContext) -> Result<HostReply, ExecError> {
+        let (mut rows, held_before) = (Vec::new(), self.held_bytes.load(Ordering::Relaxed));
+        while let Some((query, cursor)) = &mut self.stream
+            && self.held_bytes.load(Ordering::Relaxed) < held_before + STREAM_BATCH_BYTES
+        {
+            let Some(batch) = cursor.next(context)? else {
+                self.stream = None;
+                break;
+            };
+            let as_map = |row: Vec<Value>| Map::from_pairs(query.fields.iter().cloned().zip(row)).into();
+            rows.extend(batch.into_iter().map(|row| Opaque::new(as_map(row), &self.held_bytes)));
+            context.ensure_memory(self.held_bytes.load(Ordering::Relaxed))?;
+        }
+        Ok(HostReply::Opaque(rows))
+    }
+
+    /// Sends a reply, and waits for the next request as long as the statement may run.
+    fn exchange(&self, reply: HostReply, context: &dyn ProcedureContext) -> Result<HostRequest, ExecError> {
+        let mut reply = Some(reply);
+        loop {
+            context.check()?;
+            let received = in_python(context, |py| {
+                if let Some(reply) = reply.take() {
+                    self.call.call_method1(py, "reply", (reply.into_python(py)?,))?;
+                }
+                let request = self.call.bind(py).call_method1("next_request", (CANCEL_POLL_INTERVAL_S,))?;
+                (!request.is_none()).then(|| HostRequest::from_python(&request)).transpose()
+            });
+            if let Some(request) = received? {
+                return Ok(request);
+            }
+        }
+    }
+}
+
+impl RowCursor for PythonCall {
+    fn next(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
+        while let Some(reply) = self.reply.take() {
+            self.reply = Some(match self.exchange(reply, context)? {
+                HostRequest::Rows { rows, is_last } => {
+                    self.reply = (!is_last).then_some(HostReply::Nothing);
+                    return Ok(Some(rows));
+                }
+                HostRequest::Columns(query) => {
+                    HostReply::table(&query.compile(context)?.fields, &[], context)
+                }
+                HostRequest::Run(query) => {
+                    let query = query.compile(context)?;
+                    HostReply::table(&query.fields, &context.fetch_all(&query)?, context)
+                }
+                HostRequest::Stream(_) if self.stream.is_some() => {
+                    return Err(failed(context, "it has not read its last stream to the end"));
+                }
+                HostRequest::Stream(query) => {
+                    let query = query.compile(context)?;
+                    let cursor = context.query(&query)?;
+                    self.stream = Some((query, cursor));
+                    HostReply::Nothing
+                }
+                HostRequest::Fetch => self.fetch(context)?,
+                HostRequest::Commit(query) => query.commit(context)?,
+                HostRequest::Call { name, arguments } => {
+                    let callee = context.caller().resources.procedures.find(&name);
+                    let callee = callee.ok_or_else(|| ExecError::procedure_not_found(&name))?;
+                    let columns: Vec<_> =
+                        callee.declaration().columns.iter().map(|column| Arc::clone(&column.name)).collect();
+                    HostReply::table(&columns, &context.call_procedure(&*callee, &arguments)?, context)
+                }
+                HostRequest::Fail(why) => return Err(failed(context, &why)),
+            });
+            context.step()?;
+        }
+        self.close(context);
+        Ok(None)
+    }
+
+    fn close(&mut self, context: &mut dyn ProcedureContext) {
+        if let Some((_, mut cursor)) = self.stream.take() {
+            cursor.close(context);
+        }
+    }
+}
+
+impl Drop for PythonCall {
+    fn drop(&mut self) {
+        if let Some(Err(error)) = interpreter::attach(|py| self.call.call_method0(py, "close")) {
+            tracing::warn!(%error, "a Python procedure could not be interrupted");
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! The configuration of consensus on one node.
+
+pub(crate) mod tls;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::str::FromStr;
+use std::{fmt, io};
+
+use self::tls::PeerTls;
+use crate::types::{ClusterId, MemberId, NodeAddress};
+
+/// Where a node keeps its log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogStore {
+    /// In segment files of its own format.
+    Files,
+    /// In RocksDB. Only programs with the cargo feature `rocksdb` can do that.
+    RocksDb,
+}
+
+impl LogStore {
+    /// Returns the kind of log that a directory contains, if any.
+    pub(crate) fn in_directory(path: &Path) -> io::Result<Option<LogStore>> {
+        if !path.exists() {
+            return Ok(None);
+        }
+        let names: io::Result<Vec<_>> = std::fs::read_dir(path)?.map(|file| Ok(file?.file_name())).collect();
+        let names = names?;
+        let has = |wanted: fn(&str) -> bool| names.iter().any(|name| name.to_str().is_some_and(wanted));
+        Ok(match (has(|name| name == ROCKSDB_FILE), has(|name| name.ends_with(".wal"))) {
+            (true, _) => Some(LogStore::RocksDb),
+            (_, true) => Some(LogStore::Files),
+            _ => None,
+        })
+    }
+}
+
+impl FromStr for LogStore {
+    type Err = String;
+
+    fn from_str(name: &str) -> Result<Self, String> {
+        let all = [LogStore::Files, LogStore::RocksDb];
+        all.into_iter()
+            .find(|one| one.to_string() == name)
+            .ok_or_else(|| format!("`{name}` is no kind of log"))
+    }
+}
+
+impl fmt::Display for LogStore {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            LogStore::Files => "files",
+            LogStore::RocksDb => "rocksdb",
+        })
+    }
+}
+
+/// Every RocksDB database has this file.
+pub(crate) const ROCKSDB_FILE: &str = "CURRENT";
+
+/// The settings of a node. This crate has no default values; they are in `python/samyama/config`.
+#[derive(Clone, Debug)]
+pub struct NodeConfig {
+    pub node_id: MemberId,
+    /// The address where this node listens for peers. It may differ from the address in `members`, which the
+    /// other nodes use.
+    pub listen: String,
+    /// The initial members, including this node. A node that already has a log uses the membership in its log
+    /// instead.
+    pub members: BTreeMap<MemberId, NodeAddress>,
+    /// The id of the cluster that this node joins. The node then waits to be added, and `members` contains
+    /// only the node itself. None if the node is one of the first members; the cluster's id is then computed
+    /// from `members`. Once the node has a log, this field is only compared with the cluster to which the
+    /// directory belongs.
+    pub joins: Option<ClusterId>,
+    /// Addresses to dial instead of the members' own `peer` addresses, for tunnels and tests. They are never
+    /// replicated.
+    pub dial: BTreeMap<MemberId, String>,
+    /// The file with the secrets of the cluster, by which its nodes recognise each other. None if there is none.
+    pub secret_file: Option<PathBuf>,
+    /// Whether this node speaks with nodes that cannot prove themselves, although it has a secret itself.
+    pub unproven_peers_allowed: bool,
+    /// None if the connections between the nodes are not encrypted.
+    pub tls: Option<PeerTls>,
+    /// The data directory. None for a database in memory, which must be a single node.
+    pub directory: Option<PathBuf>,
+    pub election_timeout_ms_min: u64,
+    pub election_timeout_ms_max: u64,
+    pub heartbeat_interval_ms: u64,
+    /// Whether this node answers reads on a lease as a leader, and gives other leaders the promises for it.
+    pub leases_allowed: bool,
+    /// Where the log is kept.
+    pub log_store: LogStore,
+    /// The size of one file of the log.
+    pub segment_bytes: u64,
+    /// Maximum size of the newest log entries of a group that stay in memory, in bytes of payload. Older ones are
+    /// read from disk.
+    pub log_memory_bytes_max: usize,
+    /// A new snapshot is built when the log since the last one has reached this many bytes or
+    /// `snapshot_log_entries` entries. It must also have reached `snapshot_log_percent`.
+    pub snapshot_log_bytes: u64,
+    /// See `snapshot_log_bytes`.
+    pub snapshot_log_entries: u64,
+    /// The size that the log since the last snapshot must have reached, in percent of that snapshot's size.
+    pub snapshot_log_percent: u64,
+    /// Whether a write is acknowledged only after it was flushed to disk. If false, a power cut can lose
+    /// acknowledged writes.
+    pub sync: bool,
+}

@@ -1,0 +1,63 @@
+//! How the connections between nodes are encrypted (`tls.peers`).
+
+use std::fmt;
+use std::sync::Arc;
+
+use samyama_base::log_throttle::LogThrottle;
+use samyama_base::watch;
+use tokio::runtime::Handle;
+use tokio_rustls::rustls::{ClientConfig, ServerConfig};
+
+use crate::MemberId;
+
+/// The configurations for connections that other nodes open, and for those that this node opens. Both let TLS check
+/// the certificate of the other side.
+pub type TlsConfigurations = (Arc<ServerConfig>, Arc<ClientConfig>);
+
+/// What a node needs to use TLS with others.
+#[derive(Clone)]
+pub struct PeerTls {
+    /// Whether this node also speaks with nodes without TLS.
+    pub(crate) is_optional: bool,
+    /// For new connections.
+    configurations: watch::Receiver<TlsConfigurations>,
+    /// Where handshakes are computed.
+    pub(crate) runtime: Handle,
+    /// Limits how often connections without TLS are logged.
+    plain: Arc<LogThrottle>,
+}
+
+impl PeerTls {
+    /// The owner replaces the configurations when it renews the certificate.
+    ///
+    /// Handshakes run on `runtime`. One can take milliseconds, and strangers can cause many. Consensus, which has a
+    /// thread of its own, must not wait for them.
+    pub fn new(
+        is_optional: bool,
+        configurations: watch::Receiver<TlsConfigurations>,
+        runtime: Handle,
+    ) -> Self {
+        Self { is_optional, configurations, runtime, plain: Arc::default() }
+    }
+
+    /// Logs now and then that a connection is not encrypted.
+    pub(crate) fn note_plain(&self, peer: MemberId, why: &str) {
+        if let Some(suppressed) = self.plain.due() {
+            tracing::warn!(
+                peer,
+                suppressed,
+                "a connection between nodes is not encrypted, which tls.peers = \"optional\" allows: {why}"
+            );
+        }
+    }
+
+    pub(crate) fn configurations(&self) -> TlsConfigurations {
+        self.configurations.borrow().clone()
+    }
+}
+
+impl fmt::Debug for PeerTls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PeerTls").field("is_optional", &self.is_optional).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,39 @@
+//! Measures how slow this node is: how much later than planned its Raft thread wakes from a sleep.
+//!
+//! The thread is late if it has too much work, or if the system gives it too little processor time. Every write that
+//! the node leads waits several times as long, so a node that is much later than another one should not lead.
+
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+use openraft::AsyncRuntime;
+
+use crate::runtime::Runtime;
+
+const SAMPLE_EVERY: Duration = Duration::from_millis(200);
+/// A sample counts as at most this, so that one long pause does not make a node slow.
+const SAMPLE_MAX: Duration = Duration::from_millis(300);
+/// A sample is one of this many parts of the new mean.
+const PARTS: u32 = 10;
+
+/// A moving mean of the last few seconds.
+#[derive(Default)]
+pub(crate) struct EventLoopLag {
+    mean_us: AtomicU32,
+}
+
+impl EventLoopLag {
+    pub(crate) fn mean_us(&self) -> u32 {
+        self.mean_us.load(Ordering::Relaxed)
+    }
+
+    /// Takes samples for ever.
+    pub(crate) async fn measure<T: Runtime>(&self) {
+        loop {
+            let planned = T::now() + SAMPLE_EVERY;
+            T::Rt::sleep(SAMPLE_EVERY).await;
+            let sample_us = T::now().saturating_duration_since(planned).min(SAMPLE_MAX).as_micros() as u32;
+            self.mean_us.store((self.mean_us() * (PARTS - 1) + sample_us) / PARTS, Ordering::Relaxed);
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! The newest changes of leadership that a member has noticed, for people who ask who leads since when, and why.
+
+use std::collections::VecDeque;
+use std::time::Instant;
+
+use parking_lot::Mutex;
+
+use crate::{MemberId, Term};
+
+/// The number of changes that are remembered.
+const CHANGES_MAX: usize = 32;
+
+/// Why a member has come to lead.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reason {
+    /// It knew no leader before.
+    First,
+    /// The process of the leader had ended.
+    ProcessEnded,
+    /// The leader had sent nothing for an election timeout.
+    Silence,
+    /// The leader handed leadership over.
+    HandedOver,
+}
+
+/// A change of leadership.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Election {
+    /// When this member noticed it, by the clock of its runtime.
+    pub at: Instant,
+    pub term: Term,
+    /// None if nobody led from then on.
+    pub leader: Option<MemberId>,
+    /// None if another member won, because only that one knows.
+    pub reason: Option<Reason>,
+}
+
+#[derive(Default)]
+pub(crate) struct Elections(Mutex<Remembered>);
+
+#[derive(Default)]
+struct Remembered {
+    /// Oldest first.
+    changes: VecDeque<Election>,
+    /// Why this member stands for election, if it does so without having waited for the leader.
+    membership_state: Option<Reason>,
+    /// Whether a leader has been known since this member started.
+    has_known_leader: bool,
+}
+
+impl Elections {
+    /// Notes that this member is about to stand for election.
+    pub(crate) fn stand(&self, reason: Reason) {
+        self.0.lock().membership_state = Some(reason);
+    }
+
+    /// Notes who leads from now on.
+    pub(crate) fn note(&self, at: Instant, term: Term, leader: Option<MemberId>, own: MemberId) {
+        let mut remembered = self.0.lock();
+        let membership_state = remembered.membership_state.take_if(|_| leader.is_some());
+        let otherwise = if remembered.has_known_leader { Reason::Silence } else { Reason::First };
+        let reason = (leader == Some(own)).then(|| membership_state.unwrap_or(otherwise));
+        remembered.has_known_leader |= leader.is_some();
+        if remembered.changes.len() == CHANGES_MAX {
+            remembered.changes.pop_front();
+        }
+        remembered.changes.push_back(Election { at, term, leader, reason });
+    }
+
+    /// Returns the changes, oldest first.
+    pub(crate) fn newest(&self) -> Vec<Election> {
+        self.0.lock().changes.iter().copied().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_winner_knows_why_it_leads() {
+        let (elections, now) = (Elections::default(), Instant::now());
+        let newest = || elections.newest().last().and_then(|change| change.reason);
+        elections.note(now, 1, Some(1), 1);
+        assert_eq!(newest(), Some(Reason::First));
+        // An election that another member wins changes nothing for the next one.
+        elections.stand(Reason::ProcessEnded);
+        elections.note(now, 2, Some(2), 1);
+        assert_eq!(newest(), None);
+        elections.note(now, 3, Some(1), 1);
+        assert_eq!(newest(), Some(Reason::Silence));
+        elections.stand(Reason::HandedOver);
+        elections.note(now, 3, None, 1);
+        elections.note(now, 4, Some(1), 1);
+        assert_eq!(newest(), Some(Reason::HandedOver));
+    }
+
+    #[test]
+    fn only_the_newest_are_kept() {
+        let (elections, now) = (Elections::default(), Instant::now());
+        (1..100).for_each(|term| elections.note(now, term, Some(term % 3), 1));
+        let terms: Vec<Term> = elections.newest().iter().map(|change| change.term).collect();
+        assert_eq!(terms, (100 - CHANGES_MAX as Term..100).collect::<Vec<_>>());
+    }
+}

@@ -1,0 +1,110 @@
+//! Measures when the thread of consensus did not run, because the process was stopped, the host was overloaded, or the thread
+//! had other work. In that time the node has neither read nor sent heartbeats, so it says nothing about other nodes
+//! (`docs/decisions/0363-elections-on-an-overloaded-host.md`).
+
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+use openraft::AsyncRuntime;
+use parking_lot::Mutex;
+
+use crate::NodeConfig;
+use crate::runtime::Runtime;
+
+/// Timers are this late on an idle machine too.
+const STALL_MIN: Duration = Duration::from_millis(4);
+/// How long a stall is remembered after its end.
+const MEMORY: Duration = Duration::from_secs(10);
+/// One stall adds at most this to the margin, so that a single long pause does not count as overload.
+const MARGIN_PER_STALL_MAX: Duration = Duration::from_millis(100);
+/// The margin is at most this many of the longest election timeouts.
+const MARGIN_TIMEOUTS_MAX: u32 = 4;
+
+/// The recent stalls of a node. All its members share this.
+#[derive(Default)]
+pub(crate) struct Stalls(Mutex<StallState>);
+
+#[derive(Default)]
+struct StallState {
+    /// When the measuring task should wake next. If that has passed, a stall is going on or has just ended.
+    due: Option<Instant>,
+    /// The beginning and the end of each, oldest first.
+    past: VecDeque<(Instant, Instant)>,
+    margin: Duration,
+}
+
+impl Stalls {
+    /// Returns how long this node has run since a moment, less the margin. Timeouts about other nodes are compared with
+    /// this.
+    pub(crate) fn silence(&self, since: Instant, now: Instant) -> Duration {
+        let state = self.0.lock();
+        let present =
+            state.due.filter(|due| now.saturating_duration_since(*due) >= STALL_MIN).map(|due| (due, now));
+        let stalls = present.iter().chain(state.past.iter().rev()).take_while(|(_, end)| *end > since);
+        let stalled: Duration = stalls.map(|(begin, end)| *end - since.max(*begin)).sum();
+        now.saturating_duration_since(since).saturating_sub(stalled + state.margin)
+    }
+
+    /// Returns by how much all timeouts are longer at present. A host that has often stalled this node of late probably
+    /// stalls its peers too, or their packets. On an idle machine this is zero.
+    pub(crate) fn margin(&self) -> Duration {
+        self.0.lock().margin
+    }
+
+    /// Notes that the measuring task has woken, and when it should wake next.
+    fn note_wake(&self, now: Instant, next: Instant, margin_max: Duration) {
+        let mut state = self.0.lock();
+        if let Some(due) =
+            state.due.replace(next).filter(|due| now.saturating_duration_since(*due) >= STALL_MIN)
+        {
+            state.past.push_back((due, now));
+        }
+        while state.past.pop_front_if(|(_, end)| now - *end > MEMORY).is_some() {}
+        let margin: Duration =
+            state.past.iter().map(|(begin, end)| MARGIN_PER_STALL_MAX.min(*end - *begin)).sum();
+        state.margin = margin.min(margin_max);
+    }
+
+    /// Measures for ever.
+    pub(crate) async fn measure<T: Runtime>(&self, config: &NodeConfig) {
+        let interval = Duration::from_millis(config.heartbeat_interval_ms);
+        let margin_max = Duration::from_millis(config.election_timeout_ms_max) * MARGIN_TIMEOUTS_MAX;
+        loop {
+            let now = T::now();
+            self.note_wake(now, now + interval, margin_max);
+            T::Rt::sleep(interval).await;
+        }
+    }
+}
+
+#[cfg(test)]
+impl Stalls {
+    /// Wakes at `begin`, and then so many times, each 50 ms later and `late` too late. Returns the last moment.
+    pub(crate) fn run_late(&self, begin: Instant, times: u32, late: Duration) -> Instant {
+        let interval = Duration::from_millis(50);
+        let wake = |count| begin + (interval + late) * count;
+        (0..=times)
+            .for_each(|count| self.note_wake(wake(count), wake(count) + interval, Duration::from_secs(1)));
+        wake(times)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_time_in_which_the_node_ran_counts() {
+        let (stalls, ms) = (Stalls::default(), Duration::from_millis);
+        let heard = Instant::now();
+        let now = stalls.run_late(heard, 4, ms(1));
+        assert_eq!((stalls.silence(heard, now), stalls.margin()), (ms(204), ms(0)), "an idle machine");
+        assert_eq!(stalls.silence(now, now + ms(5_000)), ms(50), "a stall that the task has not noticed yet");
+        let later = stalls.run_late(now + ms(5_000), 4, ms(0));
+        assert_eq!((stalls.silence(now, later), stalls.margin()), (ms(150), ms(100)));
+        let later = stalls.run_late(later, 100, ms(20));
+        assert_eq!(stalls.margin(), ms(1_000), "an overloaded host");
+        stalls.run_late(later, 201, ms(0));
+        assert_eq!(stalls.margin(), ms(0));
+    }
+}

@@ -1,0 +1,135 @@
+//! Decides whether a member has waited long enough to stand for election.
+//!
+//! openraft's own timer counts the time in which the node did not run, and the time in which the group was idle. So its
+//! requests for pre-votes are sent only if this timer has expired too. If elections follow each other closely, each waits twice
+//! as long as the one before (`docs/decisions/0363-elections-on-an-overloaded-host.md`).
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+use super::stalls::Stalls;
+use crate::NodeConfig;
+
+/// The election timeout is doubled at most this often.
+const DOUBLINGS_MAX: u32 = 3;
+/// An election repeats the one before if it comes within this many of the longest election timeouts, with their backoff.
+const REPEAT_TIMEOUTS: u32 = 4;
+/// The same on an overloaded host.
+const REPEAT_TIMEOUTS_OVERLOADED: u32 = 64;
+
+/// The election timer of one member.
+pub(crate) struct ElectionTimer {
+    stalls: Arc<Stalls>,
+    timeout_min: Duration,
+    timeout_max: Duration,
+    state: Mutex<TimerState>,
+}
+
+struct TimerState {
+    started_at: Instant,
+    /// When the term last changed.
+    term_began: Option<Instant>,
+    /// Until then a new term is taken for a transfer of leadership.
+    transfer_until: Instant,
+    doublings: u32,
+    /// Until then the doublings apply, and another election adds one.
+    backs_off_until: Instant,
+}
+
+impl ElectionTimer {
+    pub(crate) fn new(config: &NodeConfig, stalls: Arc<Stalls>, now: Instant) -> Self {
+        let timeouts = [config.election_timeout_ms_min, config.election_timeout_ms_max];
+        Self::with_timeouts(timeouts.map(Duration::from_millis), stalls, now)
+    }
+
+    fn with_timeouts([timeout_min, timeout_max]: [Duration; 2], stalls: Arc<Stalls>, now: Instant) -> Self {
+        let state = TimerState {
+            started_at: now,
+            term_began: None,
+            transfer_until: now,
+            doublings: 0,
+            backs_off_until: now,
+        };
+        ElectionTimer { stalls, timeout_min, timeout_max, state: Mutex::new(state) }
+    }
+
+    /// Starts the timer again, because the leader was heard, or the group is no longer idle.
+    pub(crate) fn restart(&self, now: Instant) {
+        self.state.lock().started_at = now;
+    }
+
+    /// Notes that the leader is handing leadership over. That election is wanted, and causes no backoff.
+    pub(crate) fn note_transfer(&self, now: Instant) {
+        self.state.lock().transfer_until = now + self.timeout_max;
+    }
+
+    /// Notes that the term has changed.
+    pub(crate) fn note_election(&self, now: Instant) {
+        let timeouts = if self.is_overloaded() { REPEAT_TIMEOUTS_OVERLOADED } else { REPEAT_TIMEOUTS };
+        let mut state = self.state.lock();
+        (state.started_at, state.term_began) = (now, Some(now));
+        if now < std::mem::replace(&mut state.transfer_until, now) {
+            return;
+        }
+        state.doublings =
+            if now < state.backs_off_until { DOUBLINGS_MAX.min(state.doublings + 1) } else { 0 };
+        state.backs_off_until = now + self.timeout_max * (timeouts << state.doublings);
+    }
+
+    /// Returns when the term last changed, if it has since the member was opened.
+    pub(crate) fn term_began(&self) -> Option<Instant> {
+        self.state.lock().term_began
+    }
+
+    /// Returns the factor by which the election timeout is longer at present. Unless the host is overloaded, the backoff ends
+    /// as soon as a leader has been heard for a few timeouts.
+    pub(crate) fn backoff(&self, now: Instant) -> u32 {
+        let is_overloaded = self.is_overloaded();
+        let state = self.state.lock();
+        let heard_for = state.term_began.map(|began| state.started_at.saturating_duration_since(began));
+        let is_stable = !is_overloaded && heard_for >= Some(self.timeout_max * REPEAT_TIMEOUTS);
+        if now < state.backs_off_until && !is_stable { 1 << state.doublings } else { 1 }
+    }
+
+    fn is_overloaded(&self) -> bool {
+        self.stalls.margin() > self.timeout_min
+    }
+
+    pub(crate) fn has_expired(&self, now: Instant) -> bool {
+        let started_at = self.state.lock().started_at;
+        self.stalls.silence(started_at, now) >= self.timeout_min * self.backoff(now)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn repeated_elections_back_off_and_rare_ones_do_not() {
+        let (stalls, ms) = (Arc::<Stalls>::default(), Duration::from_millis);
+        let mut now = Instant::now();
+        let timer = ElectionTimer::with_timeouts([ms(150), ms(300)], Arc::clone(&stalls), now);
+        let backoffs = |now: &mut Instant, pause_ms| {
+            [(); 5].map(|()| {
+                *now += ms(pause_ms);
+                timer.note_election(*now);
+                timer.backoff(*now)
+            })
+        };
+        assert_eq!(backoffs(&mut now, 2_000), [1; 5]);
+        assert!(!timer.has_expired(now + ms(149)) && timer.has_expired(now + ms(150)));
+        timer.note_transfer(now);
+        timer.note_election(now + ms(10));
+        assert_eq!(timer.backoff(now + ms(10)), 1, "a transfer of leadership");
+        assert_eq!(backoffs(&mut now, 500), [2, 4, 8, 8, 8]);
+        assert!(!timer.has_expired(now + ms(1_199)) && timer.has_expired(now + ms(1_200)));
+        assert_eq!(timer.backoff(now + ms(10_000)), 1, "there was no further election");
+        timer.restart(now + ms(1_200));
+        assert_eq!(timer.backoff(now + ms(1_200)), 1, "the leader has lasted");
+        now = stalls.run_late(now, 200, ms(20));
+        assert_eq!(backoffs(&mut now, 5_000), [1, 2, 4, 8, 8], "an overloaded host");
+    }
+}

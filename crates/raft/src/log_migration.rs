@@ -1,0 +1,83 @@
+//! Moves the log of a node that is stopped from segment files into RocksDB, or back.
+
+use std::io;
+use std::path::Path;
+
+use rustix::fs::{CWD, RenameFlags, renameat_with};
+
+use crate::LogStore;
+use crate::disk::{Disk, RealDisk, read_whole};
+use crate::identity::{DirectoryLock, Identity};
+use crate::log::{LogOptions, LogRecord, RaftLogBackend, Recovered, WriteError};
+use crate::member::environment::open_backend;
+
+/// How many bytes of entries are written at a time.
+const BATCH_BYTES: u64 = 8 << 20;
+const SEGMENT_BYTES: u64 = 64 << 20;
+
+/// Moves the log in a data directory into a store of this kind. The new log is written beside the old one, and takes
+/// its place in one step. Returns the number of entries, or None if the log is there already.
+///
+/// # Errors
+/// When the directory is in use, its log is damaged, or the disk fails. The old log is then still in its place.
+pub fn move_log(data: &Path, to: LogStore) -> io::Result<Option<u64>> {
+    let _lock = DirectoryLock::take(data)?;
+    let owner = Identity::read(&read_whole(&RealDisk::new(data)?, "IDENTITY")?)?.owner();
+    let (old, new) = (data.join("log"), data.join("log.part"));
+    let Some(from) = LogStore::in_directory(&old)? else {
+        return Err(io::Error::new(io::ErrorKind::NotFound, format!("{}: there is no log", old.display())));
+    };
+    if from == to {
+        return Ok(None);
+    }
+    if new.exists() {
+        // It is left over from a move that was interrupted.
+        std::fs::remove_dir_all(&new)?;
+    }
+    let options = LogOptions { segment_bytes: SEGMENT_BYTES, sync: true, memory_bytes_max: 0 };
+    let (recovered, source) = open_backend(from, &old, owner, options)?;
+    let (_, mut target) = open_backend(to, &new, owner, options)?;
+    target.begin();
+    let copied = copy(&recovered, &*source, &mut *target);
+    target.end();
+    let entries = copied?;
+    drop((source, target));
+    let disk = RealDisk::new(&new)?;
+    disk.sync_directory()?;
+    renameat_with(CWD, &new, CWD, &old, RenameFlags::EXCHANGE)?;
+    RealDisk::new(data)?.sync_directory()?;
+    std::fs::remove_dir_all(&new)?;
+    Ok(Some(entries))
+}
+
+fn copy(
+    recovered: &Recovered,
+    source: &dyn RaftLogBackend,
+    target: &mut dyn RaftLogBackend,
+) -> io::Result<u64> {
+    let reader = source.reader();
+    let mut write = |records: Vec<_>| match target.write(&records) {
+        Ok(()) => Ok(()),
+        Err(WriteError::NoRoom(why) | WriteError::Failed(why)) => Err(io::Error::other(why)),
+    };
+    let mut entries = 0;
+    for (group, found) in &recovered.groups {
+        let state = found.vote.map(LogRecord::Vote).into_iter();
+        let state = state.chain(found.ledger.purged().map(LogRecord::PurgeUpTo));
+        write(state.map(|record| (*group, record)).collect())?;
+        let (mut next, end) = (found.ledger.first_index(), found.ledger.last().map_or(0, |id| id.index + 1));
+        while next < end {
+            let part = reader.read(*group, found.ledger.find(&(next..end), BATCH_BYTES as usize))?;
+            let Some(last) = part.last() else {
+                return Err(io::Error::other(format!("entry {next} of Raft group {group} is missing")));
+            };
+            next = last.id.index + 1;
+            entries += part.len() as u64;
+            write(part.into_iter().map(|entry| (*group, LogRecord::Entry(entry))).collect())?;
+        }
+        // The last record is synced with those before it.
+        let mark = found.committed.map(LogRecord::Committed).into_iter();
+        write(mark.chain(found.vote.map(LogRecord::Vote)).map(|record| (*group, record)).collect())?;
+    }
+    Ok(entries)
+}

@@ -1,0 +1,195 @@
+//! Decides which requests of other nodes this node accepts.
+//!
+//! The hello of a connection has proven that the sender knows a secret of the cluster. But it may be a node that
+//! is no member yet, was removed, or is not itself because of an error. So a request is only accepted if:
+//!
+//! - the vote in it is the sender's own vote, with a term that an honest node can have reached,
+//! - no log id in it belongs to a later leader than that vote, and its entries follow each other,
+//! - the sender is a member, or can be one as far as this node knows.
+//!
+//! The last rule has to be careful. A node that was switched off for a while does not know the members that were
+//! added in the meantime. One of them may lead now, and this node has to accept its entries to learn about it.
+//! It may also have to vote for one of them, if nobody else is left for a majority. So a node with a higher id
+//! than all known members is heard, if its log goes further than the log here. The log of a node that was never
+//! added does not. A node that is the only voter knows all members, because nobody is added without it.
+//!
+//! A node that waits to be added knows no members. It accepts entries and snapshots, but it does not vote. The same
+//! holds for a replica that replaces a deleted one, until it has caught up ([`crate::replicas::tombstone`]).
+
+use openraft::async_runtime::WatchReceiver;
+
+use super::state::MemberState;
+use crate::limits::TERMS_AHEAD_MAX;
+use crate::log::{LogId, Vote};
+use crate::membership::SenderStatus;
+use crate::messages::Request;
+use crate::runtime::Runtime;
+use crate::{MemberId, Term};
+
+impl<T: Runtime> MemberState<T> {
+    /// Returns the request if this node accepts it from the node `from`.
+    ///
+    /// # Errors
+    /// The reason why not.
+    pub(crate) fn admit(&self, from: MemberId, request: Request) -> Result<Request, String> {
+        let sender = match self.cluster_membership.sender(from) {
+            // This node is one of the first members and has not written its first entry yet.
+            SenderStatus::Unknown if self.initial_members.contains_key(&from) => SenderStatus::Member,
+            // The memberships in the log are older than the removal of this node's last replica, so they prove nothing.
+            _ if self.is_behind_tombstone() => SenderStatus::Unknown,
+            sender => sender,
+        };
+        check_sender(from, sender, &request, || self.log.ends().1)?;
+        let term = || match sender {
+            // A new node has seen no term yet, and the cluster may be in any.
+            SenderStatus::Unknown => Term::MAX / 2,
+            _ => self.raft.metrics().borrow_watched().current_term,
+        };
+        check_vote(from, &request, term)?;
+        Ok(request)
+    }
+}
+
+/// Checks that a node may send this request. `last` returns the id of the last entry in the log of this node.
+fn check_sender(
+    from: MemberId,
+    sender: SenderStatus,
+    request: &Request,
+    last: impl Fn() -> Option<LogId>,
+) -> Result<(), String> {
+    let is_allowed = match (sender, request) {
+        // A leader sends this before it adds a node.
+        (_, Request::Room) | (SenderStatus::Member, _) => true,
+        // A node that was removed asks this before it deletes its replica.
+        (_, Request::Members { .. }) => true,
+        (SenderStatus::Unknown | SenderStatus::Later, Request::Append { .. } | Request::SnapshotChunk(_)) => {
+            true
+        }
+        (SenderStatus::Later, Request::Vote { last: other, .. } | Request::PreVote { last: other, .. }) => {
+            *other > last()
+        }
+        (SenderStatus::Later, Request::Transfer { .. }) => true,
+        (SenderStatus::Stranger | SenderStatus::Unknown | SenderStatus::Later, _) => false,
+    };
+    if is_allowed { Ok(()) } else { Err(format!("node {from} is no member as far as this node knows")) }
+}
+
+/// Checks the vote and the log ids in a request. `term` returns the present term of this node.
+fn check_vote(from: MemberId, request: &Request, term: impl Fn() -> Term) -> Result<(), String> {
+    let (vote, ids) = match request {
+        Request::Append { vote, previous, entries, .. } => {
+            let mut before = *previous;
+            for entry in entries {
+                let next = before.map_or(Some(0), |before| before.index.checked_add(1));
+                if next != Some(entry.id.index)
+                    || before.is_some_and(|before| before.leader > entry.id.leader)
+                {
+                    return Err("the entries do not follow each other".into());
+                }
+                before = Some(entry.id);
+            }
+            (vote, before)
+        }
+        Request::Vote { vote, last, .. } | Request::PreVote { vote, last, .. } => (vote, *last),
+        Request::Transfer { from, last, .. } => (from, *last),
+        Request::SnapshotChunk(chunk) => (&chunk.vote, None),
+        Request::ReadIndex
+        | Request::Room
+        | Request::Moved { .. }
+        | Request::Beat { .. }
+        | Request::Report
+        | Request::Members { .. }
+        | Request::Fingerprint { .. }
+        | Request::Applied { .. }
+        | Request::Silence { .. } => {
+            return Ok(());
+        }
+    };
+    let Vote { leader, .. } = *vote;
+    if leader.node != from {
+        return Err(format!("node {from} sent a vote of node {}", leader.node));
+    }
+    // The present term is only needed if the vote is so high that it could be too high.
+    if leader.term > TERMS_AHEAD_MAX && leader.term > term().saturating_add(TERMS_AHEAD_MAX) {
+        return Err(format!("term {} is too far ahead of this node's term", leader.term));
+    }
+    if ids.is_some_and(|last| last.leader > leader) {
+        return Err(format!("node {from} sent a log id of a later leader than itself"));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use bytes::Bytes;
+
+    use super::*;
+    use crate::Leadership;
+    use crate::log::{EntryKind, LogEntry};
+    use crate::messages::SnapshotChunk;
+
+    fn vote(term: Term, node: MemberId) -> Vote {
+        Vote { leader: Leadership { term, node }, committed: false }
+    }
+
+    fn id(term: Term, index: u64) -> LogId {
+        LogId { leader: Leadership { term, node: 1 }, index }
+    }
+
+    fn append(vote: Vote, previous: Option<LogId>, ids: &[LogId]) -> Request {
+        let entry = |id: &LogId| LogEntry { id: *id, kind: EntryKind::Blank, payload: Bytes::new() };
+        let entries = ids.iter().map(entry).collect();
+        Request::Append { vote, previous, committed: None, entries, wants_promise: false }
+    }
+
+    #[test]
+    fn only_members_and_those_who_may_be_one_are_heard() {
+        let ask = |last| Request::Vote { vote: vote(3, 4), last, transfer: false };
+        let piece =
+            SnapshotChunk { vote: vote(3, 4), name: String::new(), offset: 0, total: 0, data: Bytes::new() };
+        let requests = [
+            append(vote(3, 4), None, &[]),
+            Request::SnapshotChunk(piece),
+            ask(Some(id(2, 10))),
+            ask(Some(id(2, 9))),
+            ask(None),
+            Request::ReadIndex,
+            Request::Room,
+        ];
+        for (sender, expected) in [
+            (SenderStatus::Member, [true, true, true, true, true, true, true]),
+            (SenderStatus::Later, [true, true, true, false, false, false, true]),
+            (SenderStatus::Unknown, [true, true, false, false, false, false, true]),
+            (SenderStatus::Stranger, [false, false, false, false, false, false, true]),
+        ] {
+            let heard = requests
+                .each_ref()
+                .map(|request| check_sender(4, sender, request, || Some(id(2, 9))).is_ok());
+            assert_eq!(heard, expected, "{sender:?}");
+        }
+    }
+
+    #[test]
+    fn a_vote_is_the_sender_s_own_and_leaves_terms_for_others() {
+        let ask = |vote, last| Request::Vote { vote, last, transfer: true };
+        let far = 7 + TERMS_AHEAD_MAX;
+        for (request, why) in [
+            (ask(vote(far, 2), Some(id(9, 1))), ""),
+            (ask(vote(far + 1, 2), None), "too far ahead"),
+            (ask(vote(Term::MAX, 2), None), "too far ahead"),
+            (ask(vote(8, 3), None), "node 2 sent a vote of node 3"),
+            (ask(vote(8, 2), Some(id(9, 1))), "a later leader"),
+            (append(vote(8, 2), None, &[id(1, 0), id(1, 1), id(8, 2)]), ""),
+            (append(vote(8, 2), Some(id(2, 6)), &[id(2, 7)]), ""),
+            (append(vote(8, 2), Some(id(2, 6)), &[id(2, 8)]), "do not follow"),
+            (append(vote(8, 2), Some(id(2, 6)), &[id(1, 7)]), "do not follow"),
+            (append(vote(8, 2), Some(id(2, u64::MAX)), &[id(2, 0)]), "do not follow"),
+            (append(vote(8, 2), None, &[id(9, 0)]), "a later leader"),
+        ] {
+            let told = check_vote(2, &request, || 7).err().unwrap_or_default();
+            assert!(if why.is_empty() { told.is_empty() } else { told.contains(why) }, "{request:?}: {told}");
+        }
+    }
+}

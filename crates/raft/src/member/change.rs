@@ -1,0 +1,74 @@
+//! The steps of a membership change. `membership.rs` carries them out.
+
+use std::fmt;
+
+use tokio::sync::oneshot;
+
+use crate::{MemberId, NodeAddress};
+
+/// One step of a membership change. `Remove` is final: the id cannot be added again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// Adds a node as a learner. The node must be running and waiting to be added.
+    Add {
+        id: MemberId,
+        address: NodeAddress,
+    },
+    /// Makes a learner a voter. If `instead_of` names another member, that member is removed in the same
+    /// step.
+    Promote {
+        id: MemberId,
+        instead_of: Option<MemberId>,
+    },
+    /// Takes the vote of a member, which stays as a learner.
+    Demote {
+        id: MemberId,
+    },
+    Remove {
+        id: MemberId,
+    },
+    /// Records that a member has another address.
+    Move {
+        id: MemberId,
+        address: NodeAddress,
+    },
+}
+
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Change::Add { id, .. } => write!(f, "node {id} is being added"),
+            Change::Promote { id, instead_of: None } => write!(f, "node {id} is being made a voter"),
+            Change::Promote { id, instead_of: Some(old) } => {
+                write!(f, "node {id} is taking the place of node {old}")
+            }
+            Change::Demote { id } => write!(f, "node {id} is losing its vote"),
+            Change::Remove { id } => write!(f, "node {id} is being removed"),
+            Change::Move { id, address } => write!(f, "node {id} has moved to {}", address.peer),
+        }
+    }
+}
+
+/// Why a step was not carried out.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ChangeError {
+    #[error("this node does not lead")]
+    NotLeader { leader: Option<MemberId> },
+    /// Nothing was changed. The text gives the reason and what to do.
+    #[error("{0}")]
+    Refused(String),
+    /// Nothing was changed. The same step may succeed a moment later.
+    #[error("{0}")]
+    NotNow(String),
+    /// The step may take effect or not. The caller should repeat it.
+    #[error("{0}")]
+    Unknown(String),
+    #[error("the node has stopped: {0}")]
+    Fatal(String),
+}
+
+/// A step for the task that carries out all steps.
+pub(crate) struct RequestedChange {
+    pub(crate) change: Change,
+    pub(crate) answer: oneshot::Sender<Result<(), ChangeError>>,
+}

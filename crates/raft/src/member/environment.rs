@@ -1,0 +1,207 @@
+//! What a member runs on: the log of the node, the disk for its snapshots, its identity, and the transport to
+//! its peers.
+//!
+//! In production the process makes the environment of each group ([`RaftProcess`](crate::RaftProcess)). A
+//! simulation makes its own.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use super::quiescence::CoalescedHeartbeats;
+use crate::disk::{Disk, Disks, RealDisk};
+use crate::identity::{Identity, KnownPeers};
+use crate::lease::PromiseRecord;
+use crate::limits::SNAPSHOT_CHUNK_BYTES;
+use crate::log::{LogId, LogOptions, NodeLog, RaftLogBackend, Recovered, open_segments};
+use crate::membership::ClusterMembership;
+use crate::messages::reports::Reporter;
+use crate::network::Transport;
+use crate::replica_records::RecordFile;
+use crate::runtime::Runtime;
+use crate::starting::StartProgress;
+use crate::types::InitialMembers;
+use crate::{LogStore, NodeConfig};
+
+/// The log, the disk, the identity and the transport of one member.
+#[derive(Clone)]
+pub struct MemberEnvironment {
+    /// The log that all groups of the node share.
+    pub(crate) log: NodeLog,
+    /// None for a database in memory.
+    pub(crate) snapshots: Option<Arc<dyn Disk>>,
+    pub(crate) cluster_membership: Arc<ClusterMembership>,
+    pub(crate) transport: Arc<dyn Transport>,
+    pub(crate) snapshot_chunk_bytes: usize,
+    /// What the node knows about all idle groups.
+    pub(crate) heartbeats: Arc<CoalescedHeartbeats>,
+    pub(crate) promises: Arc<PromiseRecord>,
+    /// Notes how far the member has come with its start.
+    pub(crate) starting: Arc<StartProgress>,
+    /// The durable state of the node's replicas.
+    pub(crate) records: RecordFile,
+    pub(crate) reporter: Reporter,
+    /// The first members of the group, if they are others than those in the configuration.
+    pub(crate) initial_members: Option<InitialMembers>,
+    /// The entry by which this node's last replica of the group was removed, if it had one.
+    pub(crate) removed_by: Option<LogId>,
+}
+
+impl MemberEnvironment {
+    pub(crate) fn new(
+        log: NodeLog,
+        snapshots: Option<Arc<dyn Disk>>,
+        cluster_membership: Arc<ClusterMembership>,
+        transport: Arc<dyn Transport>,
+    ) -> Self {
+        MemberEnvironment {
+            log,
+            snapshots,
+            cluster_membership,
+            transport,
+            snapshot_chunk_bytes: SNAPSHOT_CHUNK_BYTES,
+            heartbeats: Arc::default(),
+            promises: Arc::default(),
+            starting: Arc::default(),
+            records: RecordFile::in_memory(),
+            reporter: Arc::default(),
+            initial_members: None,
+            removed_by: None,
+        }
+    }
+
+    /// Creates the environment of the first group, on disks and a transport that the caller supplies. If the
+    /// disks are new, `incarnation` is stored on them as part of the node's identity.
+    ///
+    /// # Errors
+    /// When the disks belong to another node, or are damaged.
+    pub fn own<T: Runtime>(
+        disks: Disks,
+        transport: Arc<dyn Transport>,
+        config: &NodeConfig,
+        incarnation: u64,
+    ) -> io::Result<Self> {
+        let identity = Identity::load_or_create(&disks, config, incarnation)?;
+        let met = KnownPeers::load(Some(Arc::clone(&disks.root)))?;
+        let cluster_membership = Arc::new(ClusterMembership::new(identity, Arc::new(met)));
+        let records = RecordFile::load(&disks)?;
+        let log = open_log::<T>(&disks, &cluster_membership, config)?;
+        let promises = Arc::new(PromiseRecord::load(disks.root)?);
+        Ok(MemberEnvironment {
+            promises,
+            records,
+            ..Self::new(log, Some(disks.snapshots), cluster_membership, transport)
+        })
+    }
+
+    /// Creates the environment of another group on the same node. `is_initial_member` tells whether this node is one of its
+    /// first members.
+    #[must_use]
+    pub fn of_group(&self, snapshots: Option<Arc<dyn Disk>>, is_initial_member: bool) -> Self {
+        let cluster_membership = Arc::new(self.cluster_membership.of_group(is_initial_member));
+        let transport = Arc::clone(&self.transport);
+        MemberEnvironment {
+            heartbeats: Arc::clone(&self.heartbeats),
+            promises: Arc::clone(&self.promises),
+            snapshot_chunk_bytes: self.snapshot_chunk_bytes,
+            ..Self::new(self.log.clone(), snapshots, cluster_membership, transport)
+        }
+    }
+
+    /// Returns the cluster id and the node id in the form in which the log's segments on these disks contain
+    /// them.
+    ///
+    /// # Errors
+    /// When the disks belong to another node, or are damaged.
+    pub fn owner_on(disks: &Disks, config: &NodeConfig) -> io::Result<[u8; 24]> {
+        Ok(Identity::load_or_create(disks, config, 1)?.owner())
+    }
+
+    /// Sets the size of the pieces in which snapshots are sent.
+    #[must_use]
+    pub fn with_snapshot_chunks(mut self, bytes: usize) -> Self {
+        self.snapshot_chunk_bytes = bytes.max(1);
+        self
+    }
+}
+
+/// Recovers the log of the node and starts its writer.
+///
+/// # Errors
+/// When the log is damaged, or the directory has a log of another kind than the settings say.
+pub(crate) fn open_log<T: Runtime>(
+    disks: &Disks,
+    cluster_membership: &Arc<ClusterMembership>,
+    config: &NodeConfig,
+) -> io::Result<NodeLog> {
+    let (owner, cluster_membership) = (cluster_membership.identity().owner(), Arc::clone(cluster_membership));
+    let is_alone = move || cluster_membership.others().is_empty();
+    let options = LogOptions {
+        segment_bytes: config.segment_bytes,
+        sync: config.sync,
+        memory_bytes_max: config.log_memory_bytes_max,
+    };
+    if let Some(data) = &config.directory {
+        let path = data.join("log");
+        if let Some(found) = LogStore::in_directory(&path)?.filter(|found| *found != config.log_store) {
+            return Err(io::Error::other(format!(
+                "the log in {} is of the kind {found}, and storage.log is {}: change the setting, or run `samyama log \
+                 move {} --to {}`",
+                path.display(),
+                config.log_store,
+                data.display(),
+                config.log_store
+            )));
+        }
+        if config.log_store == LogStore::RocksDb {
+            let (recovered, backend) = open_rocks(&path, owner, options)?;
+            let (log, writer) = NodeLog::over(recovered, backend, options.memory_bytes_max);
+            T::run_writer(writer, is_alone);
+            return Ok(log);
+        }
+    }
+    let (log, writer, repair) = NodeLog::open(Arc::clone(&disks.log), owner, options)?;
+    if let Some(repair) = repair {
+        tracing::warn!(
+            "{}: a torn tail of {} bytes at offset {} was cut off: a write that was not finished when the node last stopped, \
+             and was never acknowledged",
+            repair.file,
+            repair.bytes,
+            repair.offset
+        );
+    }
+    T::run_writer(writer, is_alone);
+    Ok(log)
+}
+
+type OpenedBackend = (Recovered, Box<dyn RaftLogBackend>);
+
+/// Opens a log of either kind.
+///
+/// # Errors
+/// When it is damaged.
+pub(crate) fn open_backend(
+    store: LogStore,
+    path: &Path,
+    owner: [u8; 24],
+    options: LogOptions,
+) -> io::Result<OpenedBackend> {
+    match store {
+        LogStore::Files => Ok(open_segments(Arc::new(RealDisk::new(path)?), owner, options)?),
+        LogStore::RocksDb => open_rocks(path, owner, options),
+    }
+}
+
+#[cfg(feature = "rocksdb")]
+fn open_rocks(path: &Path, owner: [u8; 24], options: LogOptions) -> io::Result<OpenedBackend> {
+    let (recovered, log) =
+        crate::log::rocks::RocksLog::open(path, &owner, options.sync, options.memory_bytes_max)?;
+    Ok((recovered, Box::new(log)))
+}
+
+#[cfg(not(feature = "rocksdb"))]
+fn open_rocks(_: &Path, _: [u8; 24], _: LogOptions) -> io::Result<OpenedBackend> {
+    Err(io::Error::other(
+        "this program was built without RocksDB: install the variant with it, or set storage.log to files",
+    ))
+}

@@ -1,0 +1,102 @@
+//! Messages about the cluster in the node's text log: who the members are, who leads, and that nobody leads.
+//! Each change is reported once.
+
+use std::collections::BTreeSet;
+use std::fmt::Write;
+use std::time::{Duration, Instant};
+
+use super::state::{MemberState, Metrics};
+use crate::runtime::Runtime;
+use crate::{MemberId, MembershipState, NodeAddress};
+
+/// How long a cluster may be without a leader before a warning is logged. An election takes much less, so a
+/// longer time means that no majority is reachable.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// What was last reported.
+#[derive(Default)]
+pub(crate) struct EventLog {
+    members: String,
+    leader: Option<(MemberId, u64)>,
+    leaderless_since: Option<Instant>,
+    is_leaderless_said: bool,
+}
+
+impl EventLog {
+    pub(crate) fn tell_members<T: Runtime>(&mut self, current: &Metrics<T>) {
+        let membership = current.membership_config.membership();
+        let voters: BTreeSet<MemberId> = membership.voter_ids().collect();
+        let text = in_words(&voters, membership.nodes().map(|(id, record)| (*id, &record.address)));
+        if text != self.members {
+            tracing::info!("{text}");
+            self.members = text;
+        }
+    }
+
+    /// Reports a new leader, or reports once that there is none. `leader` is the leader that this node
+    /// publishes.
+    pub(crate) fn tell_leader<T: Runtime>(
+        &mut self,
+        inner: &MemberState<T>,
+        current: &Metrics<T>,
+        leader: Option<MemberId>,
+    ) {
+        let Some(leader) = leader else {
+            let since = *self.leaderless_since.get_or_insert_with(T::now);
+            // A node that waits to be added or was removed usually knows no leader, which is not an error.
+            let is_bad = T::now() - since >= ELECTION_TIMEOUT
+                && inner.cluster_membership.membership_state() == MembershipState::Member;
+            if is_bad && !self.is_leaderless_said {
+                self.is_leaderless_said = true;
+                inner.watched.elections.note(since, current.current_term, None, inner.id);
+                tracing::warn!(
+                    "nobody leads: no majority of the members reaches one another, so nothing is written here and no \
+                     linearizable read answered; `samyama cluster status` says who is missing"
+                );
+            }
+            return;
+        };
+        let term = current.vote.leader_id.term;
+        if self.leader != Some((leader, term)) || self.is_leaderless_said {
+            self.leader = Some((leader, term));
+            inner.watched.elections.note(T::now(), term, Some(leader), inner.id);
+            match leader == inner.id {
+                true => tracing::info!("this node leads in term {term}"),
+                false => tracing::info!("node {leader} leads in term {term}"),
+            }
+        }
+        self.leaderless_since = None;
+        self.is_leaderless_said = false;
+    }
+}
+
+fn in_words<'a>(
+    voters: &BTreeSet<MemberId>,
+    members: impl Iterator<Item = (MemberId, &'a NodeAddress)>,
+) -> String {
+    let mut text = String::new();
+    for (id, address) in members {
+        let lead = if text.is_empty() { "members: " } else { ", " };
+        let note = if voters.contains(&id) { "" } else { ", without a vote" };
+        // Writing to a string does not fail.
+        let _ = write!(text, "{lead}node {id} (peer {}{note})", address.peer);
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn members_are_told_in_words() {
+        let address = |port: u16| NodeAddress {
+            peer: format!("10.0.0.1:{port}"),
+            bolt: "10.0.0.1:7687".into(),
+            http: "10.0.0.1:7474".into(),
+        };
+        let (first, second) = (address(1), address(2));
+        let said = in_words(&BTreeSet::from([1]), [(1, &first), (2, &second)].into_iter());
+        assert_eq!(said, "members: node 1 (peer 10.0.0.1:1), node 2 (peer 10.0.0.1:2, without a vote)");
+    }
+}

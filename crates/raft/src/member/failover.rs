@@ -1,0 +1,107 @@
+//! Replaces a leader at once if its process has ended, without waiting for an election timeout.
+//!
+//! When a process ends, its kernel closes its connections and refuses new ones. A follower notices both
+//! within a millisecond: the heartbeat connection from the leader ends, and the leader's address refuses
+//! connections. If the process hangs, the network is cut or the machine is dead, neither happens, and the
+//! election timeout applies ([`crate::member::failure_detector`]).
+//!
+//! If all remaining voters stood for election, they would split the votes. So each of them first asks the
+//! others how far their logs go. Only the most advanced one takes over; of several that are equal, the one
+//! with the largest id. It acts as if the leader had handed leadership to it, and its request for votes says
+//! so, so the voters do not wait for the leader's lease to end. If the most advanced node has not noticed the
+//! end of the process, no node takes over, and the election timeout applies.
+//!
+//! This is safe even if the leader is alive: it is an ordinary election, and the fence refuses what the old
+//! leader still proposes. If this node has promised the leader to vote for nobody, because reads use the leader's
+//! lease ([`crate::lease`]), it waits until the promise is over. A leader that is alive renews it in that time.
+
+use std::time::Duration;
+
+use openraft::AsyncRuntime;
+use openraft::raft::{FlushPoint, TransferLeaderRequest};
+
+use super::Member;
+use super::quiescence::QuiescentMember;
+use super::state::MemberState;
+use crate::consensus::types::Cfg;
+use crate::log::Vote;
+use crate::messages::{Request, Response};
+use crate::network::Channel;
+use crate::runtime::Runtime;
+use crate::{Leadership, MemberId, Reason};
+
+/// How long the other voters may take to say how far their logs go.
+const ASK_TIMEOUT: Duration = Duration::from_millis(30);
+
+impl<T: Runtime> Member<T> {
+    /// Handles the end of a peer's process. If the peer was the leader and no other voter is more advanced,
+    /// this node takes over. A mistake does no harm, except that there is an election.
+    pub async fn peer_is_gone(&self, peer: MemberId) {
+        let inner = &self.inner;
+        if self.leader_now() != Some(peer) || !inner.leases.promises.wait_for_silence::<T>().await {
+            return;
+        }
+        let Some(flushed) = inner.raft.watch_log_progress().get() else { return };
+        let own = (inner.log.ends().1, inner.id);
+        let members = self.status().members;
+        if !members.iter().any(|member| member.voter && member.id == inner.id) {
+            return;
+        }
+        let voters: Vec<MemberId> = members
+            .into_iter()
+            .filter(|member| member.voter && member.id != inner.id && member.id != peer)
+            .map(|member| member.id)
+            .collect();
+        // A pre-vote changes nothing, and its answer tells how far the other node's log goes.
+        let term = self.status().term + 1;
+        let vote = Vote { leader: Leadership { term, node: inner.id }, committed: false };
+        let question = Request::PreVote { vote, last: own.0, transfer: true };
+        let asked = voters.iter().map(|voter| {
+            let call = inner.call(*voter, Channel::Heartbeat, &question, ASK_TIMEOUT);
+            async move { (*voter, call.await.ok().and_then(|answer| Response::decode(answer).ok())) }
+        });
+        let answers = futures_util::future::join_all(asked).await;
+        let is_behind = answers.iter().any(|(voter, answer)| match answer {
+            Some(Response::Vote { last, .. }) => (*last, *voter) > own,
+            _ => false,
+        });
+        if is_behind || self.leader_now() != Some(peer) {
+            return;
+        }
+        tracing::info!("the process of node {peer}, which led, is gone: this node stands for election");
+        inner.take_over(flushed, Reason::ProcessEnded).await;
+    }
+}
+
+impl<T: Runtime> MemberState<T> {
+    /// Stands for election as if the leader had handed leadership to this node. Nothing happens if this node has
+    /// accepted another vote since `flushed`.
+    pub(crate) async fn take_over(&self, flushed: FlushPoint<Cfg<T>>, reason: Reason) {
+        if self.is_behind_tombstone() {
+            return;
+        }
+        self.wake();
+        self.watched.elections.stand(reason);
+        let request = TransferLeaderRequest::new(flushed.vote, self.id, flushed.last_log_id);
+        match self.raft.handle_transfer_leader(request).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => tracing::debug!("it cannot: {error}"),
+            // The watcher finds out what has happened to the node.
+            Err(error) => tracing::debug!("it cannot: {error}"),
+        }
+    }
+}
+
+/// Checks several times, for up to 40 milliseconds, whether the process of a peer has ended. `is_refused` tells
+/// whether the peer's address refuses connections.
+pub(crate) async fn is_gone<T: Runtime, F: Future<Output = bool>>(is_refused: impl Fn() -> F) -> bool {
+    // The kernel closes the sockets of a process one after the other, so the address may still accept connections
+    // at first.
+    for pause_ms in [0, 2, 5, 10, 20] {
+        T::Rt::sleep(Duration::from_millis(pause_ms)).await;
+        if is_refused().await {
+            return true;
+        }
+    }
+    false
+}

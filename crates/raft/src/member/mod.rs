@@ -1,0 +1,561 @@
+//! One member of a Raft group, independent of what it runs on: consensus over a log, a state machine and a
+//! transport.
+//!
+//! [`Member::open`] recovers the log, loads the newest snapshot and starts openraft on both.
+//! [`Member::form_cluster`] then starts a new cluster or continues in the old one. One task passes proposals
+//! to openraft in the order in which they were made. The watcher ([`crate::member::watcher`]) turns openraft's
+//! metrics into values for which others wait: who leads, whether a writer may open, and whether the node has
+//! failed.
+//!
+//! A member is generic over the runtime. In production [`RaftProcess`](crate::RaftProcess) opens the members
+//! of a node, on tokio. A simulation supplies its own runtime.
+
+pub(crate) mod address_change;
+pub(crate) mod admission;
+pub(crate) mod change;
+pub(crate) mod environment;
+pub(crate) mod event_log;
+pub(crate) mod failover;
+pub(crate) mod failure_detector;
+pub(crate) mod leadership_transfer;
+pub(crate) mod quiescence;
+pub(crate) mod reconfiguration;
+pub(crate) mod state;
+pub(crate) mod status;
+pub(crate) mod watcher;
+
+use std::collections::BTreeMap;
+use std::future::Future;
+use std::io;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::abortable;
+use openraft::AsyncRuntime;
+use openraft::async_runtime::WatchReceiver;
+use openraft::error::{ClientWriteError, InitializeError, RaftError};
+use openraft::impls::ProgressResponder;
+use parking_lot::Mutex;
+use samyama_base::failpoints::{self, Place};
+use samyama_base::panics::{self, Fatal};
+use samyama_base::watch;
+use tokio::sync::mpsc;
+use tracing::Instrument;
+
+use self::address_change::record_address;
+use self::change::{Change, ChangeError};
+use self::environment::MemberEnvironment;
+use self::failure_detector::watch_leaders;
+use self::quiescence::{Quiescence, QuiescentMember, watch_nodes};
+use self::state::{Handed, MemberState, Watched, metrics};
+use crate::consensus::apply::Machine;
+use crate::consensus::first_state::first_state;
+use crate::consensus::network::Network;
+use crate::consensus::serve::Server;
+use crate::consensus::snapshots::SnapshotStore;
+use crate::consensus::store::LogStore;
+use crate::consensus::types::{Cfg, Proposal};
+use crate::election::timer::ElectionTimer;
+use crate::entry_trace::{EntryTrace, EntryTraces};
+use crate::lease::Leases;
+use crate::limits::{LOG_CLOSE_TIMEOUT, PROPOSALS_QUEUED_MAX};
+use crate::log::Log;
+use crate::messages::{Request, Response};
+use crate::network::GroupAnswerer;
+use crate::runtime::Runtime;
+use crate::starting::StartStep;
+use crate::types::MemberRecord;
+use crate::{
+    Applied, Election, GroupId, Leadership, LogIndex, MemberId, NodeAddress, NodeConfig, ProposeError,
+    RaftStatus, ReadError, Reason, StateMachine,
+};
+
+/// A handle of a running member. It is cheap to clone.
+pub struct Member<T: Runtime> {
+    pub(crate) inner: Arc<MemberState<T>>,
+}
+
+impl<T: Runtime> Clone for Member<T> {
+    fn clone(&self) -> Self {
+        Member { inner: Arc::clone(&self.inner) }
+    }
+}
+
+impl<T: Runtime> Member<T> {
+    /// Opens the group's part of the log, loads its newest snapshot, and starts openraft on both. Spawns its tasks
+    /// onto the current runtime.
+    ///
+    /// # Errors
+    /// When the newest snapshot is damaged, or the group is open already.
+    pub async fn open(
+        config: NodeConfig,
+        group: GroupId,
+        machine: Box<dyn StateMachine>,
+        environment: MemberEnvironment,
+    ) -> io::Result<Self> {
+        let log = environment.log.group(group)?;
+        let opened = Self::open_on(log.clone(), config, group, machine, environment).await;
+        if opened.is_err() {
+            // The group can then be opened again, or deleted.
+            close_log::<T>(&log).await;
+        }
+        opened
+    }
+
+    async fn open_on(
+        log: Log,
+        config: NodeConfig,
+        group: GroupId,
+        machine: Box<dyn StateMachine>,
+        environment: MemberEnvironment,
+    ) -> io::Result<Self> {
+        let cluster = environment.cluster_membership.identity().cluster;
+        let snapshots = match environment.snapshots {
+            Some(disk) => Some(SnapshotStore::open(disk, cluster)?),
+            None => None,
+        };
+        let starting = Arc::clone(&environment.starting);
+        starting.begin(StartStep::ReadsSnapshot, snapshots.as_ref().map_or(0, SnapshotStore::newest_bytes));
+        let machine = first_state::<T>(machine, snapshots.as_ref(), &log, &config, group).await?;
+        let mut settings = crate::consensus::config::build(&config).map_err(io::Error::other)?;
+        // The watcher allows elections when the log has passed the tombstone.
+        settings.enable_elect = environment.removed_by.is_none();
+        let initial_members = match environment.cluster_membership.identity().initial_member {
+            true => environment.initial_members.unwrap_or_else(|| config.members.clone()),
+            false => BTreeMap::new(),
+        };
+        let fingerprints = machine.fingerprints();
+        let watched = Watched::default();
+        let (check, frees_space) = (machine.check_snapshot(), machine.frees_space());
+        let traces = Arc::new(EntryTraces::new(T::now));
+        let mut machine = Machine::<T>::open(
+            machine,
+            snapshots.clone(),
+            Arc::clone(&watched.applied),
+            Arc::clone(&environment.cluster_membership),
+            Arc::clone(&starting),
+            Arc::clone(&traces),
+        )?;
+        // A node can go on without any other group, but not without the first.
+        machine.panicked = (group != GroupId::FIRST).then(|| Arc::clone(&watched.panicked));
+        let committed = log.committed().map_or(0, |id| id.index);
+        starting.begin(StartStep::AppliesLog, committed.saturating_sub(*watched.applied.borrow()));
+        // Without an answer for this long, a follower would stand for election.
+        let bound_for_ms = if config.leases_allowed { config.election_timeout_ms_min } else { 0 };
+        let bound_for = Duration::from_millis(bound_for_ms);
+        let leases = Leases::new::<T>(config.node_id, bound_for, &log, environment.promises);
+        let shared_machine = machine.inner.clone();
+        let timer =
+            Arc::new(ElectionTimer::new(&config, Arc::clone(&environment.heartbeats.stalls), T::now()));
+        let network = Network::<T> {
+            me: config.node_id,
+            group,
+            transport: Arc::clone(&environment.transport),
+            snapshot_chunk_bytes: environment.snapshot_chunk_bytes,
+            traces: Arc::clone(&traces),
+            leases: Arc::clone(&leases),
+            timer: Arc::clone(&timer),
+            sending: Arc::clone(&watched.sending),
+            is_snapshot_damaged: Arc::clone(&watched.is_snapshot_damaged),
+            runtime: std::marker::PhantomData,
+        };
+        let store = LogStore::new(
+            log.clone(),
+            Arc::clone(&traces),
+            Arc::clone(&environment.cluster_membership),
+            Arc::clone(&leases),
+        );
+        let raft = openraft::Raft::new(config.node_id, Arc::new(settings), network, store, machine)
+            .await
+            .map_err(io::Error::other)?;
+        // Before openraft's core has answered, its metrics are empty. Afterwards they show what is in the
+        // log, including the members.
+        raft.with_raft_state(|_| ()).await.map_err(io::Error::other)?;
+        // The newest membership in the log, committed or not, tells which nodes may communicate with this
+        // one.
+        environment
+            .cluster_membership
+            .note_known(raft.metrics().borrow_watched().membership_config.membership());
+        let members = reconfiguration::addresses_of(&raft.metrics().borrow_watched());
+        if !members.is_empty() {
+            environment.transport.keep(group, &members);
+        }
+        let (proposals, handed) = mpsc::channel(PROPOSALS_QUEUED_MAX);
+        let (changes, asked) = mpsc::channel(1);
+        let inner = Arc::new(MemberState {
+            id: config.node_id,
+            group,
+            server: Arc::new(Server::<T>::new(
+                raft.clone(),
+                log.clone(),
+                Arc::clone(&leases),
+                snapshots,
+                check,
+                frees_space,
+            )),
+            machine: shared_machine,
+            timer,
+            leases,
+            raft,
+            log,
+            config,
+            cluster_membership: environment.cluster_membership,
+            initial_members,
+            removed_by: environment.removed_by,
+            fingerprints,
+            reporter: environment.reporter,
+            watched,
+            traces,
+            transport: environment.transport,
+            idle: Quiescence::default(),
+            heartbeats: environment.heartbeats,
+            changes,
+            proposals,
+            tasks: Mutex::default(),
+        });
+        let member = Member { inner: Arc::clone(&inner) };
+        let idle: Arc<dyn QuiescentMember> = Arc::clone(&inner) as _;
+        inner.heartbeats.add(group, Arc::downgrade(&idle));
+        if group == GroupId::FIRST {
+            member.spawn(watch_nodes(Arc::clone(&inner)));
+            member.spawn(watch_leaders(Arc::clone(&inner)));
+            let heartbeats = Arc::clone(&inner.heartbeats);
+            member.spawn(async move { heartbeats.lag.measure::<T>().await });
+            let (stalls, config) = (Arc::clone(&inner.heartbeats.stalls), inner.config.clone());
+            member.spawn(async move { stalls.measure::<T>(&config).await });
+        }
+        member.spawn(propose_in_order(Arc::clone(&inner), handed));
+        member.spawn(watcher::watch(Arc::clone(&inner)));
+        member.spawn(reconfiguration::serve(Arc::clone(&inner), asked));
+        member.spawn(record_address(Arc::clone(&inner)));
+        Ok(member)
+    }
+
+    /// Starts a task that `shutdown` aborts.
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        let (task, handle) = abortable(task.in_current_span());
+        self.inner.tasks.lock().push(handle);
+        // The task is detached. It ends by itself or is aborted through `handle`.
+        drop(T::Rt::spawn(async move {
+            let _ = task.await;
+        }));
+    }
+
+    /// Starts a new cluster, waits to be added to one, or continues in the old one. All first members write
+    /// the same first entry, so it does not matter which of them starts first. A node that joins writes no
+    /// entry: without a membership in its log it neither votes nor stands for election.
+    ///
+    /// # Errors
+    /// When openraft has already stopped.
+    pub async fn form_cluster(&self) -> io::Result<()> {
+        let inner = &self.inner;
+        let (purged, last) = inner.log.ends();
+        if purged.is_none() && last.is_none() {
+            if inner.initial_members.is_empty() {
+                let cluster = inner.cluster_membership.identity().cluster_text();
+                tracing::info!("node {} waits to be added to cluster {cluster}", inner.id);
+                return Ok(());
+            }
+            let record = |address: &NodeAddress| MemberRecord { address: address.clone(), incarnation: 0 };
+            let first: BTreeMap<_, _> =
+                inner.initial_members.iter().map(|(id, at)| (*id, record(at))).collect();
+            match inner.raft.initialize(first).await {
+                Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {}
+                Err(error) => return Err(io::Error::other(error.to_string())),
+            }
+        } else if self.is_sole_voter() && !inner.is_behind_tombstone() {
+            // The only voter needs no other node, so it stands for election at once.
+            inner.raft.trigger().elect(false).await.map_err(io::Error::other)?;
+        }
+        Ok(())
+    }
+
+    fn is_sole_voter(&self) -> bool {
+        let now = metrics(&self.inner);
+        now.membership_config.membership().voter_ids().eq([self.inner.id])
+    }
+
+    /// Returns the function that answers the requests of peers to this member.
+    pub(crate) fn answerer(&self) -> GroupAnswerer {
+        let inner = Arc::clone(&self.inner);
+        Arc::new(move |from, request| {
+            let inner = Arc::clone(&inner);
+            Box::pin(async move {
+                let answering = pin!(async {
+                    failpoints::pass(Place::PeerAnswer);
+                    let request = Request::decode(request).map_err(|error| error.to_string());
+                    let request = request.and_then(|request| inner.admit(from, request));
+                    if matches!(request, Ok(Request::Append { .. } | Request::Beat { .. })) {
+                        let now = T::now();
+                        inner.heartbeats.silence.hear(from, now);
+                        if matches!(request, Ok(Request::Append { .. })) {
+                            inner.timer.restart(now);
+                        }
+                    }
+                    match request {
+                        Ok(Request::Moved { address }) => {
+                            match inner.change_members(Change::Move { id: from, address }).await {
+                                Ok(()) => Response::AddressRecorded,
+                                Err(error) => Response::Refused(error.to_string()),
+                            }
+                        }
+                        Ok(Request::Beat { version, led }) => {
+                            let (now, timeout) = (T::now(), inner.timeout_with_leader());
+                            inner.heartbeats.hear(from, version, led, now, timeout)
+                        }
+                        Ok(Request::Silence { leader }) => inner.tell_silence(leader),
+                        Ok(Request::Report) => match inner.reporter.get().and_then(|report| report()) {
+                            Some(report) => Response::Report(report),
+                            None => Response::Refused("this node is starting".into()),
+                        },
+                        Ok(Request::Members { leave }) => {
+                            let confirmed = inner.confirm_members(leave.then_some(from)).await;
+                            confirmed.map_or_else(Response::Refused, Response::Members)
+                        }
+                        Ok(Request::Applied { index }) => inner.answer_when_applied(index).await,
+                        Ok(Request::Fingerprint { index }) => match inner.fingerprint_at(index) {
+                            Some(fingerprint) => Response::Fingerprint(fingerprint),
+                            None => {
+                                Response::Refused(format!("the fingerprint at {index} is not known here"))
+                            }
+                        },
+                        Ok(request) => match inner.wake_for(from, &request) {
+                            Ok(()) => {
+                                if matches!(request, Request::Transfer { .. }) {
+                                    inner.watched.elections.stand(Reason::HandedOver);
+                                    inner.timer.note_transfer(T::now());
+                                }
+                                inner.server.answer(request).await
+                            }
+                            Err(why) => Response::Refused(why),
+                        },
+                        Err(why) => Response::Refused(why),
+                    }
+                });
+                // It is safe to contain a panic here. openraft's state is changed by its own tasks only. A
+                // snapshot that is being received is removed while a piece is added to it, so after a panic
+                // it is received again from the start.
+                let answer = panics::contained_future(answering).await;
+                answer
+                    .unwrap_or_else(|id| Response::Refused(format!("a bug there, in its log under {id}")))
+                    .encode()
+            })
+        })
+    }
+
+    /// Proposes an entry. Proposals that one task makes are appended in the order of its calls. The future
+    /// resolves when the entry is applied on this node. Dropping the future does not withdraw the proposal.
+    pub fn propose(
+        &self,
+        payload: Bytes,
+    ) -> impl Future<Output = Result<(LogIndex, Applied), ProposeError>> + Send + 'static + use<T> {
+        let (responder, done) = ProgressResponder::complete_only();
+        let shortage = self.inner.log.shortage_for(&payload, self.inner.server.frees_space);
+        let handed = match &shortage {
+            None => self.inner.proposals.try_send(Handed { payload, responder }),
+            Some(_) => Ok(()),
+        };
+        async move {
+            // The proposal was not passed on.
+            if let Some(why) = shortage {
+                return Err(ProposeError::NoRoom(why));
+            }
+            match handed {
+                Ok(()) => {}
+                Err(mpsc::error::TrySendError::Full(_)) => return Err(ProposeError::NoQuorum),
+                Err(mpsc::error::TrySendError::Closed(_)) => {
+                    return Err(ProposeError::Fatal("it was shut down".into()));
+                }
+            }
+            match done.await {
+                Ok(Ok(response)) => Ok((response.log_id.index(), response.data.0)),
+                Ok(Err(error)) => Err(propose_error(&error)),
+                Err(_) => Err(ProposeError::Unknown),
+            }
+        }
+    }
+
+    /// Returns a receiver that tells when a writer may open. Its value is Some if this node leads, a quorum has
+    /// acknowledged it in this term, and its whole log is applied. The value contains the index that was
+    /// applied at that moment, and stays the same while the leadership lasts.
+    pub fn writer_ready(&self) -> watch::Receiver<Option<(Leadership, LogIndex)>> {
+        self.inner.watched.writer_ready.subscribe()
+    }
+
+    /// Returns a receiver for the leader that this node knows. This node does not report itself after it has
+    /// heard from no quorum for an election timeout.
+    pub fn leader(&self) -> watch::Receiver<Option<MemberId>> {
+        self.inner.watched.leader.subscribe()
+    }
+
+    /// Returns the present value of [`Member::leader`].
+    pub fn leader_now(&self) -> Option<MemberId> {
+        *self.inner.watched.leader.borrow()
+    }
+
+    /// Returns whether linearizable reads need no other node. This is the case if this node leads, is the
+    /// only voter, and has applied everything that was in its log when it became leader: every acknowledged
+    /// write is then applied here. No other node can become leader unnoticed: it would first have to be added
+    /// through this node's own log, and would then need an election timeout.
+    pub fn decides_alone(&self) -> bool {
+        self.inner.watched.decides_alone.load(Ordering::Acquire)
+    }
+
+    /// Returns a read index for linearizable reads if this node leads and has a lease, which means that no other node can
+    /// lead at this moment. Otherwise returns None, and the caller has to use [`Member::read_index`]. The read index may
+    /// not be applied here yet.
+    pub fn leased_index(&self) -> Option<LogIndex> {
+        self.inner.leases.own.read_index()
+    }
+
+    /// Returns the highest index up to which this leader has told other nodes that the log is committed. They may have
+    /// applied it before this node.
+    pub fn committed_elsewhere(&self) -> LogIndex {
+        self.inner.leases.own.committed_elsewhere()
+    }
+
+    /// Returns a receiver for the last index that was applied on this node.
+    pub fn applied(&self) -> watch::Receiver<LogIndex> {
+        self.inner.watched.applied.subscribe()
+    }
+
+    /// Returns the log. It is for reading only.
+    pub fn log(&self) -> &Log {
+        &self.inner.log
+    }
+
+    /// Returns a read index for linearizable reads. The leader asks a quorum whether it still leads, and a
+    /// follower asks the leader. The future resolves when the read index is applied on this node. It fails at
+    /// once with `NoLeader` if no leader is known, so the caller decides how long to wait for one.
+    pub fn read_index(
+        &self,
+        timeout: Duration,
+    ) -> impl Future<Output = Result<LogIndex, ReadError>> + Send + 'static + use<T> {
+        let inner = Arc::clone(&self.inner);
+        async move {
+            let asking = async {
+                let index = inner.ask_read_index(timeout).await?;
+                let mut applied = inner.watched.applied.subscribe();
+                match applied.wait_for(|at| *at >= index).await {
+                    Ok(_) => Ok(index),
+                    Err(_) => Err(ReadError::Fatal("it was shut down".into())),
+                }
+            };
+            T::Rt::timeout(timeout, asking).await.unwrap_or(Err(ReadError::Timeout))
+        }
+    }
+
+    /// Returns the newest changes of leadership that this node has noticed, oldest first.
+    pub fn elections(&self) -> Vec<Election> {
+        self.inner.watched.elections.newest()
+    }
+
+    /// Returns when an entry passed each stage of a write. Returns None if the entry is too old or was never
+    /// in this node's log.
+    pub fn trace(&self, index: LogIndex) -> Option<EntryTrace> {
+        self.inner.traces.of(index)
+    }
+
+    /// Returns the group to which this member belongs.
+    pub fn group(&self) -> GroupId {
+        self.inner.group
+    }
+
+    pub fn status(&self) -> RaftStatus {
+        status::collect(&self.inner)
+    }
+
+    /// Returns a future that resolves with the reason when the node has met a fatal error, for example a
+    /// failed fsync or a damaged log. The node must then be stopped.
+    pub fn fatal(&self) -> impl Future<Output = Fatal> + Send + 'static + use<T> {
+        let mut fatal = self.inner.watched.fatal.subscribe();
+        async move {
+            match fatal.wait_for(Option::is_some).await {
+                Ok(Some(reason)) => reason,
+                _ => std::future::pending().await,
+            }
+        }
+    }
+
+    /// Carries out one step of a membership change. The step continues if the future is dropped.
+    pub fn change_members(
+        &self,
+        change: Change,
+    ) -> impl Future<Output = Result<(), ChangeError>> + Send + 'static + use<T> {
+        self.inner.change_members(change)
+    }
+
+    /// Hands leadership to `to`, or to the most advanced follower if `to` is None. Resolves with the new
+    /// leader when another node leads.
+    ///
+    /// # Errors
+    /// `NoLeader` when this node does not lead, when there is no other voter, or when `to` is not another
+    /// voter. `Timeout` when no other node leads in time.
+    pub async fn transfer_leadership(
+        &self,
+        to: Option<MemberId>,
+        timeout: Duration,
+    ) -> Result<MemberId, ReadError> {
+        self.inner.transfer_leadership(to, timeout).await
+    }
+
+    /// Starts to build a snapshot now.
+    ///
+    /// # Errors
+    /// When the node has stopped.
+    pub async fn trigger_snapshot(&self) -> io::Result<()> {
+        self.inner.raft.trigger().snapshot().await.map_err(io::Error::other)
+    }
+
+    /// Stops the member. When this returns, its log is written, unless that takes too long.
+    pub async fn shutdown(&self) {
+        self.inner.watched.is_stopping.store(true, Ordering::Release);
+        self.inner.leases.own.close();
+        self.inner.heartbeats.remove(self.inner.group);
+        // If openraft's `shutdown` is dropped while it waits, all later calls of openraft panic. As a task of its own it
+        // goes on when the caller gives up.
+        let raft = self.inner.raft.clone();
+        if let Err(error) = T::Rt::spawn(async move { raft.shutdown().await }).await.and_then(|ended| ended) {
+            tracing::warn!("consensus did not end cleanly: {error}");
+        }
+        for task in self.inner.tasks.lock().drain(..) {
+            task.abort();
+        }
+        self.inner.server.snapshots.iter().for_each(SnapshotStore::close);
+        // A handle may outlive the member, and must not claim that it has every write.
+        self.inner.watched.decides_alone.store(false, Ordering::Release);
+        self.inner.machine.close::<T>().await;
+        close_log::<T>(&self.inner.log).await;
+    }
+}
+
+/// Closes the log of a group. If the disk takes too long, that goes on in the background, and until then the group cannot be
+/// opened again.
+async fn close_log<T: Runtime>(log: &Log) {
+    drop(T::Rt::timeout(LOG_CLOSE_TIMEOUT, T::Rt::spawn(log.close())).await);
+}
+
+fn propose_error<T: Runtime>(error: &ClientWriteError<Cfg<T>>) -> ProposeError {
+    match error {
+        ClientWriteError::ForwardToLeader(forward) => match forward.leader_id {
+            Some(leader) => ProposeError::NotLeader { leader: Some(leader) },
+            None => ProposeError::NoQuorum,
+        },
+        // The entry was appended here and then replaced. It may have been committed on other nodes.
+        ClientWriteError::LogEntryDiscarded(_) => ProposeError::Unknown,
+        other => ProposeError::Fatal(other.to_string()),
+    }
+}
+
+/// Passes proposals to openraft in the order in which they were made.
+async fn propose_in_order<T: Runtime>(inner: Arc<MemberState<T>>, mut handed: mpsc::Receiver<Handed<T>>) {
+    while let Some(Handed { payload, responder }) = handed.recv().await {
+        inner.prepare_to_write().await;
+        // If openraft has stopped, the responder is dropped, which reports that the outcome of the proposal is unknown. The
+        // watcher finds out what has happened to the node.
+        drop(inner.raft.client_write_ff(Proposal(payload), Some(responder)).await);
+    }
+}

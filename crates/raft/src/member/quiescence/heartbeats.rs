@@ -1,0 +1,326 @@
+//! The heartbeats between nodes that stand for the heartbeats of all their idle groups.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use openraft::AsyncRuntime;
+use parking_lot::Mutex;
+use rand::RngExt;
+use tokio::sync::Notify;
+
+use super::QuiescentMember;
+use crate::election::event_loop_lag::EventLoopLag;
+use crate::election::stalls::Stalls;
+use crate::member::failure_detector::FailureDetector;
+use crate::member::state::MemberState;
+use crate::messages::{LedGroup, Request, Response};
+use crate::network::Channel;
+use crate::runtime::Runtime;
+use crate::{GroupId, Leadership, MemberId};
+
+/// What a node knows about the idle groups of all nodes. All members of a node share it.
+#[derive(Default)]
+pub(crate) struct CoalescedHeartbeats {
+    state: Mutex<HeartbeatState>,
+    /// Notified when this node may have to send or watch heartbeats again.
+    begun: Notify,
+    pub(crate) lag: EventLoopLag,
+    pub(crate) silence: FailureDetector,
+    pub(crate) stalls: Arc<Stalls>,
+}
+
+#[derive(Default)]
+struct HeartbeatState {
+    /// The members on this node, by group.
+    members: BTreeMap<GroupId, Weak<dyn QuiescentMember>>,
+    /// The groups that this node leads and whose followers it wants to be idle.
+    led: BTreeMap<GroupId, Led>,
+    /// Changes with `led`. It is never 0, which stands for an unknown list. Each process of a node begins with a random
+    /// version, so that another node does not take a new list for an old one.
+    version: u64,
+    /// The nodes to which heartbeats go.
+    followers: BTreeMap<MemberId, Follower>,
+    /// The nodes from which heartbeats come.
+    leaders: BTreeMap<MemberId, LeadingNode>,
+}
+
+struct Led {
+    group: LedGroup,
+    /// The other members of the group, each with whether it votes.
+    others: Vec<(MemberId, bool)>,
+    /// The version of the list in which the group appeared like this.
+    since: u64,
+    /// A follower lacks entries or knows another leader.
+    is_refused: bool,
+    /// Whether all followers have agreed.
+    is_accepted: bool,
+}
+
+#[derive(Default)]
+struct Follower {
+    /// The version of the list that it has.
+    version: u64,
+    answered: Option<Instant>,
+    /// Since when heartbeats have been sent to it.
+    met: Option<Instant>,
+    is_asked: bool,
+}
+
+struct LeadingNode {
+    version: u64,
+    heard: Instant,
+    /// How long it may be silent before the groups that it leads wake here.
+    timeout: Duration,
+}
+
+/// What the followers say to a leader that wants to stop its timers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Agreement {
+    Waits,
+    Given,
+    Refused,
+}
+
+impl HeartbeatState {
+    fn change_list(&mut self) {
+        self.version += 1;
+    }
+
+    /// Returns how many of the group's voters have answered recently, and how many there are, both with this
+    /// node.
+    fn count_answers(&self, led: &Led, is_recent: impl Fn(Instant) -> bool) -> (usize, usize) {
+        let voters = led.others.iter().filter(|(_, votes)| *votes);
+        let has_answered = |(id, _): &&(MemberId, bool)| {
+            self.followers.get(id).is_some_and(|follower| follower.answered.is_some_and(&is_recent))
+        };
+        (1 + voters.clone().filter(has_answered).count(), 1 + voters.count())
+    }
+}
+
+impl CoalescedHeartbeats {
+    /// Adds the member of a group, and lets the other nodes send their lists again. A list that arrived before the member
+    /// was not compared with its log, so its leader may be idle although this member is behind.
+    pub(crate) fn add(&self, group: GroupId, member: Weak<dyn QuiescentMember>) {
+        let mut state = self.state.lock();
+        state.members.insert(group, member);
+        state.leaders.values_mut().for_each(|leader| leader.version = 0);
+    }
+
+    /// Returns the members of all groups on this node.
+    pub(crate) fn members(&self) -> Vec<Arc<dyn QuiescentMember>> {
+        self.state.lock().members.values().filter_map(Weak::upgrade).collect()
+    }
+
+    /// Forgets the member of a group. Its followers are told that this node no longer leads it.
+    pub(crate) fn remove(&self, group: GroupId) {
+        self.state.lock().members.remove(&group);
+        self.withdraw(group);
+    }
+
+    /// Asks the followers of a group that this node leads to be idle. To be called until the answer is known.
+    pub(crate) fn ask(
+        &self,
+        group: LedGroup,
+        others: Vec<(MemberId, bool)>,
+        now: Instant,
+        timeout: Duration,
+    ) -> Agreement {
+        let mut state = self.state.lock();
+        if let Some(led) = state.led.get(&group.group)
+            && led.group == group
+            && led.others == others
+            && !led.is_refused
+        {
+            let (since, is_recent) = (led.since, |at| self.stalls.silence(at, now) <= timeout);
+            let is_open = |id: &MemberId| {
+                state.followers.get(id).is_none_or(|follower| {
+                    let last = follower.answered.max(follower.met);
+                    follower.version < since && last.is_none_or(is_recent)
+                })
+            };
+            if led.others.iter().any(|(id, _)| is_open(id)) {
+                return Agreement::Waits;
+            }
+            // Nodes that do not answer have to ask for votes when they return, which wakes the leader.
+            let (answered, voters) = state.count_answers(led, is_recent);
+            if answered <= voters / 2 {
+                return Agreement::Refused;
+            }
+            state.led.entry(group.group).and_modify(|led| led.is_accepted = true);
+            return Agreement::Given;
+        }
+        let was_refused = state.led.get(&group.group).is_some_and(|led| led.is_refused);
+        state.change_list();
+        let since = state.version;
+        let led = Led { group, others, since, is_refused: false, is_accepted: false };
+        state.led.insert(group.group, led);
+        drop(state);
+        self.begun.notify_one();
+        if was_refused { Agreement::Refused } else { Agreement::Waits }
+    }
+
+    /// Notes that this node does not lead a group any more.
+    pub(crate) fn withdraw(&self, group: GroupId) {
+        let mut state = self.state.lock();
+        if state.led.remove(&group).is_some() {
+            state.change_list();
+        }
+    }
+
+    /// Returns whether a node has sent a heartbeat of late.
+    pub(crate) fn is_alive(&self, node: MemberId, now: Instant) -> bool {
+        let state = self.state.lock();
+        state
+            .leaders
+            .get(&node)
+            .is_some_and(|leader| self.stalls.silence(leader.heard, now) <= leader.timeout)
+    }
+
+    /// Returns when a node last answered a heartbeat.
+    pub(crate) fn answered(&self, node: MemberId) -> Option<Instant> {
+        self.state.lock().followers.get(&node)?.answered
+    }
+
+    /// Takes the heartbeat of another node. `led` is None if its list has not changed since the last answer.
+    pub(crate) fn hear(
+        &self,
+        from: MemberId,
+        version: u64,
+        led: Option<Vec<LedGroup>>,
+        now: Instant,
+        timeout: Duration,
+    ) -> Response {
+        let mut state = self.state.lock();
+        let known = state.leaders.get(&from).map_or(0, |leader| leader.version);
+        let version = if led.is_some() || known == version { version } else { 0 };
+        state.leaders.insert(from, LeadingNode { version, heard: now, timeout });
+        let Some(led) = led else { return Response::Beat { version, busy: Vec::new() } };
+        let members = state.members.clone();
+        drop(state);
+        self.begun.notify_one();
+        let mut busy = Vec::new();
+        for LedGroup { group, term, last } in &led {
+            let member = members.get(group).and_then(Weak::upgrade);
+            if member.is_some_and(|member| !member.follow(Leadership { term: *term, node: from }, *last)) {
+                busy.push(*group);
+            }
+        }
+        let listed: BTreeSet<_> = led.iter().map(|led| (led.group, led.term)).collect();
+        for (group, member) in members {
+            let Some(member) = member.upgrade() else { continue };
+            let under = member.idle_under().filter(|under| under.node == from);
+            if under.is_some_and(|under| !listed.contains(&(group, under.term))) {
+                member.wake();
+            }
+        }
+        Response::Beat { version, busy }
+    }
+
+    /// Takes the answer of another node to a heartbeat. None: there was none. Wakes the leaders of groups that do not
+    /// follow them, because another node may lead there by now.
+    fn note_answer(&self, from: MemberId, answer: Option<(u64, Vec<GroupId>)>, now: Instant) {
+        let mut state = self.state.lock();
+        let HeartbeatState { followers, led, members, .. } = &mut *state;
+        let Some(follower) = followers.get_mut(&from) else { return };
+        follower.is_asked = false;
+        let Some((version, busy)) = answer else { return };
+        follower.answered = Some(now);
+        follower.version = version;
+        let mut astray = Vec::new();
+        for group in busy {
+            if let Some(led) = led.get_mut(&group).filter(|led| led.since <= version) {
+                led.is_refused = true;
+                astray.extend(members.get(&group).and_then(Weak::upgrade));
+            }
+        }
+        drop(state);
+        astray.iter().for_each(|member| member.wake());
+    }
+
+    /// Wakes members whose leader, or whose majority, does not answer. Returns the heartbeats that are due.
+    fn next_round(&self, now: Instant, timeout: Duration) -> Vec<(MemberId, Request)> {
+        let mut state = self.state.lock();
+        let is_cut_off = |(group, led): (&GroupId, &Led)| {
+            let (answered, voters) = state.count_answers(led, |at| self.stalls.silence(at, now) <= timeout);
+            (led.is_accepted && answered <= voters / 2).then_some(*group)
+        };
+        let cut_off: Vec<GroupId> = state.led.iter().filter_map(is_cut_off).collect();
+        for group in &cut_off {
+            state.led.remove(group);
+            state.change_list();
+        }
+        let is_silent = |(id, leader): (&MemberId, &LeadingNode)| {
+            (self.stalls.silence(leader.heard, now) > leader.timeout).then_some(*id)
+        };
+        let silent: Vec<MemberId> = state.leaders.iter().filter_map(is_silent).collect();
+        state.leaders.retain(|id, _| !silent.contains(id));
+        let heartbeats = state.due(now, timeout);
+        if silent.is_empty() && cut_off.is_empty() {
+            return heartbeats;
+        }
+        let members = state.members.clone();
+        drop(state);
+        for (group, member) in members {
+            let Some(member) = member.upgrade() else { continue };
+            let is_due = |under: Leadership| silent.contains(&under.node) || cut_off.contains(&group);
+            if member.idle_under().is_some_and(is_due) {
+                member.wake();
+            }
+        }
+        heartbeats
+    }
+
+    fn is_quiet(&self) -> bool {
+        let state = self.state.lock();
+        state.followers.is_empty() && state.leaders.is_empty()
+    }
+}
+
+impl HeartbeatState {
+    /// Returns the heartbeats that are due now.
+    fn due(&mut self, now: Instant, timeout: Duration) -> Vec<(MemberId, Request)> {
+        let wanted: BTreeSet<MemberId> =
+            self.led.values().flat_map(|led| led.others.iter().map(|(id, _)| *id)).collect();
+        for id in &wanted {
+            self.followers.entry(*id).or_default().met.get_or_insert(now);
+        }
+        let version = self.version;
+        // A node that follows no group any more has to learn that.
+        self.followers.retain(|id, follower| {
+            let is_there = follower.answered.is_some_and(|at| now - at <= timeout);
+            wanted.contains(id) || (is_there && follower.version != version)
+        });
+        let list = || self.led.values().map(|led| led.group).collect();
+        let due = self.followers.iter_mut().filter(|(_, follower)| !follower.is_asked);
+        due.map(|(id, follower)| {
+            follower.is_asked = true;
+            (*id, Request::Beat { version, led: (follower.version != version).then(list) })
+        })
+        .collect()
+    }
+}
+
+/// The task that sends and watches the heartbeats. `inner` is the member of the first group.
+pub(crate) async fn watch_nodes<T: Runtime>(inner: Arc<MemberState<T>>) {
+    let interval = Duration::from_millis(inner.config.heartbeat_interval_ms);
+    let timeout = Duration::from_millis(inner.config.election_timeout_ms_max);
+    inner.heartbeats.state.lock().version = T::Rt::thread_rng().random_range(1..u64::MAX / 2);
+    loop {
+        if inner.heartbeats.is_quiet() {
+            inner.heartbeats.begun.notified().await;
+        }
+        for (to, beat) in inner.heartbeats.next_round(T::now(), timeout) {
+            let inner = Arc::clone(&inner);
+            drop(T::Rt::spawn(async move {
+                let answer = inner.call(to, Channel::Heartbeat, &beat, timeout).await;
+                let answer = match answer.map(Response::decode) {
+                    Ok(Ok(Response::Beat { version, busy })) => Some((version, busy)),
+                    _ => None,
+                };
+                inner.heartbeats.note_answer(to, answer, T::now());
+            }));
+        }
+        T::Rt::sleep(interval).await;
+    }
+}

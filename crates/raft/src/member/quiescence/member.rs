@@ -1,0 +1,264 @@
+//! The timers of one member: when they stop, and when they run again.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use openraft::async_runtime::WatchReceiver;
+use openraft::{AsyncRuntime, Instant as _, ServerState};
+use parking_lot::Mutex;
+use rand::RngExt;
+use tokio::sync::Notify;
+
+use super::heartbeats::Agreement;
+use crate::log::Vote;
+use crate::member::state::{MemberState, Metrics, metrics};
+use crate::messages::{LedGroup, Request};
+use crate::runtime::Runtime;
+use crate::{GroupId, Leadership, LogIndex, MemberId};
+
+/// A group is idle after nothing was written to it for this long.
+const IDLE_AFTER: Duration = Duration::from_secs(1);
+
+/// Whether the timers of a member are stopped.
+#[derive(Default)]
+pub(crate) struct Quiescence {
+    /// The leadership under which they were stopped, which may be this node's own.
+    under: Mutex<Option<Leadership>>,
+    /// Whether `under` is Some. Every write asks for it.
+    is_idle: AtomicBool,
+    woken_at: Mutex<Option<Instant>>,
+    /// Notified when the member wakes.
+    pub(crate) woken: Notify,
+    /// How many times the member was about to write.
+    writes: AtomicU64,
+}
+
+impl Quiescence {
+    pub(crate) fn is_idle(&self) -> bool {
+        self.is_idle.load(Ordering::SeqCst)
+    }
+
+    /// Returns when the member woke, if it was ever idle.
+    pub(crate) fn woken_at(&self) -> Option<Instant> {
+        *self.woken_at.lock()
+    }
+}
+
+/// A member whose timers can be stopped.
+pub(crate) trait QuiescentMember: Send + Sync {
+    /// Stops the timers of a follower. Returns false if it knows another leader, or has not applied all entries up to
+    /// `last`.
+    fn follow(&self, leader: Leadership, last: LogIndex) -> bool;
+
+    /// Returns the leadership under which the timers are stopped.
+    fn idle_under(&self) -> Option<Leadership>;
+
+    /// Starts the timers again.
+    fn wake(&self);
+
+    /// Returns all members, each with whether it votes, if this node leads.
+    fn led_members(&self) -> Option<Vec<(MemberId, bool)>>;
+
+    /// Starts an attempt to take over, if the node `silent` leads the group.
+    fn replace_if_led_by(self: Arc<Self>, silent: MemberId);
+}
+
+impl<T: Runtime> QuiescentMember for MemberState<T> {
+    fn follow(&self, leader: Leadership, last: LogIndex) -> bool {
+        let now = metrics(self);
+        let is_follower = matches!(now.state, ServerState::Follower | ServerState::Learner);
+        let follows = is_follower && leadership(&now) == Some(leader);
+        let has_all = *self.watched.applied.borrow() >= last;
+        if !follows || !has_all {
+            return false;
+        }
+        if self.idle_under() != Some(leader) {
+            self.stop_timers(leader);
+        }
+        true
+    }
+
+    fn idle_under(&self) -> Option<Leadership> {
+        *self.idle.under.lock()
+    }
+
+    fn wake(&self) {
+        let was_idle = self.idle.under.lock().take().is_some();
+        if was_idle {
+            self.idle.is_idle.store(false, Ordering::SeqCst);
+            *self.idle.woken_at.lock() = Some(T::now());
+            self.timer.restart(T::now());
+            self.raft.runtime_config().tick(true);
+            self.idle.woken.notify_one();
+        }
+    }
+
+    fn led_members(&self) -> Option<Vec<(MemberId, bool)>> {
+        if *self.watched.leader.borrow() != Some(self.id) {
+            return None;
+        }
+        Some(members(&metrics(self)))
+    }
+
+    fn replace_if_led_by(self: Arc<Self>, silent: MemberId) {
+        if *self.watched.leader.borrow() == Some(silent) {
+            drop(T::Rt::spawn(async move { self.replace_silent(silent).await }));
+        }
+    }
+}
+
+/// Returns all members, each with whether it votes.
+fn members<T: Runtime>(now: &Metrics<T>) -> Vec<(MemberId, bool)> {
+    let membership = now.membership_config.membership();
+    let voters: Vec<MemberId> = membership.voter_ids().collect();
+    membership.nodes().map(|(id, _)| (*id, voters.contains(id))).collect()
+}
+
+/// Returns the leadership that a node knows, if its leader has won the election.
+fn leadership<T: Runtime>(now: &Metrics<T>) -> Option<Leadership> {
+    let id = &now.vote.leader_id;
+    let leader = Leadership { term: id.term, node: id.node_id };
+    (now.vote.committed && now.current_leader == Some(leader.node)).then_some(leader)
+}
+
+impl<T: Runtime> MemberState<T> {
+    /// Wakes this member if a request of another node demands it.
+    ///
+    /// # Errors
+    /// The request must not be answered: its sender asks for votes although the leader's node is alive.
+    pub(crate) fn wake_for(&self, from: MemberId, request: &Request) -> Result<(), String> {
+        let Some(under) = self.idle_under() else { return Ok(()) };
+        match request {
+            Request::Vote { transfer: false, .. } | Request::PreVote { transfer: false, .. } => {
+                let leads = under.node == self.id;
+                let is_alive =
+                    leads || (under.node != from && self.heartbeats.is_alive(under.node, T::now()));
+                if leads || !is_alive {
+                    self.wake();
+                }
+                if is_alive { Err(format!("node {} leads and is alive", under.node)) } else { Ok(()) }
+            }
+            Request::Vote { .. } | Request::PreVote { .. } | Request::Transfer { .. } => {
+                self.wake();
+                Ok(())
+            }
+            Request::Append { vote: Vote { leader, .. }, .. } => {
+                if *leader != under {
+                    self.wake();
+                }
+                Ok(())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns how long the leader's node may be silent. Each call returns another time, so that the voters of a group
+    /// do not stand for election at the same moment.
+    pub(crate) fn timeout_with_leader(&self) -> Duration {
+        let (min, max) = (self.config.election_timeout_ms_min, self.config.election_timeout_ms_max);
+        Duration::from_millis(T::Rt::thread_rng().random_range(min..=max))
+    }
+
+    /// Makes sure that this leader can write. After it was idle, openraft accepts nothing before a majority has
+    /// answered a heartbeat.
+    pub(crate) async fn prepare_to_write(&self) {
+        self.idle.writes.fetch_add(1, Ordering::SeqCst);
+        if !self.idle.is_idle() {
+            return;
+        }
+        self.wake();
+        if self.is_sole_voter(&metrics(self)) {
+            return;
+        }
+        let lease = Duration::from_millis(self.config.election_timeout_ms_max);
+        let mut changes = self.raft.metrics();
+        // The watcher finds out what has happened to the node.
+        drop(self.raft.trigger().heartbeat().await);
+        let answered = async {
+            while metrics(self).last_quorum_acked.is_none_or(|at| at.elapsed() >= lease) {
+                if changes.changed().await.is_err() {
+                    return;
+                }
+            }
+        };
+        drop(T::Rt::timeout(lease, answered).await);
+    }
+}
+
+/// How the watcher of a member decides whether the group is idle.
+#[derive(Default)]
+pub(crate) struct Quiet {
+    /// The last applied entry and the number of writes, and since when they have not changed.
+    since: Option<((LogIndex, u64), Instant)>,
+}
+
+impl Quiet {
+    /// Stops the timers of a leader if its group is idle. `leads` is its leadership and whether all entries are
+    /// applied.
+    pub(crate) fn look<T: Runtime>(
+        &mut self,
+        inner: &Arc<MemberState<T>>,
+        current: &Metrics<T>,
+        leads: Option<(Leadership, bool)>,
+    ) {
+        if inner.group == GroupId::FIRST {
+            return;
+        }
+        if let Some(under) = inner.idle_under() {
+            let is_over = leadership(current) != Some(under) || current.state == ServerState::Candidate;
+            if is_over {
+                inner.wake();
+            }
+            return;
+        }
+        let Some((leadership, has_applied_all)) = leads else {
+            self.since = None;
+            return inner.heartbeats.withdraw(inner.group);
+        };
+        let membership = current.membership_config.membership();
+        let is_changing = membership.get_joint_config().len() > 1 || inner.watched.change.lock().is_some();
+        let (now, seen) =
+            (T::now(), (*inner.watched.applied.borrow(), inner.idle.writes.load(Ordering::SeqCst)));
+        match self.since {
+            Some((before, since)) if before == seen && has_applied_all && !is_changing => {
+                if now - since < IDLE_AFTER {
+                    return;
+                }
+            }
+            _ => {
+                self.since = Some((seen, now));
+                return;
+            }
+        }
+        let mut others = members(current);
+        others.retain(|(id, _)| *id != inner.id);
+        let led = LedGroup { group: inner.group, term: leadership.term, last: seen.0 };
+        let timeout = Duration::from_millis(inner.config.election_timeout_ms_max);
+        let agreement = match others.is_empty() {
+            true => Agreement::Given,
+            false => inner.heartbeats.ask(led, others, now, timeout),
+        };
+        match agreement {
+            Agreement::Waits => {}
+            Agreement::Refused => self.since = None,
+            Agreement::Given => inner.stop_unless_written(leadership, seen.1),
+        }
+    }
+}
+
+impl<T: Runtime> MemberState<T> {
+    fn stop_timers(&self, under: Leadership) {
+        *self.idle.under.lock() = Some(under);
+        self.idle.is_idle.store(true, Ordering::SeqCst);
+        self.raft.runtime_config().tick(false);
+    }
+
+    /// Stops the timers of this leader, unless something was written after `writes` writes.
+    fn stop_unless_written(&self, own: Leadership, writes: u64) {
+        self.stop_timers(own);
+        if self.idle.writes.load(Ordering::SeqCst) != writes {
+            self.wake();
+        }
+    }
+}

@@ -1,0 +1,223 @@
+//! What all handles of a member share, and the values that its tasks keep up to date for others.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use futures_util::future::AbortHandle;
+use openraft::ReadPolicy;
+use openraft::async_runtime::WatchReceiver;
+use openraft::error::{ClientWriteError, RaftError};
+use openraft::impls::ProgressResponder;
+use parking_lot::Mutex;
+use samyama_base::panics::{Fatal, PanicId};
+use samyama_base::watch;
+use tokio::sync::mpsc;
+
+use super::change::RequestedChange;
+use super::quiescence::{CoalescedHeartbeats, Quiescence};
+use crate::consensus::apply::SharedMachine;
+use crate::consensus::network::Sending;
+use crate::consensus::serve::Server;
+use crate::consensus::snapshots::SnapshotStore;
+use crate::consensus::types::{Cfg, Raft};
+use crate::election::history::Elections;
+use crate::election::timer::ElectionTimer;
+use crate::entry_trace::EntryTraces;
+use crate::lease::Leases;
+use crate::log::{Log, LogId};
+use crate::membership::ClusterMembership;
+use crate::messages::reports::Reporter;
+use crate::messages::{Request, Response};
+use crate::network::{CallFuture, Channel, GroupRequest, Transport};
+use crate::runtime::Runtime;
+use crate::state_machine::Fingerprints;
+use crate::types::InitialMembers;
+use crate::{GroupId, Leadership, LogIndex, MemberId, NodeConfig, ReadError};
+
+pub(crate) type Metrics<T> = openraft::RaftMetrics<Cfg<T>>;
+
+type Responded<T> = openraft::raft::ClientWriteResponse<Cfg<T>>;
+type WriteOutcome<T> = Result<Responded<T>, ClientWriteError<Cfg<T>>>;
+
+/// A proposal for openraft.
+pub(crate) struct Handed<T: Runtime> {
+    pub(crate) payload: Bytes,
+    /// openraft reports the outcome here.
+    pub(crate) responder: ProgressResponder<Cfg<T>, WriteOutcome<T>>,
+}
+
+/// What all handles of a member share.
+pub(crate) struct MemberState<T: Runtime> {
+    pub(crate) id: MemberId,
+    pub(crate) group: GroupId,
+    pub(crate) raft: Raft<T>,
+    pub(crate) log: Log,
+    pub(crate) config: NodeConfig,
+    pub(crate) cluster_membership: Arc<ClusterMembership>,
+    /// The first members of the group, if this node may write its first entry. Otherwise none.
+    pub(crate) initial_members: InitialMembers,
+    /// See [`MemberState::is_behind_tombstone`].
+    pub(crate) removed_by: Option<LogId>,
+    pub(crate) fingerprints: Option<Fingerprints>,
+    pub(crate) reporter: Reporter,
+    pub(crate) watched: Watched,
+    pub(crate) server: Arc<Server<T>>,
+    pub(crate) machine: SharedMachine,
+    pub(crate) timer: Arc<ElectionTimer>,
+    pub(crate) traces: Arc<EntryTraces>,
+    pub(crate) leases: Arc<Leases>,
+    pub(crate) transport: Arc<dyn Transport>,
+    pub(crate) idle: Quiescence,
+    /// What the node knows about all idle groups.
+    pub(crate) heartbeats: Arc<CoalescedHeartbeats>,
+    pub(crate) changes: mpsc::Sender<RequestedChange>,
+    pub(crate) proposals: mpsc::Sender<Handed<T>>,
+    /// The tasks that `shutdown` aborts.
+    pub(crate) tasks: Mutex<Vec<AbortHandle>>,
+}
+
+impl<T: Runtime> MemberState<T> {
+    /// Returns the size of the newest snapshot's file, or 0 if there is none.
+    pub(crate) fn snapshot_bytes(&self) -> u64 {
+        self.server.snapshots.as_ref().map_or(0, SnapshotStore::newest_bytes)
+    }
+
+    /// Returns whether this node is the only voter, and so a quorum by itself.
+    pub(crate) fn is_sole_voter(&self, current: &Metrics<T>) -> bool {
+        let mut voters = current.membership_config.membership().voter_ids();
+        voters.next() == Some(self.id) && voters.next().is_none()
+    }
+
+    /// Returns the fingerprint of the state after an entry, if the state machine still knows it.
+    pub(crate) fn fingerprint_at(&self, index: LogIndex) -> Option<u128> {
+        self.fingerprints.as_ref()?(index)
+    }
+
+    /// Sends a request to the member of this group on another node.
+    pub(crate) fn call(
+        &self,
+        to: MemberId,
+        channel: Channel,
+        request: &Request,
+        ttl: Duration,
+    ) -> CallFuture {
+        let request = GroupRequest { group: self.group, bytes: request.encode() };
+        self.transport.call(to, channel, request, ttl)
+    }
+
+    pub(crate) async fn ask_read_index(&self, timeout: Duration) -> Result<LogIndex, ReadError> {
+        let leader = *self.watched.leader.borrow();
+        match leader {
+            None => Err(ReadError::NoLeader),
+            Some(leader) if leader == self.id => {
+                match self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
+                    Ok(linearizer) => Ok(linearizer.read_log_id().index()),
+                    Err(RaftError::APIError(openraft::error::LinearizableReadError::ForwardToLeader(_))) => {
+                        Err(ReadError::NoLeader)
+                    }
+                    Err(RaftError::APIError(_)) => Err(ReadError::NoQuorum),
+                    Err(RaftError::Fatal(error)) => Err(ReadError::Fatal(error.to_string())),
+                }
+            }
+            Some(leader) => {
+                match self
+                    .call(leader, Channel::Read, &Request::ReadIndex, timeout)
+                    .await
+                    .map(Response::decode)
+                {
+                    Ok(Ok(Response::ReadIndex { index })) => Ok(index),
+                    Ok(_) => Err(ReadError::NoQuorum),
+                    Err(_) => Err(ReadError::NoLeader),
+                }
+            }
+        }
+    }
+
+    /// Reports a fatal error. If there are several, the first one is kept.
+    pub(crate) fn fail(&self, reason: Fatal) {
+        if self.watched.panicked.get().is_some() {
+            return;
+        }
+        self.watched.fatal.send_if_modified(|fatal| {
+            let is_first = fatal.is_none();
+            if is_first {
+                // openraft also ends when it was told to, which is not a failure.
+                if !self.watched.is_stopping.load(Ordering::Acquire) {
+                    tracing::error!("this node must stop: {reason}");
+                }
+                *fatal = Some(reason);
+            }
+            is_first
+        });
+    }
+
+    pub(crate) fn count_election(&self, won: bool) {
+        let counter = if won { &self.watched.elections_won } else { &self.watched.elections_started };
+        counter.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+/// Values that others read or wait for. The watcher, the apply task and the membership task keep them up to
+/// date.
+pub(crate) struct Watched {
+    /// The last index that was applied on this node.
+    pub(crate) applied: Arc<watch::Sender<LogIndex>>,
+    /// The leader that this node knows, if any.
+    pub(crate) leader: watch::Sender<Option<MemberId>>,
+    /// Set while the writer of this node may be open: the node's leadership, and the index that was applied
+    /// when the writer became ready.
+    pub(crate) writer_ready: watch::Sender<Option<(Leadership, LogIndex)>>,
+    /// The first fatal error of this node.
+    pub(crate) fatal: watch::Sender<Option<Fatal>>,
+    /// Set if applying has panicked. That stops this member, and its replica is quarantined. It is no fatal error.
+    pub(crate) panicked: Arc<OnceLock<PanicId>>,
+    /// Whether the node was told to stop.
+    pub(crate) is_stopping: AtomicBool,
+    /// True if this node is the only voter and its writer is ready. This is separate from `writer_ready` because
+    /// every read asks for it, and reading a watched value takes its lock.
+    pub(crate) decides_alone: AtomicBool,
+    pub(crate) elections_started: AtomicU64,
+    pub(crate) elections_won: AtomicU64,
+    pub(crate) heartbeat_timeouts: AtomicU64,
+    /// For each follower, the latest moment of which it is known to have every entry.
+    pub(crate) caught_up: Mutex<BTreeMap<MemberId, Instant>>,
+    pub(crate) sending: Sending,
+    /// Is set when a peer has found this node's snapshot damaged.
+    pub(crate) is_snapshot_damaged: Arc<AtomicBool>,
+    /// The membership change in progress, described for people.
+    pub(crate) change: Mutex<Option<String>>,
+    /// Is held while the voters are changed, and while a handover of leadership is started.
+    pub(crate) voters_lock: tokio::sync::Mutex<()>,
+    pub(crate) elections: Elections,
+}
+
+impl Default for Watched {
+    fn default() -> Self {
+        Watched {
+            applied: Arc::new(watch::Sender::new(0)),
+            leader: watch::Sender::new(None),
+            writer_ready: watch::Sender::new(None),
+            fatal: watch::Sender::new(None),
+            panicked: Arc::default(),
+            is_stopping: AtomicBool::new(false),
+            decides_alone: AtomicBool::new(false),
+            elections_started: AtomicU64::new(0),
+            elections_won: AtomicU64::new(0),
+            heartbeat_timeouts: AtomicU64::new(0),
+            caught_up: Mutex::default(),
+            sending: Sending::default(),
+            is_snapshot_damaged: Arc::default(),
+            change: Mutex::default(),
+            voters_lock: tokio::sync::Mutex::default(),
+            elections: Elections::default(),
+        }
+    }
+}
+
+/// Returns a copy of openraft's metrics. A borrowed value would block consensus.
+pub(crate) fn metrics<T: Runtime>(inner: &MemberState<T>) -> Metrics<T> {
+    inner.raft.metrics().borrow_watched().clone()
+}

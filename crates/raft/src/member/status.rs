@@ -1,0 +1,111 @@
+//! The status of a node, assembled from values that the watcher keeps up to date, from the log, and from
+//! openraft's metrics.
+
+use std::sync::atomic::Ordering;
+
+use openraft::{Instant as _, ServerState};
+
+use super::state::{MemberState, Metrics, metrics};
+use crate::runtime::Runtime;
+use crate::{LogIndex, MemberId, MemberStatus, RaftStatus, Role};
+
+pub(crate) fn collect<T: Runtime>(inner: &MemberState<T>) -> RaftStatus {
+    let (metrics, log, watched) = (metrics(inner), inner.log.status(), &inner.watched);
+    let applied_index = *watched.applied.borrow();
+    let last_log_index = log.last.map_or(0, |id| id.index);
+    let committed = metrics.cluster_committed.as_ref().or(metrics.local_committed.as_ref());
+    // The leader of an idle group wakes when no quorum answers its node.
+    let has_quorum_now = inner.idle.is_idle() || inner.is_sole_voter(&metrics);
+    RaftStatus {
+        id: inner.id,
+        cluster_id: inner.cluster_membership.identity().cluster_text(),
+        role: match metrics.state {
+            ServerState::Leader => Role::Leader,
+            ServerState::Follower => Role::Follower,
+            ServerState::Candidate => Role::Candidate,
+            _ => Role::Learner,
+        },
+        term: metrics.current_term,
+        leader: metrics.current_leader,
+        last_log_index,
+        flushed_index: log.flushed_index.min(last_log_index),
+        committed_index: committed.map_or(0, |id| id.index()).max(applied_index),
+        applied_index,
+        snapshot_index: metrics.snapshot.as_ref().map_or(0, |id| id.index()),
+        snapshot_bytes: inner.snapshot_bytes(),
+        purged_index: log.purged.map_or(0, |id| id.index),
+        members: members(inner, &metrics, last_log_index),
+        membership_state: inner.cluster_membership.membership_state(),
+        address: inner.config.members.get(&inner.id).cloned().unwrap_or_default(),
+        next_id: next_id(inner, &metrics),
+        change: change(inner, &metrics),
+        elections_started: watched.elections_started.load(Ordering::Relaxed),
+        elections_won: watched.elections_won.load(Ordering::Relaxed),
+        heartbeat_timeouts: watched.heartbeat_timeouts.load(Ordering::Relaxed),
+        is_idle: inner.idle.is_idle(),
+        fsyncs: log.fsyncs,
+        log_bytes: log.bytes,
+        sync_pending_ms: log.sync_pending.as_millis() as u64,
+        quorum_acked_ms_ago: metrics
+            .last_quorum_acked
+            .map(|at| if has_quorum_now { 0 } else { at.elapsed().as_millis() as u64 }),
+        shortage: inner.log.shortage().map(|why| why.to_string()),
+        fatal: watched.fatal.borrow().as_ref().map(ToString::to_string),
+    }
+}
+
+/// Returns the lowest id that a new node may have. It is also above the ids in a membership that is not
+/// committed yet.
+fn next_id<T: Runtime>(inner: &MemberState<T>, metrics: &Metrics<T>) -> MemberId {
+    let taken = metrics.membership_config.membership().nodes().map(|(id, _)| *id).max();
+    inner.cluster_membership.ids_max().max(taken.unwrap_or(0)) + 1
+}
+
+fn change<T: Runtime>(inner: &MemberState<T>, metrics: &Metrics<T>) -> Option<String> {
+    let going_on = inner.watched.change.lock().clone();
+    let is_joint = metrics.membership_config.membership().get_joint_config().len() > 1;
+    going_on.or_else(|| is_joint.then(|| "the voters are being changed".to_owned()))
+}
+
+fn members<T: Runtime>(
+    inner: &MemberState<T>,
+    metrics: &Metrics<T>,
+    last_log_index: LogIndex,
+) -> Vec<MemberStatus> {
+    let membership = metrics.membership_config.membership();
+    let voters: Vec<MemberId> = membership.voter_ids().collect();
+    let caught_up = inner.watched.caught_up.lock();
+    membership
+        .nodes()
+        .map(|(id, record)| {
+            let answered = metrics.heartbeat.as_ref().and_then(|all| *all.get(id)?);
+            let answered_ago = answered.map(|at| at.elapsed());
+            // While the group is idle, the nodes ask each other.
+            let node_answered_ago =
+                inner.heartbeats.answered(*id).map(|at| T::now().saturating_duration_since(at));
+            let answered_ago = match node_answered_ago.filter(|_| inner.idle.is_idle()) {
+                Some(ago) => Some(answered_ago.map_or(ago, |other| other.min(ago))),
+                None => answered_ago,
+            };
+            let replication = metrics.replication.as_ref().filter(|_| *id != inner.id);
+            let matched =
+                replication.map(|of| of.get(id).and_then(|id| id.as_ref()).map_or(0, |id| id.index()));
+            let lag_entries = matched.map(|matched| last_log_index.saturating_sub(matched));
+            let lag_ms = lag_entries.map(|lag| match (lag, caught_up.get(id)) {
+                (0, _) => 0,
+                (_, Some(when)) => T::now().saturating_duration_since(*when).as_millis() as u64,
+                (_, None) => 0,
+            });
+            MemberStatus {
+                id: *id,
+                address: record.address.clone(),
+                voter: voters.contains(id),
+                matched,
+                lag_entries,
+                lag_ms,
+                answered_ms_ago: answered_ago.map(|ago| ago.as_millis() as u64),
+                snapshot_bytes: inner.watched.sending.lock().get(id).copied(),
+            }
+        })
+        .collect()
+}

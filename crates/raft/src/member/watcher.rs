@@ -1,0 +1,369 @@
+//! Watches openraft's metrics. The watcher publishes the values for which others wait, counts elections,
+//! triggers snapshots and purges, and notices when openraft has stopped.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use openraft::async_runtime::WatchReceiver;
+use openraft::error::Fatal as Stopped;
+use openraft::{AsyncRuntime, Instant as _, RaftTypeConfig, ServerState};
+use samyama_base::failpoints::{self, Place};
+use samyama_base::panics::Fatal;
+
+use super::event_log::EventLog;
+use super::quiescence::Quiet;
+use super::reconfiguration::addresses_of;
+use super::state::{MemberState, Metrics, metrics};
+use crate::consensus::convert::log_id;
+use crate::limits::{ENTRIES_KEPT_MAX, IDLE_POLL_INTERVAL, SNAPSHOT_INTERVALS_KEPT};
+use crate::log::LogId;
+use crate::runtime::Runtime;
+use crate::{Leadership, LogIndex, MemberId, MembershipState, Term};
+
+/// How often things are checked for which there is no event.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The pause after each round while the group has a working leader. openraft's metrics change several times for each entry. A
+/// change of the vote, the role or the members ends the pause.
+const STEADY_PAUSE: Duration = Duration::from_millis(20);
+/// How often a leader whose disk is full looks for a voter whose disk has room.
+const ASK_FOR_ROOM_EVERY: Duration = Duration::from_secs(2);
+
+/// The task of the watcher.
+pub(crate) async fn watch<T: Runtime>(inner: Arc<MemberState<T>>) {
+    let mut changes = inner.raft.metrics();
+    let mut role_changes = inner.raft.server_metrics();
+    let mut memory = Memory::default();
+    loop {
+        failpoints::pass(Place::Watcher);
+        let current = metrics(&inner);
+        memory.note_elections(&inner, &current);
+        memory.note_members(&inner, &current);
+        let leader = publish(&inner, &current);
+        memory.event_log.tell_leader(&inner, &current, leader);
+        memory.note_followers(&inner, &current);
+        if let Err(error) = &current.running_state {
+            inner.fail(reason(error));
+            return;
+        }
+        memory.trigger_snapshot(&inner, &current).await;
+        memory.purge(&inner, &current).await;
+        memory.hand_over_when_full(&inner, &current);
+        // A leader that nobody answers must not keep its followers from electing another one.
+        let leads = writer_epoch(&inner, &current).filter(|_| !has_lost_quorum(&inner, &current));
+        memory.quiet.look(
+            &inner,
+            &current,
+            leads.map(|((leadership, _), is_applied)| (leadership, is_applied)),
+        );
+        pause_heartbeats(&inner, &current);
+        let is_steady =
+            leader.is_some_and(|id| id != inner.id || inner.watched.writer_ready.borrow().is_some());
+        if is_steady {
+            // Whatever ends the pause is also a change of the metrics, which is noticed below.
+            drop(T::Rt::timeout(STEADY_PAUSE, role_changes.changed()).await);
+        }
+        let poll_interval = if inner.idle.is_idle() { IDLE_POLL_INTERVAL } else { POLL_INTERVAL };
+        tokio::select! {
+            biased;
+            changed = changes.changed() => if changed.is_err() {
+                inner.fail(Fatal::Broken("consensus has stopped".into()));
+                return;
+            },
+            () = inner.idle.woken.notified() => {}
+            () = T::Rt::sleep(poll_interval) => {
+                // After a panic in openraft's core the metrics still look healthy, so ask the core for an
+                // answer.
+                if let Err(error) = inner.raft.with_raft_state(|_| ()).await {
+                    inner.fail(reason(&error));
+                    return;
+                }
+            }
+        }
+    }
+}
+
+fn reason<C: RaftTypeConfig>(error: &Stopped<C>) -> Fatal {
+    let why = format!("consensus has stopped: {error}");
+    match error {
+        Stopped::StorageError(_) => Fatal::Disk(why),
+        Stopped::Panicked | Stopped::Stopped => Fatal::Broken(why),
+    }
+}
+
+/// Publishes the leader and whether the writer may open. Returns the published leader.
+fn publish<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) -> Option<MemberId> {
+    let is_sole_voter = inner.is_sole_voter(current);
+    // A leader that was removed from its group keeps its own vote, and hears of no successor.
+    let is_deposed =
+        !is_sole_voter && (current.state != ServerState::Leader || has_lost_quorum(inner, current));
+    let leader = current.current_leader.filter(|leader| *leader != inner.id || !is_deposed);
+    inner.watched.leader.send_if_modified(|before| std::mem::replace(before, leader) != leader);
+    let ready = writer_epoch(inner, current);
+    if !is_sole_voter || ready.is_none() {
+        inner.watched.decides_alone.store(false, Ordering::Release);
+    }
+    inner.watched.writer_ready.send_if_modified(|before| match (*before, ready) {
+        // The value stays the same while the leadership lasts. Its index is the one at which the writer became
+        // ready.
+        (Some((leadership, _)), Some(((now, _), _))) if leadership == now => false,
+        (None, Some((_, false))) => false,
+        (_, now) => {
+            let now = now.filter(|(_, is_applied)| *is_applied).map(|(epoch, _)| epoch);
+            std::mem::replace(before, now) != now
+        }
+    });
+    let opened = *inner.watched.writer_ready.borrow();
+    inner.watched.decides_alone.store(
+        is_sole_voter && opened.is_some() && !inner.watched.is_stopping.load(Ordering::Acquire),
+        Ordering::Release,
+    );
+    if let Some((leadership, applied)) = opened {
+        let members = &current.membership_config;
+        let id = members.log_id().as_ref().map(log_id::<T>);
+        inner.leases.own.lead(leadership, applied, id, || members.get_joint_config().clone());
+    }
+    leader
+}
+
+/// Returns whether this leader has heard from no quorum for so long that another node may have replaced it.
+/// It then no longer reports itself as the leader, and looks for one like any other node. Entries that it
+/// proposed still belong to its leadership, which ends only when a later one begins.
+fn has_lost_quorum<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) -> bool {
+    let timeout = Duration::from_millis(inner.config.election_timeout_ms_max);
+    quorum_silence(inner, current).is_some_and(|silence| silence > timeout)
+}
+
+/// Returns how long this leader has run since a quorum last answered it. An idle group asks for no answers, so its silence
+/// begins when it wakes. The only voter is its own quorum, although openraft's time stands still while no learner answers.
+fn quorum_silence<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) -> Option<Duration> {
+    if inner.idle.is_idle() || current.state != ServerState::Leader || inner.is_sole_voter(current) {
+        return None;
+    }
+    let now = T::now();
+    let since = match current.last_quorum_acked {
+        Some(acked) => now.checked_sub(acked.elapsed())?,
+        None => inner.timer.term_began()?,
+    };
+    Some(inner.heartbeats.stalls.silence(inner.idle.woken_at().map_or(since, |woken| woken.max(since)), now))
+}
+
+/// Lets a leader without a quorum send heartbeats only part of the time. Otherwise a leader that the others hear, but that
+/// does not hear them, could block the election of another one for ever (openraft#2080).
+fn pause_heartbeats<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) {
+    let timeout = Duration::from_millis(inner.config.election_timeout_ms_max);
+    // The followers have a margin and a backoff too, and the pause must be long enough for them.
+    let pause = timeout * (1 + inner.timer.backoff(T::now())) + inner.heartbeats.stalls.margin();
+    let over = quorum_silence(inner, current).and_then(|silence| silence.checked_sub(timeout));
+    let is_paused = over.is_some_and(|over| (over.as_millis() / pause.as_millis()).is_multiple_of(2));
+    inner.raft.runtime_config().heartbeat(!is_paused);
+}
+
+/// If this node leads and a quorum has acknowledged it, returns its leadership, the applied index, and
+/// whether the whole log is applied.
+fn writer_epoch<T: Runtime>(
+    inner: &MemberState<T>,
+    current: &Metrics<T>,
+) -> Option<((Leadership, LogIndex), bool)> {
+    let leads = current.state == ServerState::Leader && current.current_leader == Some(inner.id);
+    if !leads || current.last_quorum_acked.is_none() {
+        return None;
+    }
+    let vote = &current.vote;
+    let leadership = Leadership { term: vote.leader_id.term, node: vote.leader_id.node_id };
+    let (applied, (_, last)) = (*inner.watched.applied.borrow(), inner.log.ends());
+    // The first entry of this leadership must be among the applied ones.
+    let is_own = last.is_some_and(|last| last.leader == leadership);
+    Some(((leadership, applied), is_own && last.map_or(0, |last| last.index) == applied))
+}
+
+/// What the watcher remembers from one round to the next.
+struct Memory {
+    /// openraft's state in the last round.
+    state: ServerState,
+    /// The term in the last round. None in the first round.
+    term: Option<Term>,
+    /// Whether another node led in the last round.
+    had_leader: bool,
+    /// The applied index when a snapshot was last triggered.
+    snapshot_asked_at: LogIndex,
+    /// The index of the newest snapshot in the last round.
+    snapshot_seen: LogIndex,
+    /// The size of the log when a snapshot was last triggered, or its size after a later purge. None in the first
+    /// round.
+    bytes_at_snapshot: Option<u64>,
+    /// The index of the snapshot for which the log was last purged.
+    purged_for: LogIndex,
+    /// The last index up to which openraft was asked to purge the log. It does so later.
+    purge_asked: LogIndex,
+    /// When this leader last looked for a voter whose disk has room.
+    asked_for_room_at: Option<Instant>,
+    /// The log id of the membership that the transport was last told.
+    membership: Option<LogId>,
+    /// Whether this node is known to be removed, so that its elections were switched off.
+    is_removed: bool,
+    /// Whether the log has passed the tombstone of an earlier replica, so that elections were switched on.
+    has_passed_tombstone: bool,
+    /// For each follower: an index that it has to reach, and when that was the last one of the log.
+    targets: BTreeMap<MemberId, (LogIndex, Instant)>,
+    event_log: EventLog,
+    quiet: Quiet,
+}
+
+impl Default for Memory {
+    fn default() -> Self {
+        Memory {
+            state: ServerState::Learner,
+            term: None,
+            had_leader: false,
+            snapshot_asked_at: 0,
+            snapshot_seen: 0,
+            bytes_at_snapshot: None,
+            purged_for: 0,
+            purge_asked: 0,
+            asked_for_room_at: None,
+            membership: None,
+            is_removed: false,
+            has_passed_tombstone: false,
+            targets: BTreeMap::new(),
+            event_log: EventLog::default(),
+            quiet: Quiet::default(),
+        }
+    }
+}
+
+impl Memory {
+    /// Tells the transport the members whenever the membership changes. The newest membership in the log
+    /// counts even if it is not committed, because its members may have to be asked for votes. Also switches
+    /// off elections once this node was removed.
+    fn note_members<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
+        let of = current.membership_config.log_id().as_ref().map(log_id::<T>);
+        if of.is_some() && of != self.membership {
+            self.membership = of;
+            inner.transport.keep(inner.group, &addresses_of(current));
+            self.event_log.tell_members(current);
+        }
+        if inner.removed_by.is_some() && !self.has_passed_tombstone && !inner.is_behind_tombstone() {
+            self.has_passed_tombstone = true;
+            inner.raft.runtime_config().elect(true);
+        }
+        if !self.is_removed
+            && matches!(inner.cluster_membership.membership_state(), MembershipState::Removed(_))
+        {
+            self.is_removed = true;
+            inner.raft.runtime_config().elect(false);
+        }
+    }
+
+    /// Notes for each follower the latest moment of which it has every entry. Under load, no round may find it with the whole log.
+    fn note_followers<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
+        let mut caught_up = inner.watched.caught_up.lock();
+        let Some(replication) = &current.replication else {
+            self.targets.clear();
+            return caught_up.clear();
+        };
+        let (last, now) = (current.last_log_index.unwrap_or(0), T::now());
+        for (id, matched) in replication {
+            let matched = matched.as_ref().map_or(0, |id| id.index());
+            let (target, since) = self.targets.get(id).copied().unwrap_or((0, now));
+            if matched >= target {
+                caught_up.insert(*id, if matched >= last { now } else { since });
+                self.targets.insert(*id, (last, now));
+            }
+        }
+    }
+
+    fn note_elections<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
+        if self.term.replace(current.current_term).is_some_and(|before| before != current.current_term) {
+            inner.timer.note_election(T::now());
+        }
+        if current.state != self.state {
+            match current.state {
+                ServerState::Candidate => {
+                    inner.count_election(false);
+                    if self.had_leader {
+                        inner.watched.heartbeat_timeouts.fetch_add(1, Ordering::Relaxed);
+                    }
+                }
+                ServerState::Leader => {
+                    // A short candidacy can begin and end between two rounds.
+                    if self.state != ServerState::Candidate {
+                        inner.count_election(false);
+                    }
+                    inner.count_election(true);
+                }
+                _ => {}
+            }
+            self.state = current.state;
+        }
+        self.had_leader = current.current_leader.is_some_and(|leader| leader != inner.id);
+    }
+
+    /// Purges the log after a new snapshot. Some entries stay for a follower that was away for a moment.
+    async fn purge<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
+        let snapshot = current.snapshot.as_ref().map_or(0, |id| id.index());
+        let is_holding = inner.log.is_holding();
+        if snapshot <= self.purged_for && !is_holding {
+            return;
+        }
+        self.purged_for = snapshot;
+        let entries = if is_holding { 0 } else { ENTRIES_KEPT_MAX.min(inner.config.snapshot_log_entries) };
+        let bytes = inner.config.snapshot_log_bytes.saturating_mul(SNAPSHOT_INTERVALS_KEPT);
+        let up_to = inner.log.to_purge(snapshot, entries, bytes).filter(|up_to| *up_to > self.purge_asked);
+        self.purge_asked = up_to.unwrap_or(self.purge_asked);
+        if let Some(up_to) = up_to
+            && let Err(error) = inner.raft.trigger().purge_log(up_to).await
+        {
+            tracing::warn!("the log could not be shortened: {error}");
+        }
+    }
+
+    /// If the disk of this leader is full, hands leadership to a voter whose disk has room. If there is none,
+    /// this node continues to lead.
+    fn hand_over_when_full<T: Runtime>(&mut self, inner: &Arc<MemberState<T>>, current: &Metrics<T>) {
+        let is_due = self.asked_for_room_at.is_none_or(|at| T::now() - at >= ASK_FOR_ROOM_EVERY);
+        if current.state != ServerState::Leader || inner.log.shortage().is_none() || !is_due {
+            return;
+        }
+        self.asked_for_room_at = Some(T::now());
+        let inner = Arc::clone(inner);
+        // This is a task of its own, because a peer may take long to answer.
+        drop(T::Rt::spawn(async move { inner.hand_over_to_one_with_room().await }));
+    }
+
+    /// Triggers a snapshot when the log since the last one is long enough, in entries or bytes, and is no
+    /// longer small compared with that snapshot. So a large graph is not written again after every few
+    /// changes. Also triggers one if the group is idle and its old entries keep the log of the node long, or if
+    /// the newest one is damaged.
+    async fn trigger_snapshot<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
+        let applied = *inner.watched.applied.borrow();
+        let newest = current.snapshot.as_ref().map_or(0, |id| id.index());
+        // openraft ignores a trigger while it builds a snapshot. That snapshot then ends before the trigger.
+        let was_ignored = newest != self.snapshot_seen && newest < self.snapshot_asked_at;
+        self.snapshot_seen = newest;
+        let since = newest.max(self.snapshot_asked_at);
+        let bytes = inner.log.status().bytes;
+        let is_long = applied.saturating_sub(since) >= inner.config.snapshot_log_entries;
+        // A purge makes the log shorter. What counts is what was added since the last snapshot.
+        let before = self.bytes_at_snapshot.unwrap_or_else(|| inner.log.bytes_up_to(since)).min(bytes);
+        self.bytes_at_snapshot = Some(before);
+        let new_bytes = bytes - before;
+        let is_large = new_bytes >= inner.config.snapshot_log_bytes;
+        let share = inner.snapshot_bytes().saturating_mul(inner.config.snapshot_log_percent) / 100;
+        let is_due = (is_long || is_large) && new_bytes >= share;
+        let is_damaged = inner.watched.is_snapshot_damaged.swap(false, Ordering::Relaxed);
+        if is_damaged {
+            tracing::error!(
+                "a peer has found this node's snapshot damaged, so a new one is written: check the disk"
+            );
+        }
+        if is_damaged || was_ignored || (applied > since && (is_due || inner.log.is_holding())) {
+            self.snapshot_asked_at = applied;
+            self.bytes_at_snapshot = Some(bytes);
+            if let Err(error) = inner.raft.trigger().snapshot().await {
+                tracing::warn!("a snapshot could not be started: {error}");
+            }
+        }
+    }
+}

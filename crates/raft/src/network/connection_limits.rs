@@ -1,0 +1,202 @@
+//! Limits the connections on the peer port, so that nobody can use up the process's files there, or keep
+//! members out.
+//!
+//! A node that has not proven itself yet holds a place among [`UNPROVEN_MAX`]. If no place is free, the
+//! connection that has waited longest is closed: a member needs a few milliseconds to prove itself, and a
+//! stranger that says nothing waits longer. A proven node has one connection for each [`Channel`]. A new one
+//! takes the place of the old one, which is then left over from a broken network or an ended process.
+
+use std::collections::{HashMap, VecDeque};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+
+use super::Channel;
+use super::refusals::Refusals;
+use crate::MemberId;
+
+/// Maximum number of connections whose nodes have not proven themselves yet. It is half of the files that a
+/// process may open on many systems (1,024).
+const UNPROVEN_MAX: usize = 512;
+/// The same for one address. A follower opens a connection for each client whose writes it forwards, so many of
+/// them can come at once.
+const UNPROVEN_PER_ADDRESS_MAX: usize = 256;
+/// Maximum number of connections of nodes that are no members. Such a node is about to be added.
+const GUESTS_MAX: usize = 32;
+/// How long a connection waits for each one from its address that was refused lately.
+const WAIT_PER_REFUSAL: Duration = Duration::from_micros(100);
+/// A member may have the address of a stranger. Its connection has to be open long before the next election.
+const WAIT_MAX: Duration = Duration::from_millis(50);
+
+/// All places.
+pub(crate) struct ConnectionSlots(Mutex<SlotTable>);
+
+impl Default for ConnectionSlots {
+    fn default() -> Self {
+        let refusals = Refusals::new(WAIT_PER_REFUSAL, WAIT_MAX);
+        Self(Mutex::new(SlotTable { next: 0, unproven: VecDeque::new(), proven: HashMap::new(), refusals }))
+    }
+}
+
+struct SlotTable {
+    /// The number of the next connection.
+    next: u64,
+    /// The longest wait is at the front.
+    unproven: VecDeque<Unproven>,
+    proven: HashMap<(MemberId, Channel), Proven>,
+    refusals: Refusals,
+}
+
+/// The connection is closed when its `closer` is dropped.
+type Closer = oneshot::Sender<()>;
+
+struct Unproven {
+    number: u64,
+    address: IpAddr,
+    closer: Closer,
+}
+
+struct Proven {
+    number: u64,
+    is_member: bool,
+    /// Never used, only dropped.
+    _closer: Closer,
+}
+
+/// The place of one connection. Dropping it gives the place back.
+pub(crate) struct ConnectionSlot {
+    places: Arc<ConnectionSlots>,
+    number: u64,
+    address: IpAddr,
+    /// How long the connection has to wait before it is read.
+    pub(crate) wait: Duration,
+    /// Whether the node has proven itself.
+    pub(crate) is_proven: bool,
+    holder: Option<(MemberId, Channel)>,
+    closed: oneshot::Receiver<()>,
+}
+
+impl ConnectionSlots {
+    /// Gives a place to a new connection, and closes an old one if there are too many.
+    pub(crate) fn arrive(self: &Arc<Self>, address: IpAddr) -> ConnectionSlot {
+        let (closer, closed) = oneshot::channel();
+        let mut state = self.0.lock();
+        let number = state.next;
+        state.next += 1;
+        let waiting = &mut state.unproven;
+        let of_address = waiting.iter().filter(|other| other.address == address).count();
+        if of_address >= UNPROVEN_PER_ADDRESS_MAX {
+            let longest = waiting.iter().position(|other| other.address == address);
+            drop(longest.and_then(|longest| waiting.remove(longest)));
+        } else if waiting.len() >= UNPROVEN_MAX {
+            drop(waiting.pop_front());
+        }
+        waiting.push_back(Unproven { number, address, closer });
+        let wait = state.refusals.wait(address, Instant::now());
+        ConnectionSlot {
+            places: Arc::clone(self),
+            number,
+            address,
+            wait,
+            is_proven: false,
+            holder: None,
+            closed,
+        }
+    }
+}
+
+impl ConnectionSlot {
+    /// Moves the connection to the places of proven nodes. Returns false if there is none for it.
+    pub(crate) fn settle(&mut self, peer: MemberId, channel: Channel, is_member: bool) -> bool {
+        let mut state = self.places.0.lock();
+        let found = state.unproven.iter().position(|other| other.number == self.number);
+        let Some(waiting) = found.and_then(|found| state.unproven.remove(found)) else { return false };
+        let guests = state.proven.values().filter(|other| !other.is_member).count();
+        if !is_member && guests >= GUESTS_MAX {
+            return false;
+        }
+        let proven = Proven { number: self.number, is_member, _closer: waiting.closer };
+        state.proven.insert((peer, channel), proven);
+        self.holder = Some((peer, channel));
+        true
+    }
+
+    /// Resolves when the connection has to be closed, because its place was given to another one.
+    pub(crate) async fn closed(&mut self) {
+        // Nothing is ever sent. The error says that the sender was dropped.
+        let _ = (&mut self.closed).await;
+    }
+}
+
+impl Drop for ConnectionSlot {
+    fn drop(&mut self) {
+        let mut state = self.places.0.lock();
+        match self.holder {
+            Some(holder) => {
+                if state.proven.get(&holder).is_some_and(|proven| proven.number == self.number) {
+                    state.proven.remove(&holder);
+                }
+            }
+            None => {
+                state.unproven.retain(|other| other.number != self.number);
+                if !self.is_proven {
+                    state.refusals.note(self.address, Instant::now());
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use super::*;
+
+    fn is_closed(place: &mut ConnectionSlot) -> bool {
+        place.closed.try_recv() == Err(oneshot::error::TryRecvError::Closed)
+    }
+
+    #[test]
+    fn a_stranger_with_many_connections_keeps_nobody_out() {
+        let places = Arc::new(ConnectionSlots::default());
+        let at = |last| IpAddr::V4(Ipv4Addr::new(10, 0, 0, last));
+        let mut member = places.arrive(at(1));
+        assert!(member.settle(1, Channel::Append, true));
+        let mut other = places.arrive(at(2));
+        let mut strangers: Vec<_> = (0..5_000).map(|_| places.arrive(at(3))).collect();
+        let open = strangers.iter_mut().filter_map(|place| (!is_closed(place)).then_some(())).count();
+        assert_eq!(open, UNPROVEN_PER_ADDRESS_MAX);
+        assert!(!is_closed(&mut strangers[4_999]), "the newest stays");
+        assert!(!is_closed(&mut other), "another address is not affected");
+        // Strangers at many addresses.
+        let crowd: Vec<_> = (4..20).flat_map(|last| (0..100).map(move |_| at(last))).collect();
+        let crowd: Vec<_> = crowd.into_iter().map(|address| places.arrive(address)).collect();
+        assert_eq!(places.0.lock().unproven.len(), UNPROVEN_MAX);
+        assert!(!is_closed(&mut member), "who has proven itself stays");
+        let mut late = places.arrive(at(1));
+        assert!(late.settle(2, Channel::Append, true), "and a member still gets in");
+        drop((strangers, crowd, other));
+        assert!(places.0.lock().unproven.is_empty());
+    }
+
+    #[test]
+    fn a_new_connection_takes_the_place_of_the_old_one_and_guests_are_few() {
+        let places = Arc::new(ConnectionSlots::default());
+        let arrive = |id, is_member| {
+            let mut place = places.arrive(IpAddr::V4(Ipv4Addr::LOCALHOST));
+            place.settle(id, Channel::Append, is_member).then_some(place)
+        };
+        let Some(mut old) = arrive(1, true) else { panic!("a member has a place") };
+        let Some(mut new) = arrive(1, true) else { panic!("a member has a place") };
+        assert!(is_closed(&mut old) && !is_closed(&mut new));
+        drop(old);
+        assert!(!is_closed(&mut new), "the end of the old connection does not close the new one");
+        let guests: Vec<_> = (10..100).filter_map(|id| arrive(id, false)).collect();
+        assert_eq!(guests.len(), GUESTS_MAX);
+        assert!(arrive(2, true).is_some());
+    }
+}

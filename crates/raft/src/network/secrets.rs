@@ -1,0 +1,231 @@
+//! The secrets of the cluster, by which its nodes recognise each other (`cluster.secret_file`).
+//!
+//! The file contains one secret on each line. A node proves itself with the first one, and accepts a proof that
+//! was made with any of them. So a secret can be replaced while the cluster runs: the new secret is added as
+//! the last line on all nodes, then moved to the first line on all nodes, and then the old one is removed. The
+//! file is read again every two seconds.
+//!
+//! Open connections are not closed when a secret is removed.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use ring::hmac;
+use samyama_base::log_throttle::LogThrottle;
+
+use super::proof::open_key;
+use crate::{MemberId, NodeConfig};
+
+/// How often the file is read again.
+const READ_EVERY: Duration = Duration::from_secs(2);
+/// A secret consists of at least 32 random bytes. As text in base64 these are at least 43 characters.
+const SECRET_BYTES_MIN: usize = 32;
+const SECRET_CHARACTERS_MIN: usize = 43;
+const FILE_BYTES_MAX: u64 = 64 << 10;
+
+/// The secrets at one moment. Empty if the node has no secret file.
+#[derive(Default)]
+pub(crate) struct SecretKeys {
+    keys: Vec<hmac::Key>,
+    /// The file from which the keys were read, to notice a change.
+    content: Vec<u8>,
+}
+
+impl SecretKeys {
+    /// Returns the key with which this node proves itself. None if it has no secret.
+    pub(crate) fn own(&self) -> Option<&hmac::Key> {
+        self.keys.first()
+    }
+
+    /// Returns the keys that are accepted for a connection: the secrets, or the key that everybody knows.
+    pub(crate) fn accepted(&self, is_proof_wanted: bool) -> Vec<hmac::Key> {
+        if is_proof_wanted { self.keys.clone() } else { vec![open_key()] }
+    }
+}
+
+/// The secrets of this node, and whether it speaks with nodes that cannot prove themselves.
+pub(crate) struct Secrets {
+    file: Option<PathBuf>,
+    /// See [`NodeConfig::unproven_peers_allowed`].
+    unproven_allowed: bool,
+    keys: Mutex<Arc<SecretKeys>>,
+    /// Limits how often it is logged that an unproven node was accepted.
+    unproven: LogThrottle,
+    /// Limits how often it is logged that the file cannot be read.
+    failures: LogThrottle,
+}
+
+impl Secrets {
+    /// Reads the secret file, if there is one.
+    ///
+    /// # Errors
+    /// When the file cannot be read, other users may read it, or it contains no good secret.
+    pub(crate) fn load(config: &NodeConfig) -> io::Result<Secrets> {
+        let keys = match &config.secret_file {
+            Some(file) => read(file)?,
+            None => SecretKeys::default(),
+        };
+        Ok(Secrets {
+            file: config.secret_file.clone(),
+            unproven_allowed: config.unproven_peers_allowed,
+            keys: Mutex::new(Arc::new(keys)),
+            unproven: LogThrottle::default(),
+            failures: LogThrottle::default(),
+        })
+    }
+
+    #[cfg(test)]
+    pub(crate) fn of(secrets: &[&str], unproven_allowed: bool) -> Arc<Secrets> {
+        let keys = secrets.iter().map(|secret| hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()));
+        let keys = SecretKeys { keys: keys.collect(), content: Vec::new() };
+        Arc::new(Secrets {
+            file: (!secrets.is_empty()).then(PathBuf::new),
+            unproven_allowed,
+            keys: Mutex::new(Arc::new(keys)),
+            unproven: LogThrottle::default(),
+            failures: LogThrottle::default(),
+        })
+    }
+
+    pub(crate) fn current(&self) -> Arc<SecretKeys> {
+        Arc::clone(&self.keys.lock())
+    }
+
+    /// Returns whether this node speaks with nodes that cannot prove themselves.
+    pub(crate) fn is_unproven_accepted(&self) -> bool {
+        self.file.is_none() || self.unproven_allowed
+    }
+
+    /// Logs now and then that a node was accepted without a proof, although this node has a secret.
+    pub(crate) fn note_unproven(&self, peer: MemberId) {
+        if self.file.is_some()
+            && let Some(suppressed) = self.unproven.due()
+        {
+            tracing::warn!(
+                peer,
+                suppressed,
+                "a node was accepted without proof, because cluster.unproven_peers_allowed is true: set it to false as soon as \
+                 all members have the secret"
+            );
+        }
+    }
+
+    /// Reads the file again and again. If it cannot be read, the secrets stay as they are.
+    pub(crate) async fn watch(self: Arc<Self>) {
+        let Some(file) = self.file.clone() else { return };
+        loop {
+            tokio::time::sleep(READ_EVERY).await;
+            let path = file.clone();
+            match tokio::task::spawn_blocking(move || read(&path)).await {
+                Ok(Ok(keys)) => self.replace(keys),
+                Ok(Err(error)) => {
+                    if let Some(suppressed) = self.failures.due() {
+                        tracing::warn!(suppressed, "the secrets stay as they were: {error}");
+                    }
+                }
+                Err(_) => return,
+            }
+        }
+    }
+
+    fn replace(&self, keys: SecretKeys) {
+        let mut current = self.keys.lock();
+        if current.content != keys.content {
+            tracing::info!(secrets = keys.keys.len(), "cluster.secret_file has changed and was read again");
+            *current = Arc::new(keys);
+        }
+    }
+}
+
+fn read(path: &Path) -> io::Result<SecretKeys> {
+    let refuse = |why: String| {
+        let text = format!("cluster.secret_file = {}: {why}", path.display());
+        io::Error::new(io::ErrorKind::InvalidInput, text)
+    };
+    let file = File::open(path).map_err(|error| refuse(error.to_string()))?;
+    let about = file.metadata().map_err(|error| refuse(error.to_string()))?;
+    let me = rustix::process::geteuid().as_raw();
+    if is_open_to_others(about.mode(), about.uid(), me) {
+        return Err(refuse("other users can read or change this file: run `chmod 600` on it".into()));
+    }
+    let mut content = Vec::new();
+    file.take(FILE_BYTES_MAX).read_to_end(&mut content).map_err(|error| refuse(error.to_string()))?;
+    let keys = parse(&content).map_err(refuse)?;
+    Ok(SecretKeys { keys: keys.iter().map(|key| hmac::Key::new(hmac::HMAC_SHA256, key)).collect(), content })
+}
+
+/// Returns whether others than the owner may read or change the file. A file that belongs to root may be
+/// readable by its group, because Kubernetes gives secrets to processes of other users in this way.
+fn is_open_to_others(mode: u32, owner: u32, me: u32) -> bool {
+    let forbidden = if owner == 0 && me != 0 { 0o037 } else { 0o077 };
+    mode & forbidden != 0
+}
+
+/// Returns the secrets in the file. A file that is no text is one secret as a whole.
+fn parse(content: &[u8]) -> Result<Vec<Vec<u8>>, String> {
+    const ADVICE: &str = "make one with `head -c 32 /dev/urandom | base64`";
+    let is_text = content.iter().all(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace());
+    if !is_text {
+        if content.len() < SECRET_BYTES_MIN {
+            return Err(format!("a secret has at least {SECRET_BYTES_MIN} random bytes: {ADVICE}"));
+        }
+        return Ok(vec![content.to_vec()]);
+    }
+    let lines = content.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
+    let secrets: Vec<_> = lines.filter(|line| !line.is_empty()).map(<[u8]>::to_vec).collect();
+    if secrets.is_empty() {
+        return Err(format!("the file contains no secret: {ADVICE}"));
+    }
+    match secrets.iter().position(|secret| secret.len() < SECRET_CHARACTERS_MIN) {
+        Some(short) => Err(format!(
+            "secret {} is too short, it has fewer than {SECRET_CHARACTERS_MIN} characters: {ADVICE}",
+            short + 1
+        )),
+        None => Ok(secrets),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    #[test]
+    fn secrets_are_lines_of_text_or_one_file_of_bytes() {
+        let (a, b) = ("a".repeat(44), "b".repeat(44));
+        let both = vec![a.clone().into_bytes(), b.clone().into_bytes()];
+        assert_eq!(parse(format!("{a}\n\n  {b}\r\n").as_bytes()).unwrap(), both);
+        assert_eq!(parse(&[0xFF; 32]).unwrap(), vec![vec![0xFF; 32]]);
+        for (content, why) in [
+            (b"".to_vec(), "no secret"),
+            (b"\n \n".to_vec(), "no secret"),
+            (format!("{a}\nsesame").into_bytes(), "secret 2 is too short"),
+            (vec![0xFF; 31], "at least 32 random bytes"),
+        ] {
+            let told = parse(&content).unwrap_err();
+            assert!(told.contains(why), "{told}");
+        }
+    }
+
+    #[test]
+    fn only_the_owner_may_read_the_file_or_the_group_of_a_file_of_root() {
+        for (mode, owner, me, is_open) in [
+            (0o100_600, 1000, 1000, false),
+            (0o100_400, 0, 0, false),
+            (0o100_640, 1000, 1000, true),
+            (0o100_604, 1000, 1000, true),
+            (0o100_440, 0, 1000, false),
+            (0o100_460, 0, 1000, true),
+            (0o100_444, 0, 1000, true),
+            (0o100_440, 0, 0, true),
+        ] {
+            assert_eq!(is_open_to_others(mode, owner, me), is_open, "{mode:o} of {owner} read by {me}");
+        }
+    }
+}

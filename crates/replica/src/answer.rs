@@ -1,0 +1,317 @@
+//! The answers that the client of a transaction with a key was given. They are kept so that they can be given
+//! again (`docs/format/answers.md`).
+//!
+//! Rows refer to nodes and relationships by id, so what those looked like is kept as well. If a result is too
+//! large for the space that the transaction has left, only its counters are kept, and its rows cannot be
+//! given again.
+
+use std::sync::Arc;
+
+use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
+use samyama_exec::{Batch, Counters};
+use samyama_graph::entity_records::{Entities, EntityRecords, NodeRecord, RelationshipRecord};
+use samyama_graph::{Graph, Map, NodeId, RelationshipId, Value, View, decode_value, encode_value};
+
+use crate::engine::WriteResult;
+use crate::entities::GraphEntities;
+use crate::limits::{ANSWERS_BYTES_MAX, ANSWERS_ROWS_BYTES_MAX};
+
+/// Values that are nested deeper than this are not kept, because the codec could not read them back.
+const DEPTH_MAX: usize = samyama_graph::limits::VALUE_DEPTH_MAX - 2;
+
+/// One statement and its result.
+#[derive(Debug, Default)]
+pub struct StoredResult {
+    /// A hash of the statement's text and parameters.
+    pub digest: u128,
+    pub counters: Counters,
+    /// None if the rows were too large to be kept.
+    pub rows: Option<Batch>,
+    /// The nodes and relationships to which the rows refer.
+    pub recalled: StoredEntities,
+}
+
+/// Nodes and relationships as they were when the statement was answered.
+#[derive(Clone, Debug, Default)]
+pub struct StoredEntities {
+    records: EntityRecords,
+    uuid: Arc<str>,
+}
+
+impl Entities for StoredEntities {
+    fn node(&self, id: NodeId) -> NodeRecord {
+        let nothing = NodeRecord { labels: Vec::new(), properties: Vec::new() };
+        self.records.nodes.get(&id).cloned().unwrap_or(nothing)
+    }
+
+    fn relationship(&self, id: RelationshipId) -> Option<RelationshipRecord> {
+        self.records.relationships.get(&id).cloned()
+    }
+
+    fn database_uuid(&self) -> &str {
+        &self.uuid
+    }
+}
+
+impl StoredEntities {
+    /// Sets the id of the database, which is part of every element id.
+    pub fn with_uuid(self, uuid: Arc<str>) -> Self {
+        Self { uuid, ..self }
+    }
+
+    fn encode(&self, out: &mut Vec<u8>) {
+        out.put_u32(self.records.nodes.len() as u32);
+        for (id, node) in &self.records.nodes {
+            encode_value(&Value::Node(*id), out);
+            let labels: Vec<Value> =
+                node.labels.iter().map(|label| Value::String(Arc::clone(label))).collect();
+            encode_value(&labels.into(), out);
+            encode_value(&as_map(&node.properties), out);
+        }
+        out.put_u32(self.records.relationships.len() as u32);
+        for (id, relationship) in &self.records.relationships {
+            encode_value(&Value::Relationship(*id), out);
+            encode_value(&Value::Node(relationship.start), out);
+            encode_value(&Value::Node(relationship.end), out);
+            encode_value(&Value::String(Arc::clone(&relationship.type_name)), out);
+            encode_value(&as_map(&relationship.properties), out);
+        }
+    }
+
+    fn decode(bytes: &mut &[u8]) -> Result<Self, FormatError> {
+        let mut recalled = Self::default();
+        for _ in 0..bytes.take_u32()? {
+            let Value::Node(id) = decode_value(bytes)? else { return wrong_type() };
+            let Value::List(labels) = decode_value(bytes)? else { return wrong_type() };
+            let labels = labels.iter().map(as_text).collect::<Result<_, _>>()?;
+            let properties = take_properties(bytes)?;
+            recalled.records.nodes.insert(id, NodeRecord { labels, properties });
+        }
+        for _ in 0..bytes.take_u32()? {
+            let Value::Relationship(id) = decode_value(bytes)? else { return wrong_type() };
+            let (Value::Node(start), Value::Node(end)) = (decode_value(bytes)?, decode_value(bytes)?) else {
+                return wrong_type();
+            };
+            let type_name = as_text(&decode_value(bytes)?)?;
+            let properties = take_properties(bytes)?;
+            recalled
+                .records
+                .relationships
+                .insert(id, RelationshipRecord { start, end, type_name, properties });
+        }
+        Ok(recalled)
+    }
+}
+
+/// Appends the answer of a statement to those of the earlier statements of its transaction.
+pub fn record(digest: u128, result: &WriteResult, answers: &mut Vec<u8>) {
+    answers.put_u64((digest >> 64) as u64);
+    answers.put_u64(digest as u64);
+    encode_value(&counters_to_value(&result.counters), answers);
+    let start = answers.len();
+    if !record_rows(result, answers) {
+        answers.truncate(start);
+        answers.push(0);
+    }
+}
+
+/// Appends the rows and the entities to which they refer. Returns false if they do not fit.
+fn record_rows(result: &WriteResult, answers: &mut Vec<u8>) -> bool {
+    let width = result.rows.first().map_or(0, |batch| batch.width);
+    answers.push(1);
+    answers.put_u32(width as u32);
+    answers.put_u32(result.rows.iter().map(|batch| batch.rows as u32).sum());
+    let nothing = View::default();
+    let graph: &Graph = result.entities.as_ref().unwrap_or(&nothing);
+    let entities = GraphEntities { graph, uuid: "" };
+    let mut recalled = StoredEntities::default();
+    for value in result.rows.iter().flat_map(|batch| &batch.values) {
+        if is_deeper_than(value, DEPTH_MAX) {
+            return false;
+        }
+        encode_value(value, answers);
+        recalled.records.note(value, &entities);
+        if answers.len() > ANSWERS_ROWS_BYTES_MAX {
+            return false;
+        }
+    }
+    recalled.encode(answers);
+    answers.len() <= ANSWERS_ROWS_BYTES_MAX
+}
+
+/// The largest answer without rows: the digest, a list of eleven numbers, and the mark that there are no
+/// rows.
+const BYTES_WITHOUT_ROWS_MAX: usize = 16 + 2 + 11 * 11 + 1;
+
+/// Returns true if there is room for the answer of one more statement.
+pub fn has_room(answers: &[u8]) -> bool {
+    answers.len() + BYTES_WITHOUT_ROWS_MAX <= ANSWERS_BYTES_MAX
+}
+
+/// Reads everything that [`record`] has written. Returns None if it is damaged.
+pub fn read(mut answers: &[u8]) -> Option<Vec<StoredResult>> {
+    let mut all = Vec::new();
+    while !answers.is_empty() {
+        all.push(take_answered(&mut answers).ok()?);
+    }
+    Some(all)
+}
+
+fn take_answered(bytes: &mut &[u8]) -> Result<StoredResult, FormatError> {
+    let (high, low) = (bytes.take_u64()?, bytes.take_u64()?);
+    let digest = u128::from(high) << 64 | u128::from(low);
+    let counters = counters_of_value(&decode_value(bytes)?)?;
+    let (rows, recalled) = match bytes.take_u8()? {
+        0 => (None, StoredEntities::default()),
+        1 => {
+            let (width, rows) = (bytes.take_u32()? as usize, bytes.take_u32()? as usize);
+            // Every value takes at least one byte, so a count that is larger than the number of bytes is
+            // damaged. It must not lead to an allocation.
+            let Some(count) = width.checked_mul(rows).filter(|count| *count <= bytes.len()) else {
+                return malformed(format!("{rows} rows of {width} columns announced"));
+            };
+            let values = (0..count).map(|_| decode_value(bytes)).collect::<Result<Vec<_>, _>>()?;
+            (Some(Batch { width, values, rows, ..Batch::default() }), StoredEntities::decode(bytes)?)
+        }
+        tag => return malformed(format!("unknown tag of rows {tag}")),
+    };
+    Ok(StoredResult { digest, counters, rows, recalled })
+}
+
+fn is_deeper_than(value: &Value, most: usize) -> bool {
+    match value {
+        Value::List(items) => most == 0 || items.iter().any(|item| is_deeper_than(item, most - 1)),
+        Value::Map(map) => most == 0 || map.iter().any(|(_, item)| is_deeper_than(item, most - 1)),
+        _ => false,
+    }
+}
+
+fn counters_to_value(counters: &Counters) -> Value {
+    let mut fields = fields(*counters).to_vec();
+    // Earlier versions wrote no field for these, so it is left out where it says nothing.
+    fields.extend(Some(counters.system_updates).filter(|updates| *updates > 0));
+    Value::from(fields.into_iter().map(|field| Value::Integer(field.cast_signed())).collect::<Vec<_>>())
+}
+
+fn fields(c: Counters) -> [u64; 11] {
+    [
+        c.nodes_created,
+        c.nodes_deleted,
+        c.relationships_created,
+        c.relationships_deleted,
+        c.properties_set,
+        c.labels_added,
+        c.labels_removed,
+        c.indexes_added,
+        c.indexes_removed,
+        c.constraints_added,
+        c.constraints_removed,
+    ]
+}
+
+fn counters_of_value(value: &Value) -> Result<Counters, FormatError> {
+    let Value::List(fields) = value else { return wrong_type() };
+    let mut fields = fields.iter();
+    let mut next = || match fields.next() {
+        Some(Value::Integer(field)) => Ok(field.cast_unsigned()),
+        _ => wrong_type(),
+    };
+    Ok(Counters {
+        nodes_created: next()?,
+        nodes_deleted: next()?,
+        relationships_created: next()?,
+        relationships_deleted: next()?,
+        properties_set: next()?,
+        labels_added: next()?,
+        labels_removed: next()?,
+        indexes_added: next()?,
+        indexes_removed: next()?,
+        constraints_added: next()?,
+        constraints_removed: next()?,
+        system_updates: next().unwrap_or(0),
+    })
+}
+
+fn as_map(properties: &[(Arc<str>, Value)]) -> Value {
+    Map::from_pairs(properties.iter().cloned()).into()
+}
+
+fn as_text(value: &Value) -> Result<Arc<str>, FormatError> {
+    match value {
+        Value::String(text) => Ok(Arc::clone(text)),
+        _ => wrong_type(),
+    }
+}
+
+fn take_properties(bytes: &mut &[u8]) -> Result<Vec<(Arc<str>, Value)>, FormatError> {
+    let Value::Map(map) = decode_value(bytes)? else { return wrong_type() };
+    Ok(map.iter().map(|(key, value)| (Arc::clone(key), value.clone())).collect())
+}
+
+fn wrong_type<T>() -> Result<T, FormatError> {
+    malformed("a value has the wrong type")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use samyama_graph::{Draft, Effect, KeyId, LabelId, TokenKind};
+
+    fn graph() -> View {
+        let mut draft = Draft::default();
+        for effect in [
+            Effect::CreateToken { kind: TokenKind::Label, id: 0, name: Arc::from("L") },
+            Effect::CreateToken { kind: TokenKind::PropertyKey, id: 0, name: Arc::from("k") },
+            Effect::CreateNode {
+                id: NodeId(3),
+                labels: vec![LabelId(0)],
+                properties: vec![(KeyId(0), Value::Integer(7))],
+            },
+        ] {
+            draft.apply(&effect).expect("it fits");
+        }
+        draft.freeze()
+    }
+
+    fn result(values: Vec<Value>) -> WriteResult {
+        let rows = values.len();
+        WriteResult {
+            rows: vec![Batch { width: 1, values, rows, ..Batch::default() }],
+            entities: Some(graph()),
+            counters: Counters { nodes_created: 1, properties_set: 300, ..Counters::default() },
+            ..WriteResult::default()
+        }
+    }
+
+    #[test]
+    fn answers_read_back_with_the_entities_as_they_were() {
+        let mut bytes = Vec::new();
+        record(5, &result(vec![Value::Node(NodeId(3)), "text".into()]), &mut bytes);
+        record(u128::MAX - 1, &WriteResult::default(), &mut bytes);
+        let all = read(&bytes).expect("it is whole");
+        assert_eq!(all.iter().map(|answered| answered.digest).collect::<Vec<_>>(), [5, u128::MAX - 1]);
+        assert_eq!(all[0].counters.properties_set, 300);
+        assert_eq!(all[0].rows.as_ref().map(|rows| rows.rows), Some(2));
+        let node = all[0].recalled.node(NodeId(3));
+        assert_eq!(node.labels, [Arc::from("L")]);
+        assert!(matches!(node.properties.as_slice(), [(key, Value::Integer(7))] if key.as_ref() == "k"));
+        assert_eq!(all[1].rows.as_ref().map(|rows| rows.rows), Some(0));
+        for length in 1..bytes.len() {
+            let whole = read(&bytes[..length]).map_or(0, |all| all.len());
+            assert!(whole < 2, "it is cut to {length} bytes and nobody notices");
+        }
+    }
+
+    #[test]
+    fn what_is_too_large_or_too_deep_keeps_its_counters() {
+        let large = Value::from("x".repeat(ANSWERS_ROWS_BYTES_MAX));
+        let deep = (0..100).fold(Value::Null, |inner, _| Value::from(vec![inner]));
+        for value in [large, deep] {
+            let mut bytes = Vec::new();
+            record(1, &result(vec![value]), &mut bytes);
+            assert!(bytes.len() <= BYTES_WITHOUT_ROWS_MAX);
+            let all = read(&bytes).expect("it is whole");
+            assert_eq!((all[0].counters.nodes_created, all[0].rows.is_none()), (1, true));
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! Measures how long commits take, and how much is on its way through the log.
+//!
+//! [`Measured`] does this around the log, so that neither the writer nor the log has to count.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
+
+use bytes::Bytes;
+use samyama_base::histogram::Histogram;
+use samyama_raft::{Applied, LogIndex, ProposeError};
+
+use crate::host::Boxed;
+use crate::writer::{ProposalLog, ReadyReceiver};
+
+/// Counters of the leader, updated with each entry.
+#[derive(Default)]
+pub struct CommitMetrics {
+    /// The time from the proposal of an entry until it is applied here. It includes the disk, the quorum and
+    /// the state machine.
+    pub seconds: Histogram,
+    pub entries_in_flight: AtomicU64,
+    pub bytes_in_flight: AtomicU64,
+}
+
+/// A log that measures what passes through it.
+pub struct Measured<L> {
+    inner: L,
+    metrics: Arc<CommitMetrics>,
+}
+
+impl<L: ProposalLog> Measured<L> {
+    pub fn new(inner: L, metrics: Arc<CommitMetrics>) -> Self {
+        Self { inner, metrics }
+    }
+}
+
+/// Counts one entry as in flight until it is dropped: when the entry is applied, or when nobody waits for it
+/// any more.
+struct InFlight {
+    metrics: Arc<CommitMetrics>,
+    bytes: u64,
+}
+
+impl InFlight {
+    fn new(metrics: &Arc<CommitMetrics>, bytes: u64) -> Self {
+        metrics.entries_in_flight.fetch_add(1, Ordering::Relaxed);
+        metrics.bytes_in_flight.fetch_add(bytes, Ordering::Relaxed);
+        Self { metrics: Arc::clone(metrics), bytes }
+    }
+}
+
+impl Drop for InFlight {
+    fn drop(&mut self) {
+        self.metrics.entries_in_flight.fetch_sub(1, Ordering::Relaxed);
+        self.metrics.bytes_in_flight.fetch_sub(self.bytes, Ordering::Relaxed);
+    }
+}
+
+impl<L: ProposalLog> ProposalLog for Measured<L> {
+    fn propose(&self, payload: Bytes) -> Boxed<Result<(LogIndex, Applied), ProposeError>> {
+        let in_flight = InFlight::new(&self.metrics, payload.len() as u64);
+        let began = Instant::now();
+        let outcome = self.inner.propose(payload);
+        Box::pin(async move {
+            let outcome = outcome.await;
+            if outcome.is_ok() {
+                in_flight.metrics.seconds.observe(began.elapsed());
+            }
+            outcome
+        })
+    }
+
+    fn ready(&self) -> ReadyReceiver {
+        self.inner.ready()
+    }
+
+    fn may_lead(&self) -> bool {
+        self.inner.may_lead()
+    }
+
+    fn shortage(&self) -> Option<Arc<str>> {
+        self.inner.shortage()
+    }
+}

@@ -1,0 +1,305 @@
+//! What puts the writes of a database in order: a Raft member, or [`InMemoryLog`] for a database in memory.
+//!
+//! A database without a data directory is a single process that keeps nothing on disk. For such a database a
+//! log, its writer thread and elections would cost time and promise nothing. So [`InMemoryLog`] applies each
+//! proposal at once, on the thread that proposes it (`docs/decisions/0505-in-memory-needs-no-log.md`).
+
+pub mod commit_metrics;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use samyama_base::failpoints::{self, Place};
+use samyama_base::panics::{self, Fatal};
+use samyama_base::watch;
+use samyama_raft::{
+    Applied, Change, ChangeError, CommittedEntry, Election, EntryTrace, Leadership, LogIndex, Member,
+    MemberId, MemberStatus, MembershipState, NodeAddress, ProposeError, RaftStatus, ReadError, Role,
+    StateMachine, Tokio,
+};
+
+use crate::host::Boxed;
+use crate::state_machine::Machine;
+use crate::writer::{ProposalLog, ReadyReceiver};
+
+/// Puts the writes of a database in order. Cheap to clone.
+#[derive(Clone)]
+pub enum Consensus {
+    Raft(Member<Tokio>),
+    InMemory(Arc<InMemoryLog>),
+}
+
+impl Consensus {
+    /// Returns a channel with the leader as far as this node knows; None while it knows none.
+    pub fn leader(&self) -> watch::Receiver<Option<MemberId>> {
+        match self {
+            Consensus::Raft(raft) => raft.leader(),
+            Consensus::InMemory(in_memory) => in_memory.leader.subscribe(),
+        }
+    }
+
+    /// Returns the leader as far as this node knows at this moment.
+    pub fn leader_now(&self) -> Option<MemberId> {
+        match self {
+            Consensus::Raft(raft) => raft.leader_now(),
+            Consensus::InMemory(in_memory) => Some(in_memory.node),
+        }
+    }
+
+    /// Returns true if no other node can have acknowledged a write that is not applied here. Then a read
+    /// needs to ask nobody.
+    pub fn decides_alone(&self) -> bool {
+        match self {
+            Consensus::Raft(raft) => raft.decides_alone(),
+            Consensus::InMemory(_) => true,
+        }
+    }
+
+    /// Returns a read index if this node leads and no other node can lead at this moment, as far as clocks tell.
+    pub fn leased_index(&self) -> Option<LogIndex> {
+        match self {
+            Consensus::Raft(raft) => raft.leased_index(),
+            Consensus::InMemory(_) => None,
+        }
+    }
+
+    /// Returns the highest index that this leader has told others is committed. They may have applied it before this
+    /// node.
+    pub fn committed_elsewhere(&self) -> LogIndex {
+        match self {
+            Consensus::Raft(raft) => raft.committed_elsewhere(),
+            Consensus::InMemory(_) => 0,
+        }
+    }
+
+    /// Asks for a read index, which is at or after every write that was acknowledged before this call.
+    /// Resolves when this node has applied it.
+    pub fn read_index(&self, timeout: Duration) -> Boxed<Result<LogIndex, ReadError>> {
+        match self {
+            Consensus::Raft(raft) => Box::pin(raft.read_index(timeout)),
+            Consensus::InMemory(in_memory) => {
+                let index = in_memory.state.lock().index;
+                Box::pin(async move { Ok(index) })
+            }
+        }
+    }
+
+    pub fn status(&self) -> RaftStatus {
+        match self {
+            Consensus::Raft(raft) => raft.status(),
+            Consensus::InMemory(in_memory) => in_memory.status(),
+        }
+    }
+
+    /// Returns the newest changes of leadership that this node has noticed, oldest first.
+    pub fn elections(&self) -> Vec<Election> {
+        match self {
+            Consensus::Raft(raft) => raft.elections(),
+            Consensus::InMemory(_) => Vec::new(),
+        }
+    }
+
+    /// Returns when the entry at `index` was flushed, replicated, committed and applied. Returns None if the
+    /// entry is too old or did not pass through this node.
+    pub fn trace(&self, index: LogIndex) -> Option<EntryTrace> {
+        match self {
+            Consensus::Raft(raft) => raft.trace(index),
+            Consensus::InMemory(_) => None,
+        }
+    }
+
+    /// Waits until the node must be stopped, and returns the reason.
+    pub async fn fatal(&self) -> Fatal {
+        match self {
+            Consensus::Raft(raft) => raft.fatal().await,
+            Consensus::InMemory(_) => std::future::pending().await,
+        }
+    }
+
+    /// Hands leadership to member `to`, or to the most advanced follower if `to` is None. Returns the new
+    /// leader.
+    pub async fn transfer_leadership(
+        &self,
+        to: Option<MemberId>,
+        timeout: Duration,
+    ) -> Result<MemberId, ReadError> {
+        match self {
+            Consensus::Raft(raft) => raft.transfer_leadership(to, timeout).await,
+            Consensus::InMemory(in_memory) => Ok(in_memory.node),
+        }
+    }
+
+    /// Makes one step of a change of members. The step goes on even if the future is dropped.
+    pub fn change_members(&self, change: Change) -> Boxed<Result<(), ChangeError>> {
+        match self {
+            Consensus::Raft(raft) => Box::pin(raft.change_members(change)),
+            Consensus::InMemory(_) => Box::pin(async {
+                Err(ChangeError::Refused(
+                    "a database in memory has no other members: give it a data directory".into(),
+                ))
+            }),
+        }
+    }
+}
+
+impl ProposalLog for Consensus {
+    fn propose(&self, payload: Bytes) -> Boxed<Result<(LogIndex, Applied), ProposeError>> {
+        match self {
+            Consensus::Raft(raft) => Box::pin(raft.propose(payload)),
+            Consensus::InMemory(in_memory) => {
+                let outcome = in_memory.append(payload);
+                Box::pin(async move { outcome })
+            }
+        }
+    }
+
+    fn ready(&self) -> ReadyReceiver {
+        match self {
+            Consensus::Raft(raft) => raft.writer_ready(),
+            Consensus::InMemory(in_memory) => in_memory.ready.subscribe(),
+        }
+    }
+
+    fn may_lead(&self) -> bool {
+        match self {
+            Consensus::Raft(raft) => {
+                let own = raft.status().id;
+                raft.leader().borrow().is_none_or(|leader| leader == own)
+            }
+            Consensus::InMemory(_) => true,
+        }
+    }
+
+    fn shortage(&self) -> Option<Arc<str>> {
+        match self {
+            Consensus::Raft(raft) => raft.log().shortage(),
+            Consensus::InMemory(_) => None,
+        }
+    }
+}
+
+/// The consensus of a database in memory: one node that always leads, and no log.
+pub struct InMemoryLog {
+    node: MemberId,
+    address: NodeAddress,
+    /// The random id of the database, which is part of every element id.
+    id: String,
+    state: Mutex<InMemoryState>,
+    /// What [`ProposalLog::ready`] returns.
+    ready: watch::Sender<Option<(Leadership, LogIndex)>>,
+    leader: watch::Sender<Option<MemberId>>,
+}
+
+/// The state machine, and the index of the last entry that it has applied.
+struct InMemoryState {
+    machine: Machine,
+    index: LogIndex,
+}
+
+const TERM: u64 = 1;
+
+impl InMemoryLog {
+    /// `id` becomes part of every element id.
+    pub fn new(node: MemberId, address: NodeAddress, id: String, machine: Machine) -> Arc<Self> {
+        let in_memory = Self {
+            node,
+            address,
+            id,
+            state: Mutex::new(InMemoryState { machine, index: 0 }),
+            ready: watch::Sender::new(None),
+            leader: watch::Sender::new(Some(node)),
+        };
+        // As in a Raft log, the first entry of a leader is empty.
+        if let Ok((index, _)) = in_memory.append(Bytes::new()) {
+            in_memory.ready.send_replace(Some((in_memory.leadership(), index)));
+        }
+        Arc::new(in_memory)
+    }
+
+    fn leadership(&self) -> Leadership {
+        Leadership { term: TERM, node: self.node }
+    }
+
+    /// Applies an entry on the calling thread.
+    ///
+    /// A panic is contained, because there is no log from which a restarted node could recover: ending the
+    /// node would lose the whole database. The state machine goes back to the view that it has published,
+    /// which no entry changes in place.
+    fn append(&self, payload: Bytes) -> Result<(LogIndex, Applied), ProposeError> {
+        let mut state = self.state.lock();
+        state.index += 1;
+        let InMemoryState { machine, index } = &mut *state;
+        let entry = CommittedEntry { index: *index, leader: self.leadership(), payload };
+        let applied = panics::contained(|| {
+            failpoints::pass(Place::Apply);
+            machine.apply(vec![entry])
+        });
+        match applied {
+            Ok(mut applied) => Ok((*index, applied.pop().unwrap_or(Applied::Fenced))),
+            Err(id) => {
+                machine.go_back(id);
+                Err(ProposeError::Panicked(id))
+            }
+        }
+    }
+
+    pub fn status(&self) -> RaftStatus {
+        let index = self.state.lock().index;
+        let member = MemberStatus {
+            id: self.node,
+            address: self.address.clone(),
+            voter: true,
+            matched: Some(index),
+            lag_entries: Some(0),
+            lag_ms: Some(0),
+            answered_ms_ago: None,
+            snapshot_bytes: None,
+        };
+        RaftStatus {
+            id: self.node,
+            cluster_id: self.id.clone(),
+            role: Role::Leader,
+            term: TERM,
+            leader: Some(self.node),
+            last_log_index: index,
+            flushed_index: 0,
+            committed_index: index,
+            applied_index: index,
+            snapshot_index: 0,
+            snapshot_bytes: 0,
+            purged_index: 0,
+            members: vec![member],
+            membership_state: MembershipState::Member,
+            address: self.address.clone(),
+            next_id: self.node + 1,
+            change: None,
+            elections_started: 0,
+            elections_won: 0,
+            heartbeat_timeouts: 0,
+            is_idle: false,
+            fsyncs: 0,
+            log_bytes: 0,
+            sync_pending_ms: 0,
+            quorum_acked_ms_ago: Some(0),
+            shortage: None,
+            fatal: None,
+        }
+    }
+}
+
+/// Returns the name of a role, as `/status` and `samyama.cluster` show it.
+pub fn role_name(role: Role) -> &'static str {
+    match role {
+        Role::Leader => "leader",
+        Role::Follower => "follower",
+        Role::Candidate => "candidate",
+        Role::Learner => "learner",
+    }
+}
+
+/// Returns a random UUID, version 4.
+pub fn random_uuid() -> String {
+    uuid::Builder::from_random_bytes(rand::random()).into_uuid().to_string()
+}

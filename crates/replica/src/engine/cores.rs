@@ -1,0 +1,91 @@
+//! Lends cores to large reads.
+//!
+//! A helper thread works only while the long reads of the process and their helpers leave a core free. It has a
+//! lower priority than the threads for writes, heartbeats and small reads.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, LazyLock};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use rayon_core::{ThreadPool, ThreadPoolBuilder};
+use samyama_base::panics;
+use samyama_exec::SpareCores;
+
+pub struct Cores {
+    count: usize,
+    /// The number of threads that compute for long reads.
+    busy: AtomicUsize,
+    /// The helper threads, once they are needed, with the id of the process that has started them.
+    helpers: Mutex<Option<(u32, Arc<ThreadPool>)>>,
+}
+
+pub static CORES: LazyLock<Cores> = LazyLock::new(|| Cores {
+    count: std::thread::available_parallelism().map_or(1, usize::from),
+    busy: AtomicUsize::new(0),
+    helpers: Mutex::new(None),
+});
+
+/// Counts a thread as busy until it is dropped.
+pub struct Busy<'c>(&'c Cores);
+
+impl Drop for Busy<'_> {
+    fn drop(&mut self) {
+        self.0.busy.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+impl Cores {
+    pub fn occupy(&self) -> Busy<'_> {
+        self.busy.fetch_add(1, Ordering::Relaxed);
+        Busy(self)
+    }
+
+    /// Returns None if no threads can be started. There is one more of them than can be at work, so that no
+    /// statement waits for the helpers of another.
+    fn helpers(&self) -> Option<Arc<ThreadPool>> {
+        let (mut helpers, process) = (self.helpers.lock(), std::process::id());
+        if helpers.as_ref().is_none_or(|(starter, _)| *starter != process) {
+            let builder =
+                ThreadPoolBuilder::new().num_threads(self.count).thread_name(|_| "samyama-helper".into());
+            let pool = builder.start_handler(|_| lower_priority()).build().ok()?;
+            // A Python program may have forked. The threads of its parent do not exist here, and cannot be told to end.
+            std::mem::forget(helpers.replace((process, Arc::new(pool))));
+        }
+        helpers.as_ref().map(|(_, pool)| Arc::clone(pool))
+    }
+
+    /// Runs `work` if a core is still free, and returns how long it took.
+    fn help(&self, work: impl FnOnce()) -> Option<Duration> {
+        let _busy = (self.free() > 0).then(|| self.occupy())?;
+        let began = Instant::now();
+        // A read changes nothing, and the statement repeats the work of a helper that has panicked.
+        panics::contained(work).ok().map(|()| began.elapsed())
+    }
+}
+
+impl SpareCores for Cores {
+    fn free(&self) -> usize {
+        self.count.saturating_sub(self.busy.load(Ordering::Relaxed).max(1))
+    }
+
+    fn share(&self, helpers: usize, help: &(dyn Fn(usize) + Sync), own: &mut dyn FnMut()) -> Vec<Duration> {
+        let mut times = vec![None; helpers];
+        match self.helpers() {
+            Some(pool) => pool.in_place_scope(|scope| {
+                for (number, time) in times.iter_mut().enumerate() {
+                    scope.spawn(move |_| *time = self.help(|| help(number)));
+                }
+                own();
+            }),
+            None => own(),
+        }
+        times.into_iter().flatten().collect()
+    }
+}
+
+/// Only Linux has a priority for each thread. A helper also works if it cannot be changed.
+fn lower_priority() {
+    #[cfg(target_os = "linux")]
+    let _ = rustix::process::nice(5);
+}

@@ -1,0 +1,321 @@
+//! Runs statements with the executor (`samyama_exec`). [`run_write`] runs a statement to its end on a draft;
+//! [`run_read`] streams the rows of a read.
+
+pub mod contained;
+pub mod cores;
+pub mod first_user;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use samyama_base::failpoints::{self, Place};
+use samyama_base::panics;
+use samyama_exec::{
+    Access, Batch, Caller, CancelFlag, ClockAndSeed, CompletedWaits, Counters, ErrorKind, ExecError,
+    Execution, Limits, Parameters, Plan, PlanMode, ReadSet, Resources, SecurityContext,
+};
+use samyama_graph::{Draft, Effect, Graph, Value, View};
+
+use self::contained::error_unchanged;
+use self::cores::CORES;
+use self::first_user::FirstUser;
+use crate::host::{self, Host};
+use crate::keys::TransactionKeys;
+use crate::limits::INLINE_READ_BUDGET;
+
+/// What a statement executes.
+pub enum Program {
+    Plan(Arc<Plan>),
+    /// A plan from the plan cache.
+    Cached(Arc<dyn CachedPlan>),
+    /// Creates the first user. There is no Cypher for it, because it does nothing if there is any user.
+    FirstUser(FirstUser),
+    /// For tests of the writer: a function that does to the draft what a plan would do.
+    #[cfg(test)]
+    Script(Script),
+}
+
+/// A plan that runs again and again.
+pub trait CachedPlan: Send + Sync {
+    fn plan(&self) -> &Plan;
+
+    /// Returns the flag that says whether the last run took too long for a serving thread.
+    fn was_long(&self) -> &AtomicBool;
+}
+
+impl Program {
+    fn plan(&self) -> Option<&Plan> {
+        match self {
+            Program::Plan(plan) => Some(plan),
+            Program::Cached(cached) => Some(cached.plan()),
+            Program::FirstUser(_) => None,
+            #[cfg(test)]
+            Program::Script(_) => None,
+        }
+    }
+}
+
+#[cfg(test)]
+pub type Script = Box<dyn Fn(&mut Draft, Option<Instant>) -> Result<WriteResult, Failed> + Send + Sync>;
+
+/// A statement that is ready to run. It may run more than once before it is committed.
+pub struct Statement {
+    pub program: Program,
+    pub parameters: Parameters,
+    pub memory_bytes_max: usize,
+    pub deadline: Option<Instant>,
+    /// How long the statement may run on the writer after it has conflicted too often on the pool.
+    pub exclusive_timeout: Duration,
+    pub cancel: CancelFlag,
+    /// The time at which the transaction began. The statement's own time is taken at each run.
+    pub transaction_ns: i128,
+    pub resources: Arc<Resources>,
+    /// The user on whose behalf it runs.
+    pub security: SecurityContext,
+    /// The keys under which the statement takes effect at most once.
+    pub keys: TransactionKeys,
+    /// Whether the keys go into the log even if the statement changes nothing. That is necessary if the
+    /// statement may be sent again, or if an earlier attempt at it may still arrive.
+    pub takes_key: bool,
+    /// A hash of the text and the parameters. It is only set with an idempotency key.
+    pub digest: u128,
+    pub waits: CompletedWaits,
+}
+
+impl Statement {
+    /// Returns true if the client wants a profile, for which the statement has to run to its end.
+    pub fn is_profiled(&self) -> bool {
+        self.program.plan().is_some_and(|plan| plan.mode() == PlanMode::Profile)
+    }
+
+    /// Returns the flag that says whether the last run was long, if the plan is one that may read much.
+    fn was_long(&self) -> Option<&AtomicBool> {
+        match &self.program {
+            Program::Cached(cached) if cached.plan().chunks().is_some() => Some(cached.was_long()),
+            _ => None,
+        }
+    }
+
+    fn begin_run(&self) -> Caller<'_> {
+        self.waits.begin_run();
+        Caller { resources: &self.resources, security: &self.security, waits: &self.waits }
+    }
+
+    fn limits(&self, run_on: RunOn) -> Limits {
+        let (deadline, budget, may_wait) = match run_on {
+            RunOn::SharedThreadUntil(budget) => (self.deadline, Some(budget), false),
+            RunOn::ExclusiveUntil(end) => (Some(self.deadline.map_or(end, |own| own.min(end))), None, false),
+            RunOn::Pool => (self.deadline, None, true),
+        };
+        Limits { memory_bytes_max: self.memory_bytes_max, deadline, budget, may_wait }
+    }
+
+    fn clock_and_seed(&self, host: &dyn Host) -> ClockAndSeed {
+        ClockAndSeed {
+            random_seed: host.random(),
+            statement_ns: host.now_ns(),
+            transaction_ns: self.transaction_ns,
+        }
+    }
+}
+
+/// Where a statement runs, and how long it may run there.
+#[derive(Clone, Copy, Debug)]
+pub enum RunOn {
+    /// On the writer or on a serving thread, until this moment: other work waits for the thread.
+    SharedThreadUntil(Instant),
+    /// On the writer, while all other writes of the database wait. At this moment it fails with a timeout. It must
+    /// not wait for the network or sleep.
+    ExclusiveUntil(Instant),
+    /// On a thread of the pool, where it may wait.
+    Pool,
+}
+
+/// The result of a write.
+#[derive(Default)]
+pub struct WriteResult {
+    pub rows: Vec<Batch>,
+    /// The graph in which the nodes and relationships among the rows are looked up. Set only if there are
+    /// any.
+    pub entities: Option<View>,
+    pub effects: Vec<Effect>,
+    pub reads: ReadSet,
+    pub counters: Counters,
+    pub profile: Option<Value>,
+}
+
+/// A write that failed.
+pub struct Failed {
+    pub error: ExecError,
+    /// Whether the draft may have been changed.
+    pub dirty: bool,
+}
+
+/// Runs a statement to its end on a draft, on behalf of its user. After a failure the draft may be half changed, and the caller has
+/// to go back to the state before it.
+///
+/// A panic of the statement is contained and becomes a failure. That is safe: everything half done is in the
+/// draft, which the caller drops, or in the execution, which no longer exists. A draft shares memory with
+/// other drafts and views, but never changes a shared part.
+pub fn run_write(
+    host: &dyn Host,
+    statement: &Statement,
+    draft: &mut Draft,
+    run_on: RunOn,
+) -> Result<WriteResult, Failed> {
+    draft.act_for(statement.security.rights.as_ref());
+    let result = panics::contained(|| {
+        failpoints::pass(if matches!(run_on, RunOn::Pool) { Place::WriteOnPool } else { Place::Write });
+        execute_write(host, statement, draft, run_on)
+    });
+    // Whatever has happened, the next statement on this draft may be that of another user.
+    draft.act_for(None);
+    result.unwrap_or_else(|id| Err(Failed { error: error_unchanged(id), dirty: true }))
+}
+
+fn execute_write(
+    host: &dyn Host,
+    statement: &Statement,
+    draft: &mut Draft,
+    run_on: RunOn,
+) -> Result<WriteResult, Failed> {
+    let mut result = WriteResult::default();
+    let clock_and_seed = statement.clock_and_seed(host);
+    let limits = statement.limits(run_on);
+    let plan = match &statement.program {
+        Program::FirstUser(first) => return first.create(draft),
+        #[cfg(test)]
+        Program::Script(script) => return script(draft, limits.budget),
+        program => program.plan().ok_or_else(|| Failed { error: no_plan(), dirty: false })?,
+    };
+    {
+        let mut execution = Execution::open(
+            plan,
+            Access::Write(draft),
+            &statement.parameters,
+            clock_and_seed,
+            limits,
+            statement.cancel.clone(),
+            statement.begin_run(),
+        )
+        .map_err(|error| Failed { error, dirty: false })?;
+        let mut bytes = 0;
+        loop {
+            match execution.next() {
+                Ok(Some(batch)) => {
+                    // The client gets the rows only when the write is committed, so all of them are kept.
+                    bytes += batch.bytes;
+                    if bytes > statement.memory_bytes_max {
+                        return Err(Failed { error: too_many_rows(statement.memory_bytes_max), dirty: true });
+                    }
+                    execution.keep(&batch).map_err(|error| Failed { error, dirty: true })?;
+                    result.rows.push(batch);
+                }
+                Ok(None) => break,
+                Err(error) => return Err(Failed { error, dirty: true }),
+            }
+        }
+        let finished = execution.finish();
+        result.effects = finished.effects;
+        result.reads = finished.reads;
+        result.counters = finished.counters;
+        result.profile = finished.profile;
+    }
+    if result.rows.iter().any(|batch| batch.values.iter().any(has_entities)) {
+        result.entities = Some(draft.view_for_rows());
+    }
+    Ok(result)
+}
+
+fn no_plan() -> ExecError {
+    ExecError::internal("the statement has no plan")
+}
+
+pub fn too_many_rows(bytes_max: usize) -> ExecError {
+    ExecError::memory_limit(format!(
+        "The rows that the statement returns need more than limits.query_memory_bytes_max ({bytes_max} bytes). All of them are \
+         kept, because its transaction may write: return less, or read in a transaction with access mode READ."
+    ))
+}
+
+/// What a read returns besides its rows.
+#[derive(Default)]
+pub struct ReadDone {
+    pub profile: Option<Value>,
+}
+
+/// Runs a read on the part of the graph that its user may see, and hands each batch of rows to `sink`, until `sink` returns false. A panic is contained and
+/// becomes an error, which is safe because a read changes nothing that outlives it.
+pub fn run_read(
+    statement: &Statement,
+    view: &View,
+    run_on: RunOn,
+    sink: impl FnMut(Batch) -> bool,
+) -> Result<ReadDone, ExecError> {
+    if view.is_outline() {
+        let why = "This node is loading a snapshot of the database. Try again, or ask another node.";
+        return Err(ExecError::database_error(
+            "Neo.TransientError.General.DatabaseUnavailable",
+            "08N09",
+            why,
+        ));
+    }
+    let timed = match (statement.was_long(), run_on) {
+        // The work on a serving thread would be thrown away again.
+        (Some(was_long), RunOn::SharedThreadUntil(_)) if was_long.load(Ordering::Relaxed) => {
+            return Err(ExecError::budget_spent());
+        }
+        (Some(was_long), RunOn::Pool) => Some((was_long, Instant::now())),
+        _ => None,
+    };
+    let result = panics::contained(|| {
+        failpoints::pass(if matches!(run_on, RunOn::Pool) { Place::ReadOnPool } else { Place::Read });
+        execute_read(statement, &statement.security.sees(view), run_on, sink)
+    });
+    if let Some((was_long, began)) = timed {
+        was_long.store(began.elapsed() > INLINE_READ_BUDGET / 2, Ordering::Relaxed);
+    }
+    result.unwrap_or_else(|id| Err(error_unchanged(id)))
+}
+
+fn execute_read(
+    statement: &Statement,
+    graph: &Graph,
+    run_on: RunOn,
+    mut sink: impl FnMut(Batch) -> bool,
+) -> Result<ReadDone, ExecError> {
+    let mut execution = Execution::open(
+        statement.program.plan().ok_or_else(no_plan)?,
+        Access::Read(graph),
+        &statement.parameters,
+        statement.clock_and_seed(&host::Tokio),
+        statement.limits(run_on),
+        statement.cancel.clone(),
+        statement.begin_run(),
+    )?;
+    let mut next = || {
+        let _busy = matches!(run_on, RunOn::Pool).then(|| CORES.occupy());
+        execution.next()
+    };
+    while let Some(batch) = next()? {
+        if !sink(batch) {
+            break;
+        }
+    }
+    Ok(ReadDone { profile: execution.finish().profile })
+}
+
+pub fn is_budget_spent(error: &ExecError) -> bool {
+    error.kind == ErrorKind::BudgetSpent
+}
+
+/// Returns true if the value contains a node or relationship at any depth.
+pub fn has_entities(value: &Value) -> bool {
+    match value {
+        Value::Node(_) | Value::Relationship(_) | Value::VirtualRelationship(_) | Value::Path(_) => true,
+        Value::List(items) => items.iter().any(has_entities),
+        Value::Map(map) => map.iter().any(|(_, value)| has_entities(value)),
+        _ => false,
+    }
+}

@@ -1,0 +1,353 @@
+//! The payload of a proposal: an entry with the effects of one or many transactions (`docs/format/entry.md`).
+//!
+//! The writer appends each transaction to an [`EntryBuilder`] when it has run, so that effects are encoded only
+//! once. The same bytes go to the log, to the other members and to the state machine. An entry that is too
+//! large for one record of the log is proposed in numbered parts, and takes effect with the last part
+//! (`state_machine/mod.rs`). The parts may be cut at any byte; a [`BodyReader`] joins them.
+
+use bytes::Bytes;
+use samyama_bytes::{FormatError, ReadBytes, WriteBytes, checked, put_checksum};
+use samyama_graph::Effect;
+use samyama_raft::{Leadership, LogIndex};
+
+use crate::keys::Keyed;
+use crate::limits::{PART_BYTES_MAX, TRANSACTION_BYTES_MAX};
+
+const MAGIC: &[u8; 4] = b"SMYE";
+const VERSION: u8 = 2;
+const HEADER_BYTES: usize = 56;
+const CRC_BYTES: usize = 4;
+/// The number of effects, the length of the effects, and the length of the keys.
+const TRANSACTION_HEAD_BYTES: usize = 12;
+const HAS_KEYS: u8 = 1;
+
+/// Identifies one epoch of a writer. Together with a transaction number it identifies one transaction in the
+/// log, and never another one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WriterEpoch {
+    pub leader: Leadership,
+    /// The index of the published view on which the writer opened.
+    pub opened_at: LogIndex,
+}
+
+impl WriterEpoch {
+    /// Writes the form in which entries and snapshots contain it.
+    pub fn put(&self, out: &mut impl WriteBytes) {
+        out.put_u64(self.leader.term);
+        out.put_u64(self.leader.node);
+        out.put_u64(self.opened_at);
+    }
+
+    pub fn take(bytes: &mut &[u8]) -> Result<Self, FormatError> {
+        let leader = Leadership { term: bytes.take_u64()?, node: bytes.take_u64()? };
+        Ok(Self { leader, opened_at: bytes.take_u64()? })
+    }
+}
+
+/// The header of an entry, which all its parts repeat.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct EntryHeader {
+    pub epoch: WriterEpoch,
+    /// The number of the entry's first transaction.
+    pub first: u64,
+    /// The number of its transactions.
+    pub count: u32,
+    /// Whether any of its transactions has keys.
+    pub has_keys: bool,
+    /// The number of log records that carry the entry.
+    pub parts: u32,
+}
+
+impl EntryHeader {
+    /// Returns the number of the entry's last transaction.
+    pub fn last(&self) -> u64 {
+        self.first + u64::from(self.count) - 1
+    }
+}
+
+/// Why a payload cannot be read as an entry.
+#[derive(Debug, thiserror::Error)]
+pub enum EntryError {
+    #[error("it is damaged: {0}")]
+    Damaged(String),
+    #[error(
+        "it has version {0}, this program knows {VERSION}: it was written by a newer one, or before the first release"
+    )]
+    Version(u8),
+}
+
+impl From<FormatError> for EntryError {
+    fn from(error: FormatError) -> Self {
+        Self::Damaged(error.0)
+    }
+}
+
+fn damaged(what: &str) -> EntryError {
+    EntryError::Damaged(what.to_owned())
+}
+
+/// Returns the CRC32C at the end of a payload.
+pub fn checksum_of(payload: &[u8]) -> u32 {
+    payload.last_chunk::<CRC_BYTES>().and_then(|crc| (&crc[..]).take_u32().ok()).unwrap_or(0)
+}
+
+/// An entry to which transactions are still appended.
+#[derive(Debug)]
+pub struct EntryBuilder {
+    header: EntryHeader,
+    bytes: Vec<u8>,
+}
+
+impl EntryBuilder {
+    pub fn new(epoch: WriterEpoch, first: u64) -> Self {
+        let header = EntryHeader { epoch, first, count: 0, has_keys: false, parts: 1 };
+        Self { header, bytes: vec![0; HEADER_BYTES] }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.header.count == 0
+    }
+
+    pub fn first(&self) -> u64 {
+        self.header.first
+    }
+
+    /// Returns the length in bytes that the entry would have if it were finished now.
+    pub fn len(&self) -> usize {
+        self.bytes.len() + CRC_BYTES
+    }
+
+    /// Appends the next transaction. If its effects are larger than `TRANSACTION_BYTES_MAX`, the entry stays
+    /// unchanged and the error is their size.
+    pub fn push(&mut self, effects: &[Effect], keyed: Option<&Keyed>) -> Result<(), usize> {
+        let head = self.bytes.len();
+        self.bytes.resize(head + TRANSACTION_HEAD_BYTES, 0);
+        if let Some(keyed) = keyed {
+            keyed.encode(&mut self.bytes);
+        }
+        let keys = self.bytes.len() - head - TRANSACTION_HEAD_BYTES;
+        for effect in effects {
+            samyama_graph::encode_effect(effect, &mut self.bytes);
+        }
+        let length = self.bytes.len() - head - TRANSACTION_HEAD_BYTES - keys;
+        if length > TRANSACTION_BYTES_MAX {
+            self.bytes.truncate(head);
+            return Err(length);
+        }
+        let mut head = &mut self.bytes[head..];
+        for number in [effects.len(), length, keys] {
+            head.put_u32(number as u32);
+        }
+        self.header.count += 1;
+        self.header.has_keys |= keyed.is_some();
+        Ok(())
+    }
+
+    /// Finishes the entry. Returns its header and the payloads to propose, in order: one payload, or one for
+    /// each part of a large entry.
+    pub fn finish(mut self) -> (EntryHeader, Vec<Bytes>) {
+        assert!(self.header.count > 0, "an entry carries at least one transaction");
+        let body = self.bytes.len() - HEADER_BYTES;
+        self.header.parts = body.div_ceil(PART_BYTES_MAX) as u32;
+        let header = self.header;
+        if header.parts == 1 {
+            return (header, vec![seal(self.bytes, &header, 0)]);
+        }
+        let pieces = self.bytes[HEADER_BYTES..].chunks(PART_BYTES_MAX).zip(0..);
+        let part = |(piece, part): (&[u8], u32)| {
+            let mut bytes = Vec::with_capacity(HEADER_BYTES + piece.len() + CRC_BYTES);
+            bytes.resize(HEADER_BYTES, 0);
+            bytes.extend_from_slice(piece);
+            seal(bytes, &header, part)
+        };
+        (header, pieces.map(part).collect())
+    }
+}
+
+/// Fills in the header, for which `bytes` has left room at its beginning, and appends the CRC.
+fn seal(mut bytes: Vec<u8>, entry: &EntryHeader, part: u32) -> Bytes {
+    let body = (bytes.len() - HEADER_BYTES) as u32;
+    let mut header = &mut bytes[..HEADER_BYTES];
+    header.put_slice(MAGIC);
+    header.put_slice(&[VERSION, if entry.has_keys { HAS_KEYS } else { 0 }, 0, 0]);
+    entry.epoch.put(&mut header);
+    header.put_u64(entry.first);
+    for number in [entry.count, body, part, entry.parts] {
+        header.put_u32(number);
+    }
+    put_checksum(&mut bytes);
+    Bytes::from(bytes)
+}
+
+/// A payload whose CRC has been checked: a whole entry, or one part of it.
+pub struct Entry {
+    pub header: EntryHeader,
+    /// The number of this part, counted from 0.
+    pub part: u32,
+    pub body: Bytes,
+}
+
+impl Entry {
+    /// Checks the magic number, version, lengths and CRC of a payload.
+    pub fn parse(payload: &Bytes) -> Result<Self, EntryError> {
+        if payload.len() < HEADER_BYTES + CRC_BYTES {
+            return Err(damaged("it is too short"));
+        }
+        if &payload[..4] != MAGIC {
+            return Err(damaged("it does not begin with SMYE"));
+        }
+        if payload[4] != VERSION {
+            return Err(EntryError::Version(payload[4]));
+        }
+        let content = checked(payload).ok_or_else(|| damaged("its CRC does not fit"))?;
+        let mut fields = &content[MAGIC.len() + 1..];
+        let [flags, _, _] = fields.take_array()?;
+        let (epoch, first) = (WriterEpoch::take(&mut fields)?, fields.take_u64()?);
+        let (count, length) = (fields.take_u32()?, fields.take_u32()?);
+        let (part, parts) = (fields.take_u32()?, fields.take_u32()?);
+        if length as usize != fields.len() {
+            return Err(damaged("its length does not fit"));
+        }
+        let body = payload.slice_ref(fields);
+        let header = EntryHeader { epoch, first, count, has_keys: flags & HAS_KEYS != 0, parts };
+        if header.count == 0 {
+            return Err(damaged("it holds no transaction"));
+        }
+        if first.checked_add(u64::from(count)).is_none() {
+            return Err(damaged("its transaction numbers are out of range"));
+        }
+        if part >= header.parts {
+            return Err(damaged("there are fewer parts than its number says"));
+        }
+        Ok(Self { header, part, body })
+    }
+}
+
+/// What a [`BodyReader`] finds in a body.
+pub enum EntryPiece {
+    /// One effect of the transaction with this number.
+    Effect(u64, Effect),
+    /// The end of the transaction with this number, with its keys if it has any.
+    End(u64, Option<Keyed>),
+}
+
+/// Reads the transactions of a body that arrives in pieces, which may be cut at any byte.
+pub struct BodyReader {
+    /// The number of the transaction that is being read or comes next.
+    next: u64,
+    /// The number of the body's last transaction.
+    last: u64,
+    /// Whether to hand out only the ends of transactions, with their keys.
+    skips_effects: bool,
+    /// The transaction of which the head has been read, but not all effects.
+    open: Option<TransactionFrame>,
+    /// Bytes at the end of the last piece that are not a whole effect or head yet.
+    rest: Vec<u8>,
+}
+
+/// A transaction that has been read in part.
+struct TransactionFrame {
+    effects_left: usize,
+    bytes_left: usize,
+    keyed: Option<Keyed>,
+}
+
+impl BodyReader {
+    /// With `skips_effects` the reader hands out only [`EntryPiece::End`].
+    pub fn new(header: &EntryHeader, skips_effects: bool) -> Self {
+        Self { next: header.first, last: header.last(), skips_effects, open: None, rest: Vec::new() }
+    }
+
+    /// Takes the next bytes of the body, and calls `each` with everything that they complete.
+    pub fn feed(&mut self, bytes: &[u8], each: &mut impl FnMut(EntryPiece)) -> Result<(), EntryError> {
+        let mut joined = std::mem::take(&mut self.rest);
+        let mut rest = if joined.is_empty() {
+            bytes
+        } else {
+            joined.extend_from_slice(bytes);
+            joined.as_slice()
+        };
+        while self.step(&mut rest, each)? {}
+        self.rest = rest.to_vec();
+        Ok(())
+    }
+
+    /// Checks that the bytes fed so far are exactly the whole body.
+    pub fn finish(self) -> Result<(), EntryError> {
+        if !self.rest.is_empty() {
+            return Err(damaged("bytes are left behind the last transaction"));
+        }
+        if self.next != self.last + 1 {
+            return Err(damaged("a transaction is cut off"));
+        }
+        Ok(())
+    }
+
+    /// Reads one effect, head or end. Returns false if that needs more bytes, or if nothing is left to read.
+    fn step(&mut self, bytes: &mut &[u8], each: &mut impl FnMut(EntryPiece)) -> Result<bool, EntryError> {
+        let Some(open) = &mut self.open else { return self.begin(bytes) };
+        if open.bytes_left == 0 {
+            if open.effects_left != 0 && !self.skips_effects {
+                return Err(damaged("a transaction has fewer effects than it says"));
+            }
+            let keyed = open.keyed.take();
+            self.open = None;
+            each(EntryPiece::End(self.next, keyed));
+            self.next += 1;
+            return Ok(true);
+        }
+        if self.skips_effects {
+            let skipped = open.bytes_left.min(bytes.len());
+            *bytes = &bytes[skipped..];
+            open.bytes_left -= skipped;
+            return Ok(skipped > 0);
+        }
+        if open.effects_left == 0 {
+            return Err(damaged("bytes are left behind a transaction's effects"));
+        }
+        let (mut encoded, is_whole) = match bytes.split_at_checked(open.bytes_left) {
+            Some((encoded, _)) => (encoded, true),
+            None => (*bytes, false),
+        };
+        let before = encoded.len();
+        match samyama_graph::decode_effect(&mut encoded) {
+            Ok(effect) => {
+                let used = before - encoded.len();
+                *bytes = &bytes[used..];
+                open.bytes_left -= used;
+                open.effects_left -= 1;
+                each(EntryPiece::Effect(self.next, effect));
+                Ok(true)
+            }
+            Err(error) if is_whole => Err(error.into()),
+            // The rest of this effect is in a later part.
+            Err(_) => Ok(false),
+        }
+    }
+
+    /// Reads the head and the keys of the next transaction. Returns false like `step`.
+    fn begin(&mut self, bytes: &mut &[u8]) -> Result<bool, EntryError> {
+        if self.next > self.last {
+            return Ok(false);
+        }
+        let Some((head, rest)) = bytes.split_first_chunk::<TRANSACTION_HEAD_BYTES>() else {
+            return Ok(false);
+        };
+        let mut head = &head[..];
+        let mut number = || head.take_u32().map(|number| number as usize);
+        let (effects_left, bytes_left, keys) = (number()?, number()?, number()?);
+        if effects_left > bytes_left || bytes_left > TRANSACTION_BYTES_MAX {
+            return Err(damaged("a transaction's length does not fit"));
+        }
+        let Some((keys, rest)) = rest.split_at_checked(keys) else { return Ok(false) };
+        let keyed = if keys.is_empty() {
+            None
+        } else {
+            let unreadable = |error| damaged(&format!("a transaction's keys cannot be read: {error}"));
+            Some(Keyed::decode(keys).map_err(unreadable)?)
+        };
+        *bytes = rest;
+        self.open = Some(TransactionFrame { effects_left, bytes_left, keyed });
+        Ok(true)
+    }
+}

@@ -1,0 +1,55 @@
+//! The parsers of this crate, for the fuzzer in `tools/fuzz`. Each function may refuse its input, but must not
+//! panic.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use samyama_graph::{Draft, Effect, View};
+use samyama_raft::Leadership;
+
+use crate::answer;
+use crate::engine::WriteResult;
+use crate::entry::{BodyReader, Entry, EntryBuilder, EntryPiece, WriterEpoch};
+use crate::keys::{ForwardKey, KeyTable, Keyed, TransactionKeys};
+use crate::state_machine::snapshot::{self, Content, SnapshotState};
+
+/// Reads a log entry, and applies its effects to an empty graph.
+pub fn entry(bytes: &[u8]) {
+    let Ok(entry) = Entry::parse(&Bytes::copy_from_slice(bytes)) else { return };
+    let (mut reader, mut draft) = (BodyReader::new(&entry.header, false), Draft::default());
+    let fed = reader.feed(&entry.body, &mut |piece| match piece {
+        EntryPiece::Effect(_, effect) => drop(draft.apply(&effect)),
+        EntryPiece::End(_, keyed) => drop(keyed.map(|keyed| answer::read(&keyed.answers))),
+    });
+    drop(fed.and_then(|()| reader.finish()));
+}
+
+/// Reads the content of a snapshot.
+pub fn snapshot(mut bytes: &[u8]) {
+    drop(snapshot::read(&mut bytes));
+}
+
+fn keyed() -> Keyed {
+    let forward = ForwardKey { node: 1, incarnation: 2, sequence: 3, resolved_below: 1 };
+    let mut answers = Vec::new();
+    answer::record(7, &WriteResult::default(), &mut answers);
+    let keys = TransactionKeys { forward: Some(forward), client: Some(Arc::from("key")) };
+    Keyed { keys, is_abandoned: false, stamp_ms: 1, answers: answers.into() }
+}
+
+/// Returns a valid log entry with these effects and with keys. Returns None if they are too large.
+pub fn sample_entry(effects: &[Effect]) -> Option<Vec<u8>> {
+    let mut builder =
+        EntryBuilder::new(WriterEpoch { leader: Leadership { term: 1, node: 1 }, opened_at: 0 }, 1);
+    builder.push(effects, Some(&keyed())).ok()?;
+    builder.finish().1.first().map(|payload| payload.to_vec())
+}
+
+/// Returns the valid content of a snapshot with this graph and with keys.
+pub fn sample_snapshot(view: View) -> Option<Vec<u8>> {
+    let (mut keys, mut bytes) = (KeyTable::default(), Vec::new());
+    keys.note(keyed(), 1, 1);
+    snapshot::write(&Content { state: SnapshotState { view, ..SnapshotState::default() }, keys }, &mut bytes)
+        .ok()?;
+    Some(bytes)
+}

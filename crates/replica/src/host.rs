@@ -1,0 +1,87 @@
+//! What the writer, the read indexes and everybody who waits for a view take from their surroundings: time,
+//! tasks, threads and random numbers.
+//!
+//! [`Tokio`] is the host in production. `crates/sim` has its own host, with virtual time, on which the same
+//! seed always gives the same run. So nothing below the sessions may use tokio or the system's clock directly
+//! (`docs/decisions/0506-the-writer-has-a-host.md`).
+
+use std::pin::Pin;
+use std::time::{Duration, Instant};
+
+use futures_util::future::{Either, select};
+use rand::RngExt;
+use samyama_base::clock::now_ns;
+
+use crate::limits::WRITER_BUDGET_MS;
+
+pub type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
+/// The surroundings of the writer.
+pub trait Host: Send + Sync + 'static {
+    fn now(&self) -> Instant;
+    /// Returns the time that statements see, in nanoseconds since the epoch, UTC.
+    fn now_ns(&self) -> i128;
+    /// Returns the seed for the random numbers of one statement.
+    fn random(&self) -> u64;
+    fn sleep_until(&self, at: Instant) -> Boxed<()>;
+    fn spawn(&self, task: Boxed<()>);
+    /// Lets the other tasks that are ready run first.
+    fn give_way(&self) -> Boxed<()>;
+    /// Runs something long on a thread of the pool.
+    fn on_pool(&self, work: Box<dyn FnOnce() + Send>);
+    /// Runs something long on this thread, after its other tasks were moved away.
+    fn in_place(&self, work: &mut dyn FnMut());
+    /// Returns the time until which a statement that begins now may run on the writer.
+    fn budget(&self) -> Instant;
+}
+
+/// The host in production.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Tokio;
+
+impl Host for Tokio {
+    fn now(&self) -> Instant {
+        tokio::time::Instant::now().into_std()
+    }
+
+    fn now_ns(&self) -> i128 {
+        now_ns()
+    }
+
+    fn random(&self) -> u64 {
+        rand::rng().random()
+    }
+
+    fn sleep_until(&self, at: Instant) -> Boxed<()> {
+        Box::pin(tokio::time::sleep_until(at.into()))
+    }
+
+    fn spawn(&self, task: Boxed<()>) {
+        tokio::spawn(task);
+    }
+
+    fn give_way(&self) -> Boxed<()> {
+        Box::pin(tokio::task::yield_now())
+    }
+
+    fn on_pool(&self, work: Box<dyn FnOnce() + Send>) {
+        tokio::task::spawn_blocking(work);
+    }
+
+    fn in_place(&self, work: &mut dyn FnMut()) {
+        tokio::task::block_in_place(work);
+    }
+
+    fn budget(&self) -> Instant {
+        Instant::now() + Duration::from_millis(WRITER_BUDGET_MS)
+    }
+}
+
+/// Returns the result of `work`, or None if it takes longer than `limit`.
+pub async fn within<T>(host: &dyn Host, limit: Duration, work: impl Future<Output = T>) -> Option<T> {
+    let work = std::pin::pin!(work);
+    match select(work, host.sleep_until(host.now() + limit)).await {
+        Either::Left((done, _)) => Some(done),
+        Either::Right(((), _)) => None,
+    }
+}

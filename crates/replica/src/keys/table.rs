@@ -1,0 +1,399 @@
+//! The table of the keys of applied transactions. It is part of the replicated state and of snapshots.
+//!
+//! Every limit of the table is applied by transaction numbers and by what the log contains. So all nodes
+//! forget the same keys, and the table is the same on each of them.
+
+use std::collections::BTreeMap;
+use std::io::{self, Read, Write};
+use std::sync::Arc;
+
+use imbl::OrdMap;
+use samyama_bytes::{FormatError, ReadBytes, WriteBytes, checked, malformed, put_checksum};
+use samyama_raft::LogIndex;
+
+use super::{ForwardKey, Keyed, TransactionKeys, put_client_key, take_client_key};
+use crate::limits::{
+    CLIENT_KEY_AGE_MS_MIN, CLIENT_KEYS_BYTES_MAX, CLIENT_KEYS_MAX, FORWARD_KEYS_BYTES_MAX, FORWARD_KEYS_MAX,
+    FORWARDING_NODES_MAX,
+};
+
+/// The memory that a key takes besides its text and its answers, roughly.
+const KEY_BYTES: usize = 128;
+
+/// The transaction that was applied with a key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AppliedTransaction {
+    /// The log index at which it was applied.
+    pub index: LogIndex,
+    /// Its transaction number.
+    pub number: u64,
+    /// See `Keyed::is_abandoned`.
+    pub is_abandoned: bool,
+    /// What its client was told (`crate::answer`).
+    pub answers: Arc<[u8]>,
+}
+
+/// What the table knows of a forwarding key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ForwardKeyStatus {
+    /// No transaction with this key was applied.
+    New,
+    Applied(AppliedTransaction),
+    /// The forwarding node has resolved the key, or was started again, or the table had no room for the key. No
+    /// write may take effect under such a key, and whether one did is not known.
+    Stale,
+}
+
+/// The keys of one forwarding node.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Forwarding {
+    /// The newest incarnation that the log knows. Keys of older ones are stale.
+    incarnation: u64,
+    /// Keys below this number are not kept.
+    resolved_below: u64,
+    /// The number of the node's last transaction. The table drops the node with the lowest one first.
+    number: u64,
+    /// The memory that `kept` takes, roughly.
+    bytes: usize,
+    /// The applied transactions, by the sequence number of their key.
+    kept: BTreeMap<u64, AppliedTransaction>,
+}
+
+/// The transaction that was applied with an idempotency key, and the time on the leader's clock.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct ClientApplied {
+    applied: AppliedTransaction,
+    stamp_ms: u64,
+}
+
+/// The table. It is cheap to clone: the idempotency keys are in a persistent map, and few forwarding keys are kept
+/// at a time.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct KeyTable {
+    forwarding: BTreeMap<u64, Forwarding>,
+    clients: OrdMap<Arc<str>, ClientApplied>,
+    /// The idempotency keys by transaction number, which means by age.
+    by_age: OrdMap<u64, Arc<str>>,
+    client_bytes: usize,
+}
+
+impl KeyTable {
+    /// Adds the keys of a transaction that was applied.
+    pub fn note(&mut self, keyed: Keyed, index: LogIndex, number: u64) {
+        let Keyed { keys: TransactionKeys { forward, client }, is_abandoned, stamp_ms, answers } = keyed;
+        let applied = AppliedTransaction { index, number, is_abandoned, answers };
+        if let Some(client) = client {
+            self.note_client(client, ClientApplied { applied: applied.clone(), stamp_ms });
+        }
+        if let Some(forward) = forward {
+            self.note_forward(&forward, applied);
+        }
+    }
+
+    fn note_forward(&mut self, key: &ForwardKey, applied: AppliedTransaction) {
+        let forwarding = self.forwarding.entry(key.node).or_default();
+        if key.incarnation < forwarding.incarnation {
+            return;
+        }
+        if key.incarnation > forwarding.incarnation {
+            *forwarding = Forwarding { incarnation: key.incarnation, ..Forwarding::default() };
+        }
+        forwarding.number = applied.number;
+        forwarding.forget_below(key.resolved_below);
+        if key.sequence >= forwarding.resolved_below && !forwarding.kept.contains_key(&key.sequence) {
+            forwarding.bytes += KEY_BYTES + applied.answers.len();
+            forwarding.kept.insert(key.sequence, applied);
+        }
+        while (forwarding.kept.len() > FORWARD_KEYS_MAX || forwarding.bytes > FORWARD_KEYS_BYTES_MAX)
+            && let Some((&oldest, _)) = forwarding.kept.first_key_value()
+        {
+            forwarding.forget_below(oldest + 1);
+        }
+        if self.forwarding.len() > FORWARDING_NODES_MAX {
+            let oldest = self.forwarding.iter().min_by_key(|(_, forwarding)| forwarding.number);
+            if let Some(node) = oldest.map(|(node, _)| *node) {
+                self.forwarding.remove(&node);
+            }
+        }
+    }
+
+    fn note_client(&mut self, key: Arc<str>, client: ClientApplied) {
+        if self.clients.contains_key(&key) {
+            return;
+        }
+        self.client_bytes += KEY_BYTES + key.len() + client.applied.answers.len();
+        self.by_age.insert(client.applied.number, Arc::clone(&key));
+        let now_ms = client.stamp_ms;
+        self.clients.insert(key, client);
+        // The writer cannot know the size of an answer before the statement has run, and admits several at a time. So
+        // the table may go somewhat beyond its limits, but it never drops a key early.
+        while (self.clients.len() > CLIENT_KEYS_MAX || self.client_bytes > CLIENT_KEYS_BYTES_MAX)
+            && !self.is_oldest_young(now_ms)
+            && let Some((number, oldest)) = self.by_age.get_min().cloned()
+        {
+            self.by_age.remove(&number);
+            if let Some(client) = self.clients.remove(&oldest) {
+                self.client_bytes -= KEY_BYTES + oldest.len() + client.applied.answers.len();
+            }
+        }
+    }
+
+    /// Returns what the table knows of a forwarding key.
+    pub fn forward(&self, key: &ForwardKey) -> ForwardKeyStatus {
+        let Some(forwarding) = self.forwarding.get(&key.node) else { return ForwardKeyStatus::New };
+        if key.incarnation != forwarding.incarnation {
+            return if key.incarnation > forwarding.incarnation {
+                ForwardKeyStatus::New
+            } else {
+                ForwardKeyStatus::Stale
+            };
+        }
+        match forwarding.kept.get(&key.sequence) {
+            Some(applied) => ForwardKeyStatus::Applied(applied.clone()),
+            None if key.sequence < forwarding.resolved_below => ForwardKeyStatus::Stale,
+            None => ForwardKeyStatus::New,
+        }
+    }
+
+    /// Returns the transaction that was applied with this idempotency key, if it is still known.
+    pub fn client(&self, key: &str) -> Option<&AppliedTransaction> {
+        self.clients.get(key).map(|client| &client.applied)
+    }
+
+    /// Returns true if the table has reached a limit and may not drop its oldest idempotency key yet. `more` other
+    /// keys with `more_bytes` of answers are counted as well: they are on the writer's head and not in the table yet.
+    pub fn is_full(&self, more: usize, more_bytes: usize, now_ms: u64) -> bool {
+        let count = self.clients.len() + more;
+        let bytes = self.client_bytes + more_bytes + more * KEY_BYTES;
+        (count >= CLIENT_KEYS_MAX || bytes >= CLIENT_KEYS_BYTES_MAX) && self.is_oldest_young(now_ms)
+    }
+
+    /// Returns true if the oldest idempotency key is younger than `CLIENT_KEY_AGE_MS_MIN`.
+    fn is_oldest_young(&self, now_ms: u64) -> bool {
+        let oldest = self.by_age.get_min().and_then(|(_, key)| self.clients.get(key));
+        oldest.is_some_and(|client| now_ms.saturating_sub(client.stamp_ms) < CLIENT_KEY_AGE_MS_MIN)
+    }
+
+    /// Returns the newest incarnation of a forwarding node that the log knows, or 0 if it knows none.
+    pub fn incarnation(&self, node: u64) -> u64 {
+        self.forwarding.get(&node).map_or(0, |forwarding| forwarding.incarnation)
+    }
+
+    /// Returns the number of forwarding keys and the number of idempotency keys that are kept.
+    pub fn counts(&self) -> (usize, usize) {
+        (self.forwarding.values().map(|forwarding| forwarding.kept.len()).sum(), self.clients.len())
+    }
+}
+
+impl Forwarding {
+    /// Drops the keys below `sequence`.
+    fn forget_below(&mut self, sequence: u64) {
+        if sequence <= self.resolved_below {
+            return;
+        }
+        self.resolved_below = sequence;
+        let kept = self.kept.split_off(&sequence);
+        for applied in std::mem::replace(&mut self.kept, kept).values() {
+            self.bytes -= KEY_BYTES + applied.answers.len();
+        }
+    }
+}
+
+// ---------------------------------------------------------------------------------------------- in snapshots
+
+impl KeyTable {
+    /// Writes the table as a snapshot holds it (`docs/format/snapshot_state.md`).
+    pub fn write(&self, out: &mut dyn Write) -> io::Result<()> {
+        let mut bytes = Vec::new();
+        bytes.put_u64(self.forwarding.len() as u64);
+        for (node, forwarding) in &self.forwarding {
+            let Forwarding { incarnation, resolved_below, number, kept, .. } = forwarding;
+            for word in [*node, *incarnation, *resolved_below, *number, kept.len() as u64] {
+                bytes.put_u64(word);
+            }
+            for (sequence, applied) in kept {
+                bytes.put_u64(*sequence);
+                put_applied(&mut bytes, applied);
+            }
+        }
+        bytes.put_u64(self.clients.len() as u64);
+        for (key, client) in &self.clients {
+            bytes.put_u64(client.stamp_ms);
+            put_client_key(key, &mut bytes);
+            put_applied(&mut bytes, &client.applied);
+        }
+        let mut length = Vec::new();
+        length.put_u64(bytes.len() as u64);
+        out.write_all(&length)?;
+        put_checksum(&mut bytes);
+        out.write_all(&bytes)
+    }
+
+    /// Reads what [`Self::write`] has written, and checks its CRC.
+    pub fn read(input: &mut dyn Read) -> io::Result<Self> {
+        let mut length = [0; 8];
+        input.read_exact(&mut length)?;
+        let length = (&length[..]).take_u64()?;
+        let mut bytes = Vec::new();
+        // The CRC follows the content.
+        (&mut *input).take(length.saturating_add(4)).read_to_end(&mut bytes)?;
+        let content = checked(&bytes).filter(|content| content.len() as u64 == length);
+        let mut content = content.ok_or_else(|| bad("the CRC of its keys does not fit"))?;
+        Self::decode(&mut content).map_err(|error| bad(&format!("its keys cannot be read: {error}")))
+    }
+
+    fn decode(bytes: &mut &[u8]) -> Result<Self, FormatError> {
+        let mut table = Self::default();
+        for _ in 0..bytes.take_u64()? {
+            let (node, incarnation) = (bytes.take_u64()?, bytes.take_u64()?);
+            let (resolved_below, number, kept) = (bytes.take_u64()?, bytes.take_u64()?, bytes.take_u64()?);
+            let mut forwarding = Forwarding { incarnation, resolved_below, number, ..Forwarding::default() };
+            for _ in 0..kept {
+                let sequence = bytes.take_u64()?;
+                let applied = take_applied(bytes)?;
+                forwarding.bytes += KEY_BYTES + applied.answers.len();
+                forwarding.kept.insert(sequence, applied);
+            }
+            table.forwarding.insert(node, forwarding);
+        }
+        for _ in 0..bytes.take_u64()? {
+            let stamp_ms = bytes.take_u64()?;
+            let key = take_client_key(bytes)?;
+            let applied = take_applied(bytes)?;
+            table.client_bytes += KEY_BYTES + key.len() + applied.answers.len();
+            table.by_age.insert(applied.number, Arc::clone(&key));
+            table.clients.insert(key, ClientApplied { applied, stamp_ms });
+        }
+        if bytes.is_empty() { Ok(table) } else { malformed(format!("{} bytes too many", bytes.len())) }
+    }
+}
+
+fn put_applied(out: &mut Vec<u8>, applied: &AppliedTransaction) {
+    out.put_u64(applied.index);
+    out.put_u64(applied.number);
+    out.put_u8(u8::from(applied.is_abandoned));
+    out.put_bytes32(&applied.answers);
+}
+
+fn take_applied(bytes: &mut &[u8]) -> Result<AppliedTransaction, FormatError> {
+    Ok(AppliedTransaction {
+        index: bytes.take_u64()?,
+        number: bytes.take_u64()?,
+        is_abandoned: bytes.take_u8()? != 0,
+        answers: Arc::from(bytes.take_bytes32()?),
+    })
+}
+
+fn bad(what: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("snapshot content: {what}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn forward(incarnation: u64, sequence: u64, resolved_below: u64) -> ForwardKey {
+        ForwardKey { node: 2, incarnation, sequence, resolved_below }
+    }
+
+    fn keyed(forward: Option<ForwardKey>, client: Option<&str>, stamp_ms: u64) -> Keyed {
+        let keys = TransactionKeys { forward, client: client.map(Arc::from) };
+        Keyed { keys, is_abandoned: false, stamp_ms, answers: Arc::from([9]) }
+    }
+
+    fn is_applied(status: &ForwardKeyStatus) -> bool {
+        matches!(status, ForwardKeyStatus::Applied(_))
+    }
+
+    #[test]
+    fn what_a_forwarding_node_has_resolved_is_forgotten_and_can_not_come_again() {
+        let mut table = KeyTable::default();
+        for sequence in 1..=5 {
+            table.note(keyed(Some(forward(1, sequence, 0)), None, 0), sequence, sequence);
+        }
+        assert!(is_applied(&table.forward(&forward(1, 3, 0))));
+        assert_eq!(table.forward(&forward(1, 6, 0)), ForwardKeyStatus::New);
+        table.note(keyed(Some(forward(1, 7, 5)), None, 0), 7, 7);
+        assert_eq!(table.forward(&forward(1, 3, 0)), ForwardKeyStatus::Stale, "it was resolved");
+        assert!(
+            is_applied(&table.forward(&forward(1, 5, 0))) && is_applied(&table.forward(&forward(1, 7, 0)))
+        );
+        assert_eq!(table.forward(&forward(1, 6, 0)), ForwardKeyStatus::New, "it may still come");
+        assert_eq!(table.counts(), (2, 0));
+        table.note(keyed(Some(forward(2, 0, 0)), None, 0), 8, 8);
+        assert_eq!(table.forward(&forward(1, 6, 0)), ForwardKeyStatus::Stale, "its process is gone");
+        assert_eq!(table.forward(&forward(2, 1, 0)), ForwardKeyStatus::New);
+        assert_eq!(table.incarnation(2), 2);
+    }
+
+    #[test]
+    fn of_two_transactions_with_one_key_the_first_stands() {
+        let mut table = KeyTable::default();
+        table.note(keyed(Some(forward(1, 1, 0)), Some("k"), 5), 10, 20);
+        table.note(keyed(Some(forward(1, 1, 0)), Some("k"), 6), 11, 21);
+        assert_eq!(table.client("k").map(|applied| (applied.index, applied.number)), Some((10, 20)));
+        let ForwardKeyStatus::Applied(applied) = table.forward(&forward(1, 1, 0)) else {
+            panic!("it was applied")
+        };
+        assert_eq!(applied.index, 10);
+    }
+
+    #[test]
+    fn the_oldest_keys_of_clients_go_first_and_never_too_early() {
+        let mut table = KeyTable::default();
+        for number in 1..=CLIENT_KEYS_MAX as u64 {
+            table.note(keyed(None, Some(&format!("k{number}")), 1_000), number, number);
+        }
+        assert!(table.is_full(0, 0, 1_000 + CLIENT_KEY_AGE_MS_MIN - 1), "the oldest is too young to go");
+        assert!(!table.is_full(0, 0, 1_000 + CLIENT_KEY_AGE_MS_MIN));
+        let next = CLIENT_KEYS_MAX as u64 + 1;
+        table.note(keyed(None, Some("new"), 1_000 + CLIENT_KEY_AGE_MS_MIN), next, next);
+        assert_eq!(table.counts(), (0, CLIENT_KEYS_MAX));
+        assert!(
+            table.client("k1").is_none() && table.client("k2").is_some() && table.client("new").is_some()
+        );
+    }
+
+    #[test]
+    fn keys_with_large_answers_are_kept_as_long_and_fill_the_table() {
+        let large = |key: u64, stamp_ms| Keyed {
+            answers: vec![0; 60_000].into(),
+            ..keyed(None, Some(&key.to_string()), stamp_ms)
+        };
+        let mut table = KeyTable::default();
+        for number in 0..1_200 {
+            table.note(large(number, 1_000), number, number);
+        }
+        assert!(table.client("0").is_some() && table.is_full(0, 0, 11_000));
+        table.note(large(1_200, 1_000 + CLIENT_KEY_AGE_MS_MIN), 1_200, 1_200);
+        assert!(table.client("0").is_none() && table.client_bytes <= CLIENT_KEYS_BYTES_MAX);
+    }
+
+    #[test]
+    fn a_node_with_too_many_open_keys_loses_the_oldest() {
+        let mut table = KeyTable::default();
+        for sequence in 0..=FORWARD_KEYS_MAX as u64 {
+            table.note(keyed(Some(forward(1, sequence, 0)), None, 0), sequence, sequence);
+        }
+        assert_eq!(table.forward(&forward(1, 0, 0)), ForwardKeyStatus::Stale);
+        assert!(is_applied(&table.forward(&forward(1, 1, 0))));
+    }
+
+    #[test]
+    fn a_table_reads_back_and_every_flipped_bit_is_noticed() {
+        let mut table = KeyTable::default();
+        table.note(keyed(Some(forward(1, 4, 2)), Some("mine"), 5), 10, 20);
+        table.note(keyed(Some(forward(1, 6, 2)), None, 0), 11, 21);
+        let mut bytes = Vec::new();
+        table.write(&mut bytes).expect("a vector takes it");
+        assert_eq!(KeyTable::read(&mut bytes.as_slice()).ok(), Some(table));
+        for bit in 0..bytes.len() * 8 {
+            let mut damaged = bytes.clone();
+            damaged[bit / 8] ^= 1 << (bit % 8);
+            assert!(
+                KeyTable::read(&mut damaged.as_slice()).is_err(),
+                "bit {bit} is flipped and nobody notices"
+            );
+        }
+    }
+}

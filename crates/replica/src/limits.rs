@@ -1,0 +1,126 @@
+//! Limits of this crate that no setting changes, with units in the names.
+
+use std::time::Duration;
+
+/// A statement that still runs on the writer after this time is rolled back, and runs on the pool instead.
+pub const WRITER_BUDGET_MS: u64 = 5;
+
+/// A write with more rows than this in a parameter goes to the pool without a first attempt on the writer.
+pub const WRITER_ROWS_MAX: usize = 4_000;
+
+/// After this many conflicts, a long statement runs on the writer, for at most `limits.exclusive_write_timeout_ms`.
+pub const POOL_CONFLICTS_MAX: u32 = 3;
+/// A write that cannot run on the writer, because it calls a Python procedure, fails after this many conflicts. Drivers retry it.
+pub const POOL_ONLY_CONFLICTS_MAX: u32 = 32;
+
+/// The largest number of entries that are proposed and not yet applied.
+pub const ENTRIES_IN_FLIGHT_MAX: usize = 32;
+
+/// With this many entries in flight, a further one waits until it is large enough (`ENTRY_BYTES_WORTH_IT`) or
+/// the last one is old enough (`ENTRY_SPACING_MIN`). An additional entry costs every node as much as fifty small
+/// transactions in an entry that is sent anyway. Two are enough for the disk: one is being flushed while the
+/// other waits.
+pub const ENTRIES_IN_FLIGHT_USUAL: usize = 2;
+
+/// Send a further entry at once when it holds at least this many bytes.
+pub const ENTRY_BYTES_WORTH_IT: usize = 64 * 1024;
+
+/// Send a further entry of any size when the last one was sent half a commit ago, but at least this long ago.
+pub const ENTRY_SPACING_MIN: Duration = Duration::from_millis(2);
+
+/// The writer seals an entry when it holds this many bytes. A much larger one could delay a heartbeat.
+pub const ENTRY_BYTES_TARGET: usize = 256 * 1024;
+
+/// The largest body of one record of the log. A larger entry goes out in parts.
+pub const PART_BYTES_MAX: usize = 768 * 1024;
+
+/// The largest number of parts of one entry in flight. The writer of the log has votes to write as well.
+pub const PARTS_IN_FLIGHT_MAX: usize = 8;
+
+/// The largest size of the effects of one transaction.
+pub const TRANSACTION_BYTES_MAX: usize = 256 * 1024 * 1024;
+
+/// A transaction with a key keeps its answers with their rows up to this size. Of a result that does not fit,
+/// only the counters are kept.
+pub const ANSWERS_ROWS_BYTES_MAX: usize = 64 * 1024;
+
+/// The largest size of all answers that a transaction with a key keeps.
+pub const ANSWERS_BYTES_MAX: usize = 96 * 1024;
+
+/// The longest idempotency key. The log stores its length, together with that of its owner, in one byte.
+pub const CLIENT_KEY_BYTES_MAX: usize = 128;
+
+/// With this many idempotency keys the table is full. Old ones are dropped then, or new ones refused.
+pub const CLIENT_KEYS_MAX: usize = 262_144;
+
+/// The table is also full when these keys have this size with their answers.
+pub const CLIENT_KEYS_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// An idempotency key is kept for at least this long, by the leaders' clocks. That is twice as long as
+/// drivers try again.
+pub const CLIENT_KEY_AGE_MS_MIN: u64 = 60_000;
+
+/// The largest number of forwarding keys that are kept for each forwarding node. Keys that the node has resolved are
+/// not kept.
+pub const FORWARD_KEYS_MAX: usize = 65_536;
+
+/// The largest size of these keys with their answers.
+pub const FORWARD_KEYS_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+/// The largest number of nodes whose forwarding keys are kept.
+pub const FORWARDING_NODES_MAX: usize = 256;
+
+/// The writer runs at most this many statements before it looks at its other tasks.
+pub const WRITER_TURN_STATEMENTS_MAX: usize = 512;
+
+/// A statement that has waited for its turn this long fails. More is uncommitted then than allowed, and none
+/// of it commits.
+pub const WRITER_WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// The writer's own code may panic this many times without a commit in between. After one more panic the node
+/// ends, and another node comes to lead.
+pub const WRITER_PANICS_MAX: u32 = 20;
+
+/// The largest number of statements that wait for the writer. Further ones fail at once.
+pub const WRITER_QUEUE_MAX: usize = 16_384;
+
+/// The memory for effects of earlier transactions that are kept for open ones.
+pub const HISTORY_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// The longest time for which a transaction keeps others from what it has read and written.
+pub const LOCK_MS_MAX: u64 = 2_000;
+
+/// After a refused proposal the writer stays closed this long. A leader that is cut off refuses at once, again
+/// and again.
+pub const WRITER_PAUSE: Duration = Duration::from_millis(5);
+
+/// The interval at which the writer looks for locks and statements whose time is up.
+pub const WRITER_TICK: Duration = Duration::from_millis(50);
+
+/// The number of recent epochs that the state machine remembers, to tell what became of a proposal.
+pub const EPOCHS_MAX: usize = 64;
+
+/// The largest number of views that the writer has built and the state machine has not published yet.
+pub const PREPARED_MAX: usize = ENTRIES_IN_FLIGHT_MAX + 2;
+
+/// The number of entries whose fingerprints are kept, so that nodes can be compared. Under full load they
+/// cover a few seconds.
+pub const FINGERPRINTS_MAX: usize = 4_096;
+
+/// A client is told that the outcome is unknown if it could not be found out within this time.
+pub const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A statement waits this long for a leader to be known before it fails.
+pub const LEADER_WAIT: Duration = Duration::from_secs(2);
+
+/// The pause between two questions for a read index while nobody leads.
+pub const READ_RETRY_PAUSE: Duration = Duration::from_millis(5);
+
+/// The pause between two attempts to reach a leader, if the leader does not change meanwhile.
+pub const FORWARD_RETRY_PAUSE: Duration = Duration::from_millis(25);
+
+/// A read that has not ended after this time moves from the serving thread to the pool.
+pub const INLINE_READ_BUDGET: Duration = Duration::from_millis(1);
+
+/// The largest number of effects in one explicit transaction.
+pub const TRANSACTION_EFFECTS_MAX: usize = 4_000_000;

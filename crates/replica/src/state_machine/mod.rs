@@ -1,0 +1,437 @@
+//! The replicated state machine: it applies committed entries and publishes a view after each batch.
+//!
+//! A follower decodes the effects of an entry and applies them to a draft. On the leader the writer has already
+//! built the view of each of its entries, so that view is published as it is and no effect is applied twice.
+//! With `SAMYAMA_VERIFY=all` the leader applies the effects as well and compares the fingerprints. What an
+//! entry does depends on the log alone, so all nodes reach the same state.
+//!
+//! The fence: an entry is ignored if the leader that computed it is not the leader in its log id, or if its
+//! first transaction number is not the next one.
+//!
+//! A large entry comes in parts. The state machine keeps them ([`PartialEntry`]) and applies each of them when it
+//! comes, to a draft that nobody sees, so that no single part takes long. The last part makes that draft the
+//! new view. The parts collected so far are discarded when something else than the next part comes: another
+//! entry that passes the fence, a part after a missing one, or any entry of another leader.
+
+pub(crate) mod entry_kinds;
+pub(crate) mod snapshot;
+#[cfg(test)]
+mod tests;
+
+use std::io::{self, Write};
+use std::sync::Arc;
+
+use samyama_base::panics::{self, Fatal, PanicId};
+use samyama_graph::{Draft, View};
+use samyama_raft::{
+    Applied, CommittedEntry, Decode, Fingerprints, FreesSpace, LogIndex, SnapshotSource, StagedState,
+    StateMachine,
+};
+
+use self::snapshot::{Content, PartialEntry, SnapshotState};
+use crate::entry::{BodyReader, Entry, EntryError, EntryHeader, EntryPiece, checksum_of};
+use crate::keys::Keyed;
+use crate::state::ReplicaState;
+
+/// Applies the log of one database on one node.
+pub struct Machine {
+    replica: Arc<ReplicaState>,
+    state: SnapshotState,
+    /// The parts in `state.parts` that have been applied already; None if none has.
+    gathering: Option<Gathering>,
+    /// The keys in the batch that is being applied, each with its log index and transaction number.
+    keyed: Vec<(Keyed, LogIndex, u64)>,
+    /// Whether the leader applies its own entries as well and compares the result.
+    verify: bool,
+    /// Set while [`ReplicaState`] is being changed. A panic in that time cannot be undone.
+    is_publishing: bool,
+    is_seeded: bool,
+}
+
+/// The result of applying the first ones of [`SnapshotState::parts`].
+struct Gathering {
+    reader: BodyReader,
+    draft: Box<Draft>,
+    keyed: Vec<(Keyed, u64)>,
+    /// The number of parts that have been read.
+    read: usize,
+}
+
+impl Machine {
+    /// With `verify` the leader applies its own entries as well, and compares the result with the view that
+    /// the writer has built.
+    pub fn new(replica: Arc<ReplicaState>, verify: bool) -> Self {
+        let (state, keyed) = (SnapshotState::default(), Vec::new());
+        Self { replica, state, gathering: None, keyed, verify, is_publishing: false, is_seeded: false }
+    }
+
+    /// Lets a new database begin with this graph, if there is one.
+    #[must_use]
+    pub fn with_seed(mut self, seed: Option<View>) -> Self {
+        if let Some(view) = seed {
+            (self.state.view, self.is_seeded) = (view, true);
+            self.publish();
+        }
+        self
+    }
+
+    /// Goes back to the published state after a panic, as if the entry had never been proposed. This is only
+    /// for a database without a log; with a log such a panic ends the node.
+    pub fn go_back(&mut self, id: PanicId) {
+        if self.is_publishing {
+            // Other threads may already have seen a part of the change.
+            panics::end_node(Fatal::Broken(format!("{id}: the graph may be half changed")));
+        }
+        let published = self.replica.published();
+        let (applied, outcomes) = (Some(published.index), self.replica.outcomes());
+        self.state = SnapshotState { view: published.view.clone(), applied, outcomes, parts: None };
+        self.gathering = None;
+        self.keyed.clear();
+    }
+
+    /// Makes the state and the new keys visible to the rest of the node.
+    fn publish(&mut self) {
+        self.is_publishing = true;
+        if !self.keyed.is_empty() {
+            let mut keys = self.replica.keys.lock();
+            for (keyed, index, number) in self.keyed.drain(..) {
+                keys.note(keyed, index, number);
+            }
+        }
+        let SnapshotState { view, applied, outcomes, .. } = &self.state;
+        self.replica.publish(view.clone(), applied.unwrap_or(0), outcomes);
+        self.is_publishing = false;
+    }
+
+    fn apply_entry(&mut self, work: &mut ApplyWork, entry: &CommittedEntry) -> Applied {
+        self.state.outcomes.note_leader(entry.leader, entry.index);
+        if self.state.parts.as_ref().is_some_and(|parts| parts.header.epoch.leader != entry.leader) {
+            // The leader that proposed these parts has lost its leadership, so the other parts cannot come.
+            self.drop_parts();
+        }
+        if entry.payload.is_empty() {
+            return Applied::Done;
+        }
+        let parsed = match Entry::parse(&entry.payload) {
+            Ok(parsed) => parsed,
+            Err(error) => unreadable(entry.index, &error),
+        };
+        let header = parsed.header;
+        if header.epoch.leader != entry.leader || header.first != work.transaction_number() + 1 {
+            return Applied::Fenced;
+        }
+        let crc = checksum_of(&entry.payload);
+        if header.parts == 1 {
+            self.drop_parts();
+            let prepared = self.replica.take_prepared(&header, crc);
+            self.apply_whole(work, entry.index, &parsed, prepared);
+            return Applied::Done;
+        }
+        if !self.collect(parsed) {
+            return Applied::Fenced;
+        }
+        let is_complete = self.is_complete();
+        if !is_complete && (self.verify || !self.replica.is_prepared(&header)) {
+            self.gather(work, entry.index);
+        }
+        if is_complete {
+            let prepared = self.replica.take_prepared(&header, crc);
+            self.apply_parts(work, entry.index, prepared);
+        }
+        Applied::Done
+    }
+
+    /// Applies an entry that came in one piece.
+    fn apply_whole(&mut self, work: &mut ApplyWork, index: LogIndex, entry: &Entry, prepared: Option<View>) {
+        let header = entry.header;
+        let reads_effects = prepared.is_none() || self.verify;
+        if reads_effects || header.has_keys {
+            let mut reader = BodyReader::new(&header, !reads_effects);
+            let draft = reads_effects.then(|| work.draft());
+            let mut keyed = Vec::new();
+            let read = feed(&mut reader, &entry.body, draft, index, &mut keyed);
+            if let Err(error) = read.and_then(|()| reader.finish()) {
+                unreadable(index, &error);
+            }
+            self.keyed.extend(keyed.into_iter().map(|(keyed, number)| (keyed, index, number)));
+        }
+        self.take_over(work, index, &header, prepared);
+    }
+
+    /// Replaces `work` by the view that the writer has built, if there is one, and notes that the entry was
+    /// applied.
+    fn take_over(
+        &mut self,
+        work: &mut ApplyWork,
+        index: LogIndex,
+        header: &EntryHeader,
+        prepared: Option<View>,
+    ) {
+        if let Some(view) = prepared {
+            if self.verify {
+                let (built, applied) = (view.fingerprint(), work.draft().fingerprint());
+                assert!(
+                    built == applied,
+                    "log entry {index}: the writer built {built:032x}, applying gives {applied:032x}"
+                );
+            }
+            work.replace(view);
+        }
+        let number = work.transaction_number();
+        assert!(
+            number == header.last(),
+            "log entry {index} ends at transaction {number}, not {}",
+            header.last()
+        );
+        self.state.outcomes.note_applied(header, index);
+    }
+
+    // ------------------------------------------------------------------------------------------------ parts
+
+    fn drop_parts(&mut self) {
+        self.state.parts = None;
+        self.gathering = None;
+    }
+
+    /// Keeps a part. Returns false if it is not the part that has to come next. The entry that it belongs to
+    /// can then never be completed.
+    fn collect(&mut self, entry: Entry) -> bool {
+        if entry.part == 0 {
+            self.drop_parts();
+            self.state.parts = Some(PartialEntry { header: entry.header, bodies: Vec::new() });
+        }
+        let parts = self.state.parts.as_mut();
+        let Some(parts) =
+            parts.filter(|parts| parts.header == entry.header && parts.bodies.len() == entry.part as usize)
+        else {
+            self.drop_parts();
+            return false;
+        };
+        parts.bodies.push(entry.body);
+        true
+    }
+
+    fn is_complete(&self) -> bool {
+        self.state.parts.as_ref().is_some_and(|parts| parts.bodies.len() == parts.header.parts as usize)
+    }
+
+    /// Applies the parts that have been collected and not applied yet, to a draft that nobody sees.
+    fn gather(&mut self, work: &ApplyWork, index: LogIndex) {
+        let Some(parts) = &self.state.parts else { return };
+        let gathering = self.gathering.get_or_insert_with(|| Gathering {
+            reader: BodyReader::new(&parts.header, false),
+            draft: Box::new(work.copy()),
+            keyed: Vec::new(),
+            read: 0,
+        });
+        let Gathering { reader, draft, keyed, read } = gathering;
+        for body in &parts.bodies[*read..] {
+            if let Err(error) = feed(reader, body, Some(&mut *draft), index, keyed) {
+                unreadable(index, &error);
+            }
+            *read += 1;
+        }
+    }
+
+    /// Applies an entry whose last part has come.
+    fn apply_parts(&mut self, work: &mut ApplyWork, index: LogIndex, prepared: Option<View>) {
+        if prepared.is_none() || self.verify {
+            self.gather(work, index);
+        }
+        let Some(parts) = self.state.parts.take() else { return };
+        let (reader, keyed) = match self.gathering.take() {
+            Some(Gathering { reader, draft, keyed, .. }) => {
+                *work = ApplyWork::Draft(draft);
+                (reader, keyed)
+            }
+            None => {
+                let (mut reader, mut keyed) = (BodyReader::new(&parts.header, true), Vec::new());
+                for body in &parts.bodies {
+                    if let Err(error) = feed(&mut reader, body, None, index, &mut keyed) {
+                        unreadable(index, &error);
+                    }
+                }
+                (reader, keyed)
+            }
+        };
+        if let Err(error) = reader.finish() {
+            unreadable(index, &error);
+        }
+        self.keyed.extend(keyed.into_iter().map(|(keyed, number)| (keyed, index, number)));
+        self.take_over(work, index, &parts.header, prepared);
+    }
+}
+
+/// Reads the next bytes of an entry's body. Applies the effects to the draft, if there is one, and collects
+/// the keys.
+fn feed(
+    reader: &mut BodyReader,
+    body: &[u8],
+    mut draft: Option<&mut Draft>,
+    index: LogIndex,
+    all_keyed: &mut Vec<(Keyed, u64)>,
+) -> Result<(), EntryError> {
+    reader.feed(body, &mut |piece| match piece {
+        EntryPiece::Effect(number, effect) => {
+            let applied = draft.as_mut().map_or(Ok(()), |draft| draft.apply(&effect));
+            if let Err(error) = applied {
+                panic!("transaction {number} in log entry {index} does not fit the graph: {error}");
+            }
+        }
+        EntryPiece::End(number, keyed) => {
+            if let Some(draft) = &mut draft {
+                draft.finish_transaction(number);
+            }
+            all_keyed.extend(keyed.map(|keyed| (keyed, number)));
+        }
+    })
+}
+
+fn unreadable(index: LogIndex, error: &EntryError) -> ! {
+    panic!("log entry {index} cannot be read: {error}")
+}
+
+/// The graph while a batch of entries is applied: a view that was published or prepared, or a draft on top of
+/// one.
+enum ApplyWork {
+    View(View),
+    Draft(Box<Draft>),
+}
+
+impl ApplyWork {
+    fn transaction_number(&self) -> u64 {
+        match self {
+            ApplyWork::View(view) => view.transaction_number(),
+            ApplyWork::Draft(draft) => draft.transaction_number(),
+        }
+    }
+
+    fn fingerprint(&self) -> u128 {
+        match self {
+            ApplyWork::View(view) => view.fingerprint(),
+            ApplyWork::Draft(draft) => draft.fingerprint(),
+        }
+    }
+
+    /// Returns the draft. If this is a view, it becomes a draft on top of that view first.
+    fn draft(&mut self) -> &mut Draft {
+        if let ApplyWork::View(view) = self {
+            *self = ApplyWork::Draft(Box::new(Draft::new(view)));
+        }
+        match self {
+            ApplyWork::Draft(draft) => draft,
+            ApplyWork::View(_) => unreachable!("a view has just been replaced by a draft"),
+        }
+    }
+
+    /// Returns a new draft with the same graph. This one stays as it is.
+    fn copy(&self) -> Draft {
+        match self {
+            ApplyWork::View(view) => Draft::new(view),
+            ApplyWork::Draft(draft) => (**draft).clone(),
+        }
+    }
+
+    fn replace(&mut self, view: View) {
+        *self = ApplyWork::View(view);
+    }
+
+    fn freeze(self) -> View {
+        match self {
+            ApplyWork::View(view) => view,
+            ApplyWork::Draft(draft) => draft.freeze(),
+        }
+    }
+}
+
+impl StateMachine for Machine {
+    fn apply(&mut self, entries: Vec<CommittedEntry>) -> Vec<Applied> {
+        let mut work = ApplyWork::View(self.state.view.clone());
+        let mut results = Vec::with_capacity(entries.len());
+        let mut fingerprints = Vec::with_capacity(entries.len());
+        for entry in &entries {
+            assert!(
+                self.state.applied.is_none_or(|last| entry.index > last),
+                "log entry {} comes after {:?}: entries are applied in order, once",
+                entry.index,
+                self.state.applied
+            );
+            results.push(self.apply_entry(&mut work, entry));
+            self.state.applied = Some(entry.index);
+            fingerprints.push((entry.index, work.fingerprint()));
+        }
+        self.state.view = work.freeze();
+        self.replica.note_fingerprints(&fingerprints);
+        self.publish();
+        results
+    }
+
+    fn is_quick(&self, entries: &[CommittedEntry]) -> bool {
+        // Any entry may discard the parts of a large one.
+        self.state.parts.is_none()
+            && entry_kinds::is_quick(entries, &self.state.view, &self.replica, !self.verify)
+    }
+
+    fn frees_space(&self) -> FreesSpace {
+        entry_kinds::frees_space
+    }
+
+    fn keep_state(&self) -> Option<Box<dyn Send>> {
+        Some(Box::new(self.state.view.clone()))
+    }
+
+    fn fingerprints(&self) -> Option<Fingerprints> {
+        let replica = Arc::clone(&self.replica);
+        Some(Box::new(move |index| replica.fingerprint_at(index)))
+    }
+
+    fn is_seeded(&self) -> bool {
+        self.is_seeded
+    }
+
+    fn snapshot_source(&self) -> Box<dyn SnapshotSource> {
+        Box::new(ContentSource(Content { state: self.state.clone(), keys: self.replica.keys.lock().clone() }))
+    }
+
+    fn decode_snapshot(&self) -> Decode {
+        |input| Ok(Box::new(snapshot::read(input)?) as StagedState)
+    }
+
+    fn check_snapshot(&self) -> Decode {
+        |input| snapshot::check(input).map(|()| Box::new(()) as StagedState)
+    }
+
+    fn release(&mut self) {
+        self.drop_parts();
+        self.replica.clear_prepared();
+        self.state.view = self.state.view.outline();
+        self.publish();
+    }
+
+    fn install(&mut self, staged: StagedState, last: Option<LogIndex>) {
+        let Ok(content) = staged.downcast::<Content>() else {
+            panic!("a snapshot was staged that this state machine did not decode");
+        };
+        let Content { state, keys } = *content;
+        assert!(
+            state.applied <= last,
+            "the snapshot's content ends at {:?} and its header says {last:?}",
+            state.applied
+        );
+        self.state = state;
+        self.state.applied = last;
+        self.replica.note_fingerprints(&[(last.unwrap_or(0), self.state.view.fingerprint())]);
+        self.gathering = None;
+        *self.replica.keys.lock() = keys;
+        self.replica.clear_prepared();
+        self.publish();
+    }
+}
+
+struct ContentSource(Content);
+
+impl SnapshotSource for ContentSource {
+    fn write(&self, out: &mut dyn Write) -> io::Result<()> {
+        snapshot::write(&self.0, out)
+    }
+}

@@ -1,0 +1,148 @@
+//! Draws the keys of forwarded writes, and remembers which of them are not resolved yet.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use samyama_graph::Value;
+use samyama_raft::MemberId;
+
+use crate::keys::ForwardKey;
+use crate::state::ReplicaState;
+
+/// The keys of one process.
+pub struct KeyAllocator {
+    node: MemberId,
+    replica: Arc<ReplicaState>,
+    state: Mutex<AllocatorState>,
+}
+
+#[derive(Default)]
+struct AllocatorState {
+    /// The incarnation of this process, which is larger than that of earlier ones. 0 if it is not chosen yet.
+    incarnation: u64,
+    /// The number of the next key.
+    next: u64,
+    /// The keys that are not resolved yet.
+    open: BTreeSet<u64>,
+}
+
+/// The key of one write. It is dropped, and thereby resolved, when nobody will ask about that write any more.
+pub struct AllocatedKey {
+    ring: Arc<KeyAllocator>,
+    incarnation: u64,
+    sequence: u64,
+}
+
+impl KeyAllocator {
+    pub fn new(node: MemberId, replica: Arc<ReplicaState>) -> Arc<Self> {
+        Arc::new(Self { node, replica, state: Mutex::default() })
+    }
+
+    /// Draws a key that no write has had.
+    pub fn draw(self: &Arc<Self>) -> AllocatedKey {
+        let mut ring = self.state.lock();
+        if ring.incarnation == 0 {
+            ring.incarnation = self.incarnation();
+        }
+        let (incarnation, sequence) = (ring.incarnation, ring.next);
+        ring.next += 1;
+        ring.open.insert(sequence);
+        AllocatedKey { ring: Arc::clone(self), incarnation, sequence }
+    }
+
+    /// Begins a new incarnation. Keys of the old one are no longer tracked.
+    pub fn renew(&self) {
+        *self.state.lock() = AllocatorState { incarnation: self.incarnation(), ..AllocatorState::default() };
+    }
+
+    /// Returns a new incarnation. Usually the clock makes it larger than that of earlier processes. If the
+    /// clock was set back, it is made larger than the one in the log.
+    fn incarnation(&self) -> u64 {
+        let known = self.replica.keys.lock().incarnation(self.node);
+        (self.replica.host().now_ns() as u64).max(known + 1)
+    }
+}
+
+impl AllocatedKey {
+    /// Returns the key as it has to be sent now, with the number below which all keys are resolved.
+    pub fn key(&self) -> ForwardKey {
+        let ring = self.ring.state.lock();
+        let resolved_below = match ring.open.first() {
+            Some(first) if ring.incarnation == self.incarnation => *first,
+            _ => 0,
+        };
+        ForwardKey {
+            node: self.ring.node,
+            incarnation: self.incarnation,
+            sequence: self.sequence,
+            resolved_below,
+        }
+    }
+}
+
+impl Drop for AllocatedKey {
+    fn drop(&mut self) {
+        let mut ring = self.ring.state.lock();
+        if ring.incarnation == self.incarnation {
+            ring.open.remove(&self.sequence);
+        }
+    }
+}
+
+/// What a forwarding member sends along with a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ForwardNote {
+    pub key: ForwardKey,
+    /// Whether an earlier attempt may still be on its way. This one then puts the key into the log even if it
+    /// changes nothing.
+    pub is_again: bool,
+    /// Used with COMMIT: commit nothing, but make sure that nothing with this key takes effect any more.
+    pub resolves: bool,
+}
+
+impl ForwardNote {
+    pub fn to_value(self) -> Value {
+        let flags = Value::Integer(i64::from(self.is_again) | i64::from(self.resolves) << 1);
+        vec![self.key.to_value(), flags].into()
+    }
+
+    /// Returns None if `value` is not a forwarding note.
+    pub fn from_value(value: &Value) -> Option<Self> {
+        let Value::List(parts) = value else { return None };
+        let [key, Value::Integer(flags)] = parts.as_slice() else { return None };
+        let key = ForwardKey::from_value(key)?;
+        Some(Self { key, is_again: flags & 1 != 0, resolves: flags & 2 != 0 })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_is_resolved_when_it_is_dropped_and_all_before_it_are() {
+        let ring = KeyAllocator::new(3, ReplicaState::new());
+        let (one, two, three) = (ring.draw(), ring.draw(), ring.draw());
+        assert_eq!([one.key().sequence, two.key().sequence, three.key().sequence], [0, 1, 2]);
+        drop(two);
+        assert_eq!(three.key().resolved_below, 0, "the first is still in question");
+        drop(one);
+        assert_eq!(three.key().resolved_below, 2);
+        ring.renew();
+        let new = ring.draw();
+        assert!(new.key().incarnation > 0 && new.key().incarnation >= three.key().incarnation);
+        drop(three);
+        assert_eq!(new.key().resolved_below, 0);
+    }
+
+    #[test]
+    fn a_note_reads_back() {
+        let key = ForwardKey { node: 1, incarnation: 2, sequence: 3, resolved_below: 4 };
+        for (is_again, resolves) in [(false, false), (true, false), (false, true)] {
+            let note = ForwardNote { key, is_again, resolves };
+            assert_eq!(ForwardNote::from_value(&note.to_value()), Some(note));
+        }
+        assert_eq!(ForwardNote::from_value(&Value::Null), None);
+    }
+}

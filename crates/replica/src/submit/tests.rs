@@ -1,0 +1,203 @@
+//! Tests the policy in virtual time, with a leader whose answers each test sets.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+use super::*;
+use crate::limits::FORWARD_RETRY_PAUSE;
+
+/// A cluster whose leader is always node 2. Nothing is applied on this node.
+struct Scripted {
+    replica: Arc<ReplicaState>,
+    keys: Arc<KeyAllocator>,
+    /// The leader's answers to the next requests to resolve a key.
+    resolves: Mutex<VecDeque<Option<Resolution>>>,
+}
+
+impl Scripted {
+    fn new(resolves: impl IntoIterator<Item = Option<Resolution>>) -> Self {
+        let replica = ReplicaState::new();
+        let keys = KeyAllocator::new(1, Arc::clone(&replica));
+        Self { replica, keys, resolves: Mutex::new(resolves.into_iter().collect()) }
+    }
+}
+
+impl Leader for Scripted {
+    type Failure = &'static str;
+
+    fn replica(&self) -> &ReplicaState {
+        &self.replica
+    }
+
+    fn keys(&self) -> &Arc<KeyAllocator> {
+        &self.keys
+    }
+
+    fn leader(&self) -> Option<MemberId> {
+        Some(2)
+    }
+
+    async fn leader_change(&self) {
+        tokio::time::sleep(FORWARD_RETRY_PAUSE).await;
+    }
+
+    async fn resolve(&self, _: ForwardKey) -> Option<Resolution> {
+        self.resolves.lock().pop_front().flatten()
+    }
+}
+
+/// Repeats an attempt without an answer until it is given up. Returns why, and after how long.
+async fn until_given_up(
+    leader: &Scripted,
+    submission: &mut Submission,
+    attempt_error: impl Fn() -> AttemptError<&'static str>,
+) -> (SubmitError<&'static str>, Duration) {
+    let began = leader.replica.host().now();
+    loop {
+        if let Err(given_up) = again(leader, submission, Some(2), attempt_error()).await {
+            return (given_up, leader.replica.host().now() - began);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_write_that_nobody_takes_is_given_up_as_not_done() {
+    let leader = Scripted::new([]);
+    let mut submission = Submission::once(None);
+    let (given_up, after) = until_given_up(&leader, &mut submission, || AttemptError::NotDone).await;
+    assert_eq!(given_up, SubmitError::NotDone);
+    assert!((LEADER_WAIT..LEADER_WAIT * 2).contains(&after), "{after:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_write_whose_leader_is_lost_is_sent_again_under_its_key() {
+    let leader = Scripted::new([]);
+    let mut submission = Submission::once(None);
+    let first = submission.note(leader.keys());
+    assert!(!first.is_again);
+    assert_eq!(again(&leader, &mut submission, Some(2), AttemptError::Unknown).await, Ok(()));
+    let second = submission.note(leader.keys());
+    assert_eq!((second.key, second.is_again), (first.key, true));
+    let (given_up, after) = until_given_up(&leader, &mut submission, || AttemptError::NotDone).await;
+    assert_eq!(given_up, SubmitError::Unknown, "the lost attempt may have succeeded");
+    // The time counts from the loss, a moment before this measurement began.
+    assert!((RESOLVE_TIMEOUT - LEADER_WAIT..RESOLVE_TIMEOUT * 2).contains(&after), "{after:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failure_is_told_when_no_earlier_attempt_can_have_succeeded() {
+    let leader = Scripted::new([None, Some(Resolution::Never)]);
+    let mut submission = Submission::once(None);
+    let failed = || AttemptError::Failed("division by zero");
+    let told = Err(SubmitError::Failed("division by zero"));
+    assert_eq!(again(&leader, &mut submission, Some(2), failed()).await, told);
+    submission.note(leader.keys());
+    assert_eq!(again(&leader, &mut submission, Some(2), AttemptError::Unknown).await, Ok(()));
+    assert_eq!(again(&leader, &mut submission, Some(2), failed()).await, told);
+    assert!(leader.resolves.lock().is_empty(), "the key is resolved before the client is told");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failure_is_not_told_when_an_earlier_attempt_has_succeeded() {
+    let leader = Scripted::new(std::iter::repeat_n(Some(Resolution::Applied(7)), 10_000));
+    let mut submission = Submission::once(None);
+    submission.note(leader.keys());
+    assert_eq!(again(&leader, &mut submission, Some(2), AttemptError::Unknown).await, Ok(()));
+    let (given_up, _) = until_given_up(&leader, &mut submission, || AttemptError::Failed("overloaded")).await;
+    assert_eq!(given_up, SubmitError::Unknown, "a client that hears of the failure would write again");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stale_key_is_replaced_only_before_anything_was_sent_under_it() {
+    let leader = Scripted::new([]);
+    let mut submission = Submission::once(None);
+    let first = submission.note(leader.keys());
+    assert_eq!(again(&leader, &mut submission, Some(2), AttemptError::KeyStale).await, Ok(()));
+    let second = submission.note(leader.keys());
+    assert_ne!(second.key, first.key);
+    assert_eq!(again(&leader, &mut submission, Some(2), AttemptError::Unknown).await, Ok(()));
+    assert_eq!(
+        again(&leader, &mut submission, Some(2), AttemptError::KeyStale).await,
+        Err(SubmitError::Unknown)
+    );
+}
+
+/// A transaction for which the test sets how each COMMIT ends.
+struct Payment {
+    leader: Scripted,
+    commits: VecDeque<Result<LogIndex, AttemptError<&'static str>>>,
+    sent: Vec<ForwardKey>,
+    runs: u32,
+}
+
+impl Leader for Payment {
+    type Failure = &'static str;
+
+    fn replica(&self) -> &ReplicaState {
+        self.leader.replica()
+    }
+
+    fn keys(&self) -> &Arc<KeyAllocator> {
+        self.leader.keys()
+    }
+
+    fn leader(&self) -> Option<MemberId> {
+        self.leader.leader()
+    }
+
+    async fn leader_change(&self) {
+        self.leader.leader_change().await;
+    }
+
+    async fn resolve(&self, key: ForwardKey) -> Option<Resolution> {
+        self.leader.resolve(key).await
+    }
+}
+
+impl Transaction for Payment {
+    async fn commit(&mut self, note: ForwardNote) -> Result<LogIndex, AttemptError<&'static str>> {
+        self.sent.push(note.key);
+        self.commits.pop_front().unwrap_or(Err(AttemptError::Final("no more commits are expected")))
+    }
+
+    async fn run_again(&mut self) -> Result<(), AttemptError<&'static str>> {
+        self.runs += 1;
+        Ok(())
+    }
+}
+
+fn payment<const N: usize>(
+    commits: [Result<LogIndex, AttemptError<&'static str>>; N],
+    resolves: impl IntoIterator<Item = Option<Resolution>>,
+) -> Payment {
+    Payment { leader: Scripted::new(resolves), commits: commits.into(), sent: Vec::new(), runs: 0 }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_transaction_runs_again_only_if_it_was_certainly_not_committed() {
+    let mut lost = payment([Err(AttemptError::Unknown), Ok(9)], [Some(Resolution::Never)]);
+    assert_eq!((commit(&mut lost).await, lost.runs), (Ok(9), 1));
+    assert_ne!(lost.sent[0], lost.sent[1], "a key that is resolved must not be used again");
+
+    let mut done = payment([Err(AttemptError::Unknown)], [None, Some(Resolution::Applied(5))]);
+    assert_eq!((commit(&mut done).await, done.runs), (Ok(5), 0));
+
+    let mut unknown = payment([Err(AttemptError::Unknown)], []);
+    assert_eq!((commit(&mut unknown).await, unknown.runs), (Err(SubmitError::Unknown), 0));
+
+    let mut refused = payment([Err(AttemptError::Failed("outdated"))], []);
+    assert_eq!((commit(&mut refused).await, refused.runs), (Err(SubmitError::Failed("outdated")), 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_statement_that_the_leader_refuses_every_time_is_given_up() {
+    let (mut payment, mut until) = (payment([], []), None);
+    let began = payment.replica().host().now();
+    let attempts_max = 2 * RESOLVE_TIMEOUT.as_millis() / FORWARD_RETRY_PAUSE.as_millis();
+    while resume(&mut payment, &mut until).await.is_ok() {
+        assert!(u128::from(payment.runs) < attempts_max, "the attempts have no pause or no end");
+    }
+    assert!(payment.replica().host().now() - began >= RESOLVE_TIMEOUT);
+}

@@ -1,0 +1,201 @@
+//! The head: the newest graph on the leader, ahead of what is committed, and the entry that is being filled
+//! on top of it.
+//!
+//! Statements change the head in place. When one fails half way, the head is built again from the view of the
+//! last sealed entry and the transactions since then. That is cheaper than a copy before every statement,
+//! because failures are rare. But after a failure, a copy is made before each further statement of the same
+//! entry, and also while locks are held. This way, a series of failures costs no more than one copy for
+//! each.
+//!
+//! An entry is sealed when it is complete and ready to be proposed.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use samyama_graph::{ApplyError, Draft, Effect, NodeId, RelationshipId, View};
+
+use crate::entry::{EntryBuilder, EntryHeader, WriterEpoch, checksum_of};
+use crate::keys::Keyed;
+use crate::state::{PreparedView, ReplicaState};
+
+/// The head of one epoch.
+pub struct Head {
+    epoch: WriterEpoch,
+    draft: Draft,
+    /// The graph as of the last sealed entry.
+    sealed: View,
+    /// The effects of each transaction since then.
+    batch: Vec<Arc<[Effect]>>,
+    /// The entry that is being filled, with the same transactions encoded.
+    builder: EntryBuilder,
+    /// Ids below these are in use or reserved.
+    reserved: (NodeId, RelationshipId),
+    /// Whether a statement has failed since the last entry was sealed.
+    failed_in_batch: bool,
+}
+
+/// Why a transaction could not be put on the head. The head is unchanged.
+#[derive(Debug, thiserror::Error)]
+pub enum HeadError {
+    #[error("it takes {0} bytes of the log")]
+    TooLarge(usize),
+    #[error("{0}")]
+    Apply(ApplyError),
+}
+
+/// A copy of the head from before a statement. If there is none, the head is built again after a failure.
+pub struct Mark(Option<Draft>);
+
+impl Head {
+    pub fn new(epoch: WriterEpoch, view: &View) -> Self {
+        let draft = Draft::new(view);
+        Self {
+            epoch,
+            sealed: view.clone(),
+            batch: Vec::new(),
+            builder: EntryBuilder::new(epoch, draft.transaction_number() + 1),
+            reserved: (draft.next_node_id(), draft.next_relationship_id()),
+            failed_in_batch: false,
+            draft,
+        }
+    }
+
+    pub fn epoch(&self) -> WriterEpoch {
+        self.epoch
+    }
+
+    pub fn draft(&self) -> &Draft {
+        &self.draft
+    }
+
+    /// Returns the draft on which the executor runs a statement, between `mark` and `commit` or `rollback`.
+    pub fn draft_mut(&mut self) -> &mut Draft {
+        &mut self.draft
+    }
+
+    /// Returns the number of the last transaction on the head.
+    pub fn number(&self) -> u64 {
+        self.draft.transaction_number()
+    }
+
+    /// Returns true if no transaction has been added since the last entry was sealed.
+    pub fn batch_is_empty(&self) -> bool {
+        self.builder.is_empty()
+    }
+
+    /// Returns the size of the entry that is being filled.
+    pub fn batch_bytes(&self) -> usize {
+        self.builder.len()
+    }
+
+    /// Remembers the state before a statement. Copies the head if `copy` is set, or if a statement of this
+    /// entry has failed.
+    pub fn mark(&self, copy: bool) -> Mark {
+        Mark((copy || self.failed_in_batch).then(|| self.draft.clone()))
+    }
+
+    /// Undoes everything that was done to the draft since `mark`.
+    pub fn rollback(&mut self, mark: Mark) {
+        self.failed_in_batch = true;
+        self.draft = match mark.0 {
+            Some(draft) => draft,
+            None => self.rebuild(),
+        };
+        self.draft.reserve_ids(self.reserved.0, self.reserved.1);
+    }
+
+    /// Builds the head again from the last sealed view and the transactions since.
+    fn rebuild(&self) -> Draft {
+        let mut draft = Draft::new(&self.sealed);
+        for (number, effects) in (self.builder.first()..).zip(&self.batch) {
+            for effect in effects.iter() {
+                if let Err(error) = draft.apply(effect) {
+                    panic!(
+                        "transaction {number} was executed on the head and cannot be applied to it again: {error}"
+                    );
+                }
+            }
+            draft.finish_transaction(number);
+        }
+        draft
+    }
+
+    /// Makes the effects since `mark` the next transaction and returns its number. If they are too large, the
+    /// head goes back to `mark`.
+    pub fn commit(
+        &mut self,
+        mark: Mark,
+        effects: Arc<[Effect]>,
+        keyed: Option<&Keyed>,
+    ) -> Result<u64, HeadError> {
+        let number = self.number() + 1;
+        if let Err(bytes) = self.builder.push(&effects, keyed) {
+            self.rollback(mark);
+            return Err(HeadError::TooLarge(bytes));
+        }
+        self.draft.finish_transaction(number);
+        self.batch.push(effects);
+        let (node, relationship) = (self.draft.next_node_id(), self.draft.next_relationship_id());
+        self.reserved = (self.reserved.0.max(node), self.reserved.1.max(relationship));
+        Ok(number)
+    }
+
+    /// Applies a transaction that was computed on another draft. After a failure the head is unchanged.
+    pub fn apply(&mut self, effects: Arc<[Effect]>, keyed: Option<&Keyed>) -> Result<u64, HeadError> {
+        let mark = self.mark(true);
+        for effect in effects.iter() {
+            if let Err(error) = self.draft.apply(effect) {
+                self.rollback(mark);
+                return Err(HeadError::Apply(error));
+            }
+        }
+        self.commit(mark, effects, keyed)
+    }
+
+    /// Does the same as `apply` for effects that `draft` contains already. If the draft rests on the head as it is
+    /// now, it becomes the head, and the effects are not applied a second time.
+    pub fn adopt(
+        &mut self,
+        mut draft: Draft,
+        effects: Arc<[Effect]>,
+        keyed: Option<&Keyed>,
+    ) -> Result<u64, HeadError> {
+        if draft.transaction_number() != self.number() {
+            return self.apply(effects, keyed);
+        }
+        draft.reserve_ids(self.reserved.0, self.reserved.1);
+        let mark = Mark(Some(std::mem::replace(&mut self.draft, draft)));
+        self.commit(mark, effects, keyed)
+    }
+
+    /// Reserves all ids below these, because an open transaction uses some of them. The head skips them from
+    /// now on.
+    pub fn reserve(&mut self, node: NodeId, relationship: RelationshipId) {
+        self.reserved = (self.reserved.0.max(node), self.reserved.1.max(relationship));
+        self.draft.reserve_ids(self.reserved.0, self.reserved.1);
+    }
+
+    /// Seals the entry that is being filled. Returns its payloads, which are ready to be proposed, and
+    /// prepares its view, which is published when the last payload is applied. Returns None if the entry is
+    /// empty.
+    pub fn seal(&mut self, replica: &ReplicaState) -> Option<(EntryHeader, Vec<Bytes>)> {
+        if self.builder.is_empty() {
+            return None;
+        }
+        let next = EntryBuilder::new(self.epoch, self.number() + 1);
+        let builder = std::mem::replace(&mut self.builder, next);
+        let (header, payloads) = builder.finish();
+        assert!(
+            header.last() == self.number(),
+            "the entry ends at {}, the head at {}",
+            header.last(),
+            self.number()
+        );
+        let crc = payloads.last().map_or(0, |payload| checksum_of(payload));
+        self.batch.clear();
+        self.failed_in_batch = false;
+        self.sealed = self.draft.view();
+        replica.prepare(PreparedView { header, crc, view: self.sealed.clone() });
+        Some((header, payloads))
+    }
+}

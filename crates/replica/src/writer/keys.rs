@@ -1,0 +1,109 @@
+//! The keys on the writer's head, and what a job with keys may do.
+//!
+//! `crate::keys` explains why it is enough to look here and in the table of applied keys to know that a key
+//! is new.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
+
+use super::job::Refusal;
+use crate::engine::Statement;
+use crate::host::Host;
+use crate::keys::{AppliedTransaction, ForwardId, ForwardKeyStatus, TransactionKeys};
+use crate::state::ReplicaState;
+
+/// The keys of transactions that are on the head and not applied yet.
+#[derive(Default)]
+pub struct KeysOnHead {
+    forwards: BTreeSet<ForwardId>,
+    /// The idempotency keys, each with the size of its answers in bytes.
+    clients: BTreeMap<Arc<str>, usize>,
+    client_bytes: usize,
+    /// The forwarding keys of statements that were admitted and have not ended yet. No transaction has taken any of them:
+    /// each was new when it came here, and `add` removes it. That stays known if the table loses track of the key,
+    /// because many later writes of the same node have passed the statement.
+    running: BTreeMap<ForwardId, Weak<Statement>>,
+}
+
+/// What is known of the keys of a job.
+pub enum KeyStatus {
+    /// No transaction with these keys has taken effect, and none can take effect before this job.
+    New,
+    /// A transaction with one of the keys is on the head. Its outcome decides.
+    OnHead,
+    /// A transaction with one of the keys was applied.
+    Applied(AppliedTransaction),
+    /// The job must not take effect, for this reason.
+    Refused(Refusal),
+}
+
+impl KeysOnHead {
+    /// Returns what is known of the keys of a job.
+    pub fn status(&self, keys: &TransactionKeys, replica: &ReplicaState) -> KeyStatus {
+        if keys.is_empty() {
+            return KeyStatus::New;
+        }
+        let on_head = keys.client.as_ref().is_some_and(|key| self.clients.contains_key(key))
+            || keys.forward.as_ref().is_some_and(|key| self.forwards.contains(&key.id()));
+        if on_head {
+            return KeyStatus::OnHead;
+        }
+        let table = replica.keys.lock();
+        if let Some(applied) = keys.client.as_ref().and_then(|key| table.client(key)) {
+            return KeyStatus::Applied(applied.clone());
+        }
+        match keys.forward.as_ref().map(|key| table.forward(key)) {
+            Some(ForwardKeyStatus::Applied(applied)) => return KeyStatus::Applied(applied),
+            Some(ForwardKeyStatus::Stale) if !keys.forward.is_some_and(|key| self.is_running(&key.id())) => {
+                return KeyStatus::Refused(Refusal::KeyStale);
+            }
+            Some(ForwardKeyStatus::New | ForwardKeyStatus::Stale) | None => {}
+        }
+        if keys.client.is_some()
+            && table.is_full(self.clients.len(), self.client_bytes, now_ms(&**replica.host()))
+        {
+            return KeyStatus::Refused(Refusal::KeysFull);
+        }
+        KeyStatus::New
+    }
+
+    /// Notes that a statement whose keys are new at this moment will take effect only later, because it moves to the
+    /// pool or waits for a lock.
+    pub fn note_running(&mut self, statement: &Arc<Statement>) {
+        if let Some(key) = statement.keys.forward {
+            self.running.retain(|_, statement| statement.strong_count() > 0);
+            self.running.insert(key.id(), Arc::downgrade(statement));
+        }
+    }
+
+    fn is_running(&self, id: &ForwardId) -> bool {
+        self.running.get(id).is_some_and(|statement| statement.strong_count() > 0)
+    }
+
+    /// Adds the keys of a transaction that was put on the head.
+    pub fn add(&mut self, keys: &TransactionKeys, answer_bytes: usize) {
+        if let Some(key) = &keys.forward {
+            self.forwards.insert(key.id());
+            self.running.remove(&key.id());
+        }
+        if let Some(key) = &keys.client {
+            self.clients.insert(Arc::clone(key), answer_bytes);
+            self.client_bytes += answer_bytes;
+        }
+    }
+
+    /// Removes the keys of a transaction that is applied. They are in the table now.
+    pub fn remove(&mut self, keys: &TransactionKeys) {
+        if let Some(key) = &keys.forward {
+            self.forwards.remove(&key.id());
+        }
+        if let Some(bytes) = keys.client.as_ref().and_then(|key| self.clients.remove(key)) {
+            self.client_bytes -= bytes;
+        }
+    }
+}
+
+/// Returns the time of the host, in milliseconds since the epoch.
+pub fn now_ms(host: &dyn Host) -> u64 {
+    (host.now_ns() / 1_000_000) as u64
+}

@@ -1,0 +1,36 @@
+//! The writer: the task on the leader that runs all writes, one after the other, on the head.
+//!
+//! - `run.rs` is the task. It takes the jobs that have queued, lets the core run them, seals one entry,
+//!   proposes it and goes on. It never waits for disk or network.
+//! - `core.rs` is the writer without its surroundings: jobs go in, entries and answers come out.
+//! - `steps.rs` runs the statements of explicit transactions and their COMMIT.
+//! - `pool.rs` moves statements that take too long for the writer to other threads.
+//! - `job.rs` defines what sessions hand in and what they get back.
+//! - `epoch.rs` is one epoch of the writer, with everything that is dropped when it ends.
+//! - `head.rs` is the newest graph, ahead of the committed log.
+//! - `held.rs` keeps an open transaction between two statements, and gives it up when its session ends.
+//! - `in_flight.rs` keeps the entries that are proposed and not resolved yet.
+//! - `locks.rs` and `history.rs` keep open transactions from disturbing each other.
+//! - `keys.rs` lets no transaction with a key take effect twice.
+//! - `panicked.rs` opens the writer again after a panic of its own code.
+
+mod core;
+mod epoch;
+pub mod failures;
+mod head;
+mod held;
+mod history;
+mod in_flight;
+mod job;
+mod keys;
+mod locks;
+mod panicked;
+mod pool;
+mod run;
+mod steps;
+#[cfg(test)]
+mod tests;
+
+pub use self::held::HeldTransaction;
+pub use self::job::{Answer, JobKind, Refusal, Reply, Transaction};
+pub use self::run::{Bounds, ProposalLog, ReadyReceiver, WriterHandle, WriterMetrics};

@@ -1,0 +1,639 @@
+//! The task around the writer: it takes jobs, proposes entries, and answers jobs when their entries are
+//! applied.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use samyama_base::failpoints::{self, Place};
+use samyama_base::watch;
+use samyama_raft::{Applied, Leadership, LogIndex, ProposeError};
+use tokio::sync::mpsc;
+
+use super::core::Core;
+use super::epoch::{PendingActions, PoolRun, Waiter};
+use super::in_flight::{Arrival, InFlight, InFlightEntry, Outcome, Proposal};
+use super::job::{Answer, Job, JobKind, Receivers, Refusal, Reply, refuse};
+use crate::engine::{self, Failed, RunOn, Statement, WriteResult};
+use crate::entry::{EntryHeader, WriterEpoch};
+use crate::host::Host;
+use crate::limits::{
+    ENTRIES_IN_FLIGHT_MAX, ENTRIES_IN_FLIGHT_USUAL, ENTRY_BYTES_TARGET, ENTRY_BYTES_WORTH_IT, LEADER_WAIT,
+    PARTS_IN_FLIGHT_MAX, RESOLVE_TIMEOUT, WRITER_PAUSE, WRITER_TICK, WRITER_TURN_STATEMENTS_MAX,
+};
+use crate::state::{ReplicaState, TransactionOutcome};
+
+/// Holds a value while the writer may be open: from the moment when this node leads and has applied its whole
+/// log, until it stops leading. The value is the leadership and the index that was applied at that moment.
+pub type ReadyReceiver = watch::Receiver<Option<(Leadership, LogIndex)>>;
+
+/// The log as the writer sees it. Tests and the simulator have logs of their own.
+pub trait ProposalLog: Send + Sync + 'static {
+    /// Hands an entry to the log. The future resolves when the entry is applied here, or with the reason why
+    /// not.
+    fn propose(&self, payload: Bytes) -> Proposal;
+    /// Returns the channel that says whether the writer may be open.
+    fn ready(&self) -> ReadyReceiver;
+    /// Returns true if this node leads or may come to lead, as far as it knows.
+    fn may_lead(&self) -> bool;
+    /// Returns why the log accepts no new entries at present, for example because the disk is full. Returns
+    /// None if it accepts them.
+    fn shortage(&self) -> Option<Arc<str>>;
+}
+
+/// Limits for entries that are not committed.
+#[derive(Clone, Copy, Debug)]
+pub struct Bounds {
+    /// While uncommitted entries have this many bytes, the writer runs no further statement.
+    pub uncommitted_bytes_max: usize,
+    /// An entry that is not committed within this time is given up, and its clients are told that the outcome
+    /// is unknown.
+    pub commit_timeout: Duration,
+}
+
+/// What the writer's task is told.
+enum Message {
+    Job(Job),
+    /// The session of this transaction has given it up.
+    End(u64),
+    /// The last turn ended with statements left in the queue.
+    GoOn,
+    /// A statement has run on the pool, with this result.
+    PoolDone(Box<PoolRun>, Result<WriteResult, Failed>),
+}
+
+/// Counters for `/metrics`.
+#[derive(Default)]
+pub struct WriterMetrics {
+    pub statements: AtomicU64,
+    pub transactions: AtomicU64,
+    pub entries: AtomicU64,
+    pub bytes: AtomicU64,
+    pub epochs: AtomicU64,
+    pub pool_runs: AtomicU64,
+    pub unknown_outcomes: AtomicU64,
+    pub refused_entries: AtomicU64,
+}
+
+/// The handle with which sessions use the writer. Cheap to clone.
+#[derive(Clone)]
+pub struct WriterHandle {
+    sender: mpsc::UnboundedSender<Message>,
+    pub metrics: Arc<WriterMetrics>,
+}
+
+impl WriterHandle {
+    /// Starts the writer as a task on the host of `replica`.
+    pub fn start(log: Arc<dyn ProposalLog>, replica: Arc<ReplicaState>, bounds: Bounds) -> Self {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        let metrics = Arc::new(WriterMetrics::default());
+        let host = Arc::clone(replica.host());
+        let writer = Writer {
+            ready: log.ready(),
+            log,
+            core: Core::new(Arc::clone(&replica)),
+            replica,
+            host: Arc::clone(&host),
+            receiver,
+            pool: sender.downgrade(),
+            sealed: VecDeque::new(),
+            in_flight: InFlight::new(host.now()),
+            bounds,
+            last_epoch: None,
+            appended: false,
+            is_busy: false,
+            closed_until: None,
+            panics_in_a_row: 0,
+            metrics: Arc::clone(&metrics),
+        };
+        host.spawn(Box::pin(writer.run()));
+        Self { sender, metrics }
+    }
+
+    /// Runs a job. Resolves when everything on which the answer rests is applied, or with the reason why
+    /// there is no answer.
+    pub async fn run(&self, kind: JobKind) -> Reply {
+        let (job, reply) = Job::new(kind);
+        self.metrics.statements.fetch_add(1, Ordering::Relaxed);
+        if self.sender.send(Message::Job(job)).is_err() {
+            return Reply::Refused(Refusal::NotLeader);
+        }
+        reply.await.unwrap_or(Reply::Refused(Refusal::Unknown))
+    }
+
+    /// Hands in auto-commit writes of one session. Each of them takes effect only if those before it have.
+    /// Each gets a reply, at the earliest when everything on which it rests is applied.
+    pub fn run_in_order(&self, statements: Vec<Arc<Statement>>) -> Receivers {
+        self.metrics.statements.fetch_add(statements.len() as u64, Ordering::Relaxed);
+        let Some((job, receivers)) = Job::in_order(statements) else { return Receivers::new() };
+        if let Err(mpsc::error::SendError(Message::Job(job))) = self.sender.send(Message::Job(job)) {
+            refuse(job, Refusal::NotLeader);
+        }
+        receivers
+    }
+
+    /// Ends a transaction without COMMIT.
+    pub fn end(&self, transaction: u64) {
+        // A writer that has stopped holds no locks.
+        drop(self.sender.send(Message::End(transaction)));
+    }
+}
+
+/// A payload that is ready to be proposed: an entry, or a part of one.
+struct Sealed {
+    header: EntryHeader,
+    payload: Bytes,
+    /// The jobs that wait for the entry. If the entry has several parts, they are all with the last one.
+    waiters: Vec<Waiter>,
+}
+
+/// The state of the writer's task.
+pub(super) struct Writer {
+    pub(super) host: Arc<dyn Host>,
+    pub(super) log: Arc<dyn ProposalLog>,
+    ready: ReadyReceiver,
+    replica: Arc<ReplicaState>,
+    pub(super) core: Core,
+    receiver: mpsc::UnboundedReceiver<Message>,
+    /// The other end of `receiver`, for results from the pool and for messages of the writer to itself. It is
+    /// weak, so that the writer ends when the last [`WriterHandle`] is dropped.
+    pool: mpsc::WeakUnboundedSender<Message>,
+    /// Parts of an entry that is too large to be proposed at once. While there are any, no statement runs,
+    /// because its own entry would only wait behind them.
+    sealed: VecDeque<Sealed>,
+    pub(super) in_flight: InFlight,
+    bounds: Bounds,
+    /// The epoch that is open now, or was the last one.
+    pub(super) last_epoch: Option<WriterEpoch>,
+    /// Whether the log may contain an entry of the last epoch.
+    appended: bool,
+    /// Whether the last entry had more than one transaction.
+    is_busy: bool,
+    /// After a refused proposal, the writer does not open before this moment.
+    closed_until: Option<Instant>,
+    /// The number of panics of the writer's own code since the last commit.
+    pub(super) panics_in_a_row: u32,
+    metrics: Arc<WriterMetrics>,
+}
+
+impl Writer {
+    /// Serves the writer until the node stops.
+    pub(super) async fn serve(&mut self) {
+        let mut tick = None;
+        loop {
+            if tick.is_none() && self.needs_ticks() {
+                self.in_flight.resume(self.host.now());
+                tick = Some(self.host.sleep_until(self.host.now() + WRITER_TICK));
+            }
+            let next = self.closed_until.or_else(|| self.holds_back().then(|| self.next_entry_at()));
+            let next = next.map(|at| self.host.sleep_until(at));
+            tokio::select! {
+                biased;
+                Some(arrival) = self.in_flight.arrival(), if !self.in_flight.is_empty() => self.arrived(arrival),
+                changed = self.ready.changed() => {
+                    if changed.is_err() {
+                        return;
+                    }
+                }
+                // This branch is before the messages, so that the tick comes in time however many messages
+                // there are.
+                () = or_never(tick.as_mut()) => {
+                    self.core.tick(self.host.now());
+                    self.give_up_overdue();
+                    tick = self.needs_ticks().then(|| self.host.sleep_until(self.host.now() + WRITER_TICK));
+                }
+                message = self.receiver.recv() => match message {
+                    Some(message) => self.take(message),
+                    None => return,
+                },
+                () = or_never(next) => self.closed_until = None,
+            }
+            self.follow_leadership();
+            self.turn().await;
+        }
+    }
+
+    /// Returns true if something could become overdue, or the writer waits to open. The writer of an idle database has no timer.
+    fn needs_ticks(&self) -> bool {
+        let waits = match &self.core.open {
+            Some(open) => !open.locks.is_empty(),
+            None => self.ready.borrow().is_some(),
+        };
+        waits || self.core.has_work() || !self.in_flight.is_empty()
+    }
+
+    /// Returns true if statements have run and their entry is held back, so that more statements can join it.
+    fn holds_back(&self) -> bool {
+        self.sealed.is_empty()
+            && self.core.open.as_ref().is_some_and(|open| !open.head.batch_is_empty())
+            && self.in_flight.len() < ENTRIES_IN_FLIGHT_MAX
+    }
+
+    /// Returns the time at which a held-back entry is proposed at the latest.
+    fn next_entry_at(&self) -> Instant {
+        self.in_flight.next_proposal_at().unwrap_or_else(|| self.host.now())
+    }
+
+    /// Returns true if the entry that is being filled may be proposed now.
+    ///
+    /// Few entries with many transactions cost less than many small ones. Two entries in flight keep the disk
+    /// busy, and further statements collect in the next one meanwhile. Where commits take long for other
+    /// reasons, such as distant members, more entries are proposed, but at a distance ([`InFlight::next_proposal_at`]).
+    fn may_propose(&self) -> bool {
+        let bytes = self.core.open.as_ref().map_or(0, |open| open.head.batch_bytes());
+        match self.in_flight.len() {
+            ENTRIES_IN_FLIGHT_MAX.. => false,
+            few if few < ENTRIES_IN_FLIGHT_USUAL => true,
+            _ => bytes >= ENTRY_BYTES_WORTH_IT || self.host.now() >= self.next_entry_at(),
+        }
+    }
+
+    /// Runs the jobs that have queued, and proposes their entry.
+    async fn turn(&mut self) {
+        self.drain();
+        if !self.in_flight.is_empty() || self.is_busy {
+            // There are several writers. Sessions whose requests have arrived may run first, so that their
+            // statements join this entry.
+            self.host.give_way().await;
+            self.drain();
+        }
+        let mut todo = PendingActions::default();
+        self.propose_sealed();
+        for _ in 0..WRITER_TURN_STATEMENTS_MAX {
+            if !self.has_room() || !self.core.run_next(&mut todo) {
+                break;
+            }
+            if self.core.open.as_ref().is_some_and(|open| open.head.batch_bytes() >= ENTRY_BYTES_TARGET) {
+                self.propose();
+            }
+        }
+        self.start_pool_runs(todo);
+        self.propose();
+        self.resolve_dependents();
+        if self.core.open.is_some() && self.core.has_work() && self.has_room() {
+            // More is queued than one turn takes. The writer goes on after the messages that have arrived
+            // meanwhile.
+            if let Some(sender) = self.pool.upgrade() {
+                drop(sender.send(Message::GoOn));
+            }
+        }
+    }
+
+    /// Returns true if statements may run. Their results are kept until they are committed, and that amount
+    /// is limited. If there is no room, the next outcome of an entry makes some.
+    fn has_room(&self) -> bool {
+        self.sealed.is_empty()
+            && self.in_flight.len() < ENTRIES_IN_FLIGHT_MAX
+            && self.in_flight.bytes() < self.bounds.uncommitted_bytes_max
+    }
+
+    fn drain(&mut self) {
+        while let Ok(message) = self.receiver.try_recv() {
+            self.take(message);
+        }
+    }
+
+    fn take(&mut self, message: Message) {
+        match message {
+            Message::Job(job) => self.core.push(job),
+            Message::End(id) => self.core.end(id),
+            Message::GoOn => {}
+            Message::PoolDone(run, result) => {
+                let mut todo = PendingActions::default();
+                self.core.pool_done(*run, result, &mut todo);
+                self.start_pool_runs(todo);
+            }
+        }
+    }
+
+    fn start_pool_runs(&mut self, todo: PendingActions) {
+        for mut run in todo.pool {
+            let Some(sender) = self.pool.upgrade() else { return };
+            self.metrics.pool_runs.fetch_add(1, Ordering::Relaxed);
+            let host = Arc::clone(&self.host);
+            self.host.on_pool(Box::new(move || {
+                let result =
+                    engine::run_write(&*host, &run.statement, &mut run.transaction.draft, RunOn::Pool);
+                drop(sender.send(Message::PoolDone(Box::new(run), result)));
+            }));
+        }
+    }
+
+    /// Seals the entry that is being filled and proposes it, if it may be proposed now.
+    fn propose(&mut self) {
+        if !self.sealed.is_empty() || !self.may_propose() {
+            return;
+        }
+        let Some(open) = &mut self.core.open else { return };
+        if !open.head.batch_is_empty() {
+            failpoints::pass(Place::Writer);
+        }
+        let Some((header, payloads)) = open.head.seal(&self.replica) else { return };
+        let mut waiters = std::mem::take(&mut open.waiters);
+        if self.in_flight.is_empty() {
+            waiters.extend(std::mem::take(&mut open.dependents));
+        }
+        self.is_busy = header.count > 1;
+        self.metrics.transactions.fetch_add(u64::from(header.count), Ordering::Relaxed);
+        for payload in payloads {
+            self.sealed.push_back(Sealed { header, payload, waiters: Vec::new() });
+        }
+        if let Some(last) = self.sealed.back_mut() {
+            last.waiters = waiters;
+        }
+        self.propose_sealed();
+    }
+
+    /// Proposes the payloads that are ready, in order, but only a few parts of a large entry at a time.
+    fn propose_sealed(&mut self) {
+        while let Some(next) = self.sealed.pop_front() {
+            if next.header.parts > 1 && self.in_flight.len() >= PARTS_IN_FLIGHT_MAX {
+                return self.sealed.push_front(next);
+            }
+            let Sealed { header, payload, mut waiters } = next;
+            let bytes = payload.len();
+            for waiter in &mut waiters {
+                waiter.job.reply.is_proposed = waiter.number.is_some();
+            }
+            self.metrics.entries.fetch_add(1, Ordering::Relaxed);
+            self.metrics.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+            let proposal = self.log.propose(payload);
+            failpoints::pass(Place::WriterProposed);
+            self.in_flight.push(header, bytes, waiters, proposal, self.host.now());
+        }
+    }
+
+    /// Answers statements that have no effects in any entry. They may have seen changes that are not applied
+    /// yet, so they wait for the newest entry on its way. If there is none, they are answered at once.
+    fn resolve_dependents(&mut self) {
+        let Some(open) = &mut self.core.open else { return };
+        if open.dependents.is_empty() {
+            return;
+        }
+        let dependents = std::mem::take(&mut open.dependents);
+        if let Some(newest) = self.sealed.back_mut() {
+            newest.waiters.extend(dependents);
+            return;
+        }
+        if let Some(newest) = self.in_flight.newest_mut() {
+            newest.waiters.extend(dependents);
+            return;
+        }
+        let leader = open.head.epoch().leader;
+        let index = self.replica.published().index;
+        for waiter in dependents {
+            if waiter.outcome.is_none() {
+                self.core.again(waiter);
+            } else if let Some(abandoned) = answer(waiter, index, leader, false) {
+                self.core.end(abandoned);
+            }
+        }
+    }
+
+    /// Handles the outcome of a proposal.
+    fn arrived(&mut self, arrival: Arrival) {
+        match self.in_flight.note(arrival, self.host.now()) {
+            None => {}
+            Some((epoch, waiters, ProposeError::NoRoom(why))) => {
+                self.refuse_writes(epoch, waiters, &Refusal::NoRoom(why));
+            }
+            Some((epoch, waiters, ProposeError::Panicked(id))) => {
+                self.refuse_writes(epoch, waiters, &Refusal::Panicked(id));
+            }
+            Some((epoch, waiters, _)) => {
+                tracing::info!(?epoch, "a proposal was refused: the writer opens again in a moment");
+                self.closed_until = Some(self.host.now() + WRITER_PAUSE);
+                self.take_back(epoch, waiters);
+            }
+        }
+        while let Some((entry, outcome)) = self.in_flight.resolved() {
+            self.resolve(entry, outcome);
+        }
+    }
+
+    /// Handles the outcome of an entry that was appended to the log.
+    fn resolve(&mut self, entry: InFlightEntry, outcome: Outcome) {
+        let epoch = entry.header.epoch;
+        self.appended = true;
+        match outcome {
+            Ok((index, Applied::Done)) => {
+                if entry.header.count > 0 {
+                    self.panics_in_a_row = 0;
+                }
+                for waiter in entry.waiters {
+                    self.core.applied(&waiter);
+                    if waiter.outcome.is_none() {
+                        self.core.again(waiter);
+                    } else if let Some(abandoned) = answer(waiter, index, epoch.leader, true) {
+                        self.core.end(abandoned);
+                    }
+                }
+            }
+            Ok((index, Applied::Fenced)) => {
+                tracing::info!(index, ?epoch, "an entry was fenced: the writer opens again");
+                self.take_back(epoch, entry.waiters);
+            }
+            Err(error) => {
+                tracing::warn!(?epoch, %error, "the outcome of a proposal is not known here");
+                self.metrics.unknown_outcomes.fetch_add(1, Ordering::Relaxed);
+                self.close(epoch);
+                self.await_outcomes(epoch, entry.waiters, RESOLVE_TIMEOUT);
+            }
+        }
+    }
+
+    /// Gives up entries that are not committed in time, because this node is cut off or the other members
+    /// have failed.
+    ///
+    /// Such an entry may still be committed, so its clients are told that the outcome is unknown. The writer
+    /// closes, and opens again when everything that it has proposed is resolved.
+    fn give_up_overdue(&mut self) {
+        for (header, waiters) in self.in_flight.tick(self.host.now(), self.bounds.commit_timeout) {
+            let epoch = header.epoch;
+            tracing::warn!(
+                ?epoch,
+                first = header.first,
+                "a proposal is not committed in time: it is given up"
+            );
+            self.metrics.unknown_outcomes.fetch_add(1, Ordering::Relaxed);
+            self.close(epoch);
+            self.await_outcomes(epoch, waiters, Duration::ZERO);
+        }
+    }
+
+    /// Takes back an entry that certainly has no effect and never will have one. The writer closes, and the
+    /// statements run again.
+    fn take_back(&mut self, epoch: WriterEpoch, waiters: Vec<Waiter>) {
+        self.metrics.refused_entries.fetch_add(1, Ordering::Relaxed);
+        self.close(epoch);
+        for job in waiters.into_iter().rev().filter_map(Waiter::into_job) {
+            self.core.queue.push_front(job);
+        }
+    }
+
+    /// Takes back an entry whose writes would be refused again, because the disk is full or because applying
+    /// them panics. The writes are refused. Statements without effects need neither the disk nor the state
+    /// machine, so they run again.
+    fn refuse_writes(&mut self, epoch: WriterEpoch, mut waiters: Vec<Waiter>, why: &Refusal) {
+        waiters.extend(self.drop_sealed());
+        let (without_effects, writes): (Vec<Waiter>, Vec<Waiter>) =
+            waiters.into_iter().partition(|waiter| waiter.number.is_none());
+        self.take_back(epoch, without_effects);
+        for waiter in writes {
+            refuse(waiter.job, why.clone());
+        }
+    }
+
+    /// Closes the writer, if this epoch is still the current one. Statements that were not proposed go back
+    /// into the queue.
+    fn close(&mut self, epoch: WriterEpoch) {
+        if self.core.open.as_ref().is_none_or(|open| open.head.epoch() != epoch) {
+            return;
+        }
+        self.core.close();
+        for job in self.drop_sealed().into_iter().rev().filter_map(Waiter::into_job) {
+            self.core.queue.push_front(job);
+        }
+    }
+
+    /// Drops the parts that were not proposed. An entry takes effect with its last part, so this entry
+    /// certainly never does. Returns the jobs that wait for it.
+    pub(super) fn drop_sealed(&mut self) -> Vec<Waiter> {
+        std::mem::take(&mut self.sealed).into_iter().flat_map(|sealed| sealed.waiters).collect()
+    }
+
+    /// Finds out what became of transactions whose proposal has no outcome. Answers their clients, or runs a
+    /// statement again if it certainly has no effect.
+    fn await_outcomes(&self, epoch: WriterEpoch, waiters: Vec<Waiter>, timeout: Duration) {
+        if waiters.is_empty() {
+            return;
+        }
+        let (replica, sender) = (Arc::clone(&self.replica), self.pool.clone());
+        self.host.spawn(Box::pin(async move {
+            for waiter in waiters {
+                let outcome = match waiter.number.or(waiter.followed_by) {
+                    Some(number) => replica.resolve(epoch, number, timeout).await,
+                    None => TransactionOutcome::Never,
+                };
+                match outcome {
+                    TransactionOutcome::Applied(index) => {
+                        if let (Some(id), Some(sender)) =
+                            (answer(waiter, index, epoch.leader, true), sender.upgrade())
+                        {
+                            drop(sender.send(Message::End(id)));
+                        }
+                    }
+                    TransactionOutcome::Never => {
+                        if let (Some(job), Some(sender)) = (waiter.into_job(), sender.upgrade()) {
+                            drop(sender.send(Message::Job(job)));
+                        }
+                    }
+                    TransactionOutcome::Open => refuse(waiter.job, Refusal::Unknown),
+                }
+            }
+        }));
+    }
+
+    /// Opens or closes the writer as leadership requires.
+    fn follow_leadership(&mut self) {
+        let ready = *self.ready.borrow_and_update();
+        match (ready, self.core.open.as_ref().map(|open| open.head.epoch())) {
+            (Some((leader, _)), Some(epoch)) if epoch.leader == leader => {}
+            (Some((leader, index)), None) => self.try_open(leader, index),
+            (_, Some(epoch)) => {
+                // Proposals in flight keep their waiters, because their outcomes still come.
+                self.close(epoch);
+                if let Some((leader, index)) = ready {
+                    self.try_open(leader, index);
+                }
+            }
+            (None, None) => {}
+        }
+        if self.core.open.is_none() && !self.core.queue.is_empty() {
+            self.give_up_queue();
+        }
+    }
+
+    /// Refuses the jobs in the queue if another node leads, or if there has been no leader for too long.
+    /// Their sessions then turn to the next leader.
+    fn give_up_queue(&mut self) {
+        let may_lead = self.log.may_lead();
+        let shortage = self.log.shortage();
+        let now = self.host.now();
+        for mut job in std::mem::take(&mut self.core.queue) {
+            let since = *job.waits_since.get_or_insert(now);
+            if may_lead && now.duration_since(since) < LEADER_WAIT {
+                self.core.queue.push_back(job);
+                continue;
+            }
+            match &shortage {
+                Some(why) if may_lead => refuse(job, Refusal::NoRoom(Arc::clone(why))),
+                _ => refuse(job, Refusal::NotLeader),
+            }
+        }
+    }
+
+    /// Opens the writer, unless something that it has proposed before is not resolved yet.
+    fn try_open(&mut self, leader: Leadership, index: LogIndex) {
+        if self.closed_until.is_some() {
+            return;
+        }
+        let published = self.replica.published();
+        if !self.in_flight.is_empty() || published.index < index {
+            return;
+        }
+        let epoch = WriterEpoch { leader, opened_at: published.index };
+        // The log may contain entries of an epoch with the same leader and the same index. Two epochs
+        // must never be equal, so the writer waits until those entries are applied and the index is higher.
+        if self.last_epoch == Some(epoch) && self.appended {
+            return;
+        }
+        tracing::debug!(term = leader.term, index = published.index, "the writer opens");
+        self.core.open(epoch, &published);
+        self.last_epoch = Some(epoch);
+        self.appended = false;
+        self.metrics.epochs.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Ends the writer when the node stops. Jobs that wait are refused. Those that are already proposed are
+    /// told that the outcome is unknown.
+    pub(super) fn stop(mut self) {
+        if let Some(epoch) = self.core.open.as_ref().map(|open| open.head.epoch()) {
+            self.close(epoch);
+        }
+        for job in std::mem::take(&mut self.core.queue) {
+            refuse(job, Refusal::NotLeader);
+        }
+        for waiter in self.in_flight.into_waiters() {
+            refuse(waiter.job, Refusal::Unknown);
+        }
+    }
+}
+
+/// Waits until the sleep ends, or for ever if there is none.
+async fn or_never(sleep: Option<impl Future<Output = ()>>) {
+    match sleep {
+        Some(sleep) => sleep.await,
+        None => std::future::pending().await,
+    }
+}
+
+/// Answers a statement. If its session has gone away, returns the id of its open transaction, which the
+/// caller has to end.
+#[must_use]
+fn answer(waiter: Waiter, index: LogIndex, leader: Leadership, proven: bool) -> Option<u64> {
+    let Waiter { job: Job { kind, reply, .. }, outcome: Some(outcome), transaction, .. } = waiter else {
+        return None;
+    };
+    debug_assert!(
+        !matches!(kind, JobKind::Commit { .. }) || transaction.is_none(),
+        "a committed transaction is not given back"
+    );
+    let answer = Reply::Answer(Box::new(Answer { outcome, index, leader, proven, transaction }));
+    match reply.send(answer) {
+        Err(Reply::Answer(unread)) => unread.transaction.map(|transaction| transaction.id()),
+        _ => None,
+    }
+}

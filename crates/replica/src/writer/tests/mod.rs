@@ -1,0 +1,397 @@
+//! Tests of the writer with a real graph and a real state machine, on a log that does what each test tells it
+//! to do.
+
+use std::collections::VecDeque;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use samyama_base::panics::PanicId;
+use samyama_base::watch;
+use samyama_exec::{CancelFlag, CompletedWaits, ErrorKind, ExecError, Lookup, Parameters, Read, ReadSet};
+use samyama_graph::{Draft, Effect, Graph, KeyId, LabelId, NodeId, TokenKind, Value};
+use samyama_raft::{Applied, CommittedEntry, Leadership, LogIndex, ProposeError, StateMachine};
+use tokio::sync::oneshot;
+
+use super::in_flight::Outcome;
+use super::*;
+use crate::engine::{Failed, Program, Script, Statement, WriteResult};
+use crate::keys::TransactionKeys;
+use crate::state::ReplicaState;
+use crate::state_machine::Machine;
+
+mod keys;
+mod large;
+mod outcomes;
+mod overdue;
+mod panics;
+mod statements;
+
+/// What becomes of the next proposal.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Fortune {
+    Accept,
+    /// It is appended, and committed when the test says so.
+    Hold,
+    /// It is refused because there is no quorum.
+    Refuse,
+    /// It is refused, but the writer hears of that only when the test says so.
+    RefuseLate,
+    RefuseNotLeader,
+    /// It is refused because the disk is full.
+    RefuseNoRoom,
+    /// It is discarded because applying it has panicked.
+    RefuseBroken,
+    /// The caller panics, and the log does not have the entry.
+    Panic,
+    /// The caller panics, and the entry is committed.
+    AcceptAndPanic,
+    /// It is appended, and leadership is lost before the outcome is known.
+    Lose,
+    /// It is appended, and the node fails before the outcome is known.
+    Fail,
+    /// It is committed under another leader than the one that has computed it.
+    Fence,
+}
+
+struct LogState {
+    machine: Machine,
+    index: LogIndex,
+    leader: Leadership,
+    fortunes: VecDeque<Fortune>,
+    default: Fortune,
+    held: VecDeque<(Bytes, oneshot::Sender<Outcome>)>,
+    refused_late: Vec<oneshot::Sender<Outcome>>,
+    lost: Vec<Bytes>,
+    /// Everything that was committed, to be applied by a follower.
+    committed: Vec<CommittedEntry>,
+}
+
+struct FakeLog {
+    state: Mutex<LogState>,
+    ready: watch::Sender<Option<(Leadership, LogIndex)>>,
+}
+
+impl LogState {
+    fn commit(&mut self, payload: Bytes) -> (LogIndex, Applied) {
+        self.index += 1;
+        let entry = CommittedEntry { index: self.index, leader: self.leader, payload };
+        self.committed.push(entry.clone());
+        let applied = self.machine.apply(vec![entry]);
+        (self.index, applied[0].clone())
+    }
+}
+
+impl ProposalLog for FakeLog {
+    fn propose(&self, payload: Bytes) -> Pin<Box<dyn Future<Output = Outcome> + Send>> {
+        let mut state = self.state.lock();
+        let fortune = state.fortunes.pop_front().unwrap_or(state.default);
+        let (sender, receiver) = oneshot::channel();
+        match fortune {
+            Fortune::Accept => {
+                let outcome = state.commit(payload);
+                return Box::pin(async move { Ok(outcome) });
+            }
+            Fortune::Refuse => return Box::pin(async { Err(ProposeError::NoQuorum) }),
+            Fortune::RefuseLate => state.refused_late.push(sender),
+            Fortune::RefuseNotLeader => {
+                return Box::pin(async { Err(ProposeError::NotLeader { leader: Some(2) }) });
+            }
+            Fortune::RefuseNoRoom => {
+                return Box::pin(async { Err(ProposeError::NoRoom("on purpose".into())) });
+            }
+            Fortune::RefuseBroken => {
+                return Box::pin(async { Err(ProposeError::Panicked(PanicId::default())) });
+            }
+            Fortune::Panic => panic!("on purpose, before the log has it"),
+            Fortune::AcceptAndPanic => {
+                state.commit(payload);
+                panic!("on purpose, behind the log")
+            }
+            Fortune::Lose => {
+                state.lost.push(payload);
+                return Box::pin(async { Err(ProposeError::Unknown) });
+            }
+            Fortune::Fail => {
+                state.lost.push(payload);
+                return Box::pin(async { Err(ProposeError::Fatal("on purpose".into())) });
+            }
+            Fortune::Fence => {
+                state.leader.node += 1;
+                self.ready.send_replace(None);
+                let outcome = state.commit(payload);
+                return Box::pin(async move { Ok(outcome) });
+            }
+            Fortune::Hold => state.held.push_back((payload, sender)),
+        }
+        Box::pin(async move { receiver.await.unwrap_or(Err(ProposeError::Unknown)) })
+    }
+
+    fn ready(&self) -> ReadyReceiver {
+        self.ready.subscribe()
+    }
+
+    fn may_lead(&self) -> bool {
+        true
+    }
+
+    fn shortage(&self) -> Option<Arc<str>> {
+        None
+    }
+}
+
+/// A writer with its log, and what the tests do with them.
+struct Bench {
+    log: Arc<FakeLog>,
+    replica: Arc<ReplicaState>,
+    writer: WriterHandle,
+}
+
+/// Longer than anything for which a test waits, unless the test is about this timeout.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
+const LABEL: LabelId = LabelId(0);
+const KEY: KeyId = KeyId(0);
+
+impl Bench {
+    /// Makes a leader in term 1. Its graph has a label, a key, and `nodes` nodes whose key is 0.
+    async fn new(nodes: u64) -> Self {
+        Self::with_uncommitted_max(nodes, 1 << 26).await
+    }
+
+    async fn with_uncommitted_max(nodes: u64, uncommitted_bytes_max: usize) -> Self {
+        let bounds = Bounds { uncommitted_bytes_max, commit_timeout: COMMIT_TIMEOUT };
+        let replica = ReplicaState::new();
+        let machine = Machine::new(Arc::clone(&replica), true);
+        let state = LogState {
+            machine,
+            index: 0,
+            leader: Leadership { term: 0, node: 1 },
+            fortunes: VecDeque::new(),
+            default: Fortune::Accept,
+            held: VecDeque::new(),
+            refused_late: Vec::new(),
+            lost: Vec::new(),
+            committed: Vec::new(),
+        };
+        let log = Arc::new(FakeLog { state: Mutex::new(state), ready: watch::Sender::new(None) });
+        let log_of_writer = Arc::clone(&log) as Arc<dyn ProposalLog>;
+        let writer = WriterHandle::start(log_of_writer, Arc::clone(&replica), bounds);
+        let bench = Self { log, replica, writer };
+        bench.elect(1, None);
+        let set_up = bench.write(move |draft: &mut Draft| {
+            let mut effects = vec![
+                Effect::CreateToken { kind: TokenKind::Label, id: 0, name: Arc::from("L") },
+                Effect::CreateToken { kind: TokenKind::PropertyKey, id: 0, name: Arc::from("k") },
+            ];
+            for id in 0..nodes {
+                effects.push(create(NodeId(id), 0));
+            }
+            done(draft, ReadSet::default(), effects)
+        });
+        assert!(matches!(set_up.await, Reply::Answer(_)), "the graph is set up");
+        bench
+    }
+
+    /// Begins another term and commits its first entry. If `lost` is true, what the old leader had appended
+    /// is committed before that.
+    fn elect(&self, term: u64, lost: Option<bool>) {
+        self.log.ready.send_replace(None);
+        let mut state = self.log.state.lock();
+        let mut appended = std::mem::take(&mut state.lost);
+        for (payload, reply) in std::mem::take(&mut state.held) {
+            appended.push(payload);
+            drop(reply.send(Err(ProposeError::Unknown)));
+        }
+        if lost == Some(true) {
+            for payload in appended {
+                state.commit(payload);
+            }
+        }
+        state.leader = Leadership { term, node: 1 };
+        let (index, _) = state.commit(Bytes::new());
+        let leader = state.leader;
+        drop(state);
+        self.log.ready.send_replace(Some((leader, index)));
+    }
+
+    fn set_default(&self, fortune: Fortune) {
+        self.log.state.lock().default = fortune;
+    }
+
+    fn next(&self, fortunes: &[Fortune]) {
+        self.log.state.lock().fortunes.extend(fortunes);
+    }
+
+    /// Reports the late refusals, and commits the entries that are held, in order.
+    fn release(&self) {
+        let mut state = self.log.state.lock();
+        for reply in std::mem::take(&mut state.refused_late) {
+            drop(reply.send(Err(ProposeError::NoQuorum)));
+        }
+        while let Some((payload, reply)) = state.held.pop_front() {
+            let outcome = state.commit(payload);
+            drop(reply.send(Ok(outcome)));
+        }
+    }
+
+    /// Waits until the condition holds.
+    async fn until(&self, what: &str, condition: impl Fn(&LogState) -> bool) {
+        let deadline = Instant::now() + Duration::from_secs(10);
+        while !condition(&self.log.state.lock()) {
+            assert!(Instant::now() < deadline, "waited 10 s for {what}");
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    }
+
+    async fn write(
+        &self,
+        script: impl Fn(&mut Draft) -> Result<WriteResult, Failed> + Send + Sync + 'static,
+    ) -> Reply {
+        self.writer.run(JobKind::Write { statement: statement(script) }).await
+    }
+
+    async fn step(
+        &self,
+        transaction: Option<Box<Transaction>>,
+        script: impl Fn(&mut Draft) -> Result<WriteResult, Failed> + Send + Sync + 'static,
+    ) -> Result<Box<Transaction>, Refusal> {
+        match self.writer.run(JobKind::Step { statement: statement(script), transaction }).await {
+            Reply::Repeated(_) => panic!("it has no key"),
+            Reply::Answer(answer) => {
+                assert!(answer.outcome.is_ok(), "the statement failed: {:?}", answer.outcome.err());
+                Ok(answer.transaction.expect("a statement that succeeds gives its transaction back"))
+            }
+            Reply::Refused(refusal) => Err(refusal),
+        }
+    }
+
+    async fn commit(&self, transaction: Box<Transaction>) -> Result<(), Refusal> {
+        match self.writer.run(JobKind::Commit { transaction, forward: None }).await {
+            Reply::Answer(_) => Ok(()),
+            Reply::Repeated(_) => panic!("it has no key"),
+            Reply::Refused(refusal) => Err(refusal),
+        }
+    }
+
+    fn counter(&self, node: u64) -> i64 {
+        integer(&self.replica.published().view, NodeId(node))
+    }
+
+    /// Checks that a replica which knows only the log has the same graph, and that the graph is sound.
+    fn check_replica(&self) {
+        let follower = ReplicaState::new();
+        let mut machine = Machine::new(Arc::clone(&follower), false);
+        machine.apply(self.log.state.lock().committed.clone());
+        let (here, there) = (self.replica.published(), follower.published());
+        assert_eq!(here.view.transaction_number(), there.view.transaction_number());
+        assert_eq!(
+            here.view.fingerprint(),
+            there.view.fingerprint(),
+            "leader and follower differ at the same index"
+        );
+        here.view.verify().expect("the leader's graph is sound");
+        assert_eq!(*self.replica.keys.lock(), *follower.keys.lock(), "leader and follower know other keys");
+    }
+}
+
+fn statement(
+    script: impl Fn(&mut Draft) -> Result<WriteResult, Failed> + Send + Sync + 'static,
+) -> Arc<Statement> {
+    let script: Script = Box::new(move |draft, _| script(draft));
+    timed_statement(script)
+}
+
+fn timed_statement(script: Script) -> Arc<Statement> {
+    Arc::new(plain_statement(script))
+}
+
+fn plain_statement(script: Script) -> Statement {
+    Statement {
+        program: Program::Script(script),
+        parameters: Parameters::default(),
+        memory_bytes_max: usize::MAX,
+        deadline: None,
+        cancel: CancelFlag::default(),
+        exclusive_timeout: Duration::from_secs(60),
+        transaction_ns: 0,
+        resources: Arc::default(),
+        security: samyama_exec::SecurityContext::default(),
+        keys: TransactionKeys::default(),
+        takes_key: false,
+        digest: 0,
+        waits: CompletedWaits::default(),
+    }
+}
+
+/// Applies effects to the draft, as a plan would.
+fn done(draft: &mut Draft, reads: ReadSet, effects: Vec<Effect>) -> Result<WriteResult, Failed> {
+    for effect in &effects {
+        if let Err(error) = draft.apply(effect) {
+            return Err(failed(ErrorKind::ConstraintViolation, &error.to_string()));
+        }
+    }
+    Ok(WriteResult { effects, reads, ..WriteResult::default() })
+}
+
+fn failed(kind: ErrorKind, message: &str) -> Failed {
+    let error =
+        ExecError { kind, code: "", gql_status: "", error_type: "", detail: "", message: message.to_owned() };
+    Failed { error, dirty: true }
+}
+
+fn create(id: NodeId, value: i64) -> Effect {
+    Effect::CreateNode { id, labels: vec![LABEL], properties: vec![(KEY, Value::Integer(value))] }
+}
+
+fn integer(graph: &Graph, node: NodeId) -> i64 {
+    match graph.node_property(node, KEY) {
+        Value::Integer(integer) => integer,
+        other => panic!("node {} has {other:?}, not an integer", node.0),
+    }
+}
+
+fn reads(read: impl IntoIterator<Item = Read>) -> ReadSet {
+    let mut set = ReadSet::default();
+    read.into_iter().for_each(|read| set.add(read));
+    set
+}
+
+/// `MATCH (n) WHERE id(n) = $node SET n.k = n.k + 1`.
+fn increment(node: u64) -> impl Fn(&mut Draft) -> Result<WriteResult, Failed> + Send + Sync + 'static {
+    move |draft| {
+        let id = NodeId(node);
+        let value = Value::Integer(integer(draft, id) + 1);
+        done(draft, reads([Read::Node(id)]), vec![Effect::SetNodeProperty { id, key: KEY, value }])
+    }
+}
+
+/// `CREATE (:L {k: $value})`.
+fn create_node(value: i64) -> impl Fn(&mut Draft) -> Result<WriteResult, Failed> + Send + Sync + 'static {
+    move |draft| {
+        let id = draft.next_node_id();
+        done(draft, ReadSet::default(), vec![create(id, value)])
+    }
+}
+
+/// `MERGE (:L {k: $value})`.
+fn merge(value: i64) -> impl Fn(&mut Draft) -> Result<WriteResult, Failed> + Send + Sync + 'static {
+    move |draft| {
+        let lookup = Lookup { keys: Arc::from([Arc::from("k")]), equal: vec![Value::Integer(value)] };
+        let read = Read::Index { label: Arc::from("L"), lookup };
+        let mut nodes = Vec::new();
+        draft.nodes_with_label_from(LABEL, NodeId(0), usize::MAX, &mut nodes);
+        let found = nodes.iter().any(|id| integer(draft, *id) == value);
+        let effects = if found { Vec::new() } else { vec![create(draft.next_node_id(), value)] };
+        done(draft, reads([read]), effects)
+    }
+}
+
+fn answer(reply: Reply) -> Box<Answer> {
+    match reply {
+        Reply::Answer(answer) => answer,
+        Reply::Repeated(_) => panic!("it has no key"),
+        Reply::Refused(refusal) => panic!("refused: {refusal:?}"),
+    }
+}

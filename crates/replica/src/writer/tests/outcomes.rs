@@ -1,0 +1,230 @@
+//! Every way in which a proposal can end, with everything that can become of its entry afterwards.
+//!
+//! The client has to be told the truth, and may only be told to try again if nothing was committed.
+
+use super::*;
+use crate::writer::failures::of_refusal;
+
+/// What becomes of the entry after the proposal has ended.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Then {
+    /// It is in the log of a later leader.
+    Committed,
+    /// It is not in the log of a later leader.
+    Gone,
+    /// This node hears of no later leader.
+    Silence,
+}
+
+/// What the client of a statement is told.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum ClientAnswer {
+    Done,
+    /// A failure with this code.
+    Failed(&'static str),
+}
+
+const LEASE_EXPIRED: &str = "Neo.TransientError.Transaction.LeaseExpired";
+const UNAVAILABLE: &str = "Neo.TransientError.General.DatabaseUnavailable";
+const COMMIT_FAILED: &str = "Neo.DatabaseError.Transaction.TransactionCommitFailed";
+const UNKNOWN_ERROR: &str = "Neo.DatabaseError.General.UnknownError";
+
+/// Returns true if drivers run a transaction again that ends with this code.
+fn is_retried(code: &str) -> bool {
+    code.starts_with("Neo.TransientError.") || code.starts_with("Neo.ClientError.Cluster.NotALeader")
+}
+
+/// How a proposal ends, what becomes of its entry, and what the clients of an auto-commit write and of a
+/// COMMIT are told.
+const TABLE: [(Fortune, Then, ClientAnswer, ClientAnswer); 20] = [
+    (Fortune::Accept, Then::Committed, ClientAnswer::Done, ClientAnswer::Done),
+    // Refused before it was appended. The writer runs an auto-commit write again, but a transaction has lost
+    // the graph on which it rests.
+    (Fortune::Refuse, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(LEASE_EXPIRED)),
+    (Fortune::Refuse, Then::Silence, ClientAnswer::Done, ClientAnswer::Failed(LEASE_EXPIRED)),
+    (Fortune::RefuseNotLeader, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(LEASE_EXPIRED)),
+    (Fortune::RefuseNotLeader, Then::Silence, ClientAnswer::Done, ClientAnswer::Failed(LEASE_EXPIRED)),
+    // It would be refused again, so the client is told to wait a little.
+    (Fortune::RefuseNoRoom, Then::Gone, ClientAnswer::Failed(UNAVAILABLE), ClientAnswer::Failed(UNAVAILABLE)),
+    (
+        Fortune::RefuseNoRoom,
+        Then::Silence,
+        ClientAnswer::Failed(UNAVAILABLE),
+        ClientAnswer::Failed(UNAVAILABLE),
+    ),
+    // Discarded because of a bug, which would happen again.
+    (
+        Fortune::RefuseBroken,
+        Then::Gone,
+        ClientAnswer::Failed(UNKNOWN_ERROR),
+        ClientAnswer::Failed(UNKNOWN_ERROR),
+    ),
+    (
+        Fortune::RefuseBroken,
+        Then::Silence,
+        ClientAnswer::Failed(UNKNOWN_ERROR),
+        ClientAnswer::Failed(UNKNOWN_ERROR),
+    ),
+    // Committed but fenced, so every node ignores it.
+    (Fortune::Fence, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(LEASE_EXPIRED)),
+    (Fortune::Fence, Then::Silence, ClientAnswer::Done, ClientAnswer::Failed(LEASE_EXPIRED)),
+    // Appended, and leadership was lost.
+    (Fortune::Lose, Then::Committed, ClientAnswer::Done, ClientAnswer::Done),
+    (Fortune::Lose, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(LEASE_EXPIRED)),
+    (Fortune::Lose, Then::Silence, ClientAnswer::Failed(COMMIT_FAILED), ClientAnswer::Failed(COMMIT_FAILED)),
+    // Appended, and the node failed. Other members that have the entry may still commit it.
+    (Fortune::Fail, Then::Committed, ClientAnswer::Done, ClientAnswer::Done),
+    (Fortune::Fail, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(LEASE_EXPIRED)),
+    (Fortune::Fail, Then::Silence, ClientAnswer::Failed(COMMIT_FAILED), ClientAnswer::Failed(COMMIT_FAILED)),
+    // Appended, and no majority acknowledges it. The log may never report an outcome.
+    (Fortune::Hold, Then::Committed, ClientAnswer::Done, ClientAnswer::Done),
+    (Fortune::Hold, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(LEASE_EXPIRED)),
+    (Fortune::Hold, Then::Silence, ClientAnswer::Failed(COMMIT_FAILED), ClientAnswer::Failed(COMMIT_FAILED)),
+];
+
+#[test]
+fn the_table_has_every_error_of_a_proposal() {
+    let fortune = |error: &ProposeError| match error {
+        ProposeError::NotLeader { .. } => Fortune::RefuseNotLeader,
+        ProposeError::NoQuorum => Fortune::Refuse,
+        ProposeError::NoRoom(_) => Fortune::RefuseNoRoom,
+        ProposeError::Panicked(_) => Fortune::RefuseBroken,
+        ProposeError::Unknown => Fortune::Lose,
+        ProposeError::Fatal(_) => Fortune::Fail,
+    };
+    for error in [
+        ProposeError::NotLeader { leader: None },
+        ProposeError::NoQuorum,
+        ProposeError::NoRoom("on purpose".into()),
+        ProposeError::Panicked(PanicId::default()),
+        ProposeError::Unknown,
+        ProposeError::Fatal(String::new()),
+    ] {
+        let rows = TABLE.iter().filter(|(ends, ..)| *ends == fortune(&error)).count();
+        let is_appended = matches!(error, ProposeError::Unknown | ProposeError::Fatal(_));
+        assert_eq!(rows, if is_appended { 3 } else { 2 }, "{error:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_the_client_is_told_is_true() {
+    for (fortune, then, of_write, of_commit) in TABLE {
+        for is_commit in [false, true] {
+            let bench = Arc::new(Bench::new(1).await);
+            let transaction = if is_commit { bench.step(None, increment(0)).await.ok() } else { None };
+            bench.next(&[fortune]);
+            let kind = match transaction {
+                Some(transaction) => JobKind::Commit { transaction, forward: None },
+                None => JobKind::Write { statement: statement(increment(0)) },
+            };
+            let client = tokio::spawn({
+                let bench = Arc::clone(&bench);
+                async move { bench.writer.run(kind).await }
+            });
+            bench.until("it to be proposed", |log| log.fortunes.is_empty()).await;
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            after(&bench, fortune, then);
+            let told = match client.await.expect("ends") {
+                Reply::Answer(answer) if answer.outcome.is_ok() => ClientAnswer::Done,
+                Reply::Refused(refusal) => ClientAnswer::Failed(code_of(&refusal)),
+                _ => panic!("neither done nor refused"),
+            };
+            let what = format!("{} {fortune:?}, then {then:?}", if is_commit { "COMMIT" } else { "a write" });
+            assert_eq!(told, if is_commit { of_commit } else { of_write }, "{what}");
+            let count = bench.counter(0);
+            match told {
+                ClientAnswer::Done => assert_eq!(count, 1, "{what}: acknowledged, and there"),
+                ClientAnswer::Failed(code) if is_retried(code) => {
+                    assert_eq!(count, 0, "{what}: a driver runs it again, and it is there already");
+                    assert_ne!(then, Then::Committed, "{what}: it may come later");
+                }
+                ClientAnswer::Failed(UNKNOWN_ERROR) => assert_eq!(count, 0, "{what}: it is there"),
+                ClientAnswer::Failed(_) => assert_eq!(then, Then::Silence, "{what}: nobody could know"),
+            }
+            bench.check_replica();
+        }
+    }
+}
+
+/// Simulates what becomes of the entry after its proposal.
+fn after(bench: &Bench, fortune: Fortune, then: Then) {
+    match (fortune, then) {
+        (Fortune::Accept, _) => {}
+        (_, Then::Committed) => bench.elect(2, Some(true)),
+        (_, Then::Gone) => bench.elect(2, Some(false)),
+        // A fenced entry took no effect, so the next leadership of this node can run its statements again.
+        (Fortune::Fence, Then::Silence) => bench.elect(2, None),
+        (_, Then::Silence) => {
+            let mut state = bench.log.state.lock();
+            let leader = state.leader;
+            let index = state.index;
+            state.default = Fortune::Accept;
+            drop(state);
+            bench.log.ready.send_replace(None);
+            if matches!(
+                fortune,
+                Fortune::Refuse | Fortune::RefuseNotLeader | Fortune::RefuseNoRoom | Fortune::RefuseBroken
+            ) {
+                bench.log.ready.send_replace(Some((leader, index)));
+            }
+        }
+    }
+}
+
+fn code_of(refusal: &Refusal) -> &'static str {
+    let code = of_refusal(refusal).code;
+    [LEASE_EXPIRED, UNAVAILABLE, COMMIT_FAILED, UNKNOWN_ERROR]
+        .into_iter()
+        .find(|known| *known == code)
+        .unwrap_or("another code")
+}
+
+/// Checks each refusal: if its code makes drivers try again, nothing can have been committed.
+#[test]
+fn no_refusal_that_is_retried_leaves_a_doubt() {
+    let all = [
+        Refusal::NotLeader,
+        Refusal::LostBase,
+        Refusal::Outdated("it".into()),
+        Refusal::Deadlock,
+        Refusal::TimedOut,
+        Refusal::Cancelled,
+        Refusal::Overloaded,
+        Refusal::NoTurn,
+        Refusal::KeyStale,
+        Refusal::KeysFull,
+        Refusal::ReadOnly,
+        Refusal::TooLarge { what: "it".into() },
+        Refusal::NoRoom("it".into()),
+        Refusal::Behind,
+        Refusal::Panicked(PanicId::default()),
+        Refusal::Unknown,
+    ];
+    for refusal in &all {
+        // This does not compile when a refusal is missing. A new one has to be added here and to the list
+        // above.
+        let (may_be_committed, retried) = match refusal {
+            Refusal::Unknown => (true, false),
+            Refusal::NotLeader
+            | Refusal::LostBase
+            | Refusal::Outdated(_)
+            | Refusal::Deadlock
+            | Refusal::Overloaded
+            | Refusal::NoTurn
+            | Refusal::KeysFull
+            | Refusal::NoRoom(_)
+            | Refusal::Behind => (false, true),
+            // Here it is certain as well that nothing was committed. But a limit, a cancellation or a bug
+            // would be met again, and a stale key is only seen by other members.
+            Refusal::TimedOut
+            | Refusal::Cancelled
+            | Refusal::TooLarge { .. }
+            | Refusal::KeyStale
+            | Refusal::ReadOnly
+            | Refusal::Panicked(_) => (false, false),
+        };
+        let code = of_refusal(refusal).code;
+        assert_eq!(is_retried(&code), retried, "{refusal:?} becomes {code}");
+        assert!(!(may_be_committed && retried));
+    }
+}

@@ -1,0 +1,155 @@
+//! Finds the database that a client means, and keeps what a session needs for it.
+
+use std::ops::Deref;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use samyama_api::Failure;
+use samyama_exec::Resources;
+use samyama_graph::DatabaseRecord;
+use samyama_raft::GroupId;
+
+use crate::database::Database;
+use crate::failures;
+use crate::node::NodeContext;
+use crate::node::databases::{DatabaseLookup, is_system};
+use crate::node::sessions::OwnTransaction;
+use crate::resources::SessionState;
+
+/// Returns the database that a client means. None stands for the first database.
+///
+/// # Errors
+/// There is no such database, or it cannot be used on this node at present.
+pub fn find(node_context: &NodeContext, name: Option<&str>) -> Result<Arc<Database>, Failure> {
+    let Some(name) = name else { return usable(node_context, Arc::clone(node_context.home())) };
+    match node_context.database(name) {
+        // Operators need `system` most when something is wrong.
+        DatabaseLookup::Open(database) if is_system(name) => Ok(database),
+        DatabaseLookup::Open(database) => usable(node_context, database),
+        DatabaseLookup::Quarantined(_, why) => Err(quarantined(name, &why)),
+        DatabaseLookup::Opening(_) => {
+            let message =
+                format!("The database `{name}` is not open on this node yet. Try again in a moment.");
+            Err(Failure::new(failures::DATABASE_UNAVAILABLE, "08N09", message))
+        }
+        DatabaseLookup::Stopped => {
+            let message = format!("The database `{name}` is stopped. START DATABASE starts it.");
+            Err(Failure::new(failures::DATABASE_UNAVAILABLE, "08N09", message))
+        }
+        DatabaseLookup::Elsewhere(_) => {
+            let message = format!(
+                "This node does not keep the database `{name}`. Connect with neo4j:// to be sent to the nodes that do."
+            );
+            Err(Failure::new("Neo.ClientError.Cluster.NotALeader", "08N07", message))
+        }
+        DatabaseLookup::Missing => {
+            // Names of other databases are shown only to those who may use them.
+            let message =
+                format!("There is no database `{name}`. SHOW DATABASES lists those that you may use.");
+            Err(Failure::new(failures::DATABASE_NOT_FOUND, "22N51", message))
+        }
+    }
+}
+
+/// Refuses the first database if its copy here is quarantined. Unlike the others, it stays open then.
+fn usable(node_context: &NodeContext, database: Arc<Database>) -> Result<Arc<Database>, Failure> {
+    match (database.group == GroupId::FIRST).then(|| node_context.quarantined(GroupId::FIRST)).flatten() {
+        Some(why) => Err(quarantined(&database.name, &why)),
+        None => Ok(database),
+    }
+}
+
+fn quarantined(name: &str, why: &str) -> Failure {
+    let message =
+        format!("This node's copy of the database `{name}` is quarantined, because {why}. Use another node.");
+    Failure::new(failures::DATABASE_UNAVAILABLE, "08N09", message)
+}
+
+/// Returns the failure for a transaction whose database was stopped, dropped or moved after it began.
+pub fn closed(name: &str) -> Failure {
+    Failure::new(
+        failures::DATABASE_UNAVAILABLE,
+        "08N09",
+        format!("The database `{name}` was closed on this node."),
+    )
+}
+
+/// A database as one session uses it.
+///
+/// Each statement holds references to this value and to what is in it. They are counted for this session
+/// alone: cores that count references to the same value wait for each other.
+pub struct SessionDatabase {
+    database: Arc<Database>,
+    /// The name of the database.
+    pub name: Arc<str>,
+    pub resources: Arc<Resources>,
+}
+
+impl Deref for SessionDatabase {
+    type Target = Database;
+
+    fn deref(&self) -> &Database {
+        &self.database
+    }
+}
+
+impl SessionDatabase {
+    fn new(node_context: &Arc<NodeContext>, database: &Arc<Database>, own: OwnTransaction) -> Arc<Self> {
+        let state = SessionState {
+            node_context: Arc::clone(node_context),
+            database: Arc::clone(database),
+            transaction: own,
+        };
+        Arc::new(Self {
+            database: Arc::clone(database),
+            name: Arc::from(&*database.name),
+            resources: Arc::new(state.into_resources()),
+        })
+    }
+
+    /// Returns whether both are the same database.
+    pub fn is(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.database, &other.database)
+    }
+}
+
+/// The databases that one session can use.
+pub struct Databases {
+    node_context: Arc<NodeContext>,
+    own: OwnTransaction,
+    /// The database of the last transaction. Most sessions use only one.
+    last: Mutex<Arc<SessionDatabase>>,
+}
+
+impl Databases {
+    /// `own` is the open transaction of the session.
+    pub fn new(node_context: Arc<NodeContext>, own: OwnTransaction) -> Self {
+        let last = Mutex::new(SessionDatabase::new(&node_context, node_context.home(), own.clone()));
+        Self { node_context, own, last }
+    }
+
+    /// Returns the database that the client means. None stands for the first database.
+    pub fn find(&self, name: Option<&str>) -> Result<Arc<SessionDatabase>, Failure> {
+        let database = find(&self.node_context, name)?;
+        let mut last = self.last.lock();
+        if !Arc::ptr_eq(&last.database, &database) {
+            *last = SessionDatabase::new(&self.node_context, &database, self.own.clone());
+        }
+        Ok(Arc::clone(&last))
+    }
+}
+
+/// Returns the record of a running database whose clients have to be sent to other nodes.
+pub(crate) fn served_elsewhere(
+    node_context: &NodeContext,
+    name: Option<&str>,
+) -> Option<Arc<DatabaseRecord>> {
+    match node_context.database(name?) {
+        DatabaseLookup::Elsewhere(record) | DatabaseLookup::Quarantined(record, _) => Some(record),
+        // A new copy of a large database takes minutes.
+        DatabaseLookup::Opening(record) => {
+            node_context.reports().leader(GroupId(record.group)).is_some().then_some(record)
+        }
+        DatabaseLookup::Open(_) | DatabaseLookup::Stopped | DatabaseLookup::Missing => None,
+    }
+}

@@ -1,0 +1,275 @@
+//! Leads from a request to a statement that may run.
+//!
+//! Only [`ClientContext::admit`] can make an [`Admitted`] statement, and nothing else can be run, forwarded or handed
+//! to the writer. So every decision about a statement is made there and nowhere else: its database, its plan, and
+//! whether its user may run it. The function changes nothing in the session. A caller that must not wait polls it
+//! once and drops it (`run/pipeline.rs`), so a fast path can skip waiting, but never a decision.
+
+pub(crate) mod client;
+pub(crate) mod databases;
+pub mod options;
+pub(crate) mod passwords;
+pub(crate) mod resolve;
+pub(crate) mod routing;
+
+use std::sync::Arc;
+
+use samyama_api::{Failure, TransactionOptions};
+use samyama_bolt::limits::QUERY_BYTES_MAX;
+use samyama_exec::plan::{CURRENT_PASSWORD, Operator};
+use samyama_exec::{Parameters, Plan, PlanKind, PlanMode, SecurityContext};
+use samyama_graph::Map;
+use samyama_replica::keys::owned_key;
+
+use self::client::ClientContext;
+use self::options::TransactionSettings;
+use crate::compile::plan_cache::Prepared;
+use crate::failures;
+use crate::node::NodeContext;
+use crate::node::databases::is_system;
+use crate::security::{DatabaseScope, Identity};
+
+/// A statement that may run.
+#[derive(Clone)]
+#[expect(clippy::manual_non_exhaustive, reason = "the rest of this crate must not construct it either")]
+pub struct Admitted {
+    pub prepared: Arc<Prepared>,
+    pub query: Arc<str>,
+    pub parameters: Arc<Map>,
+    /// The settings of its transaction.
+    pub settings: Arc<TransactionSettings>,
+    /// The user on whose behalf it runs.
+    pub security: SecurityContext,
+    /// Prevents other modules from constructing this type.
+    _private: (),
+}
+
+/// What the admission of a statement has to know about its explicit transaction.
+#[derive(Clone, Copy)]
+pub struct TransactionScope<'a> {
+    pub settings: &'a Arc<TransactionSettings>,
+    pub options: &'a TransactionOptions,
+    /// Whether it has had no statement yet, so that it can still move to another database.
+    pub is_untouched: bool,
+    /// Whether one of its statements changes users, privileges or databases.
+    pub changes_accounts: bool,
+}
+
+/// How an admitted statement is executed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Execution {
+    /// Only its plan is shown.
+    Explain,
+    OnComposite,
+    /// `CALL { } IN TRANSACTIONS`.
+    InBatches,
+    Read,
+    /// It changes nodes and relationships.
+    Write,
+    /// It changes something on which the admission of later statements depends: indexes, constraints, users,
+    /// privileges or databases.
+    Command,
+}
+
+/// Returns what a session may do under these settings.
+pub fn security_context(
+    node_context: &NodeContext,
+    identity: &Identity,
+    settings: &TransactionSettings,
+) -> Result<SecurityContext, Failure> {
+    let home = node_context.home();
+    let (database, is_first) = (&settings.database.name, settings.database.name == home.name);
+    home.replica.with_published(|published| {
+        let place = DatabaseScope { database, is_first, all: published.view.databases() };
+        let accounts = published.view.accounts();
+        identity.security_context(&node_context.security, accounts, place, settings.impersonated.as_ref())
+    })
+}
+
+impl ClientContext {
+    /// Runs a check of what the user may do. This node may not have applied a change yet that allows it, such as a
+    /// GRANT or a new password. So after a refusal it catches up with the leader, and checks once more.
+    pub(crate) async fn authorize<T>(&self, check: impl Fn() -> Result<T, Failure>) -> Result<T, Failure> {
+        match check() {
+            Err(refusal)
+                if [failures::FORBIDDEN, failures::CREDENTIALS_EXPIRED].contains(&&*refusal.code) =>
+            {
+                let catching_up =
+                    Box::pin(self.node_context.home().catch_up(self.node_context.settings.read_timeout));
+                if self.interrupt.guard(catching_up).await? { check() } else { Err(refusal) }
+            }
+            checked => checked,
+        }
+    }
+
+    /// Returns what the user of a statement may do now. A read calls this once it has its view: the statement may have
+    /// been admitted before this node had applied a REVOKE, and must not see newer data with the older privileges.
+    pub(crate) fn security_now(&self, admitted: &Admitted) -> Result<SecurityContext, Failure> {
+        let security = security_context(&self.node_context, &self.identity, &admitted.settings)?;
+        security.check(&admitted.prepared.plan).map_err(failures::forbidden)?;
+        Ok(security)
+    }
+
+    /// Admits the statement of a RUN. `options` are those of an auto-commit statement, and None inside a
+    /// transaction.
+    ///
+    /// Returns the statement, and the options of its transaction with the name of the database that was chosen.
+    /// Inside a transaction these are None, unless this is the first statement and it names another database.
+    pub(crate) async fn admit(
+        &self,
+        query: &Arc<str>,
+        parameters: &Arc<Map>,
+        options: Option<&TransactionOptions>,
+        open: Option<TransactionScope<'_>>,
+    ) -> Result<(Admitted, Option<TransactionOptions>), Failure> {
+        if query.len() > QUERY_BYTES_MAX {
+            let what = format!("The query has {} bytes; {QUERY_BYTES_MAX} are allowed.", query.len());
+            return Err(failures::invalid(what));
+        }
+        let given = options.filter(|_| open.is_none());
+        let (mut settings, mut options) = match (open, given) {
+            (Some(open), _) => (Arc::clone(open.settings), None),
+            (None, Some(options)) => {
+                self.check_in()?;
+                let (settings, options) = self.settings(options.clone(), false).await?;
+                (settings, Some(options))
+            }
+            (None, None) => return Err(failures::invalid("There is no open transaction.")),
+        };
+        if self.has_to_log_on(&settings) {
+            return Err(failures::not_logged_on());
+        }
+        let mut prepared = self.prepare(&settings.database, query, parameters).await?;
+        // The home database of a stale read may be an old one. Only the plan tells that this statement is a write.
+        if let Some(given) = given
+            && settings.unnamed
+            && settings.level.allows_stale_data()
+            && prepared.plan.kind() != PlanKind::Read
+            && self.acting_user(settings.impersonated.as_ref()).is_some()
+        {
+            let (current, with_name) = Box::pin(self.settings(given.clone(), true)).await?;
+            (settings, options) = (current, Some(with_name));
+            prepared = Box::pin(self.prepare(&settings.database, query, parameters)).await?;
+        }
+        // The member that forwards a statement has chosen its database, and looks for the outcome in that database's log. An
+        // alias after USE may have another target by now.
+        if !self.identity.is_forwarded() {
+            if let Some(alias) = graph_names(&prepared.plan).find(|name| self.is_alias(name)) {
+                Box::pin(self.refresh_alias(alias, &settings, open)).await?;
+            }
+            if let Some(name) = self.named_database(&prepared, &settings) {
+                let (moved, with_name) = Box::pin(self.settings_in(name, &settings, options, open)).await?;
+                (settings, options) = (moved, Some(with_name));
+                prepared = Box::pin(self.prepare(&settings.database, query, parameters)).await?;
+            }
+            self.check_graphs(&prepared, &settings)?;
+        }
+        let checked =
+            self.authorize(|| check(&prepared, parameters, &settings, &self.identity, &self.node_context));
+        let security = checked.await?;
+        let (query, parameters) = (Arc::clone(query), Arc::clone(parameters));
+        let mut admitted = Admitted { prepared, query, parameters, settings, security, _private: () };
+        if changes_accounts(&admitted.prepared.plan) {
+            admitted = self.interrupt.guard(Box::pin(self.hash_passwords(admitted))).await??;
+        }
+        Ok((admitted, options))
+    }
+}
+
+/// Checks that a statement has all its parameters, and that its transaction and its user may run it.
+fn check(
+    prepared: &Prepared,
+    parameters: &Arc<Map>,
+    settings: &TransactionSettings,
+    identity: &Identity,
+    node_context: &NodeContext,
+) -> Result<SecurityContext, Failure> {
+    let plan = &prepared.plan;
+    if plan.kind() != PlanKind::Read && !changes_accounts(plan) && is_on_system(plan, settings) {
+        return Err(failures::write_to_system());
+    }
+    // A write with a key may have been committed before. The writer answers it again, or refuses it.
+    let has_key = settings.client_key.is_some() || settings.forward.is_some();
+    if plan.kind() != PlanKind::Read && !has_key && settings.database.replica.is_read_only() {
+        return Err(failures::read_only_database(Some(&settings.database.name)));
+    }
+    let missing: Vec<Arc<str>> =
+        plan.parameters().iter().filter(|name| !parameters.contains_key(name)).cloned().collect();
+    if !missing.is_empty() && plan.mode() != PlanMode::Explain {
+        return Err(failures::parameter_missing(&missing));
+    }
+    if plan.kind() != PlanKind::Read && settings.read_only {
+        return Err(failures::write_in_read_mode());
+    }
+    if !identity.is_forwarded() && parameters.iter().any(|(name, _)| is_from_session(name)) {
+        return Err(failures::invalid("The name of a parameter must not begin with the character 0."));
+    }
+    let security = security_context(node_context, identity, settings)?;
+    if security.must_change_password && !changes_own_password(prepared, parameters) {
+        return Err(failures::credentials_expired());
+    }
+    security.check(plan).map_err(failures::forbidden)?;
+    if changes_accounts(plan) && !node_context.security.members_know_accounts() {
+        return Err(failures::members_too_old());
+    }
+    Ok(security)
+}
+
+/// Returns every name that a statement has after USE.
+fn graph_names(plan: &Plan) -> impl Iterator<Item = &Arc<str>> {
+    plan.database().into_iter().chain(plan.graphs().iter().map(|graph| &graph.name))
+}
+
+/// Returns whether a statement names the database `system` with USE, or has it from its transaction.
+fn is_on_system(plan: &Plan, settings: &TransactionSettings) -> bool {
+    is_system(plan.database().unwrap_or(&settings.default_database))
+        || plan.graphs().iter().any(|graph| is_system(&graph.name))
+}
+
+/// Returns whether a parameter was added by a session, and not by a client.
+pub fn is_from_session(name: &str) -> bool {
+    name.starts_with('\0')
+}
+
+/// Returns whether a plan changes what all databases share: users, roles, privileges, and the list of databases.
+pub fn changes_accounts(plan: &Plan) -> bool {
+    matches!(plan.root().input, Operator::Administer(_))
+}
+
+/// Returns whether a statement is `ALTER CURRENT USER SET PASSWORD`.
+fn changes_own_password(prepared: &Prepared, parameters: &Arc<Map>) -> bool {
+    let given = Parameters { named: Arc::clone(parameters), literals: prepared.literals.to_vec() };
+    let is_checked = parameters.contains_key(CURRENT_PASSWORD);
+    changes_accounts(&prepared.plan)
+        && (is_checked || !matches!(prepared.plan.current_password(&given), Ok(None)))
+}
+
+impl Admitted {
+    pub(crate) fn execution(&self) -> Execution {
+        let plan = &self.prepared.plan;
+        match plan.kind() {
+            _ if plan.mode() == PlanMode::Explain => Execution::Explain,
+            _ if self.settings.database.is_composite() && !changes_accounts(plan) => Execution::OnComposite,
+            _ if plan.batched().is_some() => Execution::InBatches,
+            PlanKind::Read => Execution::Read,
+            PlanKind::Write | PlanKind::ReadWrite => Execution::Write,
+            PlanKind::Schema => Execution::Command,
+        }
+    }
+
+    /// Returns the idempotency key as the log knows it, which is together with its user.
+    pub(crate) fn owned_key(&self) -> Option<Arc<str>> {
+        let key = self.settings.client_key.as_ref()?;
+        Some(owned_key(self.security.user.as_deref(), key))
+    }
+
+    /// Returns the same statement with another text and other parameters, which contain no passwords.
+    pub(crate) fn without_passwords(self, query: Option<String>, parameters: Parameters) -> Self {
+        Self {
+            prepared: Arc::new(self.prepared.with_literals(parameters.literals)),
+            query: query.map_or(self.query, Arc::from),
+            parameters: parameters.named,
+            ..self
+        }
+    }
+}

@@ -1,0 +1,300 @@
+//! Checks the options that a client gives to a transaction: database, consistency level, bookmarks, time
+//! limit and idempotency key.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use samyama_api::{Failure, TransactionOptions};
+use samyama_config::ReadLevel;
+use samyama_graph::{Map, Value};
+use samyama_raft::LogIndex;
+use samyama_replica::limits::CLIENT_KEY_BYTES_MAX;
+use samyama_replica::submit::key_allocator::ForwardNote;
+
+use super::databases::{Databases, SessionDatabase};
+use crate::database::bookmark::{
+    is_bookmark, merge_bookmarks, names_successor, parse_bookmark, write_bookmark,
+};
+use crate::failures::{DATABASE_UNAVAILABLE, invalid};
+use crate::node::Settings;
+use crate::node::databases::is_system;
+
+const READ_KEY: &str = "samyama.read";
+const IDEMPOTENCY_KEY: &str = "samyama.idempotency_key";
+const STALENESS_KEY: &str = "samyama.max_staleness_ms";
+const KNOWN_KEYS: [&str; 3] = [READ_KEY, STALENESS_KEY, IDEMPOTENCY_KEY];
+
+/// The checked options of one transaction.
+#[derive(Clone)]
+pub struct TransactionSettings {
+    /// The database on which the transaction runs, to its end.
+    pub database: Arc<SessionDatabase>,
+    /// The name of the database for statements without USE: the one with which the transaction began. It differs from
+    /// `database` if the first statement was for another database, and for `system`.
+    pub default_database: Arc<str>,
+    /// The consistency level of reads.
+    pub level: ReadLevel,
+    /// How old a view may be at the level [`ReadLevel::Bounded`].
+    pub staleness_max: Duration,
+    /// The largest index among the bookmarks; 0 if there are none.
+    pub bookmark: LogIndex,
+    /// What the bookmarks say about other databases.
+    pub other_bookmarks: Option<Arc<str>>,
+    pub read_only: bool,
+    /// The time limit of the whole transaction. None if there is none.
+    pub timeout: Option<Duration>,
+    /// The time at which this limit is reached.
+    pub deadline: Option<Instant>,
+    /// Whether the client has set the time limit, and not the configuration.
+    pub client_timeout: bool,
+    /// Whether the client has named the database `system`, as tools do that ask about the server.
+    pub system: bool,
+    /// Whether the client has named no database. Then it is told which one it got.
+    pub unnamed: bool,
+    /// The lowest severity of notifications that the client wants: `WARNING`, `INFORMATION` or `OFF`.
+    pub severity: Option<Arc<str>>,
+    /// The categories of notifications that the client does not want.
+    pub disabled: Vec<Arc<str>>,
+    /// The user as whom the client wants to run the transaction, if that is another one.
+    pub impersonated: Option<Arc<str>>,
+    /// The client's idempotency key.
+    pub client_key: Option<Arc<str>>,
+    /// What the forwarding member has added, if one forwards the transaction.
+    pub forward: Option<ForwardNote>,
+}
+
+impl TransactionSettings {
+    /// Returns the bookmark of the transaction, if it has read or written at this log index.
+    pub fn bookmark_at(&self, index: LogIndex) -> Arc<str> {
+        let own = write_bookmark(&self.database.bookmark_prefix, index.max(self.bookmark));
+        match &self.other_bookmarks {
+            Some(others) => format!("{own},{others}").into(),
+            None => own.into(),
+        }
+    }
+
+    /// Returns whether the transaction only reads, and accepts an older state than the newest.
+    pub fn is_stale_read(&self) -> bool {
+        self.read_only && self.level.allows_stale_data()
+    }
+
+    /// Returns the log index that a read of this transaction must see, and how old it is if the read is bounded.
+    /// Returns None if the other members have to be asked first.
+    ///
+    /// A linearizable read must see every write that was acknowledged before `since`. That is a time at which the
+    /// client had sent the read already.
+    pub fn known_read_index(&self, since: Instant) -> Option<(LogIndex, Option<Duration>)> {
+        let (point, age) = match self.level {
+            ReadLevel::Linearizable => (self.database.read_index_since(since)?.0, None),
+            ReadLevel::Lease => {
+                let leased = self.database.raft.leased_index();
+                (leased.or_else(|| Some(self.database.read_index_since(since)?.0))?, None)
+            }
+            ReadLevel::Bounded => {
+                let oldest = Instant::now().checked_sub(self.staleness_max)?;
+                let (point, age) = self.database.read_index_since(oldest)?;
+                (point, Some(age))
+            }
+            ReadLevel::Bookmark => (0, None),
+            ReadLevel::Stale => return Some((0, None)),
+        };
+        Some((point.max(self.bookmark), age))
+    }
+}
+
+/// Checks the options of a transaction, and finds its database.
+pub fn check(
+    options: &TransactionOptions,
+    databases: &Databases,
+    node_settings: &Settings,
+) -> Result<TransactionSettings, Failure> {
+    let database = databases.find(options.database.as_deref())?;
+    let level = read_level(&options.metadata, node_settings.level)?;
+    let is_replaced =
+        || options.bookmarks.iter().any(|text| names_successor(text, &database.name, database.group));
+    if level != ReadLevel::Stale && is_replaced() {
+        let message = format!(
+            "Nothing was done: a bookmark is of a later database `{}` than the one that this node knows. Use another node.",
+            database.name
+        );
+        return Err(Failure::new(DATABASE_UNAVAILABLE, "08N09", message));
+    }
+    // The operator's limit is a ceiling. A client can only lower it, and 0 means that the client sets none.
+    let of_client = options.timeout_ms.filter(|ms| *ms > 0).map(Duration::from_millis);
+    let of_client = of_client.filter(|own| node_settings.query_timeout.is_none_or(|ceiling| *own <= ceiling));
+    let timeout = of_client.or(node_settings.query_timeout);
+    let client_key = client_key(options.metadata.get(IDEMPOTENCY_KEY))?;
+    if client_key.is_some() && database.is_composite() {
+        return Err(invalid(format!(
+            "{IDEMPOTENCY_KEY} is not supported on composite databases: write to the database itself."
+        )));
+    }
+    let system = options.database.as_ref().filter(|name| is_system(name));
+    Ok(TransactionSettings {
+        default_database: Arc::clone(system.unwrap_or(&database.name)),
+        level,
+        staleness_max: staleness_max(&options.metadata, level)?,
+        bookmark: bookmark(&database.bookmark_prefix, &options.bookmarks)?,
+        other_bookmarks: merge_bookmarks(&options.bookmarks, Some(&database.bookmark_prefix)),
+        read_only: options.read_only,
+        timeout,
+        deadline: from_now(timeout),
+        client_timeout: of_client.is_some(),
+        system: system.is_some(),
+        unnamed: options.database.is_none(),
+        severity: options.notifications_minimum_severity.clone(),
+        disabled: options.notifications_disabled.clone(),
+        impersonated: options.impersonated_user.clone(),
+        client_key,
+        forward: forward_note(&options.forward)?,
+        database,
+    })
+}
+
+/// Returns the time at which `timeout` is over. Returns None if there is no limit.
+pub fn from_now(timeout: Option<Duration>) -> Option<Instant> {
+    timeout.and_then(|timeout| Instant::now().checked_add(timeout))
+}
+
+/// Returns the consistency level that the client asks for, or `usual` if it asks for none. An unknown key
+/// that begins with `samyama.` is an error, so that a typo never weakens a guarantee.
+pub fn read_level(metadata: &Map, usual: ReadLevel) -> Result<ReadLevel, Failure> {
+    let level = match metadata.get(READ_KEY) {
+        None => usual,
+        Some(Value::String(level)) => parse_level(level)?,
+        Some(other) => return Err(invalid(format!("{READ_KEY} is a string, not a {}.", other.type_name()))),
+    };
+    let unknown = |key: &str| key.starts_with("samyama.") && !KNOWN_KEYS.contains(&key);
+    match metadata.iter().find(|(key, _)| unknown(key)) {
+        None => Ok(level),
+        Some((key, _)) => Err(invalid(format!(
+            "Unknown key `{key}` in the transaction's metadata; there are {}.",
+            KNOWN_KEYS.join(", ")
+        ))),
+    }
+}
+
+/// Returns how old a view may be. Only the level `bounded` has such a limit.
+fn staleness_max(metadata: &Map, level: ReadLevel) -> Result<Duration, Failure> {
+    match (metadata.get(STALENESS_KEY), level) {
+        (Some(Value::Integer(ms @ 0..)), ReadLevel::Bounded) => Ok(Duration::from_millis(*ms as u64)),
+        (None, ReadLevel::Bounded) => {
+            Err(invalid(format!("{READ_KEY} is `bounded`: say how old a read may be with {STALENESS_KEY}.")))
+        }
+        (Some(_), ReadLevel::Bounded) => {
+            Err(invalid(format!("{STALENESS_KEY} is a number of milliseconds, 0 or more.")))
+        }
+        (Some(_), _) => Err(invalid(format!("{STALENESS_KEY} needs {READ_KEY} = `bounded`."))),
+        (None, _) => Ok(Duration::ZERO),
+    }
+}
+
+fn client_key(value: Option<&Value>) -> Result<Option<Arc<str>>, Failure> {
+    match value {
+        None => Ok(None),
+        Some(Value::String(key)) if (1..=CLIENT_KEY_BYTES_MAX).contains(&key.len()) => {
+            Ok(Some(Arc::clone(key)))
+        }
+        Some(Value::String(key)) => Err(invalid(format!(
+            "{IDEMPOTENCY_KEY} has {} bytes; 1 to {CLIENT_KEY_BYTES_MAX} are allowed.",
+            key.len()
+        ))),
+        Some(other) => Err(invalid(format!("{IDEMPOTENCY_KEY} is a string, not a {}.", other.type_name()))),
+    }
+}
+
+/// Returns what the forwarding member has added, or None if no member forwards.
+pub fn forward_note(value: &Value) -> Result<Option<ForwardNote>, Failure> {
+    match value {
+        Value::Null => Ok(None),
+        other => ForwardNote::from_value(other).map(Some).ok_or_else(|| {
+            invalid("What the forwarding member adds cannot be read; is it of another version?")
+        }),
+    }
+}
+
+fn parse_level(text: &str) -> Result<ReadLevel, Failure> {
+    match text {
+        "linearizable" => Ok(ReadLevel::Linearizable),
+        "lease" => Ok(ReadLevel::Lease),
+        "bounded" => Ok(ReadLevel::Bounded),
+        "bookmark" => Ok(ReadLevel::Bookmark),
+        "stale" => Ok(ReadLevel::Stale),
+        _ => Err(invalid(format!(
+            "{READ_KEY} is `linearizable`, `lease`, `bounded`, `bookmark` or `stale`, not `{text}`."
+        ))),
+    }
+}
+
+/// Returns the largest log index among these bookmarks of a database. Drivers send the bookmarks of all databases
+/// that a program has used. Those of others mean nothing here.
+fn bookmark(database: &str, bookmarks: &[Arc<str>]) -> Result<LogIndex, Failure> {
+    let mut largest = 0;
+    for text in bookmarks {
+        match parse_bookmark(database, text) {
+            Some(index) => largest = LogIndex::max(largest, index),
+            None if is_bookmark(text) => {}
+            None => {
+                let message = format!("`{text}` is not a bookmark.");
+                return Err(Failure::new("Neo.ClientError.Transaction.InvalidBookmark", "08N12", message));
+            }
+        }
+    }
+    Ok(largest)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_typo_never_weakens_a_guarantee() {
+        let level = |key: &str, value: Value| {
+            read_level(&Map::from_pairs([(Arc::from(key), value)]), ReadLevel::Linearizable)
+        };
+        assert_eq!(level("samyama.read", "stale".into()).ok(), Some(ReadLevel::Stale));
+        for (key, value) in [
+            ("samyama.read", Value::from("Stale")),
+            ("samyama.read", Value::Null),
+            ("samyama.raed", "stale".into()),
+        ] {
+            assert!(level(key, value).is_err(), "{key} is accepted");
+        }
+        assert!(level("mine", "stale".into()).is_ok(), "other keys are the user's");
+    }
+
+    #[test]
+    fn a_bounded_read_says_how_old_it_may_be() {
+        let bound = |value: Option<Value>, level| {
+            let pairs = value.map(|value| (Arc::from(STALENESS_KEY), value));
+            staleness_max(&Map::from_pairs(pairs), level).ok()
+        };
+        assert_eq!(bound(Some(Value::Integer(250)), ReadLevel::Bounded), Some(Duration::from_millis(250)));
+        assert_eq!(bound(None, ReadLevel::Stale), Some(Duration::ZERO));
+        assert_eq!(bound(None, ReadLevel::Bounded), None);
+        assert_eq!(bound(Some(Value::Integer(-1)), ReadLevel::Bounded), None);
+        assert_eq!(bound(Some(Value::Integer(1)), ReadLevel::Linearizable), None);
+    }
+
+    #[test]
+    fn an_idempotency_key_is_a_text_of_some_length() {
+        let key = client_key(Some(&"order 7".into())).ok().flatten();
+        assert_eq!(key.as_deref(), Some("order 7"));
+        assert!(client_key(Some(&"x".repeat(CLIENT_KEY_BYTES_MAX).into())).is_ok());
+        for value in ["".into(), "x".repeat(CLIENT_KEY_BYTES_MAX + 1).into(), Value::Integer(7), Value::Null]
+        {
+            assert!(client_key(Some(&value)).is_err(), "it is accepted");
+        }
+    }
+
+    #[test]
+    fn the_largest_bookmark_of_the_database_counts_and_other_texts_are_refused() {
+        let parse = |texts: &[&str]| {
+            bookmark("films", &texts.iter().map(|t| Arc::from(*t)).collect::<Vec<Arc<str>>>())
+        };
+        assert_eq!(parse(&["samyama:films:7", "samyama:films:12", "samyama:books:13"]).ok(), Some(12));
+        for text in ["FB:kcwQ", "samyama:films:", "samyama:films:-1"] {
+            assert!(parse(&[text]).is_err(), "{text} is taken for a bookmark");
+        }
+    }
+}

@@ -1,0 +1,293 @@
+//! Chooses the database of a statement: the one that the client names, the home database of its user, the one
+//! after USE, or the one with the users and the list of databases, if the statement changes those. Waits for a
+//! database that is being opened.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use samyama_api::{Failure, TransactionOptions};
+use samyama_exec::Parameters;
+use samyama_exec::plan::UsedGraph;
+use samyama_raft::GroupId;
+
+use super::client::ClientContext;
+use super::databases::{self, served_elsewhere};
+use super::options::{self, TransactionSettings};
+use super::{Admitted, TransactionScope, changes_accounts};
+use crate::compile::plan_cache::Prepared;
+use crate::failures::{self, of_execution, of_read};
+use crate::node::databases::DatabaseLookup;
+use crate::node::databases::waiting::{self, Awaited};
+use crate::security::principal::Principal;
+
+/// How often a session looks whether the members of a new database are known.
+const MEMBERS_POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+impl ClientContext {
+    /// Checks the options of a transaction and finds its database. Returns the options with the name of that
+    /// database, because another member may know another home database of the user. `may_write` says whether the
+    /// transaction is known to write, or is an explicit one in WRITE mode.
+    pub(crate) async fn settings(
+        &self,
+        mut options: TransactionOptions,
+        may_write: bool,
+    ) -> Result<(Arc<TransactionSettings>, TransactionOptions), Failure> {
+        if self.identity.is_forwarded()
+            && let Some(bookmark_prefix) = options.database.take_if(|name| name.contains('/'))
+        {
+            return Box::pin(self.settings_by_mark(&bookmark_prefix, options)).await;
+        }
+        let is_unnamed = options.database.is_none();
+        if is_unnamed {
+            let level = || options::read_level(&options.metadata, self.node_context.settings.level);
+            if self.acting_user(options.impersonated_user.as_ref()).is_some()
+                && (may_write || !level()?.allows_stale_data())
+            {
+                Box::pin(self.catch_up_with_list(options.received)).await?;
+            }
+            options.database = self.home_of_user(options.impersonated_user.as_ref());
+        }
+        let check = || options::check(&options, &self.databases, &self.node_context.settings);
+        if options.database.as_deref().is_some_and(|name| self.is_alias(name))
+            && !check().is_ok_and(|settings| settings.is_stale_read())
+        {
+            Box::pin(self.catch_up_with_list(options.received)).await?;
+        }
+        self.settings_as_listed(options, is_unnamed).await
+    }
+
+    /// Like [`ClientContext::settings`], for exactly the database that a forwarding member means. Fails if that was dropped, even
+    /// if another database or an alias has its name now.
+    async fn settings_by_mark(
+        &self,
+        bookmark_prefix: &str,
+        options: TransactionOptions,
+    ) -> Result<(Arc<TransactionSettings>, TransactionOptions), Failure> {
+        let name = bookmark_prefix.split_once('/').map_or(bookmark_prefix, |(name, _)| name);
+        let options = TransactionOptions { database: Some(name.into()), ..options };
+        let (settings, options) = self.settings_as_listed(options, false).await?;
+        if *settings.database.bookmark_prefix == *bookmark_prefix {
+            Ok((settings, options))
+        } else {
+            Err(databases::closed(name))
+        }
+    }
+
+    /// Like [`ClientContext::settings`], with the aliases as this node knows them now.
+    async fn settings_as_listed(
+        &self,
+        mut options: TransactionOptions,
+        is_unnamed: bool,
+    ) -> Result<(Arc<TransactionSettings>, TransactionOptions), Failure> {
+        let check = || options::check(&options, &self.databases, &self.node_context.settings);
+        let mut settings = match check() {
+            Err(failure) if is_about_database(&failure) => {
+                Box::pin(self.wait_for_database(options.database.as_deref())).await?;
+                check()?
+            }
+            checked => checked?,
+        };
+        settings.unnamed = is_unnamed;
+        if !settings.system {
+            options.database = Some(Arc::clone(&settings.database.name));
+        }
+        Ok((Arc::new(settings), options))
+    }
+
+    /// Returns whether a name is an alias, as far as this node knows.
+    pub(crate) fn is_alias(&self, name: &str) -> bool {
+        self.node_context.home().replica.with_published(|published| {
+            let list = published.view.databases();
+            list.aliases().next().is_some() && list.target(&name.to_lowercase()).is_some()
+        })
+    }
+
+    /// Makes sure that this node's list has the target of an alias that a statement must use.
+    ///
+    /// # Errors
+    /// The open transaction may have changed the alias, and the list has only committed changes.
+    pub(crate) async fn refresh_alias(
+        &self,
+        alias: &str,
+        settings: &TransactionSettings,
+        open: Option<TransactionScope<'_>>,
+    ) -> Result<(), Failure> {
+        if open.is_some_and(|open| open.changes_accounts) {
+            return Err(failures::alias_after_command(alias));
+        }
+        if settings.is_stale_read() { Ok(()) } else { self.catch_up_with_list(None).await }
+    }
+
+    /// Waits until this node has applied every change of aliases and home databases that was acknowledged before a request
+    /// was `received`, or before this call if that time is None. A node that is behind would otherwise write to the database
+    /// for which an alias stood before. Pipelined requests that arrived together share one read index.
+    pub(crate) async fn catch_up_with_list(&self, received: Option<Instant>) -> Result<(), Failure> {
+        let (home, timeout) = (self.node_context.home(), self.node_context.settings.read_timeout);
+        let point = match received.and_then(|received| home.read_index_since(received.max(self.written_at))) {
+            Some((point, _)) => point,
+            None => self.interrupt.guard(home.read_index()).await?.map_err(|error| of_read(&error))?,
+        };
+        let is_applied = self.interrupt.guard(home.replica.wait_for(point, timeout)).await?;
+        if is_applied { Ok(()) } else { Err(failures::list_behind()) }
+    }
+
+    /// Returns the name of the client's user, or of the one as whom it acts.
+    pub(crate) fn acting_user<'a>(&'a self, impersonated: Option<&'a Arc<str>>) -> Option<&'a Arc<str>> {
+        match (impersonated, self.identity.principal()) {
+            (Some(user), _) | (None, Principal::User(user)) => Some(user),
+            (None, Principal::External(user)) => Some(&user.name),
+            _ => None,
+        }
+    }
+
+    /// Returns the home database of the client's user, or of the one as whom it acts. Returns None if that user
+    /// has none of its own. The database may not exist: no other one takes its place then.
+    pub(crate) fn home_of_user(&self, impersonated: Option<&Arc<str>>) -> Option<Arc<str>> {
+        let user = self.acting_user(impersonated)?;
+        let replica = &self.node_context.home().replica;
+        replica.with_published(|published| published.view.accounts().user(user)?.home_database.clone())
+    }
+
+    /// Waits until a database is open, if this node is opening it, or if it may have been created a moment ago by
+    /// way of another member.
+    pub(crate) async fn wait_for_database(&self, name: Option<&str>) -> Result<(), Failure> {
+        let Some(name) = name else { return Ok(()) };
+        let timeout = self.node_context.settings.read_timeout;
+        if matches!(self.node_context.database(name), DatabaseLookup::Missing) {
+            // Whatever the outcome, the next look decides.
+            let asking = Box::pin(self.node_context.home().read_index_within(timeout));
+            drop(self.interrupt.guard(asking).await?);
+        }
+        let is_done = || !matches!(self.node_context.database(name), DatabaseLookup::Opening(_));
+        self.interrupt.guard(Box::pin(self.wait_until(timeout, is_done))).await?;
+        databases::find(&self.node_context, Some(name)).map(drop)
+    }
+
+    /// Waits until this node knows the members of a database. It may have been created a moment ago.
+    pub(crate) async fn wait_for_members(&self, name: Option<&str>) -> Result<(), Failure> {
+        let is_home = name.is_none_or(|name| name.eq_ignore_ascii_case(&self.node_context.home().name));
+        let is_elsewhere = || served_elsewhere(&self.node_context, name).is_some();
+        if is_elsewhere() || is_home && self.node_context.quarantined(GroupId::FIRST).is_some() {
+            return Ok(());
+        }
+        match self.wait_for_database(name).await {
+            Err(_) if is_elsewhere() => return Ok(()),
+            waited => waited?,
+        }
+        let database = databases::find(&self.node_context, name)?;
+        let deadline = Instant::now() + self.node_context.settings.read_timeout;
+        while database.raft.status().members.is_empty() && Instant::now() < deadline {
+            self.interrupt.guard(Box::pin(tokio::time::sleep(MEMBERS_POLL_INTERVAL))).await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until `is_done` returns true, which can change when a database is opened or closed.
+    async fn wait_until(&self, limit: Duration, is_done: impl Fn() -> bool) -> bool {
+        let deadline = Instant::now() + limit;
+        loop {
+            let mut changed = pin!(self.node_context.databases_changed());
+            changed.as_mut().enable();
+            if is_done() {
+                return true;
+            }
+            if tokio::time::timeout_at(deadline.into(), changed).await.is_err() {
+                return is_done();
+            }
+        }
+    }
+
+    /// Returns the database to which a statement belongs, if that is another one than its transaction's. The answer never
+    /// depends on earlier statements: after `CREATE ROLE` in a session on `films`, a `DELETE` is still for `films`.
+    pub(crate) fn named_database(
+        &self,
+        prepared: &Prepared,
+        settings: &TransactionSettings,
+    ) -> Option<Arc<str>> {
+        let home = &self.node_context.home().name;
+        let name = match prepared.plan.database() {
+            _ if changes_accounts(&prepared.plan) => home,
+            Some(name) => name,
+            None if settings.default_database == settings.database.name => return None,
+            None => &settings.default_database,
+        };
+        let is_this = match self.node_context.database(name) {
+            DatabaseLookup::Open(database) => settings.database.name == database.name,
+            _ => false,
+        };
+        (!is_this).then(|| Arc::clone(name))
+    }
+
+    /// Returns the settings and the options of a transaction for another database than that of `settings`. `options` are
+    /// those of an auto-commit statement, and None inside a transaction. If `name` is an alias, the caller has caught up.
+    pub(crate) async fn settings_in(
+        &self,
+        name: Arc<str>,
+        settings: &TransactionSettings,
+        options: Option<TransactionOptions>,
+        open: Option<TransactionScope<'_>>,
+    ) -> Result<(Arc<TransactionSettings>, TransactionOptions), Failure> {
+        let options = match (options, open) {
+            (Some(options), _) => options,
+            // The first statement of a transaction decides for which database it is.
+            (None, Some(open)) if open.is_untouched => open.options.clone(),
+            _ => return Err(failures::another_database(&settings.database.name, &name)),
+        };
+        let options = TransactionOptions { database: Some(name), ..options };
+        let (moved, options) = self.settings_as_listed(options, false).await?;
+        let (deadline, default_database) = (settings.deadline, Arc::clone(&settings.default_database));
+        Ok((Arc::new(TransactionSettings { deadline, default_database, ..(*moved).clone() }), options))
+    }
+
+    /// Checks that a statement names no other graph, unless its database is a composite one.
+    pub(crate) fn check_graphs(
+        &self,
+        prepared: &Prepared,
+        settings: &TransactionSettings,
+    ) -> Result<(), Failure> {
+        let is_own = |graph: &UsedGraph| match self.node_context.database(&graph.name) {
+            DatabaseLookup::Open(database) => !graph.is_dynamic && database.name == settings.database.name,
+            _ => false,
+        };
+        match prepared.plan.graphs().iter().find(|graph| !is_own(graph)) {
+            Some(graph) => Err(failures::several_graphs(&graph.name, graph.is_dynamic)),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the database for whose change the client wants to wait, and for how long at most.
+    pub(crate) fn awaited_database(&self, admitted: &Admitted) -> Result<Option<Awaited>, Failure> {
+        let parameters = Parameters {
+            named: Arc::clone(&admitted.parameters),
+            literals: admitted.prepared.literals.to_vec(),
+        };
+        let awaited = admitted.prepared.plan.awaited_database(&parameters);
+        let awaited = awaited.map_err(|error| of_execution(&error, false))?;
+        Ok(awaited
+            .map(|(name, seconds)| Awaited::new(&self.node_context, name, Duration::from_secs(seconds))))
+    }
+
+    /// Waits until the cluster has done what the list of databases says.
+    ///
+    /// # Errors
+    /// When the time is over, and a running database has no leader or is not where it should be, or a stopped or dropped one
+    /// may still accept writes.
+    pub(crate) async fn wait_for_change(&self, awaited: &Awaited) -> Result<(), Failure> {
+        // The command is committed, so no failure of the wait may be one that drivers answer by running it again.
+        let waited = self.interrupt.guard(Box::pin(waiting::until_done(&self.node_context, awaited))).await;
+        let Err(missing) = waited.unwrap_or_else(|_| Err("the wait was interrupted".into())) else {
+            return Ok(());
+        };
+        let message = format!(
+            "The command has taken effect, but it is not complete for the database `{}`: {missing}. The cluster goes on with \
+             it; `samyama cluster status` shows how far it has come.",
+            awaited.name
+        );
+        Err(Failure::new("Neo.DatabaseError.Database.UnableToStartDatabase", "08N09", message))
+    }
+}
+
+fn is_about_database(failure: &Failure) -> bool {
+    failure.code == failures::DATABASE_NOT_FOUND || failure.code == failures::DATABASE_UNAVAILABLE
+}

@@ -1,0 +1,160 @@
+//! Makes the routing table that drivers ask for.
+
+use std::sync::Arc;
+
+use samyama_api::{Failure, RoutingTable};
+use samyama_graph::{Map, Value};
+use samyama_raft::replicas::ReplicaStatus;
+use samyama_raft::{GroupId, MemberStatus, RaftStatus};
+
+use super::databases::{find, served_elsewhere};
+use crate::limits::ROUTING_TTL_SECONDS;
+use crate::node::NodeContext;
+use crate::node::own_address::can_be_dialled;
+
+/// Returns the routing table of a database: all voters for reads and for writes, and all members as routers. Members
+/// of other databases than the first that do not vote are its secondaries, and serve reads too.
+/// This node answers from what it knows, without asking other members. `context` is the client's routing
+/// context.
+///
+/// `docs/decisions/0508-every-voter-takes-writes.md` says why writes do not go to the leader alone.
+pub fn table(node_context: &NodeContext, context: &Map, name: Option<&str>) -> Result<RoutingTable, Failure> {
+    let cluster = node_context.home().raft.status();
+    let reports = node_context.reports();
+    let (own_name, group, mut status) = match name.zip(served_elsewhere(node_context, name)) {
+        Some((name, record)) => (Arc::from(name), GroupId(record.group), node_context.located(&record)),
+        None if name.is_none_or(|name| name.eq_ignore_ascii_case(&node_context.home().name)) => {
+            (Arc::clone(&node_context.home().name), GroupId::FIRST, cluster.clone())
+        }
+        None => {
+            let database = find(node_context, name)?;
+            let status = if database.is_composite() {
+                keepers_of_all(node_context, &database.name, &cluster)
+            } else {
+                database.raft.status()
+            };
+            (Arc::clone(&database.name), database.group, status)
+        }
+    };
+    let is_usable = |member: &MemberStatus| {
+        !matches!(reports.state(member.id, group), Some(ReplicaStatus::Quarantined(_)))
+    };
+    // If no copy can be used, the client should hear why from one of them.
+    if status.members.iter().any(is_usable) {
+        status.members.retain(is_usable);
+    }
+    let client = client_address(context);
+    let mut members = reachable(node_context, &status, client);
+    let addresses =
+        |members: &[(&MemberStatus, &str)]| members.iter().map(|(_, at)| (*at).to_owned()).collect();
+    let has_secondaries = group != GroupId::FIRST;
+    let mut read = members.clone();
+    read.retain(|(member, _)| member.voter || has_secondaries);
+    let read = addresses(&read);
+    members.retain(|(member, _)| member.voter);
+    // The leader comes first. Our own commands use the first address, so their writes need not be forwarded.
+    // Drivers choose among all addresses.
+    members.sort_by_key(|(member, _)| Some(member.id) != status.leader);
+    Ok(RoutingTable {
+        ttl_seconds: ROUTING_TTL_SECONDS,
+        // Drivers look for the table under the name that they have asked for, also if that is an alias.
+        database: name.map_or(own_name, Arc::from),
+        // Every member of the cluster can answer for every database.
+        route: addresses(&reachable(node_context, &cluster, client)),
+        read,
+        write: addresses(&members),
+    })
+}
+
+/// Returns the members that keep every graph of a composite database. Returns all members if none does.
+fn keepers_of_all(node_context: &NodeContext, composite: &str, cluster: &RaftStatus) -> RaftStatus {
+    let view = node_context.home().published().view.clone();
+    let list = view.databases();
+    let inside = format!("{composite}.");
+    let graphs = list.aliases().filter(|(alias, _)| alias.starts_with(&inside));
+    let places: Vec<_> =
+        graphs.filter_map(|(_, target)| Some(node_context.located(list.get(target)?))).collect();
+    let keeps_all = |member: &MemberStatus| {
+        places.iter().all(|place| place.members.iter().any(|one| one.id == member.id))
+    };
+    let members: Vec<_> = cluster.members.iter().filter(|member| keeps_all(member)).cloned().collect();
+    if members.is_empty() { cluster.clone() } else { RaftStatus { members, ..cluster.clone() } }
+}
+
+/// Returns the members with the addresses at which this client reaches them. Other members are named by their
+/// addresses in the membership. This node is named as its configuration and the client say.
+fn reachable<'a>(
+    node_context: &'a NodeContext,
+    status: &'a RaftStatus,
+    client: Option<&'a str>,
+) -> Vec<(&'a MemberStatus, &'a str)> {
+    let is_alone = status.members.len() == 1;
+    let address = |member: &'a MemberStatus| {
+        let recorded = member.address.bolt.as_str();
+        if member.id == status.id {
+            // A node that is being stopped does not list itself, unless it is the only member.
+            let leaves = node_context.is_stopping() && !is_alone;
+            let own = &node_context.settings.own_address;
+            return (!leaves).then(|| (member, own.for_client(recorded, is_alone, client)));
+        }
+        can_be_dialled(recorded).then_some((member, recorded))
+    };
+    status.members.iter().filter_map(address).collect()
+}
+
+/// Returns the address by which the client says that it came. Drivers put it into the routing context.
+fn client_address(context: &Map) -> Option<&str> {
+    match context.get("address") {
+        Some(Value::String(address)) if can_be_dialled(address) => Some(address),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::node::own_address::OwnAddress;
+
+    const EVERYWHERE: &str = "0.0.0.0:7687";
+    const PRIVATE: &str = "10.0.0.1:7687";
+    const CAME_BY: Option<&str> = Some("db.example.org:17687");
+
+    fn own(advertised: &str, listed: bool) -> OwnAddress {
+        OwnAddress { advertised: advertised.into(), listed }
+    }
+
+    #[test]
+    fn a_lone_node_is_where_its_client_found_it() {
+        let unset = own("", false);
+        assert_eq!(unset.for_client(EVERYWHERE, true, CAME_BY), "db.example.org:17687");
+        assert_eq!(unset.for_client("127.0.0.1:7687", true, CAME_BY), "db.example.org:17687");
+        assert_eq!(unset.for_client(EVERYWHERE, true, None), EVERYWHERE);
+    }
+
+    #[test]
+    fn an_address_that_the_operator_has_set_is_used() {
+        let advertised = own("db.internal:7687", false);
+        for is_alone in [true, false] {
+            assert_eq!(advertised.for_client(EVERYWHERE, is_alone, CAME_BY), "db.internal:7687");
+            assert_eq!(own("", true).for_client(PRIVATE, is_alone, CAME_BY), PRIVATE);
+        }
+    }
+
+    #[test]
+    fn a_member_is_where_the_membership_says_if_that_can_be_dialled() {
+        let unset = own("", false);
+        assert_eq!(unset.for_client(PRIVATE, false, CAME_BY), PRIVATE);
+        assert_eq!(unset.for_client(EVERYWHERE, false, CAME_BY), "db.example.org:17687");
+        assert_eq!(unset.for_client("[::]:7687", false, CAME_BY), "db.example.org:17687");
+    }
+
+    #[test]
+    fn a_client_that_names_no_usable_address_is_not_believed() {
+        let context = |address: Value| Map::from_pairs([("address".into(), address)]);
+        assert_eq!(client_address(&context(Value::from("localhost:7687"))), Some("localhost:7687"));
+        for useless in [Value::from(""), Value::from(":7687"), Value::from(EVERYWHERE), Value::from(7)] {
+            assert_eq!(client_address(&context(useless)), None);
+        }
+        assert_eq!(client_address(&Map::default()), None);
+    }
+}

@@ -1,0 +1,206 @@
+//! The catalog: what the planner knows of the graph, as MessagePack. It has names with their counts, and the
+//! indexes.
+
+use std::collections::{BTreeMap, HashSet};
+use std::hash::{Hash, Hasher};
+
+use samyama_graph::{Direction, EntityKind, Graph, IndexDefinition, IndexKind, KeyId, LabelId, TypeId};
+use serde::Serialize;
+
+#[derive(Serialize)]
+struct Catalog<'a> {
+    epoch: u64,
+    nodes: u64,
+    relationships: u64,
+    labels: BTreeMap<&'a str, u64>,
+    types: BTreeMap<&'a str, u64>,
+    keys: Vec<&'a str>,
+    indexes: Vec<Index<'a>>,
+    patterns: BTreeMap<&'a str, BTreeMap<&'a str, (u64, u64)>>,
+    /// The name of the database if that is a composite one. Otherwise empty.
+    composite: &'a str,
+}
+
+/// The largest number of pairs of a label and a relationship type whose counts are in the catalog. If there
+/// are more pairs, it has none of them.
+const PATTERNS_MAX: u32 = 4_096;
+/// If the graph has more indexes than this, the catalog has only those that the query may use.
+const INDEXES_TOLD_MIN: usize = 64;
+
+#[derive(Serialize)]
+struct Index<'a> {
+    name: &'a str,
+    /// `range`, `text`, `point`, `fulltext` or `vector`.
+    kind: &'static str,
+    /// `node` or `relationship`.
+    entity: &'static str,
+    /// The label or the relationship type.
+    label: &'a str,
+    keys: Vec<&'a str>,
+    unique: bool,
+    entries: u64,
+    distinct: u64,
+}
+
+/// Returns the catalog for this query text. `epoch` is passed on unchanged.
+pub fn encode(
+    graph: &Graph,
+    epoch: u64,
+    text: &str,
+    composite: &str,
+) -> Result<Vec<u8>, rmp_serde::encode::Error> {
+    let words = Words::of(text, graph);
+    let (labels, types, keys) = graph.token_counts();
+    let patterns = patterns(graph, labels, types, &words);
+    let labels = (0..labels)
+        .map(|id| LabelId(id as u16))
+        .map(|id| (graph.label_name(id).as_ref(), graph.label_count(id)));
+    let types = (0..types)
+        .map(|id| TypeId(id as u16))
+        .map(|id| (graph.relationship_type_name(id).as_ref(), graph.type_count(id)));
+    let catalog = Catalog {
+        epoch,
+        nodes: graph.node_count(),
+        relationships: graph.relationship_count(),
+        labels: labels.collect(),
+        types: types.collect(),
+        keys: (0..keys).map(|id| graph.property_key_name(KeyId(id)).as_ref()).collect(),
+        patterns,
+        composite,
+        indexes: graph
+            .indexes()
+            .map(|index| (index, describe_entity(graph, index.entity)))
+            .filter(|(_, (_, label))| words.may_have(label))
+            .map(|(index, about)| describe_index(graph, index, about))
+            .collect(),
+    };
+    rmp_serde::to_vec_named(&catalog)
+}
+
+/// Returns, by label and by relationship type, how many relationships start at nodes with the label, and how
+/// many end there. The empty type stands for any type. A pair is included if the query can name its label or its type.
+fn patterns<'a>(
+    graph: &'a Graph,
+    labels: u32,
+    types: u32,
+    words: &Words<'_>,
+) -> BTreeMap<&'a str, BTreeMap<&'a str, (u64, u64)>> {
+    let mut found = BTreeMap::new();
+    if labels.saturating_mul(types) > PATTERNS_MAX {
+        return found;
+    }
+    let all: Vec<_> = (0..types).map(|id| TypeId(id as u16)).collect();
+    let named: Vec<_> =
+        all.iter().copied().filter(|id| words.may_have(graph.relationship_type_name(*id))).collect();
+    for label in (0..labels).map(|id| LabelId(id as u16)) {
+        let is_named = words.may_have(graph.label_name(label));
+        let count = |type_id| {
+            let of = |side| graph.pattern_count(label, side, type_id);
+            (of(Direction::Outgoing), of(Direction::Incoming))
+        };
+        let mut by_type = BTreeMap::from([("", count(None))]);
+        for &type_id in if is_named { &all } else { &named } {
+            let counts = count(Some(type_id));
+            if counts != (0, 0) {
+                by_type.insert(graph.relationship_type_name(type_id).as_ref(), counts);
+            }
+        }
+        if is_named || by_type.len() > 1 {
+            found.insert(graph.label_name(label).as_ref(), by_type);
+        }
+    }
+    found
+}
+
+fn describe_index<'a>(
+    graph: &'a Graph,
+    index: &'a IndexDefinition,
+    (entity, label): (&'static str, &'a str),
+) -> Index<'a> {
+    let (entries, distinct) = graph.index_statistics(index.id);
+    let unique = index.owner.is_some();
+    let kind = match index.kind {
+        IndexKind::Range => "range",
+        IndexKind::Text => "text",
+        IndexKind::Point => "point",
+        IndexKind::Fulltext { .. } => "fulltext",
+        IndexKind::Vector { .. } => "vector",
+    };
+    Index {
+        name: &index.name,
+        kind,
+        entity,
+        label,
+        keys: key_names(graph, &index.keys),
+        unique,
+        entries,
+        distinct,
+    }
+}
+
+fn describe_entity(graph: &Graph, entity: EntityKind) -> (&'static str, &str) {
+    match entity {
+        EntityKind::Node(label) => ("node", graph.label_name(label)),
+        EntityKind::Relationship(type_id) => ("relationship", graph.relationship_type_name(type_id)),
+    }
+}
+
+fn key_names<'a>(graph: &'a Graph, keys: &[KeyId]) -> Vec<&'a str> {
+    keys.iter().map(|key| graph.property_key_name(*key).as_ref()).collect()
+}
+
+/// Returns a number that changes when a plan may have become wrong or poor: when an index or constraint was
+/// added or removed, or when the graph has become about eight times as large or small. New names do not
+/// change it, because plans contain names, which the executor looks up.
+pub fn plan_epoch(graph: &Graph) -> u64 {
+    let mut hasher = rustc_hash::FxHasher::default();
+    graph.schema_fingerprint().hash(&mut hasher);
+    for count in [graph.node_count(), graph.relationship_count()] {
+        ((64 - count.leading_zeros()) / 3).hash(&mut hasher);
+    }
+    hasher.finish()
+}
+
+/// The words of a query. They select the indexes and labels for its catalog: the planner can use no others,
+/// and to encode and decode thousands of them takes longer than planning. None selects all.
+struct Words<'a>(Option<HashSet<&'a str>>);
+
+impl<'a> Words<'a> {
+    /// Returns the words of `text`. For a graph with few indexes all are selected, because the planner keeps
+    /// a catalog that does not change from one query to the next.
+    fn of(text: &'a str, graph: &Graph) -> Self {
+        // Names that are written with escapes are not among the words.
+        let is_plain = !text.contains("\\u");
+        let words = is_plain && graph.indexes().nth(INDEXES_TOLD_MIN).is_some();
+        Self(words.then(|| text.split(|c| !is_of_word(c)).collect()))
+    }
+
+    /// Returns true if the query may contain this name. Only the first word of the name is looked up, since
+    /// `Blood type` is two words of the text.
+    fn may_have(&self, name: &str) -> bool {
+        let Some(words) = &self.0 else { return true };
+        name.split(|c| !is_of_word(c)).next().is_none_or(|first| words.contains(first))
+    }
+}
+
+fn is_of_word(c: char) -> bool {
+    c.is_alphanumeric() || c == '_'
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_name_that_a_query_can_mean_is_among_its_words() {
+        let text = "MATCH (n:Person&`Blood type`)-[:KNOWS]->(:Größe {`a-b`: 1}) RETURN n:`-x`";
+        let words = Words(Some(text.split(|c| !is_of_word(c)).collect()));
+        for name in ["Person", "Blood type", "KNOWS", "Größe", "a-b", "-x", ""] {
+            assert!(words.may_have(name), "{name}");
+        }
+        for name in ["Perso", "Persons", "knows", "Other"] {
+            assert!(!words.may_have(name), "{name}");
+        }
+        assert!(Words(None).may_have("Other"));
+    }
+}

@@ -1,0 +1,72 @@
+//! The Cypher front end as this crate sees it.
+//!
+//! The compiler is written in Python (`samyama.cypher.compile`), and `crates/py` implements [`Frontend`] with
+//! it. Only the threads of the [`Planner`](crate::compile::planner::Planner) call it, so a query whose plan is cached
+//! never runs Python.
+
+use std::sync::Arc;
+
+/// What the front end gets to compile a query.
+#[derive(Clone, Debug)]
+pub struct CompileRequest {
+    pub text: Arc<str>,
+    /// The positions, in characters, of the literals to which the plan refers as `AutoParameter(i)`, in
+    /// order.
+    pub literals: Vec<(usize, usize)>,
+    /// The type class of each parameter that was given.
+    pub parameter_types: Vec<(Arc<str>, &'static str)>,
+    /// Labels, types, keys, indexes, constraints and counts, as MessagePack (`crate::compile::catalog`).
+    pub catalog: Arc<[u8]>,
+    /// The declarations of all procedures of this node, as MessagePack.
+    pub procedures: Arc<[u8]>,
+}
+
+/// Why a query does not compile, in the words that clients are shown. Offsets count characters from 0; lines
+/// and columns count from 1.
+#[derive(Clone, Debug, Default)]
+pub struct CompileError {
+    pub code: Box<str>,
+    pub gql_status: Box<str>,
+    pub error_type: Box<str>,
+    pub phase: Box<str>,
+    pub detail: Box<str>,
+    pub message: Box<str>,
+    pub offset: i64,
+    pub line: i64,
+    pub column: i64,
+}
+
+impl CompileError {
+    /// The error of a query that was not compiled because too many others were before it. The client may try
+    /// again.
+    pub(crate) fn queued(message: String) -> Self {
+        Self {
+            code: "Neo.TransientError.Request.NoThreadsAvailable".into(),
+            gql_status: "51N73".into(),
+            message: message.into(),
+            ..Self::internal("")
+        }
+    }
+
+    /// An error that the query has not caused.
+    pub fn internal(message: impl Into<Box<str>>) -> Self {
+        Self {
+            code: "Neo.DatabaseError.General.UnknownError".into(),
+            gql_status: "50N00".into(),
+            phase: "compile time".into(),
+            message: message.into(),
+            ..Self::default()
+        }
+    }
+}
+
+/// Compiles queries to encoded plans. It is called only from the planner's threads.
+pub trait Frontend: Send + Sync + 'static {
+    /// Compiles one query, which may take long. `number` identifies this compilation.
+    fn compile(&self, number: u64, request: &CompileRequest) -> Result<Vec<u8>, CompileError>;
+
+    /// Ends a compilation that another thread is running, so that its `compile` returns an error soon. Other
+    /// compilations are not affected, even if this one ends at the same moment. A front end that cannot do
+    /// this lets the compilation run to its end.
+    fn interrupt(&self, _number: u64) {}
+}

@@ -1,0 +1,435 @@
+//! The plan cache: finds the plan of a query's text without Python, if the text or a similar one was compiled
+//! before.
+//!
+//! It looks in three places, in this order:
+//! 1. The plans that the thread has run lately. These are copies of its own, decoded again from the plan's
+//!    document. Running a plan counts references to the plan and to the names in it, and threads that write
+//!    one shared counter wait for each other.
+//! 2. The plans by the whole text. Drivers that use parameters send the same text again and again.
+//! 3. The plans by the text without its literals (`strip.rs`), so that `{id: 1}` and `{id: 2}` share a plan.
+//!
+//! A key contains everything on which a plan depends: the database, the text, the type class of each
+//! parameter, the type of each literal, the epoch of the graph's indexes and rough size, and the epoch of the
+//! procedures that were defined on this node. Each key is compiled only once at a time. Errors are not cached.
+//! They are made from the original text, so that their positions fit.
+
+mod generations;
+mod notifications;
+mod strip;
+#[cfg(test)]
+mod tests;
+
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+use rustc_hash::FxBuildHasher;
+use samyama_base::shards::Sharded;
+use samyama_exec::{NamePiece, Notification, Plan};
+use samyama_graph::{Graph, Map, Value, simple_type};
+use samyama_replica::engine::CachedPlan;
+use tokio::sync::OnceCell;
+
+use self::generations::Generations;
+use super::catalog;
+use super::frontend::{CompileError, CompileRequest};
+use super::planner::Planner;
+use crate::limits::{THREAD_PLAN_KEY_BYTES_MAX, THREAD_PLANS_MAX, THREAD_PLANS_QUESTIONS};
+
+/// A plan, with what one text adds to it. It is passed on in one `Arc`, because everybody who runs it counts
+/// a reference.
+#[derive(Clone)]
+pub struct Prepared {
+    pub plan: Arc<Plan>,
+    /// The document from which the plan was decoded.
+    document: Arc<[u8]>,
+    /// The names of the result's columns.
+    pub fields: Arc<[Arc<str>]>,
+    /// The values of the literals that were cut out of the text.
+    pub literals: Arc<[Value]>,
+    /// The plan's warnings, with their positions in this text.
+    pub notifications: Arc<[Notification]>,
+    pub source: PlanSource,
+    /// Whether the last run took too long for a serving thread. The next one then begins on the pool.
+    pub was_long: Arc<AtomicBool>,
+}
+
+impl Prepared {
+    /// Returns this plan without the warnings that are no longer true for the graph.
+    fn on(self: Arc<Self>, graph: &Graph) -> Arc<Self> {
+        if self.notifications.is_empty() {
+            return self;
+        }
+        let notifications = notifications::holding(&self.notifications, graph);
+        if Arc::ptr_eq(&notifications, &self.notifications) {
+            return self;
+        }
+        Arc::new(Self { notifications, ..(*self).clone() })
+    }
+
+    /// Returns this plan with other values of the literals.
+    pub fn with_literals(&self, literals: Vec<Value>) -> Self {
+        Self { literals: literals.into(), ..self.clone() }
+    }
+
+    /// Returns a copy for one thread. No other thread counts references to anything in it, not even to the
+    /// names in the plan.
+    fn apart(&self) -> Self {
+        let plan = Plan::decode(&self.document).map_or_else(|_| Arc::clone(&self.plan), Arc::new);
+        Self { plan, fields: self.fields.iter().map(Arc::clone).collect(), ..self.clone() }
+    }
+}
+
+/// A plan with the places of its warnings, for all texts that share it.
+#[derive(Clone)]
+struct SharedPlan {
+    plan: Arc<Plan>,
+    document: Arc<[u8]>,
+    places: Arc<[notifications::NotificationPosition]>,
+    was_long: Arc<AtomicBool>,
+}
+
+/// Whether a query has found its plan in the cache, or has waited for Python.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PlanSource {
+    Cached,
+    Compiled,
+}
+
+/// Counters for `/metrics`.
+#[derive(Default)]
+pub struct PlanCacheMetrics {
+    pub hits_raw: Sharded,
+    pub hits_stripped: AtomicU64,
+    pub misses: AtomicU64,
+    pub compilations: AtomicU64,
+    pub compile_errors: AtomicU64,
+    pub compile_us: AtomicU64,
+}
+
+/// The number of plan caches that this process has made.
+static CACHES: AtomicU64 = AtomicU64::new(0);
+
+/// What the plans of all texts depend on. Each thread computes it once for each change, and not for each
+/// query.
+#[derive(Default)]
+struct Environment {
+    /// What the rest was computed from: the number of the cache, the schema epoch, the rough size, and the
+    /// epoch of the procedures.
+    of: Option<[u64; 4]>,
+    /// See [`catalog::plan_epoch`].
+    epoch: u64,
+    /// How all this is written in a key.
+    text: String,
+}
+
+thread_local! {
+    /// A buffer for keys that are only looked up.
+    static KEY: RefCell<String> = const { RefCell::new(String::new()) };
+    static ENVIRONMENT: RefCell<Environment> = RefCell::default();
+}
+
+/// The plans that one thread has run lately, in front of those that all threads share. Using them takes no
+/// lock, and writes no counter that another thread writes. They may be plans of several databases, because
+/// each key contains the number of its cache.
+#[derive(Default)]
+struct Own {
+    /// How often the thread has looked for a plan here.
+    questions: u32,
+    plans: HashMap<Box<str>, Arc<Prepared>, FxBuildHasher>,
+}
+
+thread_local! {
+    static OWN: RefCell<Own> = RefCell::default();
+}
+
+/// A compilation under way. Others who ask for the same text wait for its result.
+type Compilation = Arc<OnceCell<Result<Arc<Prepared>, CompileError>>>;
+
+/// Removes a text from `in_flight` when dropped, even if the one who asked for its plan has gone away before
+/// it was compiled.
+struct InFlightGuard<'a> {
+    cache: &'a PlanCache,
+    key: &'a str,
+}
+
+impl Drop for InFlightGuard<'_> {
+    fn drop(&mut self) {
+        self.cache.in_flight.lock().remove(self.key);
+    }
+}
+
+/// The plan cache of one database.
+pub struct PlanCache {
+    planner: Planner,
+    /// The name of the database if that is a composite one. Otherwise empty.
+    composite: Box<str>,
+    /// Plans by the whole text.
+    raw: Mutex<Generations<Box<str>, Arc<Prepared>>>,
+    /// Plans by the text without its literals.
+    stripped: Mutex<Generations<Box<str>, SharedPlan>>,
+    /// The texts that are being compiled.
+    in_flight: Mutex<HashMap<Box<str>, Compilation>>,
+    /// Identifies this cache among those of the process.
+    number: u64,
+    /// The declarations of all procedures, encoded for the front end.
+    procedures: Mutex<Arc<[u8]>>,
+    /// How often `procedures` was replaced.
+    procedures_epoch: AtomicU64,
+    pub metrics: PlanCacheMetrics,
+}
+
+impl PlanCache {
+    pub fn new(planner: Planner, bytes_max: usize, composite: &str) -> Self {
+        Self {
+            planner,
+            composite: composite.into(),
+            raw: Mutex::new(Generations::new(bytes_max / 2)),
+            stripped: Mutex::new(Generations::new(bytes_max / 2)),
+            in_flight: Mutex::default(),
+            number: CACHES.fetch_add(1, Ordering::Relaxed),
+            procedures: Mutex::new(Arc::from([])),
+            procedures_epoch: AtomicU64::new(0),
+            metrics: PlanCacheMetrics::default(),
+        }
+    }
+
+    /// Replaces the declarations of the procedures. Plans made with the old ones are not used
+    /// again.
+    pub fn define_procedures(&self, document: Arc<[u8]>) {
+        *self.procedures.lock() = document;
+        self.procedures_epoch.fetch_add(1, Ordering::Release);
+    }
+
+    /// Returns the plan of a text that was asked for before in exactly this form, or None if there is none.
+    pub fn remembered(&self, text: &Arc<str>, parameters: &Map, graph: &Graph) -> Option<Arc<Prepared>> {
+        KEY.with_borrow_mut(|key| {
+            key.clear();
+            self.push_environment(key, parameters, graph);
+            key.push_str(text);
+            OWN.with_borrow_mut(|own| self.own(own, key))
+        })
+        .map(|prepared| prepared.on(graph))
+    }
+
+    /// Returns the thread's own copy of a plan. If there is none yet, it is made from the shared plan.
+    fn own(&self, own: &mut Own, key: &str) -> Option<Arc<Prepared>> {
+        own.questions += 1;
+        if own.questions >= THREAD_PLANS_QUESTIONS {
+            *own = Own::default();
+        }
+        if let Some(prepared) = own.plans.get(key) {
+            self.metrics.hits_raw.add(1);
+            return Some(Arc::clone(prepared));
+        }
+        let shared = self.raw.lock().get(key)?;
+        self.metrics.hits_raw.add(1);
+        // If there is no room for a copy, the thread uses the shared plan. To decode the plan for each run
+        // would cost more than it saves.
+        if key.len() > THREAD_PLAN_KEY_BYTES_MAX || own.plans.len() >= THREAD_PLANS_MAX {
+            return Some(shared);
+        }
+        let prepared = Arc::new(shared.apart());
+        own.plans.insert(key.into(), Arc::clone(&prepared));
+        Some(prepared)
+    }
+
+    /// Returns the plan of a query on this graph, and compiles it if necessary.
+    pub async fn prepare(
+        &self,
+        text: &Arc<str>,
+        parameters: &Map,
+        graph: &Graph,
+    ) -> Result<Arc<Prepared>, CompileError> {
+        let mut key = String::with_capacity(text.len() + 64);
+        let epoch = self.push_environment(&mut key, parameters, graph);
+        let environment = key.len();
+        key.push_str(text);
+        if let Some(prepared) = self.raw.lock().get(key.as_str()) {
+            self.metrics.hits_raw.add(1);
+            return Ok(prepared.on(graph));
+        }
+        let stripped = strip::strip(text);
+        let mut stripped_key = String::with_capacity(environment + stripped.text.len());
+        stripped_key.push_str(&key[..environment]);
+        stripped_key.push_str(&stripped.text);
+        if let Some(shared) = self.stripped.lock().get(stripped_key.as_str()) {
+            self.metrics.hits_stripped.fetch_add(1, Ordering::Relaxed);
+            let prepared = Arc::new(assemble(&shared, text, &stripped, PlanSource::Cached));
+            self.remember_raw(key, &prepared);
+            return Ok(prepared.on(graph));
+        }
+        self.metrics.misses.fetch_add(1, Ordering::Relaxed);
+        self.compile_once(key, stripped_key, text, parameters, graph, epoch, stripped).await
+    }
+
+    /// Compiles a text, or waits for the compilation of the same text that is under way.
+    #[allow(clippy::too_many_arguments)]
+    async fn compile_once(
+        &self,
+        key: String,
+        stripped_key: String,
+        text: &Arc<str>,
+        parameters: &Map,
+        graph: &Graph,
+        epoch: u64,
+        stripped: strip::Stripped,
+    ) -> Result<Arc<Prepared>, CompileError> {
+        let flight = Arc::clone(self.in_flight.lock().entry(key.as_str().into()).or_default());
+        let _landing = InFlightGuard { cache: self, key: &key };
+        let result = flight
+            .get_or_init(|| async {
+                let (plan, document) = self.compile(text, &stripped, parameters, graph, epoch).await?;
+                let places = notifications::places(plan.notifications(), &stripped.tokens);
+                // The decoded plan takes several times as much memory as its document, and both are kept.
+                let bytes = document.len() * 7;
+                let shared = SharedPlan { plan, document, places, was_long: Arc::default() };
+                let prepared = Arc::new(assemble(&shared, text, &stripped, PlanSource::Compiled));
+                if shared.plan.cacheable() {
+                    if shared.plan.fits_other_literals() {
+                        let bytes = bytes + stripped_key.len();
+                        self.stripped.lock().insert(stripped_key.clone().into(), shared, bytes);
+                    }
+                    self.remember_raw(key.clone(), &prepared);
+                }
+                Ok(prepared)
+            })
+            .await
+            .clone();
+        result.map(|prepared| prepared.on(graph))
+    }
+
+    async fn compile(
+        &self,
+        text: &Arc<str>,
+        stripped: &strip::Stripped,
+        parameters: &Map,
+        graph: &Graph,
+        epoch: u64,
+    ) -> Result<(Arc<Plan>, Arc<[u8]>), CompileError> {
+        let started = std::time::Instant::now();
+        let procedures = Arc::clone(&self.procedures.lock());
+        let catalog = catalog::encode(graph, epoch, text, &self.composite)
+            .map_err(|error| CompileError::internal(error.to_string()))?;
+        let request = CompileRequest {
+            text: Arc::clone(text),
+            literals: stripped.spans.clone(),
+            parameter_types: parameters
+                .iter()
+                .map(|(name, value)| (Arc::clone(name), type_class(value)))
+                .collect(),
+            catalog: catalog.into(),
+            procedures,
+        };
+        self.metrics.compilations.fetch_add(1, Ordering::Relaxed);
+        let compiled = self.planner.compile(request).await;
+        self.metrics.compile_us.fetch_add(started.elapsed().as_micros() as u64, Ordering::Relaxed);
+        if compiled.is_err() {
+            self.metrics.compile_errors.fetch_add(1, Ordering::Relaxed);
+        }
+        compiled.map(|compiled| (compiled.plan, compiled.document))
+    }
+
+    fn remember_raw(&self, key: String, prepared: &Prepared) {
+        let bytes = key.len() + 64 + prepared.literals.len() * 48;
+        let prepared = Prepared { source: PlanSource::Cached, ..prepared.clone() };
+        self.raw.lock().insert(key.into(), Arc::new(prepared), bytes);
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.raw.lock().bytes() + self.stripped.lock().bytes()
+    }
+
+    pub fn entries(&self) -> usize {
+        self.raw.lock().len() + self.stripped.lock().len()
+    }
+
+    pub fn evictions(&self) -> u64 {
+        self.raw.lock().evicted + self.stripped.lock().evicted
+    }
+
+    /// Appends the part of a key that is not the text. Returns the epoch of the graph.
+    fn push_environment(&self, key: &mut String, parameters: &Map, graph: &Graph) -> u64 {
+        let procedures = self.procedures_epoch.load(Ordering::Acquire);
+        let size = (64 - graph.node_count().leading_zeros()) / 3 * 64
+            + (64 - graph.relationship_count().leading_zeros()) / 3;
+        let of = [self.number, graph.schema_epoch(), u64::from(size), procedures];
+        let epoch = ENVIRONMENT.with_borrow_mut(|known| {
+            if known.of != Some(of) {
+                let epoch = catalog::plan_epoch(graph);
+                let text = format!("{:x}.{epoch:x}.{procedures:x}", self.number);
+                *known = Environment { of: Some(of), epoch, text };
+            }
+            key.push_str(&known.text);
+            known.epoch
+        });
+        for (name, value) in parameters.iter() {
+            key.push('\u{1}');
+            key.push_str(name);
+            key.push('\u{2}');
+            key.push_str(type_class(value));
+        }
+        key.push('\u{0}');
+        epoch
+    }
+}
+
+/// Returns the class of a value's type. Plans and static errors depend on these classes.
+fn type_class(value: &Value) -> &'static str {
+    match value {
+        Value::Null => "NULL",
+        Value::List(_) => "LIST",
+        other => simple_type(other).unwrap_or("ANY"),
+    }
+}
+
+/// Combines a shared plan with what belongs to this text.
+fn assemble(shared: &SharedPlan, text: &str, stripped: &strip::Stripped, source: PlanSource) -> Prepared {
+    let (plan, document) = (Arc::clone(&shared.plan), Arc::clone(&shared.document));
+    let notifications = notifications::placed(plan.notifications(), &shared.places, text, &stripped.tokens);
+    let fields = plan.columns().iter().map(|pieces| column_name(pieces, text, stripped)).collect();
+    Prepared {
+        plan,
+        document,
+        fields,
+        literals: stripped.values.clone().into(),
+        notifications,
+        source,
+        was_long: Arc::clone(&shared.was_long),
+    }
+}
+
+/// Returns the name of a column: the text of its expression, with the literals of this query.
+fn column_name(pieces: &[NamePiece], text: &str, stripped: &strip::Stripped) -> Arc<str> {
+    if let [NamePiece::Text(name)] = pieces {
+        return Arc::clone(name);
+    }
+    let mut name = String::new();
+    for piece in pieces {
+        match piece {
+            NamePiece::Text(text) => name.push_str(text),
+            NamePiece::Literal(i) => {
+                name.push_str(
+                    stripped
+                        .byte_spans
+                        .get(*i)
+                        .and_then(|(start, end)| text.get(*start..*end))
+                        .unwrap_or_default(),
+                );
+            }
+        }
+    }
+    name.into()
+}
+
+impl CachedPlan for Prepared {
+    fn plan(&self) -> &Plan {
+        &self.plan
+    }
+
+    fn was_long(&self) -> &AtomicBool {
+        &self.was_long
+    }
+}

@@ -1,0 +1,401 @@
+//! The threads that compile queries, and the rules that keep slow texts from blocking quick ones.
+//!
+//! All threads share one Python interpreter, so more threads do not compile more. There are several so that
+//! no text has to wait for the end of another one. A text is treated as *quick* until it has proved to be
+//! slow: when it has used `QUICK_CPU_MAX` of processor time, it is interrupted, and compiled again among the
+//! *slow* ones. Those have threads of their own, and the interpreter changes between the threads every few
+//! milliseconds. So a thousand slow texts cannot keep quick ones from being compiled.
+//!
+//! A compilation is also interrupted when nobody waits for it any more, or when it has taken longer than
+//! `COMPILE_TIMEOUT`. One more thread looks for all these cases while something is compiled, and sleeps
+//! otherwise.
+
+use std::collections::{BTreeMap, HashSet, VecDeque};
+use std::hash::BuildHasher;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use parking_lot::{Condvar, Mutex};
+use rustc_hash::FxBuildHasher;
+use samyama_base::failpoints::{self, Place};
+use samyama_base::panics;
+use samyama_exec::{ErrorKind, Plan};
+use samyama_replica::engine::contained::told_unchanged;
+use tokio::sync::oneshot;
+
+use super::frontend::{CompileError, CompileRequest, Frontend};
+use crate::limits::{COMPILATIONS_WAITING_MAX, COMPILE_TIMEOUT};
+
+/// The number of threads for quick texts.
+const QUICK_THREADS: usize = 2;
+/// The number of threads for slow texts.
+const SLOW_THREADS: usize = 2;
+/// The processor time that a quick text may use. A query that a person has written takes about one
+/// millisecond.
+const QUICK_CPU_MAX: Duration = Duration::from_millis(20);
+/// A text longer than this is treated as slow from the beginning.
+const QUICK_TEXT_BYTES_MAX: usize = 16 * 1024;
+/// The number of slow texts that are remembered, so that they are not tried among the quick ones again.
+const SLOW_TEXTS_MAX: usize = 10_000;
+/// The interval at which the watching thread looks for compilations that have to end.
+const WATCH_INTERVAL: Duration = Duration::from_millis(10);
+/// The stack of a compiling thread. Python's parser and planner are recursive for nested expressions.
+const STACK_BYTES: usize = 64 << 20;
+
+/// A plan, and the encoded document from which it was read.
+pub struct Compiled {
+    pub plan: Arc<Plan>,
+    pub document: Arc<[u8]>,
+}
+
+type CompileAnswer = Result<Compiled, CompileError>;
+
+/// What the asker and the planner's threads tell each other about one compilation.
+#[derive(Default)]
+struct Ticket {
+    /// Whether a thread has begun to compile.
+    has_begun: AtomicBool,
+    /// Whether nobody waits for the answer any more.
+    is_abandoned: AtomicBool,
+}
+
+/// Held by the asker while it waits. When it is dropped, for whatever reason, the compilation ends as well.
+struct Asker(Arc<Ticket>);
+
+impl Drop for Asker {
+    fn drop(&mut self) {
+        self.0.is_abandoned.store(true, Ordering::Relaxed);
+    }
+}
+
+/// A text that waits to be compiled.
+struct CompileJob {
+    number: u64,
+    request: CompileRequest,
+    ticket: Arc<Ticket>,
+    answer: oneshot::Sender<CompileAnswer>,
+}
+
+/// A compilation that one of the threads is running.
+struct RunningCompilation {
+    number: u64,
+    ticket: Arc<Ticket>,
+    is_quick: bool,
+    began: Instant,
+    /// The processor time of the thread, if the system tells it.
+    clock: Option<CpuClock>,
+    /// Whether the compilation was told to end.
+    is_interrupted: bool,
+}
+
+impl RunningCompilation {
+    /// Returns true if nobody waits for the compilation, or if it is too slow for the quick ones.
+    fn has_to_end(&self) -> bool {
+        self.ticket.is_abandoned.load(Ordering::Relaxed) || (self.is_quick && !self.is_within_quick_time())
+    }
+
+    fn is_within_quick_time(&self) -> bool {
+        // If the system does not tell the processor time, the elapsed time counts.
+        let used = || self.clock.as_ref().and_then(CpuClock::used);
+        let passed = self.began.elapsed();
+        passed <= QUICK_CPU_MAX || used().unwrap_or(passed) <= QUICK_CPU_MAX
+    }
+}
+
+#[derive(Default)]
+struct PlannerState {
+    /// The number of the latest job.
+    numbers: u64,
+    quick: VecDeque<CompileJob>,
+    /// The slow texts that wait, by length and then by number, so that the shortest one is compiled first.
+    slow: BTreeMap<(usize, u64), CompileJob>,
+    running: Vec<RunningCompilation>,
+    /// The hashes of texts that have proved to be slow.
+    slow_texts: HashSet<u64, FxBuildHasher>,
+    /// Whether the watching thread is awake.
+    is_watched: bool,
+    is_closed: bool,
+}
+
+impl PlannerState {
+    fn waiting(&self) -> usize {
+        self.quick.len() + self.slow.len()
+    }
+
+    fn push_slow(&mut self, job: CompileJob) {
+        self.slow.insert((job.request.text.len(), job.number), job);
+    }
+
+    fn pop(&mut self, is_quick: bool) -> Option<CompileJob> {
+        if is_quick { self.quick.pop_front() } else { self.slow.pop_first().map(|(_, job)| job) }
+    }
+}
+
+struct SharedPlanner {
+    frontend: Arc<dyn Frontend>,
+    state: Mutex<PlannerState>,
+    /// Signals that a quick text waits.
+    quick: Condvar,
+    /// Signals that a slow text waits.
+    slow: Condvar,
+    /// Signals that a compilation has begun and has to be watched.
+    watch: Condvar,
+}
+
+/// Tells the threads to end when the last handle of the planner is dropped.
+struct PlannerThreads(Arc<SharedPlanner>);
+
+impl Drop for PlannerThreads {
+    fn drop(&mut self) {
+        self.0.state.lock().is_closed = true;
+        for waiting in [&self.0.quick, &self.0.slow, &self.0.watch] {
+            waiting.notify_all();
+        }
+    }
+}
+
+/// Compiles queries, each on one of a few threads. Cheap to clone.
+#[derive(Clone)]
+pub struct Planner {
+    threads: Arc<PlannerThreads>,
+}
+
+impl Planner {
+    pub fn start(frontend: Arc<dyn Frontend>) -> std::io::Result<Self> {
+        let shared = Arc::new(SharedPlanner {
+            frontend,
+            state: Mutex::default(),
+            quick: Condvar::new(),
+            slow: Condvar::new(),
+            watch: Condvar::new(),
+        });
+        let planner = Self { threads: Arc::new(PlannerThreads(Arc::clone(&shared))) };
+        for number in 0..QUICK_THREADS + SLOW_THREADS {
+            let shared = Arc::clone(&shared);
+            let work = move || shared.work(number < QUICK_THREADS);
+            panics::spawn_thread_with_stack("samyama-planner", STACK_BYTES, work)?;
+        }
+        panics::spawn_thread("samyama-planwatch", move || shared.watch())?;
+        Ok(planner)
+    }
+
+    /// Returns the number of compilations that wait for a thread.
+    pub fn queue_length(&self) -> u64 {
+        self.threads.0.state.lock().waiting() as u64
+    }
+
+    /// Compiles a query. If the future is dropped, the compilation ends.
+    pub async fn compile(&self, request: CompileRequest) -> CompileAnswer {
+        let (sender, answer) = oneshot::channel();
+        let asker = Asker(Arc::default());
+        self.threads.0.ask(request, Arc::clone(&asker.0), sender)?;
+        match tokio::time::timeout(COMPILE_TIMEOUT, answer).await {
+            Ok(Ok(compiled)) => compiled,
+            Ok(Err(_)) => Err(CompileError::internal("the planner has stopped")),
+            Err(_) if asker.0.has_begun.load(Ordering::Relaxed) => Err(CompileError {
+                code: "Neo.ClientError.Transaction.TransactionTimedOut".into(),
+                gql_status: "50N42".into(),
+                message: format!(
+                    "the query was not compiled within {COMPILE_TIMEOUT:?}: split it, or pass what is long as a parameter"
+                )
+                .into(),
+                ..CompileError::internal("")
+            }),
+            Err(_) => Err(CompileError::queued(format!(
+                "the query was not compiled within {COMPILE_TIMEOUT:?}: others are before it that take long"
+            ))),
+        }
+    }
+}
+
+impl SharedPlanner {
+    /// Puts a request into the queue of quick texts or of slow ones.
+    fn ask(
+        &self,
+        request: CompileRequest,
+        ticket: Arc<Ticket>,
+        answer: oneshot::Sender<CompileAnswer>,
+    ) -> Result<(), CompileError> {
+        let mut state = self.state.lock();
+        if state.waiting() >= COMPILATIONS_WAITING_MAX {
+            return Err(CompileError::queued(format!(
+                "{COMPILATIONS_WAITING_MAX} queries wait to be compiled; use parameters, so that queries share a plan"
+            )));
+        }
+        state.numbers += 1;
+        let is_slow = request.text.len() > QUICK_TEXT_BYTES_MAX
+            || (!state.slow_texts.is_empty() && state.slow_texts.contains(&hash(&request)));
+        let job = CompileJob { number: state.numbers, request, ticket, answer };
+        if is_slow {
+            state.push_slow(job);
+            self.slow.notify_one();
+        } else {
+            state.quick.push_back(job);
+            self.quick.notify_one();
+        }
+        Ok(())
+    }
+
+    /// The loop of a compiling thread. Ends when the planner is closed.
+    fn work(&self, is_quick: bool) {
+        while let Some(job) = self.take(is_quick) {
+            // A panic can be contained here, because the front end keeps nothing between queries that could
+            // be left half done.
+            let compiled = panics::contained(|| {
+                failpoints::pass(Place::Planner);
+                decoded(self.frontend.compile(job.number, &job.request))
+            });
+            let compiled = compiled.unwrap_or_else(|id| Err(CompileError::internal(told_unchanged(id))));
+            let is_interrupted = self.end(job.number);
+            if compiled.is_err() && is_interrupted && !job.ticket.is_abandoned.load(Ordering::Relaxed) {
+                self.compile_slowly(job);
+                continue;
+            }
+            // This fails if nobody waits any more.
+            drop(job.answer.send(compiled));
+        }
+    }
+
+    /// Waits for the next job and returns it. Returns None when the planner is closed.
+    fn take(&self, is_quick: bool) -> Option<CompileJob> {
+        // The clock may be read before the wait, because a thread that waits uses no processor time.
+        let clock = CpuClock::of_this_thread();
+        let mut state = self.state.lock();
+        loop {
+            if state.is_closed {
+                return None;
+            }
+            match state.pop(is_quick) {
+                Some(job) if job.ticket.is_abandoned.load(Ordering::Relaxed) => {}
+                Some(job) => {
+                    job.ticket.has_begun.store(true, Ordering::Relaxed);
+                    let (number, ticket) = (job.number, Arc::clone(&job.ticket));
+                    let began = Instant::now();
+                    state.running.push(RunningCompilation {
+                        number,
+                        ticket,
+                        is_quick,
+                        began,
+                        clock,
+                        is_interrupted: false,
+                    });
+                    if !state.is_watched {
+                        state.is_watched = true;
+                        self.watch.notify_one();
+                    }
+                    return Some(job);
+                }
+                None => if is_quick { &self.quick } else { &self.slow }.wait(&mut state),
+            }
+        }
+    }
+
+    /// Removes a compilation that has ended from those that run. Returns true if it was told to end.
+    fn end(&self, number: u64) -> bool {
+        let mut state = self.state.lock();
+        let place = state.running.iter().position(|running| running.number == number);
+        place.is_some_and(|place| state.running.swap_remove(place).is_interrupted)
+    }
+
+    /// Queues a job again, among the slow texts.
+    fn compile_slowly(&self, mut job: CompileJob) {
+        let mut state = self.state.lock();
+        // The job gets a new number, so that an interruption that comes late cannot end the second try.
+        state.numbers += 1;
+        job.number = state.numbers;
+        if state.slow_texts.len() >= SLOW_TEXTS_MAX {
+            state.slow_texts.clear();
+        }
+        state.slow_texts.insert(hash(&job.request));
+        state.push_slow(job);
+        self.slow.notify_one();
+    }
+
+    /// The loop of the watching thread. It interrupts the compilations that have to end, again and again
+    /// until each has ended.
+    fn watch(&self) {
+        let mut state = self.state.lock();
+        while !state.is_closed {
+            if state.running.is_empty() {
+                state.is_watched = false;
+                self.watch.wait(&mut state);
+                continue;
+            }
+            self.watch.wait_for(&mut state, WATCH_INTERVAL);
+            let mut ended = Vec::new();
+            for running in &mut state.running {
+                if running.has_to_end() {
+                    running.is_interrupted = true;
+                    ended.push(running.number);
+                }
+            }
+            if !ended.is_empty() {
+                // The front end may have to wait for the interpreter, so the lock is released meanwhile.
+                parking_lot::MutexGuard::unlocked(&mut state, || {
+                    ended.into_iter().for_each(|number| self.frontend.interrupt(number));
+                });
+            }
+        }
+    }
+}
+
+fn hash(request: &CompileRequest) -> u64 {
+    FxBuildHasher.hash_one(&request.text)
+}
+
+/// Decodes the plan that the front end has made.
+fn decoded(compiled: Result<Vec<u8>, CompileError>) -> CompileAnswer {
+    let bytes = compiled?;
+    failpoints::pass(Place::Plan);
+    match Plan::decode(&bytes) {
+        Ok(plan) => Ok(Compiled { plan: Arc::new(plan), document: bytes.into() }),
+        // The query has run into a limit of plans, such as their depth. That is no bug.
+        Err(error) if error.kind == ErrorKind::MemoryLimit => Err(CompileError {
+            code: error.code.into(),
+            gql_status: error.gql_status.into(),
+            message: error.message.into(),
+            ..CompileError::internal("")
+        }),
+        Err(error) => {
+            Err(CompileError::internal(format!("the planner made a plan that cannot be read: {error}")))
+        }
+    }
+}
+
+/// Measures the processor time of one thread, for other threads to read. A thread that waits for the
+/// interpreter, or for a processor, uses none.
+struct CpuClock {
+    /// The file in which Linux tells the processor time of the thread.
+    file: PathBuf,
+    /// The processor time at the beginning.
+    before: Duration,
+}
+
+impl CpuClock {
+    /// Returns None if the system does not tell the processor time.
+    fn of_this_thread() -> Option<Self> {
+        thread_local! {
+            static FILE: Option<PathBuf> = std::fs::read_link("/proc/thread-self")
+                .ok()
+                .map(|thread| PathBuf::from("/proc").join(thread).join("schedstat"));
+        }
+        let file = FILE.with(Clone::clone)?;
+        let before = Self::read(&file)?;
+        Some(Self { file, before })
+    }
+
+    fn read(file: &Path) -> Option<Duration> {
+        let text = std::fs::read_to_string(file).ok()?;
+        text.split(' ').next()?.parse().ok().map(Duration::from_nanos)
+    }
+
+    /// Returns the processor time that the thread has used since the beginning.
+    fn used(&self) -> Option<Duration> {
+        Some(Self::read(&self.file)?.saturating_sub(self.before))
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,104 @@
+//! Writes and reads bookmarks.
+//!
+//! A bookmark is the text `samyama:<database>:<index>`, where the database is named by [`Database::bookmark_prefix`](crate::database::Database::mark). A driver sends it back with its next transaction,
+//! which then sees at least that log index. An index means nothing in the log of another database. So a bookmark has one such
+//! text for each database that its transaction has used, with commas between them. Drivers replace the bookmarks that they have
+//! sent with the one that they get, so it also repeats what those said about other databases.
+
+use std::collections::HashMap;
+use std::fmt::Write;
+use std::sync::Arc;
+
+use samyama_raft::{GroupId, LogIndex};
+
+use super::NO_GROUP;
+use crate::limits::BOOKMARK_DATABASES_MAX;
+
+/// Returns the bookmark of a log index of this database.
+pub fn write_bookmark(database: &str, index: LogIndex) -> String {
+    let mut text = String::with_capacity(36);
+    // Writing to a string cannot fail.
+    let _ = write!(text, "samyama:{database}:{index}");
+    text
+}
+
+/// Returns the database and the log index of one part of a bookmark.
+fn parse_part(part: &str) -> Option<(&str, LogIndex)> {
+    let (database, index) = part.strip_prefix("samyama:")?.rsplit_once(':')?;
+    Some((database, index.parse().ok()?))
+}
+
+/// Returns the log index of a bookmark, or None if the text is not a bookmark of this database.
+pub fn parse_bookmark(database: &str, text: &str) -> Option<LogIndex> {
+    text.split(',').filter_map(parse_part).filter(|(of, _)| *of == database).map(|(_, index)| index).max()
+}
+
+/// Returns whether a bookmark is about a database with this name that was created after the one with this group.
+pub fn names_successor(text: &str, name: &str, group: GroupId) -> bool {
+    let groups = text
+        .split(',')
+        .filter_map(|part| parse_part(part)?.0.strip_prefix(name)?.strip_prefix('/')?.parse().ok());
+    groups.map(GroupId).any(|later| later > group && later != NO_GROUP)
+}
+
+/// Returns whether the text is a bookmark of any database.
+pub fn is_bookmark(text: &str) -> bool {
+    text.split(',').all(|part| parse_part(part).is_some())
+}
+
+/// Returns one bookmark with the highest index that these bookmarks have for each database but `except`. Returns None if they
+/// name no such database.
+///
+/// The first part of each bookmark is about the database that its transaction has used, and the others follow by age. The
+/// result keeps that order, so the databases that are left out because of its limit are those that were used longest ago.
+pub fn merge_bookmarks(texts: &[Arc<str>], except: Option<&str>) -> Option<Arc<str>> {
+    let parts = texts.iter().flat_map(|text| text.split(',').filter_map(parse_part).enumerate());
+    let mut parts: Vec<_> = parts.filter(|(_, (database, _))| Some(*database) != except).collect();
+    if parts.is_empty() {
+        return None;
+    }
+    parts.sort_by_key(|(age, _)| *age);
+    let (mut order, mut highest) = (Vec::new(), HashMap::new());
+    for (_, (database, index)) in parts {
+        let known = highest.entry(database).or_insert_with(|| {
+            order.push(database);
+            index
+        });
+        *known = index.max(*known);
+    }
+    let kept = order.into_iter().take(BOOKMARK_DATABASES_MAX);
+    Some(
+        kept.map(|database| write_bookmark(database, highest[database])).collect::<Vec<_>>().join(",").into(),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn merged_bookmarks_have_the_highest_indexes_and_forget_the_oldest_databases() {
+        let texts = ["samyama:a:1,samyama:b:9,samyama:c:3".into(), "samyama:d:4,samyama:b:2".into()];
+        assert_eq!(
+            merge_bookmarks(&texts, Some("c")).as_deref(),
+            Some("samyama:a:1,samyama:d:4,samyama:b:9")
+        );
+        assert_eq!(merge_bookmarks(&["samyama:a:1".into()], Some("a")), None);
+        let many: Vec<_> = (0..=BOOKMARK_DATABASES_MAX).map(|n| write_bookmark(&n.to_string(), 1)).collect();
+        let merged = merge_bookmarks(&[many.join(",").into()], None);
+        assert_eq!(merged.as_deref(), Some(&*many[..BOOKMARK_DATABASES_MAX].join(",")));
+    }
+
+    #[test]
+    fn a_bookmark_is_read_by_its_own_database_only() {
+        let bookmark = write_bookmark("films", 12);
+        assert_eq!(parse_bookmark("films", &bookmark), Some(12));
+        assert_eq!(parse_bookmark("books", &bookmark), None);
+        for text in ["FB:kcwQ", "samyama:films:", "samyama:films:-1", "films:3", ""] {
+            assert_eq!(parse_bookmark("films", text), None, "{text}");
+        }
+        let several = "samyama:books:7,samyama:films:3,samyama:films:5";
+        assert_eq!((parse_bookmark("films", several), parse_bookmark("books", several)), (Some(5), Some(7)));
+        assert!(is_bookmark(several) && !is_bookmark("samyama:books:7,FB:kcwQ"));
+    }
+}

@@ -1,0 +1,207 @@
+//! One database on one node: the log with the graph as its state machine, the writer, the plan cache and the
+//! read indexes. What the databases of a node share is in `node/mod.rs`.
+
+pub(crate) mod bookmark;
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use samyama_config::Config;
+use samyama_graph::DatabaseRecord;
+use samyama_raft::{GroupId, Leadership, LogIndex, ReadError};
+use samyama_replica::consensus::Consensus;
+use samyama_replica::consensus::commit_metrics::{CommitMetrics, Measured};
+use samyama_replica::host::Boxed;
+use samyama_replica::read_index::ReadIndexBatcher;
+use samyama_replica::state::{Published, ReplicaState};
+use samyama_replica::submit::key_allocator::KeyAllocator;
+use samyama_replica::writer::{Bounds, WriterHandle};
+
+use crate::compile::plan_cache::PlanCache;
+use crate::compile::planner::Planner;
+
+/// Stands in the place of a Raft group for composite databases, which have none. Every node has each of them open, with
+/// an empty graph in memory.
+pub const NO_GROUP: GroupId = GroupId(u32::MAX);
+
+/// The names and numbers that identify a database. [`Database`] explains them.
+pub struct DatabaseId<'a> {
+    pub name: &'a str,
+    pub group: GroupId,
+    pub uuid: Arc<str>,
+}
+
+/// Everything that the sessions of a database share on this node.
+pub struct Database {
+    /// The name under which clients know the database.
+    pub name: Arc<str>,
+    /// The Raft group that keeps the log of the database.
+    pub group: GroupId,
+    /// The id of the database, which is part of every element id.
+    pub uuid: Arc<str>,
+    /// The name of the database in bookmarks and forwarded requests. A later database with the same name has another one.
+    pub bookmark_prefix: Arc<str>,
+    pub raft: Consensus,
+    pub replica: Arc<ReplicaState>,
+    pub writer: WriterHandle,
+    pub plans: PlanCache,
+    pub commits: Arc<CommitMetrics>,
+    /// Draws the keys of writes that this node forwards to the leader.
+    pub forward_keys: Arc<KeyAllocator>,
+    gate: ReadIndexBatcher,
+    /// The last read index, and when it was asked for.
+    last_read_index: Mutex<Option<(LogIndex, Instant)>>,
+    /// How long a read waits for a read index.
+    read_timeout: Duration,
+}
+
+/// Returns the text that tells a database from earlier and later ones with the same name, such as `films/3`.
+pub fn bookmark_prefix(name: &str, group: GroupId) -> Arc<str> {
+    if group == GroupId::FIRST { name.into() } else { format!("{name}/{group}").into() }
+}
+
+impl Database {
+    /// Puts the parts together on the current runtime, which becomes the serving runtime.
+    pub fn new(
+        DatabaseId { name, group, uuid }: DatabaseId<'_>,
+        raft: Consensus,
+        replica: Arc<ReplicaState>,
+        planner: Planner,
+        config: &Config,
+    ) -> Arc<Self> {
+        let commits = Arc::new(CommitMetrics::default());
+        let log = Arc::new(Measured::new(raft.clone(), Arc::clone(&commits)));
+        let composite = if group == NO_GROUP { name } else { "" };
+        let plans = PlanCache::new(planner, config.limits.plan_cache_bytes_max, composite);
+        let bounds = Bounds {
+            uncommitted_bytes_max: config.limits.uncommitted_bytes_max,
+            commit_timeout: Duration::from_millis(config.limits.commit_timeout_ms),
+        };
+        Arc::new(Self {
+            name: name.into(),
+            group,
+            uuid,
+            bookmark_prefix: bookmark_prefix(name, group),
+            writer: WriterHandle::start(log, Arc::clone(&replica), bounds),
+            plans,
+            commits,
+            forward_keys: KeyAllocator::new(config.node.id, Arc::clone(&replica)),
+            last_read_index: Mutex::default(),
+            gate: ReadIndexBatcher::start(
+                Arc::clone(replica.host()),
+                read_index(raft.clone(), Arc::clone(&replica)),
+            ),
+            read_timeout: Duration::from_millis(config.reads.timeout_ms),
+            raft,
+            replica,
+        })
+    }
+
+    /// Returns whether the database only joins others, and has no graph of its own.
+    pub fn is_composite(&self) -> bool {
+        self.group == NO_GROUP
+    }
+
+    /// Returns whether this is the database that the list describes, and not an earlier one with its name.
+    pub fn is(&self, record: &DatabaseRecord) -> bool {
+        if record.is_composite { *self.uuid == *record.uuid } else { self.group.0 == record.group }
+    }
+
+    /// Returns what [`Database::read_index`] would, if no other member has to be asked for it. Otherwise
+    /// returns None.
+    pub fn read_index_now(&self) -> Option<LogIndex> {
+        if !self.raft.decides_alone() {
+            return None;
+        }
+        let newest = self.replica.with_published(|published| published.index);
+        // A node without a vote may have applied more than this one.
+        (newest >= self.raft.committed_elsewhere()).then_some(newest)
+    }
+
+    /// Returns a read index: a log index that is at or after every write acknowledged before this call, and
+    /// that is applied here. Waits for a limited time while nobody leads, because an election is much faster
+    /// than a client that is refused and has to try again.
+    pub async fn read_index(&self) -> Result<LogIndex, ReadError> {
+        self.read_index_within(self.read_timeout).await
+    }
+
+    /// Waits until this node has applied everything that was acknowledged before this call, for example the creation of
+    /// a user on another node. Returns false if that could not be found out in time, or if nothing can be new.
+    pub async fn catch_up(&self, timeout: Duration) -> bool {
+        if self.read_index_now().is_some() {
+            return false;
+        }
+        match tokio::time::timeout(timeout, self.read_index()).await {
+            Ok(Ok(point)) => self.replica.wait_for(point, timeout).await,
+            _ => false,
+        }
+    }
+
+    /// Confirms that the result of a write which has changed nothing was computed on the newest graph, and returns the log
+    /// index on which it rests. Returns None if another leadership has begun, so that the write has to run again.
+    pub async fn confirm(&self, leader: Leadership) -> Result<Option<LogIndex>, ReadError> {
+        let index = self.read_index().await?;
+        Ok(self.replica.is_led_by(leader).then_some(index))
+    }
+
+    /// Like [`Database::read_index`], but with another time limit.
+    pub async fn read_index_within(&self, timeout: Duration) -> Result<LogIndex, ReadError> {
+        if let Some(point) = self.read_index_now() {
+            return Ok(point);
+        }
+        let asked_at = Instant::now();
+        let point = self.gate.read_index(timeout).await?;
+        let mut last = self.last_read_index.lock();
+        if last.is_none_or(|(_, before)| before < asked_at) {
+            *last = Some((point, asked_at));
+        }
+        Ok(point)
+    }
+
+    /// Waits until this node has applied an index that is committed. Returns false if that takes too long.
+    ///
+    /// The leader holds back the news of its last commit for a moment. The question for a read index makes it tell at once.
+    pub async fn wait_for_bookmark(&self, index: LogIndex, timeout: Duration) -> bool {
+        let mut applied = std::pin::pin!(self.replica.wait_for(index, timeout));
+        tokio::select! {
+            biased;
+            is_applied = &mut applied => is_applied,
+            _ = self.gate.read_index(timeout) => applied.await,
+        }
+    }
+
+    /// Returns the last read index if it was asked for at `since` or later, and how long ago that was. Every write
+    /// that was acknowledged before then is at or before this index.
+    pub fn read_index_since(&self, since: Instant) -> Option<(LogIndex, Duration)> {
+        if let Some(point) = self.read_index_now() {
+            return Some((point, Duration::ZERO));
+        }
+        let (point, asked_at) = (*self.last_read_index.lock())?;
+        (asked_at >= since).then(|| (point, asked_at.elapsed()))
+    }
+
+    pub fn published(&self) -> Arc<Published> {
+        self.replica.published()
+    }
+}
+
+/// Returns the function that asks for a read index. A closed database applies nothing more, so its reads time out at once.
+fn read_index(
+    raft: Consensus,
+    replica: Arc<ReplicaState>,
+) -> impl Fn(Duration) -> Boxed<Result<LogIndex, ReadError>> {
+    move |timeout| {
+        let (asking, replica) = (raft.read_index(timeout), Arc::clone(&replica));
+        Box::pin(async move {
+            tokio::select! {
+                biased;
+                () = replica.closed() => Err(ReadError::Timeout),
+                answer = asking => answer,
+            }
+        })
+    }
+}
+
+/// The name of the database that every node has. A client that names no database gets this one.
+pub const HOME_DATABASE: &str = "neo4j";

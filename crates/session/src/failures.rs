@@ -1,0 +1,463 @@
+//! Makes the failures that clients see, with code, GQL status, message and diagnostic record.
+//!
+//! One rule is more important than all others: a failure has a retryable code (`TransientError`) only if
+//! nothing was committed and nothing will be. After such a code, drivers run the whole transaction again.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use samyama_api::Failure;
+use samyama_base::panics::{Fatal, PanicId};
+use samyama_exec::{ErrorKind, ExecError, Forbidden};
+use samyama_graph::{Map, Value};
+use samyama_raft::{LogIndex, ReadError};
+use samyama_replica::limits::ANSWERS_ROWS_BYTES_MAX;
+
+use crate::compile::frontend::CompileError;
+
+pub use samyama_replica::writer::failures::{
+    COMMIT_FAILED, LEASE_EXPIRED, NO_ROOM, STALE_KEY, UNAVAILABLE, no_leader, of_refusal, panicked,
+    read_only_database, timed_out, timed_out_waiting, unknown,
+};
+
+/// The code for a member that has forwarded a write to this node, although this node does not lead.
+pub const NOT_A_LEADER: &str = "Neo.ClientError.Cluster.NotALeader";
+/// The code for a database that is not there.
+pub const DATABASE_NOT_FOUND: &str = "Neo.ClientError.Database.DatabaseNotFound";
+/// The code for a database that exists and cannot be used at present.
+pub const DATABASE_UNAVAILABLE: &str = "Neo.TransientError.Database.DatabaseUnavailable";
+/// The code that tells another member that nothing with its key has taken effect, and nothing will.
+pub const ABANDONED: &str = "Neo.TransientError.Transaction.Outdated";
+
+/// The code for what the user has no privilege for.
+pub const FORBIDDEN: &str = Forbidden::CODE;
+/// The code for a user who has to choose a new password first.
+pub const CREDENTIALS_EXPIRED: &str = "Neo.ClientError.Security.CredentialsExpired";
+pub const FORBIDDEN_STATUS: &str = Forbidden::GQL_STATUS;
+/// The code for a client that has not logged on, or not with the right password.
+pub const UNAUTHORIZED: &str = "Neo.ClientError.Security.Unauthorized";
+
+/// Adds a text to a diagnostic record, unless it is empty.
+fn note(diagnostics: &mut Map, key: &str, text: &str) {
+    if !text.is_empty() {
+        diagnostics.insert(Arc::from(key), Value::from(text));
+    }
+}
+
+/// Returns the failure for a statement that names an alias, on a node that is behind with the list of databases.
+pub fn list_behind() -> Failure {
+    let message = "Nothing was done: this node is behind, and does not know the current alias or home database. Use another node.";
+    Failure::new(UNAVAILABLE, "08N09", message)
+}
+
+/// Returns the failure for a statement that belongs to another database than those before it in its transaction.
+pub fn another_database(open: &str, wanted: &str) -> Failure {
+    let message = format!(
+        "Accessing more than one database per transaction is not allowed. Attempted access to {wanted}, currently using \
+         {open}. Run the statement in a transaction of its own."
+    );
+    Failure::new("Neo.ClientError.Statement.AccessMode", "42NA5", message)
+}
+
+/// Returns the failure for a statement that uses an alias after its transaction has run an administration command.
+pub fn alias_after_command(alias: &str) -> Failure {
+    let message = format!(
+        "The alias `{alias}` cannot be used in a transaction that has run an administration command. Commit that first."
+    );
+    Failure::new("Neo.ClientError.Statement.AccessMode", "42NA5", message)
+}
+
+/// Returns the failure for a statement that would change the graph or its schema in the database `system`.
+pub fn write_to_system() -> Failure {
+    let message = "Nodes, relationships, indexes and constraints cannot be changed in the database `system`. \
+                   Choose another database, for example with `USE neo4j`.";
+    Failure::new("Neo.ClientError.Statement.SemanticError", "42N17", message)
+}
+
+/// Returns the failure for a statement that names several graphs, but is not on a composite database.
+pub fn several_graphs(name: &str, is_dynamic: bool) -> Failure {
+    let (what, status) = if is_dynamic {
+        ("Dynamic graph lookup not allowed here.", "42N72")
+    } else {
+        ("Multiple graphs in the same query not allowed here.", "42NA5")
+    };
+    let message = format!(
+        "{what} This feature is only available on composite databases.\nAttempted to access graph {name}"
+    );
+    Failure::new("Neo.ClientError.Statement.SyntaxError", status, message)
+}
+
+/// Returns the failure for a transaction on a composite database if one of its graphs has become another database.
+pub fn graph_changed(name: &str) -> Failure {
+    let message = format!(
+        "Run the transaction again: `{name}` stands for another database than when it was first used; nothing of it was committed."
+    );
+    Failure::new("Neo.TransientError.Transaction.Outdated", "25N11", message)
+}
+
+/// Returns the failure for a transaction on a composite database that has read other data in a graph than are there
+/// when it begins to write to that graph.
+pub fn changed_since_read() -> Failure {
+    Failure::new(
+        "Neo.TransientError.Transaction.Outdated",
+        "25N11",
+        "Run the transaction again: what it had read in the graph to which it writes has changed; nothing of it was committed.",
+    )
+}
+
+/// Turns the failure of a statement that another statement runs into an error of that one.
+pub fn as_error(failure: Failure) -> ExecError {
+    let kind = match failure.code.as_str() {
+        "Neo.ClientError.Transaction.Terminated" => ErrorKind::Cancelled,
+        code if code.starts_with("Neo.ClientError.Transaction.TransactionTimedOut") => ErrorKind::TimedOut,
+        _ => ErrorKind::Query,
+    };
+    let detail = |key| match failure.diagnostics.get(key) {
+        Some(Value::String(text)) => kept(text),
+        _ => "",
+    };
+    ExecError {
+        kind,
+        code: kept(&failure.code),
+        gql_status: kept(&failure.gql_status),
+        error_type: detail("_error_type"),
+        detail: detail("_detail"),
+        message: failure.message,
+    }
+}
+
+/// Returns a text that lives as long as the program. Only codes and names of errors are kept, of which there are few.
+fn kept(text: &str) -> &'static str {
+    static KEPT: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
+    let mut known = KEPT.lock();
+    if let Some(one) = known.get(text) {
+        return one;
+    }
+    let one: &'static str = Box::leak(text.into());
+    known.insert(one);
+    one
+}
+
+/// Returns the failure for a query that does not compile.
+pub fn of_compilation(error: &CompileError) -> Failure {
+    let mut diagnostics = Map::new();
+    note(&mut diagnostics, "_error_type", &error.error_type);
+    note(&mut diagnostics, "_phase", &error.phase);
+    note(&mut diagnostics, "_detail", &error.detail);
+    if error.line > 0 {
+        let position = [("offset", error.offset), ("line", error.line), ("column", error.column)];
+        let position = Map::from_pairs(position.map(|(key, at)| (Arc::from(key), Value::Integer(at))));
+        diagnostics.insert(Arc::from("_position"), position.into());
+    }
+    Failure { diagnostics, ..Failure::new(&*error.code, &*error.gql_status, error.message.to_string()) }
+}
+
+/// Returns the failure for a statement that has failed while it ran.
+pub fn of_execution(error: &ExecError, client_timeout: bool) -> Failure {
+    let mut failure = match error.kind {
+        ErrorKind::TimedOut => timed_out(client_timeout),
+        ErrorKind::Cancelled => Failure::terminated(),
+        _ => Failure::new(error.code, error.gql_status, error.message.clone()),
+    };
+    note(&mut failure.diagnostics, "_error_type", error.error_type);
+    note(&mut failure.diagnostics, "_phase", "runtime");
+    note(&mut failure.diagnostics, "_detail", error.detail);
+    failure
+}
+
+/// Returns the failure for a write that has panicked and may have been committed.
+pub fn panicked_in_commit(id: PanicId) -> Failure {
+    let what = format!(
+        "Samyama has met a bug of its own while it answered, and whether the transaction was committed is not known: look before you \
+         run it again. The node's log says where, under {id}: please report that with the statement."
+    );
+    Failure::new(COMMIT_FAILED, "08007", what)
+}
+
+/// Returns the failure for `CALL { } IN TRANSACTIONS` if the node that ran it is lost.
+pub fn unknown_batches(node: u64, why: &str) -> Failure {
+    Failure::new(
+        COMMIT_FAILED,
+        "08007",
+        format!(
+            "Node {node}, which ran the batches, was lost ({why}). Those that it had reported are committed; whether the one that \
+             was running is, is not known."
+        ),
+    )
+}
+
+/// Returns the failure for a write that was committed, if only a part of its rows has reached the client.
+pub fn rows_lost(sent: u64) -> Failure {
+    Failure::new(
+        COMMIT_FAILED,
+        "08007",
+        format!(
+            "The node that sent the result was lost behind row {sent}, and the rest of its rows is not kept. What the statement \
+             changed is committed: do not run it again."
+        ),
+    )
+}
+
+/// Returns the failure for a write that was committed before it was interrupted.
+pub fn terminated_after_commit() -> Failure {
+    let message = "The statement was ended while its rows were sent. What it changed is committed: do not run it again.";
+    Failure::new(COMMIT_FAILED, "08007", message)
+}
+
+/// Returns the failure for a write that was interrupted on the node that forwarded it.
+pub fn terminated_in_forward() -> Failure {
+    let message = "The statement was ended while the leader ran it. Whether it was committed is not known. Look before you \
+                   run it again.";
+    Failure::new(COMMIT_FAILED, "08007", message)
+}
+
+/// Returns the failure for a statement that was done before under the same key, if its rows are not kept.
+pub fn rows_not_kept(index: LogIndex) -> Failure {
+    Failure::new(
+        "Neo.DatabaseError.Statement.ExecutionFailed",
+        "50N42",
+        format!(
+            "The statement was committed before, under the same key, at log index {index}. Its rows are not kept: they take more \
+             than {ANSWERS_ROWS_BYTES_MAX} bytes. Its counters can be had by discarding the rows."
+        ),
+    )
+}
+
+/// Returns the failure for an idempotency key that the client has used for another transaction before.
+pub fn key_misused(key: &str) -> Failure {
+    Failure::new(
+        "Neo.ClientError.Statement.ArgumentError",
+        "22G03",
+        format!(
+            "The idempotency key `{key}` was used before, for a transaction with other statements or parameters. That one is \
+             committed; nothing of this one was done."
+        ),
+    )
+}
+
+/// Returns the failure for an idempotency key on a query that is many transactions.
+pub fn key_on_batches() -> Failure {
+    invalid(
+        "samyama.idempotency_key names one transaction, and CALL { } IN TRANSACTIONS is many: give each batch a key of its own.",
+    )
+}
+
+/// Returns the answer to another member that nothing with its key has taken effect, and nothing will.
+pub fn abandoned() -> Failure {
+    Failure::new(
+        ABANDONED,
+        "25N11",
+        "The transaction was given up by the member that forwarded it; nothing was done.",
+    )
+}
+
+/// Returns the failure for a transaction that is lost together with its leader.
+pub fn leader_lost() -> Failure {
+    Failure::new(
+        LEASE_EXPIRED,
+        "25N11",
+        "Run the transaction again: the node on which it was open is lost; nothing of it was committed.",
+    )
+}
+
+/// Returns the failure for a transaction that is lost together with its leader, if running it again has given
+/// other answers than the client was told.
+pub fn another_answer() -> Failure {
+    Failure::new(
+        "Neo.TransientError.Transaction.Outdated",
+        "25N11",
+        "Run the transaction again: the node on which it was open is lost, and what was told of it before is not what \
+         another run gives; nothing of it was committed.",
+    )
+}
+
+pub fn not_a_leader(node: u64, leader: u64) -> Failure {
+    Failure::new(NOT_A_LEADER, "08N07", format!("Node {node} does not lead; node {leader} does."))
+}
+
+/// Returns whether the failure of another node says that nothing was done there and nothing will be, and that
+/// the next leader may do it.
+pub fn is_not_done(failure: &Failure) -> bool {
+    match failure.code.as_str() {
+        NOT_A_LEADER | LEASE_EXPIRED => true,
+        UNAVAILABLE => failure.gql_status != NO_ROOM,
+        _ => false,
+    }
+}
+
+/// Returns the failure for clients that begin something on a node that is being stopped. Another node can do
+/// it.
+pub fn stopping() -> Failure {
+    Failure::new(
+        UNAVAILABLE,
+        "08N09",
+        "This node is being stopped. Nothing was done here; another node of the cluster will do it.",
+    )
+}
+
+/// Returns the failure for clients of a server that has failed. Its process is about to end, so drivers and
+/// forwarding members have to try another node.
+pub fn server_failed(why: &Fatal) -> Failure {
+    Failure::new(UNAVAILABLE, "08N09", format!("Nothing was done: this node has failed and is ending: {why}"))
+}
+
+/// Returns the failure for a program whose embedded database has failed. Trying again would not help.
+pub fn embedded_failed(why: &Fatal) -> Failure {
+    Failure::new(
+        "Neo.DatabaseError.General.UnknownError",
+        "50N00",
+        format!("Nothing was done: the database has failed, and must be closed and opened again: {why}"),
+    )
+}
+
+/// Returns the failure for clients of a node that is not a member of its cluster. What the node knows is old,
+/// or nothing, and another node answers.
+pub fn no_member(why: &str) -> Failure {
+    Failure::new(UNAVAILABLE, "08N09", format!("Nothing was done: {why}."))
+}
+
+/// Returns the failure if no read index could be had.
+pub fn of_read(error: &ReadError) -> Failure {
+    match error {
+        ReadError::NoLeader | ReadError::NoQuorum | ReadError::Timeout => Failure::new(
+            UNAVAILABLE,
+            "08N09",
+            format!(
+                "A linearizable read is not possible now: {error}. Reads with samyama.read = \"stale\" are."
+            ),
+        ),
+        ReadError::Fatal(why) => Failure::new(
+            "Neo.DatabaseError.General.UnknownError",
+            "50N00",
+            format!("The node has failed: {why}"),
+        ),
+    }
+}
+
+/// Returns the failure for a client that has to log on first.
+pub fn not_logged_on() -> Failure {
+    let what =
+        "This database requires authentication: log on with a user name and a password (scheme `basic`).";
+    Failure::new(UNAUTHORIZED, FORBIDDEN_STATUS, what)
+}
+
+/// Returns the failure for a wrong password. It is the same if there is no such user.
+pub fn wrong_credentials() -> Failure {
+    let what = "The user name or the password is wrong, or the user is suspended.";
+    Failure::new(UNAUTHORIZED, FORBIDDEN_STATUS, what)
+}
+
+/// Returns the failure for a token that is not accepted. What is wrong with it stands in the audit log.
+pub fn wrong_token() -> Failure {
+    Failure::new(
+        UNAUTHORIZED,
+        FORBIDDEN_STATUS,
+        "The token is not accepted. The audit log of the server says why.",
+    )
+}
+
+/// Returns the failure after which drivers get a new token and go on.
+pub fn token_expired() -> Failure {
+    Failure::new("Neo.ClientError.Security.TokenExpired", FORBIDDEN_STATUS, "The token has expired.")
+}
+
+pub fn no_token_keys() -> Failure {
+    Failure::new(
+        "Neo.ClientError.Security.AuthProviderFailed",
+        FORBIDDEN_STATUS,
+        "The server could not read the keys of the identity provider yet, so it cannot check tokens.",
+    )
+}
+
+pub fn unknown_scheme(scheme: &str) -> Failure {
+    let what = format!(
+        "The authentication scheme `{scheme}` is not supported; use basic, or bearer if the server has an identity provider \
+         (oidc.issuer)."
+    );
+    Failure::new(UNAUTHORIZED, FORBIDDEN_STATUS, what)
+}
+
+pub fn too_many_attempts() -> Failure {
+    Failure::new(
+        "Neo.ClientError.Security.AuthenticationRateLimit",
+        FORBIDDEN_STATUS,
+        "Too many wrong passwords in a row were given for this user. Wait five seconds before the next attempt.",
+    )
+}
+
+/// Returns the failure for an open connection whose user does not exist any more.
+pub fn user_gone(name: &str) -> Failure {
+    let what =
+        format!("The user `{name}` was dropped, renamed or suspended since this connection was opened.");
+    Failure::new(UNAUTHORIZED, FORBIDDEN_STATUS, what)
+}
+
+pub fn cannot_impersonate(name: &str) -> Failure {
+    let what = format!("Permission denied: there is no user `{name}`, or you may not impersonate that user.");
+    Failure::new(FORBIDDEN, FORBIDDEN_STATUS, what)
+}
+
+/// Returns the failure for a user who has to choose a new password before anything else.
+pub fn credentials_expired() -> Failure {
+    Failure::new(
+        CREDENTIALS_EXPIRED,
+        FORBIDDEN_STATUS,
+        "The password has to be changed first: ALTER CURRENT USER SET PASSWORD FROM 'old' TO 'new'.",
+    )
+}
+
+/// Returns the failure for a change of users that not all members could read in the log.
+pub fn members_too_old() -> Failure {
+    Failure::new(
+        UNAVAILABLE,
+        NO_ROOM,
+        "Nothing was done: a member of the cluster has an earlier version, which knows no users and roles. Upgrade it first.",
+    )
+}
+
+pub fn invalid(message: impl Into<String>) -> Failure {
+    Failure::new("Neo.ClientError.Request.Invalid", "08N06", message)
+}
+
+pub fn write_in_read_mode() -> Failure {
+    Failure::new(
+        "Neo.ClientError.Statement.AccessMode",
+        "42N02",
+        "Writing in read access mode is not allowed: open the session or transaction with access mode WRITE.",
+    )
+}
+
+pub fn parameter_missing(names: &[Arc<str>]) -> Failure {
+    let list = names.iter().map(|name| format!("${name}")).collect::<Vec<_>>().join(", ");
+    let mut failure = Failure::new(
+        "Neo.ClientError.Statement.ParameterMissing",
+        "42N51",
+        format!("Expected parameter(s): {list}"),
+    );
+    note(&mut failure.diagnostics, "_error_type", "ParameterMissing");
+    note(&mut failure.diagnostics, "_phase", "runtime");
+    note(&mut failure.diagnostics, "_detail", "MissingParameter");
+    failure
+}
+
+pub fn forbidden(Forbidden(message): Forbidden) -> Failure {
+    Failure::new(FORBIDDEN, FORBIDDEN_STATUS, message)
+}
+
+#[cfg(test)]
+mod tests {
+    use samyama_replica::writer::Refusal;
+
+    use super::*;
+
+    #[test]
+    fn a_full_disk_of_a_leader_is_told_and_not_asked_again() {
+        let full = of_refusal(&Refusal::NoRoom("the disk is full".into()));
+        assert!(!is_not_done(&full), "the client would be told that no leader is known");
+        assert!(full.message.contains("the disk is full"));
+        for other in [no_leader(), stopping(), leader_lost(), not_a_leader(1, 2)] {
+            assert!(is_not_done(&other), "{}", other.message);
+        }
+    }
+}

@@ -1,0 +1,306 @@
+//! One connection to the leader, with at most one statement or transaction on it.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use samyama_api::{Failure, PullReply, RecordSink, TransactionOptions};
+use samyama_base::watch;
+use samyama_bolt::client::{ClientError, Response};
+use samyama_graph::{Map, Value};
+use samyama_raft::{LogIndex, MemberId};
+use samyama_replica::submit::key_allocator::ForwardNote;
+
+use super::seen::{Passing, Seen};
+use super::{PeerClient, PoolKey};
+use crate::database::bookmark::parse_bookmark;
+use crate::failures::unknown;
+use crate::limits::FORWARD_DEPOSED_GRACE;
+use crate::node::databases::is_system;
+
+/// Why a forwarded request failed.
+#[derive(Debug)]
+pub enum ForwardError {
+    /// The leader has answered with this failure.
+    Answered(Failure),
+    /// The connection was lost or never made. What was sent may have been done or not.
+    Lost(String),
+    /// The request cannot be encoded as a message. Nothing was sent.
+    Invalid(Failure),
+    /// The records differ from those that the client has already.
+    Differs,
+    /// COMMIT has succeeded, but its bookmark is not of the database that was meant. The key of the transaction is not in
+    /// that database's log, so a lookup would wrongly say that it can run again.
+    CommittedElsewhere,
+}
+
+impl ForwardError {
+    /// Returns the failure that the client is told, if the request certainly was not done.
+    pub fn into_failure(self, node: MemberId) -> Failure {
+        match self {
+            ForwardError::Answered(failure) | ForwardError::Invalid(failure) => failure,
+            ForwardError::Lost(why) => unreachable(node, &why),
+            ForwardError::Differs => unreachable(node, "another run gives another answer"),
+            ForwardError::CommittedElsewhere => unknown(),
+        }
+    }
+}
+
+fn unreachable(node: MemberId, why: &str) -> Failure {
+    Failure::new(
+        "Neo.TransientError.General.DatabaseUnavailable",
+        "08N09",
+        format!("Node {node} led and cannot be reached from here: {why}. Nothing was done."),
+    )
+}
+
+/// A request that was written earlier, whose answer comes before that of the current request.
+enum Owed {
+    Begin,
+    Run,
+}
+
+/// A connection to the leader.
+pub struct ForwardConnection {
+    client: PeerClient,
+    /// The place of the connection in the pool.
+    key: PoolKey,
+    /// The database of all transactions, as [`crate::database::bookmark_prefix`] writes it.
+    bookmark_prefix: Arc<str>,
+    leader: watch::Receiver<Option<MemberId>>,
+    /// The requests that were written and are not answered yet, without the current one.
+    owed: VecDeque<Owed>,
+    /// The leader's numbers of the statements whose RUN it has answered, in the order of the calls of `run`.
+    /// None if it gave no number, because there is no transaction.
+    qids: Vec<Option<i64>>,
+    /// The number of statements that were given to `run`.
+    result: usize,
+    /// Whether both sides agree on the state of the conversation, so that the connection can be used again.
+    is_clean: bool,
+}
+
+impl ForwardConnection {
+    pub(super) fn new(
+        client: PeerClient,
+        key: PoolKey,
+        bookmark_prefix: Arc<str>,
+        leader: watch::Receiver<Option<MemberId>>,
+    ) -> Self {
+        Self {
+            client,
+            key,
+            bookmark_prefix,
+            leader,
+            owed: VecDeque::new(),
+            qids: Vec::new(),
+            result: 0,
+            is_clean: true,
+        }
+    }
+
+    pub fn node(&self) -> MemberId {
+        self.key.node
+    }
+
+    /// Returns the connection for the pool, if it can be used again.
+    pub(super) fn into_idle(self) -> Option<(PeerClient, PoolKey)> {
+        (self.is_clean && self.owed.is_empty()).then_some((self.client, self.key))
+    }
+
+    /// Returns the options with the bookmark prefix of the database in place of its name. On the other member, the name may stand
+    /// for another database by now, and a transaction that runs again would be committed there.
+    fn addressed(&self, options: &TransactionOptions) -> TransactionOptions {
+        let system = options.database.clone().filter(|name| is_system(name));
+        let database = system.unwrap_or_else(|| Arc::clone(&self.bookmark_prefix));
+        TransactionOptions { database: Some(database), ..options.clone() }
+    }
+
+    /// Writes BEGIN. It is sent together with the next request whose answer is awaited.
+    pub fn begin(&mut self, options: &TransactionOptions) -> Result<(), ForwardError> {
+        self.client.send_begin(&self.addressed(options)).map_err(invalid)?;
+        self.owed.push_back(Owed::Begin);
+        Ok(())
+    }
+
+    /// Writes RUN. It is sent together with the next request whose answer is awaited. Statements are numbered
+    /// from 0 in the order of these calls.
+    pub fn run(
+        &mut self,
+        query: &str,
+        parameters: &Map,
+        options: Option<&TransactionOptions>,
+    ) -> Result<(), ForwardError> {
+        let options = options.map(|options| self.addressed(options));
+        self.client.send_run(query, parameters, options.as_ref()).map_err(invalid)?;
+        self.owed.push_back(Owed::Run);
+        self.result += 1;
+        Ok(())
+    }
+
+    /// Pulls records of a statement and passes them on unchanged. `seen` is what has come over this
+    /// connection. `has` is what the client has already: it is compared, and not sent again.
+    pub async fn pull<R: RecordSink>(
+        &mut self,
+        statement: usize,
+        n: Option<u64>,
+        discard: bool,
+        records: &mut R,
+        seen: &mut Seen,
+        has: Seen,
+    ) -> Result<PullReply, ForwardError> {
+        if statement >= self.qids.len() && statement + 1 != self.result {
+            // PULL without a number means the last statement. Any other one has to be named by its number,
+            // which comes with the answer to its RUN.
+            self.send().await?;
+        }
+        let qid = self.qids.get(statement).copied().flatten();
+        let behind = has.count.saturating_sub(seen.count);
+        self.client.send_pull(qid, n.map(|n| n.saturating_add(behind)), discard);
+        self.send().await?;
+        let mut passing = Passing::new(records, *seen, has);
+        loop {
+            let response = answer(&mut self.client, &mut self.leader, self.key.node).await;
+            match response.map_err(|error| ForwardError::Lost(error.to_string()))? {
+                Response::Record(record) => passing.raw(record),
+                Response::Success(summary) => {
+                    *seen = passing.seen;
+                    if passing.differs || (!discard && seen.count < has.count) {
+                        return Err(ForwardError::Differs);
+                    }
+                    self.is_clean = true;
+                    if matches!(summary.get("has_more"), Some(Value::Boolean(true))) {
+                        return Ok(PullReply::HasMore);
+                    }
+                    return Ok(PullReply::Done(summary));
+                }
+                Response::Failure(failure) => return Err(ForwardError::Answered(failure)),
+                Response::Ignored => return Err(out_of_step()),
+            }
+            if passing.differs {
+                return Err(ForwardError::Differs);
+            }
+            let flushed = passing.flush_if_full().await;
+            // This is what the client has received if the connection breaks now.
+            *seen = passing.seen;
+            if flushed.is_err() {
+                // The client has gone away. The leader sees that this connection is closed, and ends the
+                // statement.
+                return Err(ForwardError::Answered(Failure::terminated()));
+            }
+        }
+    }
+
+    /// Sends everything that is written, and takes the answers that come before that of the current request.
+    async fn send(&mut self) -> Result<(), ForwardError> {
+        self.is_clean = false;
+        self.client.flush().await.map_err(|error| ForwardError::Lost(error.to_string()))?;
+        while let Some(owed) = self.owed.pop_front() {
+            let response = answer(&mut self.client, &mut self.leader, self.key.node).await;
+            match response.map_err(|error| ForwardError::Lost(error.to_string()))? {
+                Response::Success(mut reply) => {
+                    if matches!(owed, Owed::Run) {
+                        self.qids.push(match reply.remove("qid") {
+                            Some(Value::Integer(qid)) => Some(qid),
+                            _ => None,
+                        });
+                    }
+                }
+                Response::Failure(failure) => return Err(ForwardError::Answered(failure)),
+                _ => return Err(out_of_step()),
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends the current request and returns the summary in its answer.
+    async fn summary(&mut self) -> Result<Map, ForwardError> {
+        self.send().await?;
+        let response = answer(&mut self.client, &mut self.leader, self.key.node).await;
+        match response.map_err(|error| ForwardError::Lost(error.to_string()))? {
+            Response::Success(map) => {
+                self.is_clean = true;
+                Ok(map)
+            }
+            Response::Failure(failure) => Err(ForwardError::Answered(failure)),
+            _ => Err(out_of_step()),
+        }
+    }
+
+    /// Sends COMMIT. Returns the log index at which the transaction was committed.
+    pub async fn commit(&mut self, note: ForwardNote) -> Result<LogIndex, ForwardError> {
+        self.client.send_commit_forwarded(&note.to_value());
+        let summary = self.summary().await?;
+        committed_at(&summary, &self.bookmark_prefix)
+    }
+
+    /// Commits a transaction that was opened without a key. Returns the bookmark.
+    pub async fn commit_unkeyed(&mut self) -> Result<Arc<str>, ForwardError> {
+        self.client.send_commit_forwarded(&Value::Null);
+        match self.summary().await?.remove("bookmark") {
+            Some(Value::String(bookmark)) => Ok(bookmark),
+            _ => Err(ForwardError::Lost("it answered COMMIT without a bookmark".into())),
+        }
+    }
+
+    /// Rolls back. Returns true if the connection can be used like a new one.
+    pub async fn rollback(&mut self) -> bool {
+        if !self.is_clean {
+            return false;
+        }
+        self.client.send_rollback();
+        // Closing the connection rolls back as well.
+        matches!(tokio::time::timeout(Duration::from_secs(1), self.summary()).await, Ok(Ok(_)))
+    }
+}
+
+/// Waits for the next answer. Gives up if the node is known to have lost its leadership and has had some time
+/// to say so itself.
+async fn answer<'a>(
+    client: &'a mut PeerClient,
+    leader: &mut watch::Receiver<Option<MemberId>>,
+    node: MemberId,
+) -> Result<Response<'a>, ClientError> {
+    let deposed = async {
+        // An error means that this node stops.
+        let _ = leader.wait_for(|leader| leader.is_some_and(|leader| leader != node)).await;
+        tokio::time::sleep(FORWARD_DEPOSED_GRACE).await;
+    };
+    tokio::select! {
+        biased;
+        response = client.response() => response,
+        () = deposed => Err(ClientError::Protocol(format!("node {node} leads no more, and does not answer"))),
+    }
+}
+
+fn out_of_step() -> ForwardError {
+    ForwardError::Lost("it gave an answer to another question".into())
+}
+
+fn invalid(error: ClientError) -> ForwardError {
+    ForwardError::Invalid(Failure::new("Neo.ClientError.Request.Invalid", "08N06", error.to_string()))
+}
+
+/// Returns the log index in the answer to COMMIT.
+fn committed_at(summary: &Map, database: &str) -> Result<LogIndex, ForwardError> {
+    let index = match summary.get("bookmark") {
+        Some(Value::String(text)) => parse_bookmark(database, text),
+        _ => None,
+    };
+    index.ok_or(ForwardError::CommittedElsewhere)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_bookmark_that_cannot_be_read_is_not_index_0() {
+        let answer = |bookmark: Value| Map::from_pairs([("bookmark".into(), bookmark)]);
+        assert!(matches!(committed_at(&answer("samyama:films:7".into()), "films"), Ok(7)));
+        for other in [Value::Null, "samyama:books:7".into(), "FB:kcwQ".into()] {
+            let read = committed_at(&answer(other), "films");
+            assert!(matches!(&read, Err(ForwardError::CommittedElsewhere)), "{read:?}");
+        }
+        assert!(committed_at(&Map::new(), "films").is_err());
+    }
+}

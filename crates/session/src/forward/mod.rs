@@ -1,0 +1,136 @@
+//! Forwards writes from a node that does not lead to the leader, as Bolt over a stream of the peer transport.
+//!
+//! The follower acts as a client of the leader. It opens a Bolt connection of the version that its own client
+//! speaks, or takes one from a pool. It sends the statement with the client's options, and passes the records
+//! on unchanged. What it sends has a key (`samyama_replica::keys`), so that a request whose answer is lost can be sent
+//! again. `crates/replica/src/submit/key_allocator.rs` draws the keys, and `seen.rs` remembers what the client has received. The session
+//! (`crate::run`) decides what to do when a leader is lost.
+
+mod connection;
+mod seen;
+pub mod zones;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use samyama_api::{Auth, ConnectionInfo};
+use samyama_base::failpoints::{self, Place};
+use samyama_base::watch;
+use samyama_bolt::Version;
+use samyama_bolt::client::Introduction;
+use samyama_raft::network::PeerStream;
+use samyama_raft::{MemberId, RaftProcess};
+
+use crate::limits::{FORWARD_POOL_MAX, FORWARD_SILENCE_MAX, FORWARD_USERS_MAX};
+use crate::security::principal::Principal;
+use crate::security::{FORWARDED, FORWARDED_EXTERNAL};
+
+pub use self::connection::{ForwardConnection, ForwardError};
+pub use self::seen::Seen;
+
+/// Returns how this member tells the leader who its client is. The leader believes the name and the roles of a user.
+fn credentials(principal: &Principal) -> Auth {
+    let (scheme, roles) = match principal {
+        Principal::User(_) => (FORWARDED, None),
+        Principal::External(user) => (FORWARDED_EXTERNAL, Some(serde_json::json!(user.roles).to_string())),
+        _ => ("none", None),
+    };
+    let name = Some(principal.name()).filter(|name| !name.is_empty());
+    Auth { scheme: scheme.into(), principal: name.map(Arc::from), credentials: roles.map(Arc::from) }
+}
+
+/// A connection to another member.
+type PeerClient = samyama_bolt::client::Client<PeerStream>;
+
+/// Connections that can stand in for each other: to the same member, for the same user, in the same version of Bolt, and
+/// with the same form of date-times.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct PoolKey {
+    node: MemberId,
+    principal: Principal,
+    version: Version,
+    utc_datetimes: bool,
+}
+
+/// The connections to other members. All databases share them.
+pub struct Forwarder {
+    /// None if nothing is kept on disk. Then there are no other members.
+    raft: Option<RaftProcess>,
+    connect_timeout: Duration,
+    /// The idle connections. They are logged on, and nothing is open on them.
+    pool: Mutex<HashMap<PoolKey, Vec<PeerClient>>>,
+}
+
+impl Forwarder {
+    /// `connect_timeout` has to be enough for four round trips: the connection, the greetings of the peers,
+    /// those of Bolt, and the login.
+    pub fn new(raft: Option<RaftProcess>, connect_timeout: Duration) -> Arc<Self> {
+        Arc::new(Self { raft, connect_timeout, pool: Mutex::default() })
+    }
+
+    /// Returns a connection to a member, in the version that the client speaks. If it comes from the pool, it
+    /// may turn out to be dead. `bookmark_prefix` names the database for which the connection is used now, and `leader` tells who
+    /// leads it.
+    pub async fn open(
+        &self,
+        node: MemberId,
+        principal: &Principal,
+        info: &ConnectionInfo,
+        bookmark_prefix: Arc<str>,
+        leader: watch::Receiver<Option<MemberId>>,
+    ) -> Result<ForwardConnection, ForwardError> {
+        failpoints::pass(Place::Forward);
+        let version = Version::new(info.version.0, info.version.1);
+        let (principal, utc_datetimes) = (principal.clone(), info.utc_datetimes);
+        let key = PoolKey { node, principal, version, utc_datetimes };
+        let idle = self.pool.lock().get_mut(&key).and_then(Vec::pop);
+        if let Some(client) = idle {
+            return Ok(ForwardConnection::new(client, key, bookmark_prefix, leader));
+        }
+        let Some(raft) = &self.raft else {
+            return Err(ForwardError::Lost("a database in memory has no other members".into()));
+        };
+        let introduction = Introduction {
+            version,
+            user_agent: Arc::from("samyama-relay"),
+            utc_patch: utc_datetimes,
+            auth: credentials(&key.principal),
+        };
+        let connect = async {
+            let stream = raft.open_stream(node, self.connect_timeout).await?;
+            PeerClient::connect(stream, &introduction).await
+        };
+        match tokio::time::timeout(self.connect_timeout, connect).await {
+            Ok(Ok(mut client)) => {
+                client.set_silence_max(FORWARD_SILENCE_MAX);
+                Ok(ForwardConnection::new(client, key, bookmark_prefix, leader))
+            }
+            Ok(Err(error)) => Err(ForwardError::Lost(error.to_string())),
+            Err(_) => Err(ForwardError::Lost("it does not answer".into())),
+        }
+    }
+
+    /// Puts a connection into the pool, if both sides agree that nothing is open or unanswered on it.
+    pub fn give_back(&self, forward: ForwardConnection) {
+        let Some((client, key)) = forward.into_idle() else { return };
+        let mut pool = self.pool.lock();
+        if pool.len() >= FORWARD_USERS_MAX && !pool.contains_key(&key) {
+            pool.retain(|_, idle| !idle.is_empty());
+            // One of the others has to go. Which one does not matter.
+            let other = pool.keys().next().filter(|_| pool.len() >= FORWARD_USERS_MAX).cloned();
+            other.and_then(|other| pool.remove(&other));
+        }
+        let idle = pool.entry(key).or_default();
+        if idle.len() < FORWARD_POOL_MAX {
+            idle.push(client);
+        }
+    }
+
+    /// Drops the idle connections to a member after one of them has broken, because the others are most
+    /// likely dead as well.
+    pub fn forget(&self, node: MemberId) {
+        self.pool.lock().retain(|key, _| key.node != node);
+    }
+}

@@ -1,0 +1,35 @@
+//! Time zones by name, for Bolt. They are the executor's, so that a name means the same in a query and in a
+//! parameter.
+
+use samyama_bolt::packstream::Zones;
+use samyama_exec::expression::functions::{zone_offset_at_instant, zone_offset_at_local};
+
+/// The IANA time zones that are part of the program.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct BundledZones;
+
+impl Zones for BundledZones {
+    fn offset_at_instant(&self, zone: &str, utc_seconds: i64) -> Option<i32> {
+        zone_offset_at_instant(zone, utc_seconds)
+    }
+
+    fn offset_at_local(&self, zone: &str, local_seconds: i64) -> Option<i32> {
+        zone_offset_at_local(zone, local_seconds)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_named_zone_has_the_offset_of_its_season() {
+        let (winter, summer) = (1_700_000_000, 1_720_000_000);
+        assert_eq!(BundledZones.offset_at_instant("Europe/Stockholm", winter), Some(3_600));
+        assert_eq!(BundledZones.offset_at_instant("Europe/Stockholm", summer), Some(7_200));
+        assert_eq!(BundledZones.offset_at_local("Europe/Stockholm", summer), Some(7_200));
+        assert_eq!(BundledZones.offset_at_instant("Mars/Olympus", summer), None);
+        // The clock shows 2025-10-26 02:30 twice. The first time counts, when it is still summer time.
+        assert_eq!(BundledZones.offset_at_local("Europe/Stockholm", 1_761_445_800), Some(7_200));
+    }
+}

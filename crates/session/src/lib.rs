@@ -1,0 +1,24 @@
+//! Leads from the request of a client to its result. It implements [`samyama_api::Session`].
+//!
+//! 1. [`admit`] resolves the database of a statement, gets its plan from [`compile`], and asks [`security`] whether its user may run
+//!    it. One function does that for all statements.
+//! 2. [`run`] runs a read on a view, and hands a write to the writer of its [`database`]. If another member leads, [`forward`] sends
+//!    the write there, so a client can send any statement to any member.
+//!
+//! [`node`] has what all sessions share: the open databases, the limits and the list of sessions. `resources` gives statements
+//! their [`memory`], the `sources` of LOAD CSV and the files to `spill` to. [`procedures`] has the procedures that describe the node.
+
+pub mod admit;
+pub mod compile;
+pub mod database;
+pub mod failures;
+pub mod forward;
+pub mod limits;
+pub mod memory;
+pub mod node;
+pub mod procedures;
+mod resources;
+pub mod run;
+pub mod security;
+mod sources;
+mod spill;

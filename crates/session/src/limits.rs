@@ -1,0 +1,73 @@
+//! Limits of this crate that no setting changes, with units in the names.
+
+use std::time::Duration;
+
+/// A leader that was asked and has sent nothing for this long, not even a sign of life, is given up.
+pub const FORWARD_SILENCE_MAX: Duration = Duration::from_secs(5);
+
+/// When another leader is known, the old one may still answer for this long.
+pub const FORWARD_DEPOSED_GRACE: Duration = Duration::from_millis(100);
+
+/// The largest number of statements of a forwarded transaction that are remembered, to run it again when the
+/// leader is lost.
+pub const TRANSCRIPT_STATEMENTS_MAX: usize = 256;
+
+/// The largest size of these statements.
+pub const TRANSCRIPT_BYTES_MAX: usize = 1024 * 1024;
+
+/// The largest number of idle connections for forwarding that are kept to each member.
+pub const FORWARD_POOL_MAX: usize = 64;
+
+/// The largest number of users for whom idle connections are kept.
+pub const FORWARD_USERS_MAX: usize = 256;
+
+/// A read that has more rows than this moves from the serving thread to the pool.
+pub const INLINE_READ_ROWS_MAX: usize = 2_000;
+
+/// The largest number of batches of rows that wait between a pool thread and a connection.
+pub const STREAM_BATCHES_MAX: usize = 8;
+
+/// The memory that these batches may take, unless a single row takes more.
+pub const STREAM_BYTES_MAX: usize = 2 * 1024 * 1024;
+
+/// The largest number of statements on composite databases that run at the same time. Each has a thread, which mostly
+/// waits for the graphs that it has asked.
+pub const COMPOSITES_MAX: usize = 64;
+
+/// The largest number of databases that a bookmark carries on to the next one.
+pub const BOOKMARK_DATABASES_MAX: usize = 256;
+
+/// The number of rows that a graph of a composite database sends at a time.
+pub const GRAPH_PULL_ROWS: u64 = 1_000;
+
+/// The largest number of threads that wait until their clients read on. They use no core, but each keeps a
+/// stack.
+pub const STREAMS_WAITING_MAX: usize = 1_024;
+
+/// The number of pool threads for long reads. The runtime has as many threads again for long writes.
+pub const POOL_THREADS_MAX: usize = 16;
+
+/// The largest number of compilations that wait for a thread of the planner.
+pub const COMPILATIONS_WAITING_MAX: usize = 1_024;
+
+/// The longest time that a compilation may take, together with its wait for a thread.
+pub const COMPILE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The largest number of redirects that LOAD CSV follows.
+pub const CSV_REDIRECTS_MAX: usize = 5;
+
+/// The largest number of open results in one transaction.
+pub const RESULTS_OPEN_MAX: usize = 1_000;
+
+/// The time for which drivers keep a routing table.
+pub const ROUTING_TTL_SECONDS: i64 = 10;
+
+/// The number of plans that a thread keeps for itself in front of the plan cache. They are those in constant
+/// use, and their memory is not counted.
+pub const THREAD_PLANS_MAX: usize = 128;
+
+/// After this many look-ups, a thread drops its own plans and begins again with those that are in use now.
+pub const THREAD_PLANS_QUESTIONS: u32 = 100_000;
+
+/// The longest text, with the types of its parameters, whose plan a thread keeps for itself.
+pub const THREAD_PLAN_KEY_BYTES_MAX: usize = 4 * 1024;

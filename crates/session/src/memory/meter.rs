@@ -1,0 +1,150 @@
+//! What the operating system says about memory: how much this process uses, how much it may use, and how
+//! much is left. This works on Linux only; elsewhere nothing is known.
+//!
+//! A container is a control group (cgroup) with a limit. Version 2 and version 1 of cgroups have different
+//! files, and both can be mounted at the same time. A limit of any group above the process's own also holds.
+
+use std::fs::{self, File};
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+
+/// The names of the files of one version of cgroups.
+struct CgroupVersion {
+    /// The names of the controllers in `/proc/self/cgroup`; empty for version 2.
+    controllers: &'static str,
+    /// Where the groups are mounted. Some systems mount version 2 beside version 1.
+    mounts: &'static [&'static str],
+    limit: &'static str,
+    usage: &'static str,
+    /// The line of `memory.stat` with the bytes of cached files, which the system frees when it needs memory.
+    cached: &'static str,
+}
+
+const VERSIONS: [CgroupVersion; 2] = [
+    CgroupVersion {
+        controllers: "",
+        mounts: &["/sys/fs/cgroup", "/sys/fs/cgroup/unified"],
+        limit: "memory.max",
+        usage: "memory.current",
+        cached: "file",
+    },
+    CgroupVersion {
+        controllers: "memory",
+        mounts: &["/sys/fs/cgroup/memory"],
+        limit: "memory.limit_in_bytes",
+        usage: "memory.usage_in_bytes",
+        cached: "total_cache",
+    },
+];
+
+/// Memory that this process shares with others: that of the machine, or that of a cgroup.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MemoryLimit {
+    /// What sets the limit, for people.
+    pub name: String,
+    pub bytes: u64,
+    pub left_bytes: u64,
+}
+
+/// Returns the machine and all cgroups with a limit that hold this process.
+pub fn rooms() -> Vec<MemoryLimit> {
+    let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    machine().into_iter().chain(limited_groups(&groups)).collect()
+}
+
+fn machine() -> Option<MemoryLimit> {
+    let text = fs::read_to_string("/proc/meminfo").ok()?;
+    let kib = |name| field(&text, name);
+    let (bytes, left_bytes) = (kib("MemTotal:")? * 1024, kib("MemAvailable:")? * 1024);
+    Some(MemoryLimit { name: "this machine".into(), bytes, left_bytes })
+}
+
+/// Returns the number behind a name in lines such as `MemTotal:  24576 kB`.
+fn field(text: &str, name: &str) -> Option<u64> {
+    text.lines().find_map(|line| {
+        let mut words = line.split_whitespace();
+        (words.next() == Some(name)).then(|| words.next()?.parse().ok())?
+    })
+}
+
+fn limited_groups(groups: &str) -> Vec<MemoryLimit> {
+    let mut found = Vec::new();
+    for version in &VERSIONS {
+        let own = groups.lines().find_map(|line| {
+            let (_, rest) = line.split_once(':')?;
+            let (controllers, path) = rest.split_once(':')?;
+            controllers.split(',').any(|name| name == version.controllers).then_some(path)
+        });
+        let Some(own) = own else { continue };
+        for mount in version.mounts {
+            let own = own.trim_start_matches('/');
+            // Inside a container, the path can be that of the host. Then only the mount itself exists.
+            found.extend(
+                Path::new(own).ancestors().filter_map(|path| room(version, Path::new(mount).join(path))),
+            );
+        }
+    }
+    found
+}
+
+fn room(version: &CgroupVersion, directory: PathBuf) -> Option<MemoryLimit> {
+    let number = |name| fs::read_to_string(directory.join(name)).ok()?.trim().parse::<u64>().ok();
+    // Version 2 says `max`, version 1 a number near 2^63, if there is no limit.
+    let bytes = number(version.limit).filter(|bytes| *bytes < 1 << 60)?;
+    let cached = fs::read_to_string(directory.join("memory.stat")).ok();
+    let cached = cached.and_then(|text| field(&text, version.cached)).unwrap_or(0);
+    let used = number(version.usage)?.saturating_sub(cached);
+    let name = format!("the cgroup {}", directory.display());
+    Some(MemoryLimit { name, bytes, left_bytes: bytes.saturating_sub(used) })
+}
+
+/// Reads how much memory this process uses.
+pub struct Meter {
+    /// It stays open, because opening it takes longer than reading it.
+    statm: Option<File>,
+    page_bytes: u64,
+}
+
+impl Meter {
+    pub(super) fn new() -> Self {
+        Self { statm: File::open("/proc/self/statm").ok(), page_bytes: rustix::param::page_size() as u64 }
+    }
+
+    /// Returns the memory of the process that the system cannot free by itself, or 0 if that is not known.
+    /// Pages of files, for example of the program, are not counted.
+    pub fn bytes(&self) -> u64 {
+        let mut text = [0; 128];
+        let length = self.statm.as_ref().and_then(|file| file.read_at(&mut text, 0).ok()).unwrap_or(0);
+        let text = std::str::from_utf8(&text[..length]).unwrap_or("");
+        let mut handlers = text.split_whitespace().skip(1).map_while(|number| number.parse::<u64>().ok());
+        let (resident, replica) = (handlers.next().unwrap_or(0), handlers.next().unwrap_or(0));
+        resident.saturating_sub(replica) * self.page_bytes
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_machine_has_more_than_this_process_uses() {
+        let used = Meter::new().bytes();
+        let rooms = rooms();
+        assert!(used > 100_000 && rooms[0].bytes > used && rooms[0].left_bytes > 0, "{used} {rooms:?}");
+    }
+
+    #[test]
+    fn a_paths_own_group_and_those_above_it_are_found() {
+        let groups = tempfile::tempdir().expect("a directory");
+        let inner = groups.path().join("pod/container");
+        fs::create_dir_all(&inner).expect("a group");
+        for (directory, limit) in [(groups.path().join("pod"), "4000"), (inner.clone(), "max")] {
+            fs::write(directory.join("memory.max"), limit).expect("a limit");
+            fs::write(directory.join("memory.current"), "1500\n").expect("a usage");
+            fs::write(directory.join("memory.stat"), "anon 1000\nfile 500\n").expect("the figures");
+        }
+        assert_eq!(room(&VERSIONS[0], inner), None, "it has no limit of its own");
+        let pod = room(&VERSIONS[0], groups.path().join("pod")).expect("it has a limit");
+        assert_eq!((pod.bytes, pod.left_bytes), (4_000, 3_000));
+    }
+}

@@ -1,0 +1,325 @@
+//! Keeps the memory of the process below its limit, so that the system does not kill it.
+//!
+//! Nobody can count every allocation of a process that also runs Python, so the memory manager measures what the
+//! process uses (`machine`) and adds what was promised: statements, results that wait for their readers and
+//! half-received messages take memory before they use it. If too little is left, the taker is refused by
+//! name. `docs/decisions/0530-one-budget-of-memory.md` has the reasons.
+//!
+//! The log is applied whatever is left: a follower that refused an entry would no longer equal the others.
+
+pub mod meter;
+
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use samyama_bolt::ReceiveMemory;
+use samyama_exec::SharedMemory;
+
+use self::meter::Meter;
+
+/// The share of the machine or container that the process may use if no limit is set, in per cent. The rest
+/// is for copies that are short-lived, such as the encoded form of a large transaction.
+const SHARE_PERCENT: u64 = 80;
+/// The graph may grow while at most this share of the limit is used, in per cent.
+const GROWTH_PERCENT: u64 = 90;
+/// While deleted nodes and relationships are not replaced yet, the graph may grow up to this share. What they have
+/// freed lies between other data, so the system does not get it back and the measurement does not fall. But the
+/// allocator uses it for new data, which then do not raise the measurement either.
+const REFILL_PERCENT: u64 = 96;
+/// Deletions are only followed while more than this share is used. Below it, the graph may grow anyway.
+const DELETIONS_PERCENT: u64 = 70;
+/// A statement that has added less than this to the graph relies on the last measurement.
+const GROWTH_UNMEASURED_BYTES: usize = 1 << 20;
+const MEASURE_EVERY: Duration = Duration::from_millis(100);
+/// The allocator keeps freed memory for a second. It is told to return it each time after this many measurements.
+const RETURN_EVERY: u64 = 12;
+
+/// The figures from which the memory manager decides.
+#[derive(Clone, Copy, Debug, Default)]
+struct Figures {
+    /// What the process used at the last measurement.
+    resident: u64,
+    /// What was taken and not given back.
+    taken: u64,
+    /// What was given back and is still in the hands of the allocator.
+    returned: u64,
+    /// An estimate of everything that nobody takes: the graph, the log, caches, the program itself.
+    rest: u64,
+}
+
+impl Figures {
+    /// Notes a measurement.
+    ///
+    /// What was taken may not be in use yet, and what was given back may still belong to the process. So
+    /// `rest` is only known to lie between two bounds, and changes only if it is outside of them.
+    fn measure(&mut self, resident: u64) {
+        self.returned = self.returned.saturating_sub(self.resident.saturating_sub(resident));
+        self.returned = self.returned.min(resident.saturating_sub(self.rest + self.taken));
+        self.resident = resident;
+        let least = resident.saturating_sub(self.taken + self.returned);
+        self.rest = self.rest.clamp(least, resident);
+    }
+
+    fn used(&self) -> u64 {
+        self.rest + self.taken
+    }
+
+    fn take(&mut self, bytes: u64) {
+        self.taken += bytes;
+        self.returned = self.returned.saturating_sub(bytes);
+    }
+
+    fn give_back(&mut self, bytes: u64) {
+        self.taken = self.taken.saturating_sub(bytes);
+        self.returned += bytes;
+    }
+}
+
+/// Keeps the budget of memory of one process.
+pub struct MemoryManager {
+    bytes_max: u64,
+    meter: Meter,
+    figures: Mutex<Figures>,
+    /// Whether the graph may not grow, by the last measurement.
+    is_tight: AtomicBool,
+    /// The largest number of nodes and relationships since `DELETIONS_PERCENT` was reached.
+    entities_peak: AtomicU64,
+    /// Whether there are fewer now.
+    may_refill: AtomicBool,
+    /// The number of statements that wait for memory.
+    waiting: AtomicUsize,
+    refused: AtomicU64,
+    growth_refused: AtomicU64,
+}
+
+/// The figures for `/metrics`.
+#[derive(Clone, Copy, Debug)]
+pub struct MemoryFigures {
+    pub bytes_max: u64,
+    pub used_bytes: u64,
+    pub taken_bytes: u64,
+    pub refused: u64,
+    pub growth_refused: u64,
+}
+
+impl MemoryManager {
+    /// `bytes_max` is 0 if the limit is to be a share of what the machine or container has.
+    pub fn new(bytes_max: u64) -> Arc<Self> {
+        let least = meter::rooms().into_iter().map(|room| room.bytes).min();
+        let bytes_max = match (bytes_max, least) {
+            (0, None) => u64::MAX,
+            (0, Some(bytes)) => bytes / 100 * SHARE_PERCENT,
+            (set, _) => set,
+        };
+        let manager = Self {
+            bytes_max,
+            meter: Meter::new(),
+            figures: Mutex::default(),
+            is_tight: AtomicBool::new(false),
+            entities_peak: AtomicU64::new(0),
+            may_refill: AtomicBool::new(false),
+            waiting: AtomicUsize::new(0),
+            refused: AtomicU64::new(0),
+            growth_refused: AtomicU64::new(0),
+        };
+        manager.measured(|_| ());
+        Arc::new(manager)
+    }
+
+    /// Measures, and then looks at the figures or changes them.
+    fn measured<T>(&self, look: impl FnOnce(&mut Figures) -> T) -> T {
+        let mut figures = self.figures.lock();
+        figures.measure(self.meter.bytes());
+        let is_tight = figures.used() > self.growth_bytes_max();
+        self.is_tight.store(is_tight, Ordering::Relaxed);
+        look(&mut figures)
+    }
+
+    /// Returns how much may be used for the graph to be allowed to grow.
+    fn growth_bytes_max(&self) -> u64 {
+        let percent = if self.may_refill.load(Ordering::Relaxed) { REFILL_PERCENT } else { GROWTH_PERCENT };
+        self.bytes_max / 100 * percent
+    }
+
+    /// Notes how many nodes and relationships all databases have. `count` is only called if memory is short.
+    fn note_entities(&self, count: impl FnOnce() -> u64) {
+        if self.figures.lock().rest <= self.bytes_max / 100 * DELETIONS_PERCENT {
+            self.entities_peak.store(0, Ordering::Relaxed);
+            return self.may_refill.store(false, Ordering::Relaxed);
+        }
+        let count = count();
+        let peak = self.entities_peak.fetch_max(count, Ordering::Relaxed);
+        self.may_refill.store(count < peak, Ordering::Relaxed);
+    }
+
+    /// Takes `bytes` until they are given back. Returns false, and takes nothing, if they are not left.
+    pub fn take(&self, bytes: usize) -> bool {
+        self.measured(|figures| {
+            let fits = figures.used().saturating_add(bytes as u64) <= self.bytes_max;
+            if fits {
+                figures.take(bytes as u64);
+            }
+            fits
+        })
+    }
+
+    /// Like [`MemoryManager::take`], for somebody who does not ask again.
+    pub fn take_or_refuse(&self, bytes: usize) -> bool {
+        let is_taken = self.take(bytes);
+        self.refused.fetch_add(u64::from(!is_taken), Ordering::Relaxed);
+        is_taken
+    }
+
+    pub fn give_back(&self, bytes: usize) {
+        self.figures.lock().give_back(bytes as u64);
+    }
+
+    /// Returns whether writes that make the graph grow are refused, by the last measurement.
+    pub fn is_full(&self) -> bool {
+        self.is_tight.load(Ordering::Relaxed)
+    }
+
+    pub fn figures(&self) -> MemoryFigures {
+        let (used_bytes, taken_bytes) = self.measured(|figures| (figures.used(), figures.taken));
+        MemoryFigures {
+            bytes_max: self.bytes_max,
+            used_bytes,
+            taken_bytes,
+            refused: self.refused.load(Ordering::Relaxed),
+            growth_refused: self.growth_refused.load(Ordering::Relaxed),
+        }
+    }
+}
+
+/// Measures again and again, until the memory manager is dropped.
+pub async fn keep_measuring(manager: Weak<MemoryManager>) {
+    for round in 1_u64.. {
+        tokio::time::sleep(MEASURE_EVERY).await;
+        let Some(manager) = manager.upgrade() else { return };
+        // What the allocator has not returned after some seconds is used for something else.
+        manager.measured(|figures| figures.returned -= figures.returned / 32);
+        if round.is_multiple_of(RETURN_EVERY) {
+            return_freed_memory();
+        }
+    }
+}
+
+/// Follows the number of nodes and relationships that `count` returns, until the node stops.
+pub async fn keep_counting(manager: Arc<MemoryManager>, count: impl Fn() -> u64) {
+    loop {
+        manager.note_entities(&count);
+        tokio::time::sleep(MEASURE_EVERY).await;
+    }
+}
+
+/// Makes the allocator return freed memory to the system. It does so when a thread ends; an idle process
+/// would keep the memory for ever. The memory manager cannot tell whether there is any: a start, a bulk write and a
+/// delete all free memory that nobody has taken from it.
+fn return_freed_memory() {
+    // If no thread can be started now, it is tried again later.
+    drop(std::thread::Builder::new().name("samyama-return".into()).spawn(|| drop(vec![0_u8; 64])));
+}
+
+impl SharedMemory for MemoryManager {
+    fn take(&self, bytes: usize) -> bool {
+        MemoryManager::take(self, bytes)
+    }
+
+    fn give_back(&self, bytes: usize) {
+        MemoryManager::give_back(self, bytes);
+    }
+
+    fn may_grow(&self, bytes: usize) -> bool {
+        if bytes < GROWTH_UNMEASURED_BYTES && !self.is_tight.load(Ordering::Relaxed) {
+            return true;
+        }
+        // What the statement has added is in use already. As much again is needed to write it to the log.
+        let may_grow =
+            self.measured(|figures| figures.used().saturating_add(bytes as u64) <= self.growth_bytes_max());
+        self.growth_refused.fetch_add(u64::from(!may_grow), Ordering::Relaxed);
+        may_grow
+    }
+
+    fn note_refusal(&self) {
+        self.refused.fetch_add(1, Ordering::Relaxed);
+    }
+
+    fn waiting(&self) -> &AtomicUsize {
+        &self.waiting
+    }
+
+    fn bytes_max(&self) -> u64 {
+        self.bytes_max
+    }
+}
+
+impl ReceiveMemory for MemoryManager {
+    fn take(&self, bytes: usize) -> bool {
+        self.take_or_refuse(bytes)
+    }
+
+    fn give_back(&self, bytes: usize) {
+        MemoryManager::give_back(self, bytes);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_was_promised_counts_before_it_is_used_and_once_afterwards() {
+        let mut figures = Figures::default();
+        figures.measure(1_000);
+        assert_eq!(figures.used(), 1_000);
+        figures.take(250);
+        figures.measure(1_000);
+        assert_eq!(figures.used(), 1_250, "nothing of it is in use yet");
+        figures.measure(1_250);
+        assert_eq!(figures.used(), 1_250, "all of it is in use");
+        figures.measure(1_400);
+        assert_eq!(figures.used(), 1_400, "the graph has grown meanwhile");
+    }
+
+    #[test]
+    fn what_the_allocator_keeps_is_free_for_the_next() {
+        let mut figures = Figures::default();
+        figures.measure(1_000);
+        figures.take(500);
+        figures.measure(1_500);
+        figures.give_back(500);
+        figures.measure(1_500);
+        assert_eq!(figures.used(), 1_000, "the allocator has not returned it yet");
+        figures.take(500);
+        figures.measure(1_500);
+        assert_eq!(figures.used(), 1_500);
+        figures.give_back(500);
+        figures.measure(1_000);
+        assert_eq!((figures.used(), figures.returned), (1_000, 0), "it has been returned");
+    }
+
+    #[test]
+    fn what_was_taken_and_never_used_hides_no_growth() {
+        let mut figures = Figures::default();
+        figures.measure(1_000);
+        figures.take(500);
+        figures.give_back(500);
+        figures.measure(1_000);
+        figures.measure(1_300);
+        assert_eq!(figures.used(), 1_300);
+    }
+
+    #[test]
+    fn who_wants_more_than_there_is_gets_nothing() {
+        let manager = MemoryManager::new(u64::MAX / 2);
+        assert!(manager.take(1 << 30));
+        assert!(!manager.take(usize::MAX));
+        assert!(SharedMemory::may_grow(&*manager, 1 << 30));
+        let small = MemoryManager::new(1);
+        assert!(!small.take_or_refuse(1));
+        assert!(!SharedMemory::may_grow(&*small, 1), "the process uses more than that already");
+        assert_eq!((small.figures().refused, small.figures().growth_refused), (1, 1));
+    }
+}

@@ -1,0 +1,96 @@
+//! Seeds: graphs that `samyama import` has built, with which new databases begin (decision 0710).
+//!
+//! This node draws the id of a seed, and gives the seed out once. So at most one node ever begins the database that
+//! has this id as its UUID.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, BufReader, Read};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use samyama_exec::SharedMemory;
+use samyama_graph::View;
+use samyama_replica::consensus::random_uuid;
+
+use crate::memory::MemoryManager;
+
+/// A seed for which no database is created within this time is dropped.
+const KEPT_FOR: Duration = Duration::from_secs(300);
+/// The file in a new data directory that has the seed of the first database.
+const FILE: &str = "SEED";
+/// The memory is measured each time when this much of a seed was read.
+const MEASURED_BYTES: usize = 1 << 20;
+
+/// The seeds that wait for their databases, by id. They are in memory only.
+#[derive(Clone, Default)]
+pub struct Seeds(Arc<Mutex<BTreeMap<String, View>>>);
+
+impl Seeds {
+    /// Keeps a seed for a limited time, and returns its id.
+    pub fn keep(&self, seed: View) -> String {
+        let id = random_uuid();
+        self.0.lock().insert(id.clone(), seed);
+        let (seeds, expiring) = (self.clone(), id.clone());
+        tokio::spawn(async move {
+            tokio::time::sleep(KEPT_FOR).await;
+            tokio::task::spawn_blocking(move || drop(seeds.take(&expiring)));
+        });
+        id
+    }
+
+    pub fn contains(&self, id: &str) -> bool {
+        self.0.lock().contains_key(id)
+    }
+
+    pub fn take(&self, id: &str) -> Option<View> {
+        self.0.lock().remove(id)
+    }
+}
+
+/// Reads and verifies a seed. Gives up before the memory of the process is full.
+pub fn read(input: impl Read, memory: &MemoryManager) -> io::Result<View> {
+    let mut input = WithinMemory { input, memory, unmeasured_bytes: 0 };
+    let seed = samyama_graph::read_snapshot(&mut input)?;
+    input.measure()?;
+    Ok(seed)
+}
+
+/// Reads the seed in a data directory, if there is one.
+pub fn in_directory(directory: &str, memory: &MemoryManager) -> io::Result<Option<View>> {
+    let path = Path::new(directory).join(FILE);
+    if directory.is_empty() || !path.is_file() {
+        return Ok(None);
+    }
+    read(BufReader::new(File::open(path)?), memory).map(Some)
+}
+
+struct WithinMemory<'a, R> {
+    input: R,
+    memory: &'a MemoryManager,
+    unmeasured_bytes: usize,
+}
+
+impl<R> WithinMemory<'_, R> {
+    fn measure(&mut self) -> io::Result<()> {
+        self.unmeasured_bytes = 0;
+        if self.memory.may_grow(MEASURED_BYTES) {
+            return Ok(());
+        }
+        let why = "the graph does not fit into the memory of this node (limits.memory_bytes_max)";
+        Err(io::Error::new(io::ErrorKind::OutOfMemory, why))
+    }
+}
+
+impl<R: Read> Read for WithinMemory<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.unmeasured_bytes >= MEASURED_BYTES {
+            self.measure()?;
+        }
+        let count = self.input.read(buffer)?;
+        self.unmeasured_bytes += count;
+        Ok(count)
+    }
+}

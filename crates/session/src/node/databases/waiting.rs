@@ -1,0 +1,156 @@
+//! What WAIT waits for, after a command about a database.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use samyama_graph::DatabaseRecord;
+use samyama_raft::replicas::{ReplicaStatus, Reports};
+use samyama_raft::{GroupId, MemberId};
+use samyama_replica::consensus::Consensus;
+
+use super::{DatabaseLookup, placement};
+use crate::node::NodeContext;
+
+const POLL_INTERVAL_MIN: Duration = Duration::from_millis(2);
+const POLL_INTERVAL_MAX: Duration = Duration::from_millis(100);
+/// A node that answers and still does not close a database is cut off from the list. If the database cannot commit anything
+/// any more, that node is not waited for any longer.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What a command with WAIT waits for.
+pub struct Awaited {
+    pub name: Arc<str>,
+    limit: Duration,
+    /// The group that had this name before the command, and its voters.
+    before: Option<(GroupId, Vec<MemberId>)>,
+}
+
+impl Awaited {
+    /// This must be called before the command takes effect, because nobody knows the voters of a dropped database.
+    pub fn new(node_context: &NodeContext, name: Arc<str>, limit: Duration) -> Self {
+        Awaited { before: voters(node_context, &name), name, limit }
+    }
+}
+
+/// Returns the Raft group of a database and its voters, as far as this node knows them.
+fn voters(node_context: &NodeContext, name: &str) -> Option<(GroupId, Vec<MemberId>)> {
+    let published = node_context.home().published();
+    let list = published.view.databases();
+    let record = list.get(list.target(name).map_or(name, |target| &**target))?;
+    if record.is_composite {
+        return None;
+    }
+    let (group, reports) = (GroupId(record.group), node_context.reports());
+    let mut members = match node_context.database(name) {
+        DatabaseLookup::Open(database) => database.raft.status().members,
+        _ => node_context.located(record).members,
+    };
+    // A node that should become a primary has no vote while it waits for its copy.
+    members.retain(|one| one.voter && reports.state(one.id, group) != Some(&ReplicaStatus::Starting));
+    Some((group, members.iter().map(|member| member.id).collect()))
+}
+
+enum WaitState {
+    Done,
+    /// Other nodes still have a stopped or dropped database open.
+    Closing,
+    Missing(String),
+    /// Waiting does not help.
+    Impossible(String),
+}
+
+/// Waits until a database has a leader and is on the nodes that should have it, or until it is closed if it was stopped or
+/// dropped.
+///
+/// # Errors
+/// What is missing when the time is over.
+pub async fn until_done(node_context: &NodeContext, awaited: &Awaited) -> Result<(), String> {
+    let (began, limit, mut pause) = (Instant::now(), awaited.limit, POLL_INTERVAL_MIN);
+    // The statement may have run on another member. This node follows a moment later.
+    drop(node_context.home().read_index_within(limit).await);
+    loop {
+        match progress(node_context, awaited).await {
+            WaitState::Done => return Ok(()),
+            WaitState::Closing if began.elapsed() >= limit.min(CLOSE_TIMEOUT) => return Ok(()),
+            WaitState::Missing(what) if began.elapsed() >= limit => return Err(what),
+            WaitState::Impossible(why) => return Err(why),
+            WaitState::Closing | WaitState::Missing(_) => tokio::time::sleep(pause).await,
+        }
+        pause = POLL_INTERVAL_MAX.min(2 * pause);
+    }
+}
+
+async fn progress(node_context: &NodeContext, awaited: &Awaited) -> WaitState {
+    let name = &*awaited.name;
+    let named = node_context.database(name);
+    let is_open = node_context.databases().iter().any(|open| *open.name == *name);
+    let has_logs = matches!(node_context.home().raft, Consensus::Raft(_));
+    let published = node_context.home().published();
+    let list = published.view.databases();
+    let reports = match (node_context.replicas(), &named) {
+        (_, DatabaseLookup::Missing) if is_open => {
+            return WaitState::Missing("this node has not closed it yet".into());
+        }
+        (_, DatabaseLookup::Opening(record)) if record.is_composite || !has_logs => {
+            return WaitState::Missing("this node has not opened it yet".into());
+        }
+        (Some(replicas), _) => replicas.ask_for_reports().await,
+        (None, _) => return WaitState::Done,
+    };
+    let runs = |group: &GroupId| {
+        *group == GroupId::FIRST || list.iter().any(|(_, one)| one.group == group.0 && !one.is_stopped)
+    };
+    if let Some((group, voters)) = awaited.before.as_ref().filter(|(group, _)| !runs(group))
+        && let Some(why) = may_still_commit(node_context, *group, voters, &reports)
+    {
+        return WaitState::Missing(why);
+    }
+    match list.get(name) {
+        Some(record) if record.is_composite => WaitState::Done,
+        Some(record) if !record.is_stopped => running(node_context, record, &reports),
+        _ => {
+            let mut replicas = reports.0.values().flat_map(|report| &report.replicas);
+            let is_closing = replicas.any(|(group, one)| one.state == ReplicaStatus::Online && !runs(group));
+            if is_closing { WaitState::Closing } else { WaitState::Done }
+        }
+    }
+}
+
+/// Returns why a group that was stopped, dropped or replaced may still commit writes, or None if it cannot. Nodes that are cut
+/// off do not know of the command, so a majority of the voters among them would go on.
+fn may_still_commit(
+    node_context: &NodeContext,
+    group: GroupId,
+    voters: &[MemberId],
+    reports: &Reports,
+) -> Option<String> {
+    let cluster = node_context.home().raft.status();
+    let may_serve = |node: &&MemberId| match reports.0.contains_key(node) {
+        true => reports.state(**node, group) == Some(&ReplicaStatus::Online),
+        false => cluster.members.iter().any(|member| member.id == **node),
+    };
+    let nodes: Vec<_> = voters.iter().filter(may_serve).map(|node| format!("node {node}")).collect();
+    (2 * nodes.len() > voters.len()).then(|| {
+        format!(
+            "{} did not confirm the command, and may still accept writes for the old state",
+            nodes.join(" and ")
+        )
+    })
+}
+
+fn running(node_context: &NodeContext, record: &DatabaseRecord, reports: &Reports) -> WaitState {
+    let (cluster, group) = (node_context.home().raft.status(), GroupId(record.group));
+    let Some(missing) = placement::missing(record, &cluster, reports) else { return WaitState::Done };
+    let primaries = placement::wanted(record, &cluster).primaries;
+    let quarantined = primaries.iter().filter_map(|node| match reports.state(*node, group) {
+        Some(ReplicaStatus::Quarantined(why)) => {
+            Some(format!("the copy on node {node} is quarantined, because {why}"))
+        }
+        _ => None,
+    });
+    let quarantined: Vec<_> = quarantined.collect();
+    match !quarantined.is_empty() && 2 * quarantined.len() >= primaries.len() {
+        true => WaitState::Impossible(quarantined.join("; ")),
+        false => WaitState::Missing(missing),
+    }
+}

@@ -1,0 +1,83 @@
+//! The state of a node's life: it runs, it has been told to stop, or it has stopped or failed.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant, SystemTime};
+
+use parking_lot::{Condvar, Mutex};
+use samyama_base::panics::{EndNode, Fatal};
+
+/// The state that `Node::wait` waits for, and that the HTTP pages and the sessions ask for.
+pub struct Lifecycle {
+    /// The wall-clock time, for people to read. No duration is measured with it.
+    pub started_at: SystemTime,
+    /// Whether the node has been told to stop.
+    draining: AtomicBool,
+    /// Whether `ended` holds an error. It is kept apart so that it can be read without the lock.
+    has_failed: AtomicBool,
+    /// How the node ended; None while it runs. A thread that panics takes this lock, so nobody may hold it
+    /// while computing.
+    ended: Mutex<Option<Result<(), Fatal>>>,
+    changed: Condvar,
+}
+
+impl Default for Lifecycle {
+    fn default() -> Self {
+        Self {
+            started_at: SystemTime::now(),
+            draining: AtomicBool::default(),
+            has_failed: AtomicBool::default(),
+            ended: Mutex::default(),
+            changed: Condvar::new(),
+        }
+    }
+}
+
+impl Lifecycle {
+    /// Notes that the node has been told to stop.
+    pub fn begin_to_drain(&self) {
+        self.draining.store(true, Ordering::Release);
+    }
+
+    pub fn is_draining(&self) -> bool {
+        self.draining.load(Ordering::Acquire)
+    }
+
+    /// Notes how the node ended, and wakes everybody who waits for that. Only the first call has an effect.
+    pub fn end(&self, how: Result<(), Fatal>) {
+        let mut ended = self.ended.lock();
+        if ended.is_none() {
+            self.has_failed.store(how.is_err(), Ordering::Release);
+            *ended = Some(how);
+        }
+        drop(ended);
+        self.changed.notify_all();
+    }
+
+    /// Returns the function that ends the node after a panic that no code has contained.
+    pub fn end_node(self: &Arc<Self>) -> EndNode {
+        let lifecycle = Arc::clone(self);
+        Arc::new(move |why| lifecycle.end(Err(why)))
+    }
+
+    /// Returns why the node has failed and must be stopped, or None if it has not failed.
+    pub fn failure(&self) -> Option<Fatal> {
+        // Every statement asks this, so the usual answer takes no lock.
+        if !self.has_failed.load(Ordering::Acquire) {
+            return None;
+        }
+        self.ended.lock().as_ref().and_then(|how| how.as_ref().err().cloned())
+    }
+
+    /// Waits until the node ends, for at most `timeout`. Returns None if it still runs.
+    pub fn wait(&self, timeout: Duration) -> Option<Result<(), Fatal>> {
+        let deadline = Instant::now() + timeout;
+        let mut ended = self.ended.lock();
+        while ended.is_none() {
+            if self.changed.wait_until(&mut ended, deadline).timed_out() {
+                break;
+            }
+        }
+        ended.clone()
+    }
+}

@@ -1,0 +1,355 @@
+//! What all databases of one node share: its settings, its sessions, its threads and its limits.
+
+pub mod databases;
+pub(crate) mod interrupt;
+pub mod lifecycle;
+pub(crate) mod own_address;
+pub(crate) mod sessions;
+pub mod slow_statements;
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use samyama_base::histogram::{BOUNDS_US, Histogram};
+use samyama_config::{Config, ReadLevel};
+use samyama_exec::Resources;
+use samyama_exec::procedure::{Procedure, ProcedureRegistry};
+use samyama_graph::{DatabaseRecord, Value};
+use samyama_raft::replicas::{ReplicaHost, Replicas, Reports};
+use samyama_raft::{GroupId, MemberId, MembershipState, RaftProcess, RaftStatus, Tokio};
+use samyama_replica::engine::cores::CORES;
+use tokio::sync::Semaphore;
+use tokio::sync::futures::Notified;
+
+use self::databases::seeds::Seeds;
+use self::databases::{DatabaseLookup, OpenDatabases, placement};
+use self::lifecycle::Lifecycle;
+use self::own_address::OwnAddress;
+use self::sessions::SessionRegistry;
+use self::slow_statements::SlowStatements;
+use crate::compile::planner::Planner;
+use crate::database::Database;
+use crate::limits::{COMPOSITES_MAX, POOL_THREADS_MAX, STREAMS_WAITING_MAX};
+use crate::memory::MemoryManager;
+use crate::security::Security;
+use crate::sources::Sources;
+use crate::spill::Space;
+
+/// A row of a procedure, with its values by the names of their columns.
+pub type Row = Vec<(&'static str, Value)>;
+
+/// A node as its databases and sessions see it.
+pub struct NodeContext {
+    pub settings: Settings,
+    /// Whether the node runs, is being stopped, or has failed.
+    pub lifecycle: Arc<Lifecycle>,
+    /// The sessions of this node and what they run.
+    pub registry: Arc<SessionRegistry>,
+    /// The resources that the statements of all sessions share.
+    pub resources: Resources,
+    pub connections: Arc<ConnectionMetrics>,
+    pub seeds: Seeds,
+    pub slow: SlowStatements,
+    /// The threads that compile queries.
+    pub planner: Planner,
+    /// Knows who the clients are.
+    pub security: Security,
+    /// Permits for long reads, which run on pool threads.
+    pub pool: Arc<Semaphore>,
+    /// Permits for statements on composite databases, which mostly wait for other statements.
+    pub composites: Arc<Semaphore>,
+    /// Permits for pool threads that wait until their clients read on. They are counted apart from those that
+    /// compute.
+    pub streams_waiting: Semaphore,
+    /// Keeps the memory of the process below its limit.
+    pub memory: Arc<MemoryManager>,
+    /// The size of the rows that were made for clients and have not been sent yet.
+    pub unsent_bytes: Arc<AtomicUsize>,
+    /// The number of open explicit transactions.
+    pub transactions_open: AtomicUsize,
+    /// Whether the node is being stopped. Its own clients cannot begin anything new then.
+    stopping: AtomicBool,
+    /// The logs of the databases, and the connections to other members. None if nothing is kept on disk.
+    raft: Option<RaftProcess>,
+    /// The replicas of all databases but the first database. None if nothing is kept on disk.
+    replicas: OnceLock<Replicas<Tokio>>,
+    databases: OpenDatabases,
+    /// The declarations of all procedures, encoded for the front end.
+    procedures: Mutex<Arc<[u8]>>,
+}
+
+/// The part of the configuration that sessions need.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    pub node: MemberId,
+    /// The consistency level of reads whose client names none.
+    pub level: ReadLevel,
+    /// The longest time that a read waits until this node has applied the log far enough.
+    pub read_timeout: Duration,
+    /// The longest time that a transaction may take; a client can only lower it. None if there is no limit.
+    pub query_timeout: Option<Duration>,
+    /// How long a statement may keep the other writes of its database waiting.
+    pub exclusive_write_timeout: Duration,
+    pub query_memory_bytes_max: usize,
+    pub transactions_max: usize,
+    /// The address at which clients reach this node.
+    pub own_address: OwnAddress,
+    /// Every setting with its value as a string, for SHOW SETTINGS.
+    pub listed: Vec<(String, String)>,
+    /// None if nothing is kept on disk.
+    pub data_directory: Option<PathBuf>,
+}
+
+impl NodeContext {
+    pub fn new(
+        config: &Config,
+        lifecycle: Arc<Lifecycle>,
+        procedures: Arc<ProcedureRegistry>,
+        planner: Planner,
+        memory: Arc<MemoryManager>,
+        raft: Option<RaftProcess>,
+        home: Arc<Database>,
+    ) -> io::Result<Arc<Self>> {
+        let declarations = procedures.encode();
+        home.plans.define_procedures(Arc::clone(&declarations));
+        let resources = Resources {
+            procedures,
+            memory: Some(Arc::<MemoryManager>::clone(&memory)),
+            cores: Some(&*CORES),
+            spill: Space::new(config).map(|space| Arc::new(space) as _),
+            files: Some(Arc::new(Sources::new(&config.load).map_err(io::Error::other)?)),
+            ..Resources::default()
+        };
+        let timeout_ms = config.limits.query_timeout_ms;
+        let directory = &config.node.data_directory;
+        Ok(Arc::new(Self {
+            settings: Settings {
+                node: config.node.id,
+                level: config.reads.level,
+                read_timeout: Duration::from_millis(config.reads.timeout_ms),
+                query_timeout: (timeout_ms > 0).then(|| Duration::from_millis(timeout_ms)),
+                exclusive_write_timeout: Duration::from_millis(config.limits.exclusive_write_timeout_ms),
+                query_memory_bytes_max: config.limits.query_memory_bytes_max,
+                transactions_max: config.limits.transactions_max,
+                own_address: OwnAddress::new(config),
+                listed: config.listed.clone(),
+                data_directory: (!directory.is_empty()).then(|| directory.into()),
+            },
+            lifecycle,
+            registry: Arc::default(),
+            resources,
+            connections: Arc::default(),
+            seeds: Seeds::default(),
+            slow: SlowStatements::default(),
+            planner,
+            security: Security::start(config, raft.clone())?,
+            pool: Arc::new(Semaphore::new(POOL_THREADS_MAX)),
+            composites: Arc::new(Semaphore::new(COMPOSITES_MAX)),
+            streams_waiting: Semaphore::new(STREAMS_WAITING_MAX),
+            memory,
+            unsent_bytes: Arc::default(),
+            transactions_open: AtomicUsize::new(0),
+            stopping: AtomicBool::new(false),
+            raft,
+            replicas: OnceLock::new(),
+            databases: OpenDatabases::new(home),
+            procedures: Mutex::new(declarations),
+        }))
+    }
+
+    /// Returns the database that every node has. Its log also contains the users and the list of databases.
+    /// Clients whose users have no other home database and that name none get this one.
+    pub fn home(&self) -> &Arc<Database> {
+        self.databases.home()
+    }
+
+    /// Returns what a name stands for, in upper or lower case.
+    pub fn database(&self, name: &str) -> DatabaseLookup {
+        self.databases.find(name, self.replicas())
+    }
+
+    /// Begins to open, move and delete the replicas of this node.
+    pub fn keep_replicas(&self, host: Arc<dyn ReplicaHost<Tokio>>) {
+        if let Some(replicas) = self.raft.as_ref().and_then(|raft| raft.keep_replicas(host)) {
+            self.replicas.get_or_init(|| replicas);
+        }
+    }
+
+    /// Returns None if nothing is kept on disk.
+    pub fn replicas(&self) -> Option<&Replicas<Tokio>> {
+        self.replicas.get()
+    }
+
+    /// Returns a number that changes with the list of databases and aliases.
+    pub fn list_version(&self) -> u128 {
+        self.home().replica.with_published(|published| published.view.databases().fingerprint())
+    }
+
+    /// Waits until the other nodes know the list, if it has changed since it had the version `before`.
+    pub async fn announce_list(&self, before: Option<u128>) {
+        if let (Some(replicas), Some(before)) = (self.replicas(), before)
+            && before != self.list_version()
+        {
+            replicas.announce(self.home().replica.with_published(|published| published.index)).await;
+        }
+    }
+
+    /// Returns what the nodes have last reported about their replicas.
+    pub fn reports(&self) -> Arc<Reports> {
+        self.replicas().map(Replicas::reports).unwrap_or_default()
+    }
+
+    /// Returns why this node's copy of a database must not be used, if it is quarantined.
+    pub fn quarantined(&self, group: GroupId) -> Option<Arc<str>> {
+        self.replicas()?.quarantined(group)
+    }
+
+    /// Returns the members and the leader of a database that this node does not serve.
+    pub fn located(&self, record: &DatabaseRecord) -> RaftStatus {
+        placement::located(record, &self.home().raft.status(), &self.reports())
+    }
+
+    /// Returns all open databases, by name.
+    pub fn databases(&self) -> Vec<Arc<Database>> {
+        self.databases.all()
+    }
+
+    /// Returns the number of nodes and relationships in all open databases.
+    pub fn entity_count(&self) -> u64 {
+        let views = self.databases().into_iter().map(|database| database.published());
+        views.map(|published| published.view.node_count() + published.view.relationship_count()).sum()
+    }
+
+    /// Resolves when a database is opened or closed after this call.
+    pub fn databases_changed(&self) -> Notified<'_> {
+        self.databases.changed()
+    }
+
+    /// Adds a database that was opened.
+    pub fn add(&self, database: &Arc<Database>) {
+        let procedures = self.procedures.lock();
+        database.plans.define_procedures(Arc::clone(&procedures));
+        self.databases.add(database);
+    }
+
+    /// Returns whether a database is open and is not about to be closed.
+    pub fn is_open(&self, database: &Database) -> bool {
+        self.databases().iter().any(|open| std::ptr::eq(&**open, database))
+    }
+
+    /// Removes a database that is about to be closed.
+    pub fn remove(&self, database: &Arc<Database>) {
+        self.databases.remove(database);
+    }
+
+    /// Replaces the procedures that are not built in.
+    ///
+    /// # Errors
+    /// Two procedures have the same name.
+    pub fn define_procedures(&self, defined: Vec<Arc<dyn Procedure>>) -> Result<(), String> {
+        let mut declarations = self.procedures.lock();
+        self.resources.procedures.define(defined)?;
+        *declarations = self.resources.procedures.encode();
+        for database in self.databases() {
+            database.plans.define_procedures(Arc::clone(&declarations));
+        }
+        Ok(())
+    }
+
+    /// Returns why this node is not a member of a cluster and serves no clients. Returns None if it is a
+    /// member.
+    pub fn no_member(&self) -> Option<String> {
+        match self.raft.as_ref()?.membership_state() {
+            MembershipState::Member => None,
+            MembershipState::Waiting => {
+                Some("this node waits to be added to its cluster: `samyama cluster add`".into())
+            }
+            MembershipState::Removed(why) => Some(why),
+        }
+    }
+
+    /// Returns how long the syncs of the logs' files took. Returns None if nothing is kept on disk.
+    pub fn sync_times(&self) -> Option<&Histogram> {
+        self.raft.as_ref().map(RaftProcess::sync_times)
+    }
+
+    /// Returns how many of these syncs there were in the last five minutes, by the bounds of [`BOUNDS_US`].
+    pub fn recent_sync_times(&self) -> [u64; BOUNDS_US.len() + 1] {
+        self.raft.as_ref().map_or([0; _], RaftProcess::recent_sync_times)
+    }
+
+    /// Notes that the node is being stopped.
+    pub fn begin_to_stop(&self) {
+        self.stopping.store(true, Ordering::Release);
+    }
+
+    pub fn is_stopping(&self) -> bool {
+        self.stopping.load(Ordering::Acquire)
+    }
+
+    /// Closes the logs of all databases.
+    pub async fn shutdown(&self) {
+        if let Some(raft) = &self.raft {
+            raft.shutdown().await;
+        }
+    }
+
+    /// Counts rows that are on their way to a client, until the returned value is dropped. Returns None if
+    /// the process has no memory left for them.
+    pub fn unsent(&self, bytes: usize) -> Option<Unsent> {
+        if !self.memory.take_or_refuse(bytes) {
+            return None;
+        }
+        self.unsent_bytes.fetch_add(bytes, Ordering::Relaxed);
+        Some(Unsent { sum: Arc::clone(&self.unsent_bytes), memory: Arc::clone(&self.memory), bytes })
+    }
+
+    /// Counts one more open transaction, until the returned value is dropped. Returns None if as many are
+    /// open as allowed.
+    pub fn admit_transaction(self: &Arc<Self>) -> Option<Admission> {
+        if self.transactions_open.fetch_add(1, Ordering::Relaxed) >= self.settings.transactions_max {
+            self.transactions_open.fetch_sub(1, Ordering::Relaxed);
+            return None;
+        }
+        Some(Admission(Arc::clone(self)))
+    }
+}
+
+/// A place among the open transactions. Dropping it gives the place back.
+pub struct Admission(Arc<NodeContext>);
+
+impl Drop for Admission {
+    fn drop(&mut self) {
+        self.0.transactions_open.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// Counts rows on their way to a client until it is dropped.
+pub struct Unsent {
+    sum: Arc<AtomicUsize>,
+    memory: Arc<MemoryManager>,
+    bytes: usize,
+}
+
+impl Drop for Unsent {
+    fn drop(&mut self) {
+        self.sum.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.memory.give_back(self.bytes);
+    }
+}
+
+/// Counters of Bolt connections.
+#[derive(Default)]
+pub struct ConnectionMetrics {
+    pub open: AtomicU64,
+    /// How many may be open.
+    pub most: AtomicU64,
+    pub accepted: AtomicU64,
+    pub refused: AtomicU64,
+    /// Connections that other members have opened for their clients.
+    pub forwarded_in: AtomicU64,
+}

@@ -1,0 +1,285 @@
+//! The sessions of this node and what they are doing, for SHOW TRANSACTIONS, TERMINATE TRANSACTIONS and
+//! dbms.listConnections.
+//!
+//! Each session holds a [`SessionRegistration`] and notes there what it runs, under a lock of its own, so that sessions
+//! do not wait for each other. The registry knows only this node. A statement that was forwarded to the leader
+//! is listed on this node, and on the leader as a statement of the forwarding node.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+use samyama_api::ConnectionInfo;
+use samyama_base::clock::now_ns;
+use samyama_graph::{Map, Value};
+
+use super::Row;
+use super::interrupt::Interrupt;
+
+/// All sessions of this node.
+#[derive(Default)]
+pub struct SessionRegistry {
+    next_connection: AtomicU64,
+    next_transaction: AtomicU64,
+    open: Mutex<BTreeMap<u64, Arc<SessionActivity>>>,
+}
+
+/// One session and what it does.
+struct SessionActivity {
+    connection: u64,
+    info: Arc<ConnectionInfo>,
+    connected_ns: i128,
+    /// The name of the client, which may be empty.
+    user: Mutex<Arc<str>>,
+    /// Ends what the session does, from another task.
+    interrupt: Arc<Interrupt>,
+    /// What the session runs or has open now.
+    current: Mutex<Option<Current>>,
+    /// Ids that the registry has reserved for the next transactions of this session.
+    numbers: Mutex<Range<u64>>,
+}
+
+/// The number of ids that a session reserves at a time. If each transaction took its id from one shared
+/// counter, the cores would wait for each other.
+const NUMBERS_TAKEN: u64 = 64;
+
+/// A transaction that is open, or a statement that is a transaction of its own.
+struct Current {
+    /// The number in its transaction id.
+    number: u64,
+    /// The name of its database.
+    database: Arc<str>,
+    /// The text of its last statement.
+    query: Arc<str>,
+    /// The number of its statements so far.
+    queries: u64,
+    began_ns: i128,
+    metadata: Arc<Map>,
+    is_explicit: bool,
+    /// Whether an operator has ended it.
+    is_terminated: bool,
+}
+
+/// A session's place in the registry. Dropping it removes the session.
+pub struct SessionRegistration {
+    registry: Arc<SessionRegistry>,
+    doing: Arc<SessionActivity>,
+}
+
+impl Drop for SessionRegistration {
+    fn drop(&mut self) {
+        self.registry.open.lock().remove(&self.doing.connection);
+    }
+}
+
+/// The open transaction of a session, for procedures that ask about it.
+#[derive(Clone)]
+pub struct OwnTransaction(Arc<SessionActivity>);
+
+impl OwnTransaction {
+    pub fn metadata(&self) -> Arc<Map> {
+        self.0.current.lock().as_ref().map(|current| Arc::clone(&current.metadata)).unwrap_or_default()
+    }
+
+    pub fn add_metadata(&self, more: &Map) {
+        if let Some(current) = self.0.current.lock().as_mut() {
+            let metadata = Arc::make_mut(&mut current.metadata);
+            more.iter().for_each(|(key, value)| metadata.insert(Arc::clone(key), value.clone()));
+        }
+    }
+}
+
+impl SessionRegistration {
+    pub fn own_transaction(&self) -> OwnTransaction {
+        OwnTransaction(Arc::clone(&self.doing))
+    }
+
+    /// Notes who has logged on.
+    pub fn note_user(&self, name: &str) {
+        *self.doing.user.lock() = Arc::from(name);
+    }
+
+    /// Notes that an explicit transaction begins.
+    pub fn begin(&self, database: &Arc<str>, metadata: &Arc<Map>) {
+        let current = self.registry.current(&self.doing, database, Arc::from(""), Some(metadata), true);
+        *self.doing.current.lock() = Some(current);
+    }
+
+    /// Notes that a statement begins, in the open transaction or as a transaction of its own.
+    pub fn run(&self, database: &Arc<str>, query: &Arc<str>, metadata: Option<&Arc<Map>>) {
+        let mut current = self.doing.current.lock();
+        match &mut *current {
+            Some(current) if current.is_explicit => {
+                current.query = Arc::clone(query);
+                current.queries += 1;
+            }
+            _ => {
+                let query = Arc::clone(query);
+                *current = Some(self.registry.current(&self.doing, database, query, metadata, false));
+            }
+        }
+    }
+
+    /// Returns true if an operator has ended what runs or is open.
+    pub fn is_terminated(&self) -> bool {
+        self.doing.current.lock().as_ref().is_some_and(|current| current.is_terminated)
+    }
+
+    /// Notes the end of a statement that was a transaction of its own. With `transaction`, notes the end of
+    /// any transaction.
+    pub fn end(&self, transaction: bool) {
+        let mut current = self.doing.current.lock();
+        if let Some(ended) = current.take_if(|current| transaction || !current.is_explicit)
+            && ended.is_terminated
+        {
+            // The operator's request came too late. It must not end what runs next on this connection.
+            self.doing.interrupt.clear();
+        }
+    }
+}
+
+/// Returns the id under which a transaction is listed.
+pub fn transaction_id(database: &str, number: u64) -> String {
+    format!("{database}-transaction-{number}")
+}
+
+impl Current {
+    fn id(&self) -> String {
+        transaction_id(&self.database, self.number)
+    }
+}
+
+impl SessionRegistry {
+    /// Adds a session, which is listed until the returned value is dropped.
+    pub fn enter(
+        self: &Arc<Self>,
+        info: Arc<ConnectionInfo>,
+        interrupt: Arc<Interrupt>,
+    ) -> SessionRegistration {
+        let connection = self.next_connection.fetch_add(1, Ordering::Relaxed) + 1;
+        let (current, numbers) = (Mutex::default(), Mutex::default());
+        let user = Mutex::new(Arc::from(""));
+        let doing =
+            SessionActivity { connection, info, connected_ns: now_ns(), user, interrupt, current, numbers };
+        let doing = Arc::new(doing);
+        self.open.lock().insert(connection, Arc::clone(&doing));
+        SessionRegistration { registry: Arc::clone(self), doing }
+    }
+
+    /// Returns the number for the id of a session's next transaction. It is unique on this node, and
+    /// increases within a session.
+    fn number(&self, numbers: &mut Range<u64>) -> u64 {
+        numbers.next().unwrap_or_else(|| {
+            let first = self.next_transaction.fetch_add(NUMBERS_TAKEN, Ordering::Relaxed) + 1;
+            *numbers = first + 1..first + NUMBERS_TAKEN;
+            first
+        })
+    }
+
+    fn current(
+        &self,
+        doing: &SessionActivity,
+        database: &Arc<str>,
+        query: Arc<str>,
+        metadata: Option<&Arc<Map>>,
+        is_explicit: bool,
+    ) -> Current {
+        Current {
+            number: self.number(&mut doing.numbers.lock()),
+            database: Arc::clone(database),
+            query,
+            queries: 1,
+            began_ns: now_ns(),
+            metadata: metadata.cloned().unwrap_or_default(),
+            is_explicit,
+            is_terminated: false,
+        }
+    }
+
+    fn sessions(&self) -> Vec<Arc<SessionActivity>> {
+        self.open.lock().values().cloned().collect()
+    }
+
+    /// Returns the number of this node's clients that wait for something or have a transaction open. Clients
+    /// of other members do not count, because they can go on elsewhere.
+    pub fn busy_clients(&self) -> usize {
+        let is_busy = |doing: &Arc<SessionActivity>| {
+            doing.info.forwarded_by.is_none() && doing.current.lock().is_some()
+        };
+        self.sessions().iter().filter(|doing| is_busy(doing)).count()
+    }
+
+    /// Returns a row for each transaction that runs or is open.
+    pub fn transactions(&self) -> Vec<Row> {
+        let now = now_ns();
+        let row = |doing: &Arc<SessionActivity>| {
+            let current = doing.current.lock();
+            let current = current.as_ref()?;
+            let id = current.id();
+            let status = if current.is_terminated { "Terminated" } else { "Running" };
+            Some(vec![
+                ("currentQueryId", Value::from(format!("{id}-query-{}", current.queries))),
+                ("transactionId", id.into()),
+                ("connectionId", connection_id(doing).into()),
+                ("clientAddress", client_address(doing).into()),
+                ("username", user(doing)),
+                ("currentQuery", Value::String(Arc::clone(&current.query))),
+                ("startMillis", Value::Integer((current.began_ns / 1_000_000) as i64)),
+                ("elapsedMillis", Value::Integer(((now - current.began_ns) / 1_000_000) as i64)),
+                ("status", status.into()),
+                ("metaData", Value::Map(Arc::clone(&current.metadata))),
+            ])
+        };
+        self.sessions().iter().filter_map(row).collect()
+    }
+
+    /// Returns a row for each session.
+    pub fn connections(&self) -> Vec<Row> {
+        let row = |doing: &Arc<SessionActivity>| {
+            vec![
+                ("connectionId", Value::from(connection_id(doing))),
+                ("connectMillis", Value::Integer((doing.connected_ns / 1_000_000) as i64)),
+                ("connector", if doing.info.peer.is_some() { "bolt" } else { "embedded" }.into()),
+                ("username", user(doing)),
+                ("userAgent", Value::String(Arc::clone(&doing.info.user_agent))),
+                ("clientAddress", client_address(doing).into()),
+            ]
+        };
+        self.sessions().iter().map(row).collect()
+    }
+
+    /// Ends these transactions. Returns a row for each id, which says what happened.
+    pub fn terminate(&self, ids: &[Value]) -> Vec<Row> {
+        let sessions = self.sessions();
+        let end = |id: &Value| {
+            let Value::String(id) = id else { return (id.clone(), "A transaction id is a text.") };
+            for doing in &sessions {
+                let mut current = doing.current.lock();
+                if let Some(current) = current.as_mut().filter(|current| current.id() == id.as_ref()) {
+                    current.is_terminated = true;
+                    doing.interrupt.raise();
+                    return (Value::String(Arc::clone(id)), "Transaction terminated.");
+                }
+            }
+            (Value::String(Arc::clone(id)), "Transaction not found.")
+        };
+        let row = |(id, message): (Value, &'static str)| {
+            vec![("transactionId", id), ("username", Value::Null), ("message", message.into())]
+        };
+        ids.iter().map(end).map(row).collect()
+    }
+}
+
+fn user(doing: &SessionActivity) -> Value {
+    Value::String(Arc::clone(&doing.user.lock()))
+}
+
+fn connection_id(doing: &SessionActivity) -> String {
+    format!("bolt-{}", doing.connection)
+}
+
+fn client_address(doing: &SessionActivity) -> String {
+    doing.info.peer.map(|peer| peer.to_string()).unwrap_or_default()
+}

@@ -1,0 +1,56 @@
+//! The newest slow statements of a node, for people who ask what made it slow. The log has the older ones.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use samyama_graph::Value;
+
+use super::Row;
+
+const STATEMENTS_MAX: usize = 64;
+
+/// A statement that took at least `log.slow_query_ms`.
+pub struct SlowStatement {
+    /// When it ended, in milliseconds since the epoch.
+    pub at_ms: i64,
+    pub elapsed_ms: i64,
+    /// The part of this time until the first row could be made: mostly the plan.
+    pub plan_ms: i64,
+    pub rows: i64,
+    /// None if it failed before its database was known.
+    pub database: Option<Arc<str>>,
+    pub user: String,
+    /// The beginning of its text.
+    pub query: String,
+    /// The code of its failure.
+    pub error: Option<String>,
+}
+
+#[derive(Default)]
+pub struct SlowStatements(Mutex<VecDeque<SlowStatement>>);
+
+impl SlowStatements {
+    pub fn note(&self, statement: SlowStatement) {
+        let mut newest = self.0.lock();
+        newest.truncate(STATEMENTS_MAX - 1);
+        newest.push_front(statement);
+    }
+
+    /// Returns a row for each statement, newest first.
+    pub fn rows(&self) -> Vec<Row> {
+        let row = |statement: &SlowStatement| {
+            vec![
+                ("atMillis", Value::Integer(statement.at_ms)),
+                ("elapsedMillis", Value::Integer(statement.elapsed_ms)),
+                ("planMillis", Value::Integer(statement.plan_ms)),
+                ("rows", Value::Integer(statement.rows)),
+                ("database", statement.database.clone().map_or(Value::Null, Value::String)),
+                ("username", statement.user.clone().into()),
+                ("query", statement.query.clone().into()),
+                ("error", statement.error.clone().map_or(Value::Null, Into::into)),
+            ]
+        };
+        self.0.lock().iter().map(row).collect()
+    }
+}

@@ -1,0 +1,42 @@
+//! The procedures that read the memory of this node: its sessions, its databases, its users and its state.
+//!
+//! They are written in Rust, so that an operator gets an answer while all threads for long statements are busy.
+
+mod accounts;
+mod databases;
+mod node;
+mod sessions;
+
+use std::sync::Arc;
+
+use samyama_exec::ExecError;
+use samyama_exec::procedure::{Procedure, ProcedureContext};
+use samyama_graph::Value;
+use samyama_procedures::LIBRARY;
+use samyama_procedures::native::{Native, Opened, rows};
+
+use crate::node::Row;
+use crate::resources::SessionState;
+
+/// Returns all procedures that are written in Rust.
+pub fn native() -> Vec<Arc<dyn Procedure>> {
+    let own = [accounts::PROCEDURES, databases::PROCEDURES, node::PROCEDURES, sessions::PROCEDURES];
+    LIBRARY.iter().copied().chain(own).flatten().map(Native::to_procedure).collect()
+}
+
+fn session(context: &dyn ProcedureContext) -> Result<&SessionState, ExecError> {
+    let state = context.caller().resources.session.as_deref().and_then(|state| state.downcast_ref());
+    state.ok_or_else(|| ExecError::internal("the statement has no session"))
+}
+
+/// Returns the rows that `list` makes, with their values in the order of the declared columns.
+fn listed(context: &dyn ProcedureContext, list: impl FnOnce(&SessionState) -> Vec<Row>) -> Opened {
+    let ordered = |row: Row| -> Result<Vec<Value>, ExecError> {
+        let value = |column: &str| match row.iter().find(|(name, _)| *name == column) {
+            Some((_, value)) => Ok(value.clone()),
+            None => Err(ExecError::internal(format!("a row lacks the declared column `{column}`"))),
+        };
+        context.declaration().columns.iter().map(|column| value(&column.name)).collect()
+    };
+    rows(list(session(context)?).into_iter().map(ordered).collect::<Result<_, _>>()?)
+}

@@ -1,0 +1,207 @@
+//! Procedures that describe the node that answers, from its own memory: for the cluster page of the console, which asks
+//! every member. Read at the level `stale`, they are answered even if no majority of the members is left.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::UNIX_EPOCH;
+
+use samyama_base::clock::now_ns;
+use samyama_base::histogram::BOUNDS_US;
+use samyama_base::os_usage;
+use samyama_exec::procedure::ProcedureContext;
+use samyama_graph::Value;
+use samyama_procedures::native::{Native, Opened, rows};
+use samyama_raft::{MembershipState, Reason};
+use samyama_replica::consensus::role_name;
+
+use super::{listed, session};
+use crate::database::Database;
+use crate::node::{NodeContext, Row};
+use crate::resources::SessionState;
+
+pub const PROCEDURES: &[Native] = &[
+    Native {
+        signature: "samyama.node() :: (id :: INTEGER, version :: STRING, startedMillis :: INTEGER, status :: STRING, \
+            problem :: STRING, change :: STRING, memoryUsed :: INTEGER, memoryLimit :: INTEGER, \
+            residentMemory :: INTEGER, diskFree :: INTEGER, diskTotal :: INTEGER, logBytes :: INTEGER, \
+            connections :: INTEGER, connectionsLimit :: INTEGER)",
+        description: "How this node is, and how much of its limits it uses.",
+        privileges: &["show_server"],
+        ..Native::dbms(|_, context| listed(context, |session| vec![node(&session.node_context)]))
+    },
+    Native {
+        signature: "samyama.cluster() :: (id :: INTEGER, bolt :: STRING, http :: STRING, role :: STRING, \
+            voter :: BOOLEAN)",
+        description: "The members of the cluster.",
+        ..Native::dbms(|_, context| listed(context, |session| members(&session.database)))
+    },
+    Native {
+        signature: "samyama.elections() :: (database :: STRING, term :: INTEGER, atMillis :: INTEGER, \
+            leader :: INTEGER, reason :: STRING)",
+        description: "The newest changes of leadership that this node has noticed, oldest first. The reason is known \
+            to the node that won.",
+        privileges: &["show_server"],
+        ..Native::dbms(|_, context| listed(context, |session| of_each_database(session, elections)))
+    },
+    Native {
+        signature: "samyama.replication() :: (database :: STRING, serverId :: INTEGER, voter :: BOOLEAN, \
+            lagEntries :: INTEGER, lagMillis :: INTEGER, answeredMillis :: INTEGER)",
+        description: "How far the members are behind, for each database that this node leads, and how long ago they \
+            last answered.",
+        privileges: &["show_server"],
+        ..Native::dbms(|_, context| listed(context, |session| of_each_database(session, replication)))
+    },
+    Native {
+        signature: "samyama.flushTimes() :: (upToMicros :: INTEGER, count :: INTEGER)",
+        description: "How long this node's disk took to flush the log in the last five minutes. In the last row are \
+            all that took longer.",
+        privileges: &["show_server"],
+        ..Native::dbms(|_, context| listed(context, |session| flush_times(&session.node_context)))
+    },
+    Native {
+        signature: "samyama.slowStatements() :: (atMillis :: INTEGER, elapsedMillis :: INTEGER, \
+            planMillis :: INTEGER, rows :: INTEGER, database :: STRING, username :: STRING, query :: STRING, \
+            error :: STRING)",
+        description: "The newest statements on this node that took log.slow_query_ms or longer, newest first.",
+        privileges: &["show_transaction"],
+        ..Native::dbms(|_, context| listed(context, |session| session.node_context.slow.rows()))
+    },
+    Native {
+        signature: "samyama.settings() :: (name :: STRING, value :: STRING)",
+        description: "The settings of this node.",
+        privileges: &["show_setting"],
+        ..Native::dbms(settings)
+    },
+    Native {
+        signature: "samyama.version() :: (version :: STRING)",
+        description: "The version of this server.",
+        ..Native::dbms(|_, _| rows(vec![vec![env!("CARGO_PKG_VERSION").into()]]))
+    },
+    Native {
+        signature: "dbms.components() :: (name :: STRING, versions :: LIST<STRING>, edition :: STRING)",
+        description: "The version of Neo4j whose syntax and protocol this server speaks; its own is samyama.version().",
+        ..Native::dbms(components)
+    },
+];
+
+/// Tools choose their syntax by this version, so it is Neo4j's.
+fn components(_: &[Value], _: &mut dyn ProcedureContext) -> Opened {
+    rows(vec![vec!["Neo4j Kernel".into(), vec![Value::from("5.26.0")].into(), "community".into()]])
+}
+
+fn settings(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let settings = session(context)?.node_context.settings.listed.iter();
+    rows(settings.map(|(name, value)| vec![name.as_str().into(), value.as_str().into()]).collect())
+}
+
+fn of_each_database(session: &SessionState, list: fn(&Arc<Database>) -> Vec<Row>) -> Vec<Row> {
+    session.node_context.databases().iter().flat_map(list).collect()
+}
+
+fn members(database: &Database) -> Vec<Row> {
+    let status = database.raft.status();
+    let role = |id: u64| match status.leader {
+        _ if id == status.id => role_name(status.role),
+        Some(leader) if leader == id => "leader",
+        _ => "follower",
+    };
+    let members = status.members.iter().map(|member| {
+        vec![
+            ("id", Value::Integer(member.id as i64)),
+            ("bolt", member.address.bolt.clone().into()),
+            ("http", member.address.http.clone().into()),
+            ("role", role(member.id).into()),
+            ("voter", member.voter.into()),
+        ]
+    });
+    members.collect()
+}
+
+fn number(number: impl Into<Option<u64>>) -> Value {
+    number.into().map_or(Value::Null, |number| Value::Integer(number.min(i64::MAX as u64) as i64))
+}
+
+fn sentence(text: Option<String>) -> Value {
+    text.map_or(Value::Null, Value::from)
+}
+
+fn node(node_context: &NodeContext) -> Row {
+    let (status, lifecycle) = (node_context.home().raft.status(), &node_context.lifecycle);
+    let failure = lifecycle.failure().map(|why| why.to_string()).or(status.fatal);
+    let state = match &status.membership_state {
+        _ if failure.is_some() => "failed",
+        _ if lifecycle.is_draining() => "stopping",
+        MembershipState::Member => "running",
+        MembershipState::Waiting => "waiting",
+        MembershipState::Removed(_) => "removed",
+    };
+    let memory = node_context.memory.figures();
+    let disk = node_context.settings.data_directory.as_deref().and_then(os_usage::file_system);
+    let log_bytes: u64 =
+        node_context.databases().iter().map(|database| database.raft.status().log_bytes).sum();
+    let started = lifecycle.started_at.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64);
+    vec![
+        ("id", number(status.id)),
+        ("version", env!("CARGO_PKG_VERSION").into()),
+        ("startedMillis", number(started)),
+        ("status", state.into()),
+        ("problem", sentence(failure.or(status.shortage).or_else(|| node_context.no_member()))),
+        ("change", sentence(status.change)),
+        ("memoryUsed", number(memory.used_bytes)),
+        ("memoryLimit", number(memory.bytes_max)),
+        ("residentMemory", number(os_usage::measure().resident_bytes)),
+        ("diskFree", number(disk.map(|disk| disk.free_bytes))),
+        ("diskTotal", number(disk.map(|disk| disk.total_bytes))),
+        ("logBytes", number(log_bytes)),
+        ("connections", number(node_context.connections.open.load(Ordering::Relaxed))),
+        ("connectionsLimit", number(node_context.connections.most.load(Ordering::Relaxed))),
+    ]
+}
+
+/// Returns a row for each member of a database that this node leads.
+fn replication(database: &Arc<Database>) -> Vec<Row> {
+    let status = database.raft.status();
+    if status.leader != Some(status.id) {
+        return Vec::new();
+    }
+    let members = status.members.into_iter().map(|member| {
+        vec![
+            ("database", Value::String(Arc::clone(&database.name))),
+            ("serverId", number(member.id)),
+            ("voter", member.voter.into()),
+            ("lagEntries", number(member.lag_entries)),
+            ("lagMillis", number(member.lag_ms)),
+            ("answeredMillis", number(member.answered_ms_ago)),
+        ]
+    });
+    members.collect()
+}
+
+fn elections(database: &Arc<Database>) -> Vec<Row> {
+    let now_ms = (now_ns() / 1_000_000) as i64;
+    let elections = database.raft.elections().into_iter().map(|election| {
+        let reason = election.reason.map(|reason| match reason {
+            Reason::First => "first election",
+            Reason::ProcessEnded => "process of the leader ended",
+            Reason::Silence => "leader was silent",
+            Reason::HandedOver => "handed over",
+        });
+        vec![
+            ("database", Value::String(Arc::clone(&database.name))),
+            ("term", number(election.term)),
+            ("atMillis", Value::Integer(now_ms - election.at.elapsed().as_millis() as i64)),
+            ("leader", number(election.leader)),
+            ("reason", reason.map_or(Value::Null, Value::from)),
+        ]
+    });
+    elections.collect()
+}
+
+fn flush_times(node_context: &NodeContext) -> Vec<Row> {
+    let counts = node_context.recent_sync_times();
+    let bounds = BOUNDS_US.into_iter().map(Some).chain([None]);
+    bounds
+        .zip(counts)
+        .map(|(bound, count)| vec![("upToMicros", number(bound)), ("count", number(count))])
+        .collect()
+}

@@ -1,0 +1,56 @@
+//! Procedures about the connections and transactions of this node.
+
+use samyama_exec::ExecError;
+use samyama_exec::procedure::ProcedureContext;
+use samyama_graph::Value;
+use samyama_procedures::native::{Native, Opened, rows};
+
+use super::{listed, session};
+
+pub const PROCEDURES: &[Native] = &[
+    Native {
+        signature: "samyama.connections() :: (connectionId :: STRING, connectMillis :: INTEGER, connector :: STRING, \
+            username :: STRING, userAgent :: STRING, clientAddress :: STRING)",
+        description: "The connections of this node.",
+        privileges: &["show_connection"],
+        ..Native::dbms(|_, context| listed(context, |session| session.node_context.registry.connections()))
+    },
+    Native {
+        signature: "samyama.transactions() :: (transactionId :: STRING, connectionId :: STRING, \
+            clientAddress :: STRING, username :: STRING, currentQuery :: STRING, currentQueryId :: STRING, \
+            startMillis :: INTEGER, status :: STRING, elapsedMillis :: INTEGER, metaData :: MAP)",
+        description: "The transactions that are open on this node.",
+        privileges: &["show_transaction"],
+        ..Native::dbms(|_, context| listed(context, |session| session.node_context.registry.transactions()))
+    },
+    Native {
+        signature: "samyama.terminate(ids :: LIST<STRING>) :: (transactionId :: STRING, username :: STRING, \
+            message :: STRING)",
+        description: "End transactions of this node.",
+        privileges: &["terminate_transaction"],
+        ..Native::dbms(terminate)
+    },
+    Native {
+        signature: "tx.getMetaData() :: (metadata :: MAP)",
+        description: "The metadata that the client gave to this transaction.",
+        ..Native::dbms(|_, context| rows(vec![vec![Value::Map(session(context)?.transaction.metadata())]]))
+    },
+    Native {
+        signature: "tx.setMetaData(data :: MAP)",
+        description: "Add to the metadata of this transaction; SHOW TRANSACTIONS shows them.",
+        ..Native::dbms(set_metadata)
+    },
+];
+
+fn terminate(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let [Value::List(ids)] = arguments else { return rows(Vec::new()) };
+    listed(context, |session| session.node_context.registry.terminate(ids))
+}
+
+fn set_metadata(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let [Value::Map(more)] = arguments else {
+        return Err(ExecError::type_error("InvalidArgumentValue", "tx.setMetaData takes a Map"));
+    };
+    session(context)?.transaction.add_metadata(more);
+    rows(Vec::new())
+}

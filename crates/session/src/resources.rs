@@ -1,0 +1,102 @@
+//! Puts together the resources with which the statements of one session run on one database.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use samyama_bolt::limits::QUERY_BYTES_MAX;
+use samyama_exec::{
+    ClusterMember, ClusterMembers, CompiledText, ExecError, Parameters, QueryCompiler, Resources, WaitLimits,
+};
+use samyama_graph::{InitialMember, Map};
+use samyama_raft::{MemberStatus, NodeAddress};
+
+use crate::compile::plan_cache::Prepared;
+use crate::database::Database;
+use crate::node::NodeContext;
+use crate::node::sessions::OwnTransaction;
+
+/// How often a thread that waits for a plan checks whether its statement has to end.
+const COMPILE_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// What procedures can find out about the session that calls them.
+pub struct SessionState {
+    pub node_context: Arc<NodeContext>,
+    pub database: Arc<Database>,
+    pub transaction: OwnTransaction,
+}
+
+impl SessionState {
+    pub fn into_resources(self) -> Resources {
+        let state = Arc::new(self);
+        Resources {
+            database_uuid: Arc::clone(&state.database.uuid),
+            compiler: Some(Arc::<Self>::clone(&state)),
+            cluster: Some(Arc::<Self>::clone(&state)),
+            session: Some(Arc::<Self>::clone(&state)),
+            ..state.node_context.resources.clone()
+        }
+    }
+
+    /// Compiles a text on the planner's threads, and holds this thread until it is done.
+    fn compile_now(
+        &self,
+        procedure: &str,
+        text: &Arc<str>,
+        parameters: &Map,
+        wait_limits: &WaitLimits,
+    ) -> Result<Arc<Prepared>, ExecError> {
+        let published = self.database.published();
+        let compiled = tokio::runtime::Handle::current().block_on(async {
+            let mut plan = std::pin::pin!(self.database.plans.prepare(text, parameters, &published.view));
+            loop {
+                wait_limits.check()?;
+                if let Ok(done) = tokio::time::timeout(COMPILE_POLL_INTERVAL, &mut plan).await {
+                    return Ok::<_, ExecError>(done);
+                }
+            }
+        })?;
+        compiled.map_err(|error| ExecError::call_failed("procedure", procedure, &error.message))
+    }
+}
+
+impl QueryCompiler for SessionState {
+    fn compile(
+        &self,
+        procedure: &str,
+        text: &Arc<str>,
+        parameters: &Arc<Map>,
+        wait_limits: &WaitLimits,
+    ) -> Result<CompiledText, ExecError> {
+        if text.len() > QUERY_BYTES_MAX {
+            let why = format!("its query has {} bytes; {QUERY_BYTES_MAX} are allowed", text.len());
+            return Err(ExecError::call_failed("procedure", procedure, &why));
+        }
+        // As for any other text, the plan is made for the published graph. The graph of the statement may lack what
+        // its user may not see, and a plan must not depend on who asks.
+        let Database { replica, plans, .. } = &*self.database;
+        let prepared =
+            match replica.with_published(|published| plans.remembered(text, parameters, &published.view)) {
+                Some(prepared) => prepared,
+                None if wait_limits.may_wait => self.compile_now(procedure, text, parameters, wait_limits)?,
+                None => return Err(ExecError::budget_spent()),
+            };
+        let parameters = Parameters { named: Arc::clone(parameters), literals: prepared.literals.to_vec() };
+        Ok(CompiledText {
+            plan: Arc::clone(&prepared.plan),
+            fields: Arc::clone(&prepared.fields),
+            parameters,
+        })
+    }
+}
+
+impl ClusterMembers for SessionState {
+    fn members(&self) -> Vec<ClusterMember> {
+        let member = |status: MemberStatus| {
+            let NodeAddress { peer, bolt, http } = status.address;
+            let address =
+                InitialMember { node: status.id, peer: peer.into(), bolt: bolt.into(), http: http.into() };
+            ClusterMember { address, votes: status.voter }
+        };
+        self.node_context.home().raft.status().members.into_iter().map(member).collect()
+    }
+}

@@ -1,0 +1,56 @@
+//! Makes a session for each connection.
+
+use std::sync::Arc;
+
+use samyama_api::{Backend, ConnectionInfo};
+
+use super::ClientSession;
+use super::pipeline::Pipeline;
+use super::results::Results;
+use crate::admit::client::ClientContext;
+use crate::forward::Forwarder;
+use crate::node::NodeContext;
+use crate::security::LoggedOn;
+use crate::security::principal::Principal;
+
+/// Connects the Bolt server to the databases of this node.
+pub struct SessionFactory {
+    pub node_context: Arc<NodeContext>,
+    pub forwarder: Arc<Forwarder>,
+}
+
+impl SessionFactory {
+    /// Makes a session for the program in which the database is embedded. It may do everything.
+    pub fn connect_program(&self, info: ConnectionInfo) -> ClientSession {
+        self.session(Arc::new(info), Principal::Program)
+    }
+
+    /// Makes a session for a client that has logged on in another one.
+    pub fn connect_as(&self, info: Arc<ConnectionInfo>, logged_on: LoggedOn) -> ClientSession {
+        let mut session = self.session(info, Principal::Nobody);
+        session.client.become_client(logged_on);
+        session
+    }
+
+    fn session(&self, info: Arc<ConnectionInfo>, principal: Principal) -> ClientSession {
+        ClientSession {
+            client: ClientContext::new(&self.node_context, info, principal),
+            forwarder: Arc::clone(&self.forwarder),
+            open: None,
+            ended: None,
+            results: Results::default(),
+            next_qid: 0,
+            pipeline: Pipeline::default(),
+
+            has_forwarded_command: false,
+        }
+    }
+}
+
+impl Backend for SessionFactory {
+    type Session = ClientSession;
+
+    fn connect(&self, info: ConnectionInfo) -> ClientSession {
+        self.session(Arc::new(info), Principal::Nobody)
+    }
+}

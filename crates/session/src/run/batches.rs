@@ -1,0 +1,459 @@
+//! Runs queries with `CALL { } IN TRANSACTIONS`. Such a query has three parts:
+//!
+//! 1. The clauses before the CALL run as a read, on a thread of the pool. Their rows are cut into batches.
+//! 2. The subquery runs once for each batch. Each run is a write in the writer and a transaction of its own.
+//!    The batches run one after the other.
+//! 3. The clauses after the CALL run as a read on all rows that the batches have returned.
+//!
+//! A procedure that commits transactions of its own, such as `apoc.periodic.iterate`, takes the place of parts 1 and 2.
+//!
+//! Only the leader does this. Other members forward the text of the query to it. The rows that the batches
+//! return are kept until the end, and count towards the memory limit of the query.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use futures_util::future::Either;
+use samyama_api::Failure;
+use samyama_base::clock::now_ns;
+use samyama_exec::expression::value_bytes;
+use samyama_exec::plan::ROWS;
+use samyama_exec::{
+    Batch, Batched, CancelFlag, CompiledText, Counters, ExecError, InnerOutcome, InnerTransactions, OnError,
+    Parameters, Plan, Resources,
+};
+use samyama_graph::{Map, Value, View};
+use samyama_raft::{Leadership, LogIndex, MemberId};
+use samyama_replica::engine::{Program, Statement, WriteResult};
+use samyama_replica::submit::AttemptError;
+use samyama_replica::writer::{Answer, JobKind, Refusal, Reply};
+use tokio::sync::{mpsc, oneshot};
+
+use super::ClientSession;
+use super::forwarded::Forwarded;
+use super::leader::WritePlace;
+use super::statement::{Pending, ResultState, Running};
+use super::stream::{Next, Stream};
+use crate::admit::Admitted;
+use crate::admit::client::ClientContext;
+use crate::admit::options::from_now;
+use crate::failures::{self, of_execution, of_read, of_refusal};
+use crate::forward::ForwardConnection;
+use crate::node::sessions::transaction_id;
+
+type BatchRows = Vec<Vec<Value>>;
+
+/// The result of the batches so far.
+struct BatchesResult {
+    /// The rows that the batches have returned.
+    rows: BatchRows,
+    /// The size of these rows.
+    bytes: usize,
+    counters: Counters,
+    /// The log index of the last committed batch. Before the first one, that of the view on which part 1
+    /// runs.
+    index: LogIndex,
+    leader: Option<Leadership>,
+    /// Ends the part of the query that runs now.
+    cancel: CancelFlag,
+    /// Whether a batch has changed anything, so that the query must not run again.
+    has_begun: bool,
+}
+
+/// How a batch ended.
+enum BatchOutcome {
+    Committed(Box<WriteResult>, LogIndex, Leadership),
+    Failed(Failure),
+}
+
+struct CommitRequest {
+    query: CompiledText,
+    reply: oneshot::Sender<InnerOutcome>,
+}
+
+/// Hands the queries of a procedure from its thread to its session.
+struct CommitRequests(mpsc::UnboundedSender<CommitRequest>);
+
+impl InnerTransactions for CommitRequests {
+    fn commit(&self, query: CompiledText) -> Result<InnerOutcome, ExecError> {
+        let (reply, outcome) = oneshot::channel();
+        // A session that gives the statement up drops the request, and reports its own reason to the client.
+        drop(self.0.send(CommitRequest { query, reply }));
+        outcome.blocking_recv().map_err(|_| ExecError::cancelled())
+    }
+}
+
+/// Changes a failure that follows committed batches. Its code must not be one after which drivers send the
+/// query again, because then these batches would run twice. Nor may it be `Terminated`, which says that nothing was done.
+pub(super) fn after_some(mut failure: Failure) -> Failure {
+    let is_retried =
+        failure.code.starts_with("Neo.TransientError.") || failure.code == failures::NOT_A_LEADER;
+    if is_retried || failure.is_terminated() {
+        failure.code = "Neo.DatabaseError.Statement.ExecutionFailed".into();
+    }
+    failure.message = format!("{} (Batches before this one are committed.)", failure.message);
+    failure
+}
+
+pub fn not_in_transaction() -> Failure {
+    Failure::new(
+        "Neo.DatabaseError.Transaction.TransactionStartFailed",
+        "25N05",
+        "A query with 'CALL { ... } IN TRANSACTIONS' can only be executed in an implicit transaction: run it on the session \
+         (`session.run`, or `:auto` in a shell), not inside a transaction.",
+    )
+}
+
+fn as_value(rows: BatchRows) -> Value {
+    Value::from(rows.into_iter().map(Value::from).collect::<Vec<_>>())
+}
+
+impl ClientSession {
+    /// Runs the batches in the writer of this node.
+    async fn run_batches(&self, pending: &Pending) -> Result<Running, AttemptError<Failure>> {
+        let (published, _) = self.read_view(&pending.admitted.settings, Instant::now()).await?;
+        let mut done = BatchesResult {
+            rows: Vec::new(),
+            bytes: 0,
+            counters: Counters::default(),
+            index: published.index,
+            leader: published.leader,
+            cancel: CancelFlag::default(),
+            has_begun: false,
+        };
+        let running = self.run_parts(pending, published.view.clone(), &mut done).await;
+        running.map_err(|attempt_error| match attempt_error {
+            _ if !done.has_begun => attempt_error,
+            AttemptError::Final(failure) | AttemptError::Failed(failure) => after_some(failure).into(),
+            AttemptError::Unknown => after_some(failures::unknown()).into(),
+            AttemptError::NotDone | AttemptError::KeyStale => after_some(failures::no_leader()).into(),
+        })
+    }
+
+    async fn run_parts(
+        &self,
+        pending: &Pending,
+        view: View,
+        done: &mut BatchesResult,
+    ) -> Result<Running, AttemptError<Failure>> {
+        let timeout = pending.admitted.settings.client_timeout;
+        let plan = Arc::clone(&pending.admitted.prepared.plan);
+        let Some(batched) = plan.batched() else {
+            return Err(failures::invalid("The plan has no batches; this is a bug.").into());
+        };
+        let Some(inner) = &batched.inner else {
+            self.run_committing_call(pending, &batched.outer, view, done).await?;
+            return Ok(self.finish_batches(pending, done).await?);
+        };
+        let size = batched.rows(&self.parameters(pending)).map_err(|error| of_execution(&error, timeout))?;
+        // The first part has no deadline, because it runs until the last batch is made. Instead, each wait for
+        // its next rows has the time of one transaction.
+        let outer = self.part(pending, Arc::clone(&batched.outer), None, &done.cancel);
+        let outer = Statement { deadline: None, ..outer };
+        let opening =
+            Stream::start(&self.client.node_context, &self.client.node_context.pool, Arc::new(outer), view);
+        let mut outer =
+            self.client.interrupt.guard(opening).await?.map_err(|error| of_execution(&error, timeout))?;
+        let (mut waiting, mut is_broken, mut is_over) = (BatchRows::new(), false, false);
+        while !is_over {
+            let next = super::until(from_now(pending.admitted.settings.timeout), outer.next());
+            match self.client.interrupt.guard(next).await?.map_err(|error| of_execution(&error, timeout))? {
+                Next::Rows(batch, _room) => waiting.extend(batch.to_rows()),
+                Next::End(_) => is_over = true,
+            }
+            while waiting.len() >= size || (is_over && !waiting.is_empty()) {
+                let rest = waiting.split_off(size.min(waiting.len()));
+                let rows = std::mem::replace(&mut waiting, rest);
+                self.run_batch(pending, batched, inner, rows, &mut is_broken, done).await?;
+                if self.client.interrupt.is_raised() {
+                    return Err(Failure::terminated().into());
+                }
+            }
+        }
+        Ok(self.finish_batches(pending, done).await?)
+    }
+
+    fn parameters(&self, pending: &Pending) -> Parameters {
+        Parameters {
+            named: Arc::clone(&pending.admitted.parameters),
+            literals: pending.admitted.prepared.literals.to_vec(),
+        }
+    }
+
+    /// Makes the statement that runs one part of the query, with these rows as its input.
+    fn part(
+        &self,
+        pending: &Pending,
+        plan: Arc<Plan>,
+        rows: Option<BatchRows>,
+        cancel: &CancelFlag,
+    ) -> Statement {
+        let mut statement = self.statement(pending, now_ns());
+        // All parts share one flag, so that an interrupt ends the part that runs.
+        *self.client.interrupt.cancel.lock() = cancel.clone();
+        statement.cancel = cancel.clone();
+        // The time limit is that of one transaction. Each part gets all of it.
+        statement.deadline = from_now(pending.admitted.settings.timeout);
+        statement.program = Program::Plan(plan);
+        if let Some(rows) = rows {
+            let mut named = (*statement.parameters.named).clone();
+            named.insert(Arc::from(ROWS), as_value(rows));
+            statement.parameters.named = Arc::new(named);
+        }
+        statement
+    }
+
+    /// Runs one batch, which is one transaction. If `is_broken` is set, the batch is skipped: an earlier one
+    /// has failed, and the query says ON ERROR BREAK.
+    async fn run_batch(
+        &self,
+        pending: &Pending,
+        batched: &Batched,
+        inner: &Arc<Plan>,
+        rows: BatchRows,
+        is_broken: &mut bool,
+        done: &mut BatchesResult,
+    ) -> Result<(), AttemptError<Failure>> {
+        if *is_broken {
+            return Ok(self.keep_failed(pending, batched, rows, None, done)?);
+        }
+        let statement = self.part(pending, Arc::clone(inner), Some(rows.clone()), &done.cancel);
+        let outcome = self.commit_batch(pending, Arc::new(statement), done).await?;
+        match (outcome, batched.on_error) {
+            (BatchOutcome::Committed(result, index, _), _) => {
+                let id = transaction_id(&pending.admitted.settings.database.name, index);
+                let status = batched.status.then(|| status(true, true, Some(&id), None));
+                let mut found: BatchRows = result.rows.iter().flat_map(Batch::to_rows).collect();
+                found.iter_mut().for_each(|row| row.extend(status.clone()));
+
+                self.keep(pending, found, done)?;
+            }
+            (BatchOutcome::Failed(failure), OnError::Fail) => return Err(failure.into()),
+            (BatchOutcome::Failed(failure), on_error) => {
+                *is_broken = on_error == OnError::Break;
+                self.keep_failed(pending, batched, rows, Some(&failure.message), done)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs a statement as a transaction of its own, and adds its changes to `done`.
+    async fn commit_batch(
+        &self,
+        pending: &Pending,
+        statement: Arc<Statement>,
+        done: &mut BatchesResult,
+    ) -> Result<BatchOutcome, AttemptError<Failure>> {
+        let reply = pending.admitted.settings.database.writer.run(JobKind::Write { statement }).await;
+        let outcome = match reply {
+            Reply::Answer(answer) => match self.outcome(pending, *answer).await? {
+                Some(outcome) => outcome,
+                None => return Err(AttemptError::NotDone),
+            },
+            // This node would refuse the later batches as well.
+            Reply::Refused(Refusal::NotLeader) => return Err(AttemptError::NotDone),
+            Reply::Repeated(_) => {
+                return Err(failures::invalid("A batch has no key; this is a bug.").into());
+            }
+            // It is not known whether the batch was committed. REPORT STATUS has no value for that, and no
+            // later batch may rest on it.
+            Reply::Refused(Refusal::Unknown) => return Err(failures::unknown().into()),
+            Reply::Refused(refusal) => BatchOutcome::Failed(of_refusal(&refusal)),
+        };
+        if let BatchOutcome::Committed(result, index, leader) = &outcome {
+            done.has_begun |= result.counters != Counters::default();
+            add(&mut done.counters, &result.counters);
+            done.index = done.index.max(*index);
+            done.leader = Some(*leader);
+        }
+        Ok(outcome)
+    }
+
+    /// Runs a plan that calls a procedure as a read on the pool, and commits the queries that the procedure hands in.
+    async fn run_committing_call(
+        &self,
+        pending: &Pending,
+        plan: &Arc<Plan>,
+        view: View,
+        done: &mut BatchesResult,
+    ) -> Result<(), AttemptError<Failure>> {
+        let (settings, ClientContext { node_context, interrupt, .. }) =
+            (&pending.admitted.settings, &self.client);
+        let failed = |error| of_execution(&error, settings.client_timeout);
+        let (sender, mut requests) = mpsc::unbounded_channel();
+        let mut resources = Resources::clone(&settings.database.resources);
+        resources.transactions = Some(Arc::new(CommitRequests(sender)));
+        let call = self.part(pending, Arc::clone(plan), None, &done.cancel);
+        let call = Arc::new(Statement { deadline: None, resources: Arc::new(resources), ..call });
+        let mut stream = interrupt
+            .guard(Stream::start(node_context, &node_context.pool, call, view))
+            .await?
+            .map_err(failed)?;
+        loop {
+            let next = super::until(from_now(settings.timeout), async {
+                tokio::select! {
+                    Some(request) = requests.recv() => Ok(Either::Left(request)),
+                    next = stream.next() => next.map(Either::Right),
+                }
+            });
+            match interrupt.guard(next).await?.map_err(failed)? {
+                Either::Left(CommitRequest { query, reply }) => {
+                    let statement = Statement {
+                        parameters: query.parameters,
+                        ..self.part(pending, query.plan, None, &done.cancel)
+                    };
+                    let outcome = match self.commit_batch(pending, Arc::new(statement), done).await? {
+                        _ if interrupt.is_raised() => return Err(Failure::terminated().into()),
+                        BatchOutcome::Committed(..) => InnerOutcome::Committed,
+                        BatchOutcome::Failed(failure) => InnerOutcome::RolledBack(failure.message),
+                    };
+                    // If the procedure has ended meanwhile, its stream says why.
+                    drop(reply.send(outcome));
+                }
+                Either::Right(Next::Rows(batch, _room)) => {
+                    self.keep(pending, batch.to_rows().collect(), done)?
+                }
+                Either::Right(Next::End(_)) => return Ok(()),
+            }
+        }
+    }
+
+    /// Returns how a batch has ended. Returns None if it has changed nothing, and this node may no longer have led when it ran.
+    async fn outcome(&self, pending: &Pending, answer: Answer) -> Result<Option<BatchOutcome>, Failure> {
+        let Answer { outcome, mut index, leader, proven, .. } = answer;
+        if !proven {
+            let confirmed =
+                self.client.interrupt.guard(pending.admitted.settings.database.confirm(leader)).await?;
+            let Some(confirmed) = confirmed.map_err(|error| of_read(&error))? else { return Ok(None) };
+            index = confirmed;
+        }
+        Ok(Some(match outcome {
+            Ok(result) => BatchOutcome::Committed(Box::new(result), index, leader),
+            Err(error) => {
+                BatchOutcome::Failed(of_execution(&error, pending.admitted.settings.client_timeout))
+            }
+        }))
+    }
+
+    /// Keeps the rows of a batch that has failed. Without a reason, the batch was skipped. The columns that
+    /// the subquery would return are null.
+    fn keep_failed(
+        &self,
+        pending: &Pending,
+        batched: &Batched,
+        mut rows: BatchRows,
+        why: Option<&str>,
+        done: &mut BatchesResult,
+    ) -> Result<(), Failure> {
+        let width = batched.inner.as_ref().map_or(0, |inner| inner.columns().len());
+        for row in &mut rows {
+            row.resize(width, Value::Null);
+            row.extend(batched.status.then(|| status(why.is_some(), false, None, why)));
+        }
+        self.keep(pending, rows, done)
+    }
+
+    fn keep(&self, pending: &Pending, rows: BatchRows, done: &mut BatchesResult) -> Result<(), Failure> {
+        if pending.admitted.prepared.plan.columns().is_empty() {
+            return Ok(());
+        }
+        done.bytes += rows.iter().flatten().map(value_bytes).sum::<usize>();
+        let max = self.client.node_context.settings.query_memory_bytes_max;
+        if done.bytes > max {
+            let what = format!(
+                "What CALL {{ }} IN TRANSACTIONS gave back needs more than limits.query_memory_bytes_max ({max} bytes). Batches \
+                 that were committed stay; return less, or nothing."
+            );
+            return Err(of_execution(&ExecError::memory_limit(what), false));
+        }
+        done.rows.extend(rows);
+        Ok(())
+    }
+
+    /// Runs the clauses after the CALL on all rows that the batches have returned.
+    async fn finish_batches(&self, pending: &Pending, done: &mut BatchesResult) -> Result<Running, Failure> {
+        let database = &pending.admitted.settings.database;
+        let published = database.published();
+        let statement = self.part(
+            pending,
+            Arc::clone(&pending.admitted.prepared.plan),
+            Some(std::mem::take(&mut done.rows)),
+            &done.cancel,
+        );
+        let rows = super::result::read(
+            &self.client.node_context,
+            database,
+            Arc::new(statement),
+            published.view.clone(),
+        );
+        let rows = self.client.interrupt.guard(rows).await?;
+        let rows = rows.map_err(|error| of_execution(&error, pending.admitted.settings.client_timeout))?;
+        Ok(Running { leader: done.leader, ..pending.done(rows, done.counters, done.index) })
+    }
+
+    /// Runs an auto-commit query in several transactions, on this node or on the leader.
+    pub(super) async fn write_in_batches(&self, mut pending: Pending) -> Result<ResultState, Failure> {
+        if pending.admitted.settings.client_key.is_some() {
+            return Err(failures::key_on_batches());
+        }
+        loop {
+            let database = &pending.admitted.settings.database;
+            let asked = database.raft.leader_now();
+            let attempt_error = match self.place_of_writes(database) {
+                Ok(WritePlace::There(node)) => match self.forward_batches(node, &pending).await {
+                    Ok(forward) => {
+                        return Ok(ResultState::Forwarded(Box::new(Forwarded::new(forward, pending))));
+                    }
+                    Err(attempt_error) => attempt_error,
+                },
+                Ok(WritePlace::Here) => match self.run_batches(&pending).await {
+                    Ok(running) => return Ok(ResultState::Running(Box::new(running))),
+                    Err(attempt_error) => attempt_error,
+                },
+                Err(attempt_error) => attempt_error,
+            };
+            self.again(&mut pending, asked, attempt_error).await?;
+        }
+    }
+
+    async fn forward_batches(
+        &self,
+        node: MemberId,
+        pending: &Pending,
+    ) -> Result<ForwardConnection, AttemptError<Failure>> {
+        let opened = self.open_forward(node, &pending.admitted.settings.database).await;
+        let mut forward = opened.map_err(|error| Self::unopened(node, error))?;
+        let options = pending.options.clone().unwrap_or_default();
+        let Admitted { query, parameters, .. } = &pending.admitted;
+        let sent = forward.run(query, parameters, Some(&options));
+        sent.map_err(|error| error.into_failure(node))?;
+        Ok(forward)
+    }
+}
+
+/// Returns the map that REPORT STATUS adds to each row: `{started, committed, transactionId, errorMessage}`.
+fn status(started: bool, committed: bool, id: Option<&str>, error: Option<&str>) -> Value {
+    let text = |text: Option<&str>| text.map_or(Value::Null, Value::from);
+    let pairs = [
+        ("started", Value::Boolean(started)),
+        ("committed", Value::Boolean(committed)),
+        ("transactionId", text(id)),
+        ("errorMessage", text(error)),
+    ];
+    Map::from_pairs(pairs.map(|(key, value)| (Arc::from(key), value))).into()
+}
+
+pub(super) fn add(sum: &mut Counters, more: &Counters) {
+    sum.nodes_created += more.nodes_created;
+    sum.nodes_deleted += more.nodes_deleted;
+    sum.relationships_created += more.relationships_created;
+    sum.relationships_deleted += more.relationships_deleted;
+    sum.properties_set += more.properties_set;
+    sum.labels_added += more.labels_added;
+    sum.labels_removed += more.labels_removed;
+    sum.indexes_added += more.indexes_added;
+    sum.indexes_removed += more.indexes_removed;
+    sum.constraints_added += more.constraints_added;
+    sum.constraints_removed += more.constraints_removed;
+    sum.system_updates += more.system_updates;
+}

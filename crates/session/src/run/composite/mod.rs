@@ -1,0 +1,114 @@
+//! Runs statements on composite databases. What stands behind USE is a statement of its own for the database of that
+//! graph, and runs there like any other: with the user's rights, within the same limits, on the leader if it writes.
+//! The rest of the query has no graph. It runs on this node, and works with the rows that come back.
+
+mod copies;
+mod graphs;
+mod part;
+mod place;
+mod transaction;
+
+use std::sync::Arc;
+
+use samyama_api::{ConnectionInfo, Failure, TransactionOptions};
+use samyama_base::clock::now_ns;
+use samyama_config::ReadLevel;
+use samyama_exec::{PlanKind, Resources};
+use samyama_replica::engine::Statement;
+
+use self::transaction::PartClient;
+use super::statement::{Pending, ResultState};
+use super::transaction::Mode;
+use super::{ClientSession, result};
+use crate::admit::databases::closed;
+use crate::admit::options::TransactionSettings;
+use crate::failures::{invalid, of_execution};
+use crate::node::databases::DatabaseLookup;
+
+pub use self::transaction::CompositeTransaction;
+
+impl ClientSession {
+    /// Begins a transaction on a composite database. Its parts are opened when they are needed.
+    pub(super) fn begin_on_composite(
+        &self,
+        settings: &TransactionSettings,
+        options: &TransactionOptions,
+    ) -> Arc<CompositeTransaction> {
+        let client = PartClient {
+            node_context: Arc::clone(&self.client.node_context),
+            forwarder: Arc::clone(&self.forwarder),
+            // Nodes and date-times that other members send have to be complete, whatever the client speaks.
+            info: Arc::new(ConnectionInfo {
+                version: (5, 8),
+                utc_datetimes: true,
+                ..(*self.client.info).clone()
+            }),
+            logged_on: self.client.identity.logged_on(),
+        };
+        CompositeTransaction::new(&settings.database.name, client, options.clone(), settings.deadline)
+    }
+
+    /// Starts a statement on a composite database. One that only reads sends its rows while they are made. One that
+    /// writes runs to its end first and, without an open transaction, is committed.
+    pub(super) async fn start_on_composite(&mut self, pending: Box<Pending>) -> Result<ResultState, Failure> {
+        let settings = Arc::clone(&pending.admitted.settings);
+        let (transaction, began_ns) = match &self.open {
+            Some(open) => match &open.mode {
+                Mode::Composite(transaction) => (Arc::clone(transaction), open.began_ns),
+                _ => return Err(invalid("There is no open transaction.")),
+            },
+            None => {
+                let options = pending.options.clone().unwrap_or_default();
+                (self.begin_on_composite(&settings, &options), now_ns())
+            }
+        };
+        let is_alone = self.open.is_none();
+        let is_write = pending.admitted.prepared.plan.kind() != PlanKind::Read;
+        if is_write || settings.level == ReadLevel::Linearizable {
+            // The list of graphs is in the log of the first database, and may have been changed through another member.
+            Box::pin(self.client.catch_up_with_list(None)).await?;
+        }
+        let (name, uuid) = (&settings.database.name, &settings.database.uuid);
+        if !matches!(self.client.node_context.database(name), DatabaseLookup::Open(now) if now.uuid == *uuid)
+        {
+            return Err(closed(name));
+        }
+        let mut resources = Resources::clone(&settings.database.resources);
+        resources.constituents = Some(Arc::<CompositeTransaction>::clone(&transaction));
+        let statement = Statement { resources: Arc::new(resources), ..self.statement(&pending, began_ns) };
+        let bytes_max = statement.memory_bytes_max;
+        let published = settings.database.published();
+        let running = async {
+            if is_write {
+                // An open result may ask a graph later on, and must not see there what this statement has written.
+                for result in self.results.values_mut() {
+                    if let ResultState::Running(earlier) = result {
+                        earlier.rows.gather(bytes_max).await?;
+                    }
+                }
+            }
+            let view = published.view.clone();
+            let mut rows =
+                result::read(&self.client.node_context, &settings.database, Arc::new(statement), view)
+                    .await?;
+            if is_write {
+                rows.gather(bytes_max).await?;
+            }
+            Ok(rows)
+        };
+        let rows = self.client.interrupt.guard(Box::pin(running)).await?;
+        let rows = rows.map_err(|error| of_execution(&error, settings.client_timeout))?;
+        let mut running = pending.running(rows, published.position());
+        if is_write {
+            running.read = false;
+            running.counters = transaction.take_counters();
+        }
+        if is_write && is_alone {
+            // A client that has sent a write has to be told what became of it, so this is not interrupted.
+            running.bookmark = transaction.commit().await?;
+        } else if is_alone {
+            running.composite = Some(transaction);
+        }
+        Ok(ResultState::Running(running))
+    }
+}

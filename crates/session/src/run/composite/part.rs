@@ -1,0 +1,389 @@
+//! One graph of a transaction on a composite database: an open transaction on the database of that graph. A task
+//! serves it, so that several graphs work at the same time.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use samyama_api::{Failure, PullReply, RecordSink, Session, TransactionOptions};
+use samyama_bolt::client::RecordReader;
+use samyama_exec::expression::value_bytes;
+use samyama_exec::{Counters, ExecError, GraphRows, WaitLimits};
+use samyama_graph::entity_records::Entities;
+use samyama_graph::{Digest, Map, Value};
+use tokio::runtime::Handle;
+use tokio::sync::{mpsc, oneshot};
+
+use super::copies::copied;
+use super::place::PartLocation;
+use crate::failures::{self, as_error};
+use crate::forward::Seen;
+use crate::forward::zones::BundledZones;
+use crate::limits::{GRAPH_PULL_ROWS, TRANSCRIPT_BYTES_MAX, TRANSCRIPT_STATEMENTS_MAX};
+use crate::node::{NodeContext, Unsent};
+use crate::run::batches::add;
+use crate::run::summary::counters_of;
+
+/// How often a thread that waits for rows looks whether its statement is to end.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// A statement for a part.
+pub(super) struct PartQuery {
+    pub text: Arc<str>,
+    pub parameters: Arc<Map>,
+    pub writes: bool,
+}
+
+/// What was read in a part, so that it can be read again.
+struct PartResult {
+    text: Arc<str>,
+    parameters: Arc<Map>,
+    seen: Seen,
+    is_over: bool,
+}
+
+enum Command {
+    Run {
+        number: u64,
+        asked: PartQuery,
+        answer: PartReply,
+    },
+    Pull(u64),
+    Abandon(u64),
+    /// Sends all rows that the open results still have, and then what was read.
+    Finish(oneshot::Sender<Vec<PartResult>>),
+    Commit(oneshot::Sender<Result<Arc<str>, Failure>>),
+}
+
+type PartReply = mpsc::UnboundedSender<Result<PartMessage, Failure>>;
+
+/// Some rows of an answer.
+struct PartMessage {
+    rows: Vec<Vec<Value>>,
+    has_more: bool,
+    /// Counts the rows in the memory of the process until they are taken.
+    _unsent: Unsent,
+}
+
+/// The open transaction in one part. Dropping it rolls back.
+pub(super) struct Part {
+    commands: mpsc::UnboundedSender<Command>,
+    interrupt: Arc<dyn Fn() + Send + Sync>,
+    /// The number of statements so far.
+    next: u64,
+    /// The size of their texts and parameters.
+    asked_bytes: usize,
+}
+
+impl Drop for Part {
+    fn drop(&mut self) {
+        // What runs there ends at once. The task ends when nobody can send a command any more.
+        (self.interrupt)();
+    }
+}
+
+impl Part {
+    /// Opens a transaction. `earlier` is one that has only read the same graph. The new one first reads the
+    /// same again, and fails if the answers are others now.
+    pub fn open(
+        node_context: &Arc<NodeContext>,
+        place: PartLocation,
+        options: TransactionOptions,
+        earlier: Option<Part>,
+        counters: Arc<Mutex<Counters>>,
+    ) -> Self {
+        let (commands, received) = mpsc::unbounded_channel();
+        let interrupt = match &place {
+            PartLocation::Here(session) => Some(session.interrupter()),
+            PartLocation::There(_) => None,
+        };
+        let server = PartServer {
+            node_context: Arc::clone(node_context),
+            place,
+            open: BTreeMap::new(),
+            transcript: Vec::new(),
+            counters,
+            failure: None,
+        };
+        let task = Handle::current().spawn(server.serve(options, earlier, received));
+        // The connection to another member is closed with the task.
+        let interrupt = interrupt.unwrap_or_else(|| Arc::new(move || task.abort()));
+        Self { commands, interrupt, next: 0, asked_bytes: 0 }
+    }
+
+    /// Sends a statement, and does not wait for its rows.
+    pub fn ask(&mut self, asked: PartQuery) -> Box<dyn GraphRows> {
+        let (answer, pieces) = mpsc::unbounded_channel();
+        let number = self.next;
+        self.next += 1;
+        if !asked.writes {
+            let parameters = asked.parameters.iter().map(|(_, value)| value_bytes(value));
+            self.asked_bytes += asked.text.len() + parameters.sum::<usize>();
+        }
+        // If the task is gone, the rows say so.
+        drop(self.commands.send(Command::Run { number, asked, answer }));
+        let (commands, runtime) = (self.commands.clone(), Handle::current());
+        Box::new(PartRows { number, commands, pieces, runtime, is_over: false })
+    }
+
+    /// Returns whether it has read too much to read it all again.
+    pub fn has_read_too_much(&self) -> bool {
+        self.next > TRANSCRIPT_STATEMENTS_MAX as u64 || self.asked_bytes > TRANSCRIPT_BYTES_MAX
+    }
+
+    /// Ends a transaction that has only read, and returns what it has read. Results that are still open get all
+    /// their rows first, so that they can be read on.
+    async fn finish(self) -> Result<Vec<PartResult>, Failure> {
+        let (reply, finished) = oneshot::channel();
+        drop(self.commands.send(Command::Finish(reply)));
+        finished.await.map_err(|_| Failure::terminated())
+    }
+
+    /// Commits. Returns the bookmark.
+    pub async fn commit(&self) -> Result<Arc<str>, Failure> {
+        let (reply, committed) = oneshot::channel();
+        drop(self.commands.send(Command::Commit(reply)));
+        committed.await.unwrap_or_else(|_| Err(failures::unknown()))
+    }
+}
+
+/// The rows of one statement, as they arrive.
+struct PartRows {
+    number: u64,
+    commands: mpsc::UnboundedSender<Command>,
+    pieces: mpsc::UnboundedReceiver<Result<PartMessage, Failure>>,
+    runtime: Handle,
+    is_over: bool,
+}
+
+impl GraphRows for PartRows {
+    fn next(&mut self, wait_limits: &WaitLimits) -> Result<Option<Vec<Vec<Value>>>, ExecError> {
+        if self.is_over {
+            return Ok(None);
+        }
+        let pieces = &mut self.pieces;
+        let piece = self.runtime.block_on(async {
+            loop {
+                wait_limits.check()?;
+                if let Ok(piece) = tokio::time::timeout(POLL_INTERVAL, pieces.recv()).await {
+                    return Ok::<_, ExecError>(piece);
+                }
+            }
+        })?;
+        let gone = || ExecError::internal("the session of another graph has ended");
+        let piece = piece.ok_or_else(gone)?.map_err(|failure| {
+            self.is_over = true;
+            as_error(failure)
+        })?;
+        self.is_over = !piece.has_more;
+        if piece.has_more {
+            // The next rows are made while these are used.
+            drop(self.commands.send(Command::Pull(self.number)));
+        }
+        Ok(Some(piece.rows))
+    }
+}
+
+impl Drop for PartRows {
+    fn drop(&mut self) {
+        if !self.is_over {
+            drop(self.commands.send(Command::Abandon(self.number)));
+        }
+    }
+}
+
+/// Takes the rows of one pull.
+struct Received {
+    rows: Vec<Vec<Value>>,
+    bytes: usize,
+    seen: Seen,
+    reader: RecordReader,
+    is_damaged: bool,
+}
+
+impl Received {
+    fn new(seen: Seen) -> Self {
+        let reader = RecordReader::new(Arc::new(BundledZones));
+        Self { rows: Vec::new(), bytes: 0, seen, reader, is_damaged: false }
+    }
+
+    fn push(&mut self, row: Vec<Value>) {
+        let mut digest = Digest::default();
+        for value in &row {
+            digest.value(value);
+            self.bytes += value_bytes(value);
+        }
+        self.seen.note(&digest.finish().to_le_bytes());
+        self.rows.push(row);
+    }
+}
+
+impl RecordSink for Received {
+    fn record(&mut self, values: &[Value], entities: &dyn Entities) {
+        self.push(values.iter().map(|value| copied(value, entities)).collect());
+    }
+
+    /// Another member has made this record.
+    fn raw(&mut self, record: &[u8]) {
+        match self.reader.read(record) {
+            Ok(row) => self.push(row),
+            Err(_) => self.is_damaged = true,
+        }
+    }
+
+    async fn flush_if_full(&mut self) -> std::io::Result<()> {
+        Ok(())
+    }
+}
+
+/// A result that is not read to its end.
+struct OpenResult {
+    /// The number of the result where it is open.
+    result: Option<i64>,
+    answer: PartReply,
+    writes: bool,
+    /// The place in the transcript, if the statement is there.
+    told: Option<usize>,
+    seen: Seen,
+}
+
+/// Serves one part in a task of its own.
+struct PartServer {
+    node_context: Arc<NodeContext>,
+    place: PartLocation,
+    open: BTreeMap<u64, OpenResult>,
+    /// The statements that have read. A transaction that writes to the part later reads all of this again.
+    transcript: Vec<PartResult>,
+    /// What all statements of the transaction have changed.
+    counters: Arc<Mutex<Counters>>,
+    /// Why the transaction cannot go on.
+    failure: Option<Failure>,
+}
+
+impl PartServer {
+    async fn serve(
+        mut self,
+        options: TransactionOptions,
+        earlier: Option<Part>,
+        mut commands: mpsc::UnboundedReceiver<Command>,
+    ) {
+        self.failure = self.begin(options, earlier).await.err();
+        while let Some(command) = commands.recv().await {
+            match command {
+                Command::Run { number, asked, answer } => self.run(number, asked, answer).await,
+                Command::Pull(number) => self.pull(number).await,
+                Command::Abandon(number) => {
+                    if let Some(open) = self.open.remove(&number) {
+                        self.place.abandon(open.result);
+                    }
+                }
+                Command::Finish(reply) => {
+                    while let Some(&number) = self.open.keys().next() {
+                        self.pull(number).await;
+                    }
+                    drop(reply.send(std::mem::take(&mut self.transcript)));
+                }
+                Command::Commit(reply) => {
+                    let committed = match self.failure.take() {
+                        Some(failure) => Err(failure),
+                        None => self.place.commit().await,
+                    };
+                    // It does not matter if nobody waits for it any more.
+                    drop(reply.send(committed));
+                }
+            }
+        }
+        self.place.end().await;
+    }
+
+    async fn begin(&mut self, options: TransactionOptions, earlier: Option<Part>) -> Result<(), Failure> {
+        let transcript = match earlier {
+            Some(earlier) => earlier.finish().await?,
+            None => Vec::new(),
+        };
+        self.place.begin(options, &mut Received::new(Seen::default())).await?;
+        for told in transcript {
+            let result = self.place.run(told.text, told.parameters).await?;
+            let mut received = Received::new(Seen::default());
+            let most = (!told.is_over).then_some(told.seen.count);
+            let pulled = self.place.pull(result, most, &mut received).await?;
+            let is_over = matches!(pulled, PullReply::Done(_));
+            if received.seen != told.seen || (told.is_over && !is_over) {
+                return Err(failures::changed_since_read());
+            }
+            self.place.abandon(result);
+        }
+        Ok(())
+    }
+
+    async fn run(&mut self, number: u64, asked: PartQuery, answer: PartReply) {
+        if let Some(failure) = &self.failure {
+            drop(answer.send(Err(failure.clone())));
+            return;
+        }
+        let PartQuery { text, parameters, writes } = asked;
+        match self.place.run(Arc::clone(&text), Arc::clone(&parameters)).await {
+            Err(failure) => drop(answer.send(Err(failure))),
+            Ok(result) => {
+                let seen = Seen::default();
+                let told = (!writes).then(|| {
+                    self.transcript.push(PartResult { text, parameters, seen, is_over: false });
+                    self.transcript.len() - 1
+                });
+                self.open.insert(number, OpenResult { result, answer, writes, told, seen });
+                self.pull(number).await;
+            }
+        }
+    }
+
+    /// Sends the next rows of a result. A statement that writes runs to its end or to its failure, whoever
+    /// reads its rows.
+    async fn pull(&mut self, number: u64) {
+        let Some(mut open) = self.open.remove(&number) else { return };
+        loop {
+            let mut received = Received::new(open.seen);
+            let reply = self.place.pull(open.result, Some(GRAPH_PULL_ROWS), &mut received).await;
+            open.seen = received.seen;
+            let is_over = matches!(reply, Ok(PullReply::Done(_)));
+            if let Some(told) = open.told {
+                let told = &mut self.transcript[told];
+                (told.seen, told.is_over) = (open.seen, is_over);
+            }
+            let piece = self.piece(reply, received);
+            let has_failed = piece.is_err();
+            if open.writes {
+                // Nothing may be committed after a write has failed, even if nobody has looked at its result.
+                self.failure = piece.as_ref().err().cloned();
+            }
+            let sent = open.answer.send(piece);
+            if is_over || has_failed || sent.is_err() && !open.writes {
+                return;
+            }
+            if !open.writes {
+                self.open.insert(number, open);
+                return;
+            }
+        }
+    }
+
+    fn piece(&self, reply: Result<PullReply, Failure>, received: Received) -> Result<PartMessage, Failure> {
+        let has_more = match reply? {
+            PullReply::HasMore => true,
+            PullReply::Done(summary) => {
+                add(&mut self.counters.lock(), &counters_of(&summary));
+                false
+            }
+        };
+        if received.is_damaged {
+            return Err(failures::invalid(
+                "Rows of another member cannot be read; is it of another version?",
+            ));
+        }
+        let unsent = self.node_context.unsent(received.bytes).ok_or_else(|| {
+            let bytes_max = self.node_context.memory.figures().bytes_max;
+            failures::of_execution(&ExecError::shared_memory_used(bytes_max), false)
+        })?;
+        Ok(PartMessage { rows: received.rows, has_more, _unsent: unsent })
+    }
+}

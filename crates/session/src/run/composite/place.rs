@@ -1,0 +1,177 @@
+//! Where a part of a composite transaction is open: in a session on this node, or on another member if this node does
+//! not keep the database.
+
+use std::sync::Arc;
+
+use samyama_api::{ConnectionInfo, Failure, PullReply, RecordSink, Session, TransactionOptions};
+use samyama_base::watch;
+use samyama_graph::{DatabaseRecord, Map, Value};
+use samyama_raft::MemberId;
+
+use crate::failures::{self, NOT_A_LEADER};
+use crate::forward::{ForwardConnection, ForwardError, Forwarder, Seen};
+use crate::node::NodeContext;
+use crate::run::ContainedSession;
+use crate::security::principal::Principal;
+
+pub(super) enum PartLocation {
+    Here(Box<ContainedSession>),
+    There(Box<Remote>),
+}
+
+impl PartLocation {
+    pub async fn begin<R: RecordSink>(
+        &mut self,
+        options: TransactionOptions,
+        records: &mut R,
+    ) -> Result<(), Failure> {
+        match self {
+            PartLocation::Here(session) => session.begin(options).await.map(drop),
+            PartLocation::There(remote) => remote.begin(&options, records).await,
+        }
+    }
+
+    /// Sends a statement. Returns the number of its result.
+    pub async fn run(&mut self, text: Arc<str>, parameters: Arc<Map>) -> Result<Option<i64>, Failure> {
+        match self {
+            PartLocation::Here(session) => session.run(text, parameters, None).await.map(|reply| reply.qid),
+            PartLocation::There(remote) => remote.run(&text, &parameters).map(Some),
+        }
+    }
+
+    /// Takes at most `n` rows of a result, or all if that is None.
+    pub async fn pull<R: RecordSink>(
+        &mut self,
+        result: Option<i64>,
+        n: Option<u64>,
+        records: &mut R,
+    ) -> Result<PullReply, Failure> {
+        match self {
+            PartLocation::Here(session) => session.pull(result, n, false, records).await,
+            PartLocation::There(remote) => remote.pull(result.unwrap_or(0), n, records).await,
+        }
+    }
+
+    /// Drops a result. Another member keeps it until the transaction ends.
+    pub fn abandon(&mut self, result: Option<i64>) {
+        if let PartLocation::Here(session) = self {
+            session.abandon(result);
+        }
+    }
+
+    /// Commits, and returns the bookmark.
+    pub async fn commit(&mut self) -> Result<Arc<str>, Failure> {
+        match self {
+            PartLocation::Here(session) => session.commit(Value::Null).await.map(|reply| reply.bookmark),
+            PartLocation::There(remote) => remote.commit().await,
+        }
+    }
+
+    /// Ends everything that is open. A connection to another member is closed, which does the same there.
+    pub async fn end(&mut self) {
+        if let PartLocation::Here(session) = self {
+            session.reset().await;
+        }
+    }
+}
+
+/// A transaction on another member.
+pub(super) struct Remote {
+    pub node_context: Arc<NodeContext>,
+    pub forwarder: Arc<Forwarder>,
+    pub info: Arc<ConnectionInfo>,
+    pub principal: Principal,
+    pub record: Arc<DatabaseRecord>,
+    pub bookmark_prefix: Arc<str>,
+    pub open: Option<OpenForward>,
+}
+
+pub(super) struct OpenForward {
+    forward: ForwardConnection,
+    /// A forwarding connection breaks off when another node leads. A part stays where it is open, so the place in this channel does
+    /// not change.
+    _place: watch::Sender<Option<MemberId>>,
+    /// The number of statements so far.
+    result: usize,
+}
+
+impl Remote {
+    /// Opens the transaction on the first member that takes it. One that may write has to be on the leader.
+    async fn begin<R: RecordSink>(
+        &mut self,
+        options: &TransactionOptions,
+        records: &mut R,
+    ) -> Result<(), Failure> {
+        let status = self.node_context.located(&self.record);
+        let mut members: Vec<_> = status.members.iter().map(|member| member.id).collect();
+        members.sort_by_key(|id| Some(*id) != status.leader);
+        let mut failure = failures::no_leader();
+        for node in members {
+            match self.begin_at(node, options, records).await {
+                Ok(open) => {
+                    self.open = Some(open);
+                    return Ok(());
+                }
+                Err(ForwardError::Answered(told))
+                    if told.code != NOT_A_LEADER && !failures::is_not_done(&told) =>
+                {
+                    return Err(told);
+                }
+                Err(error) => failure = error.into_failure(node),
+            }
+        }
+        Err(failure)
+    }
+
+    async fn begin_at<R: RecordSink>(
+        &self,
+        node: MemberId,
+        options: &TransactionOptions,
+        records: &mut R,
+    ) -> Result<OpenForward, ForwardError> {
+        let place = watch::Sender::new(Some(node));
+        let bookmark_prefix = Arc::clone(&self.bookmark_prefix);
+        let mut forward = self
+            .forwarder
+            .open(node, &self.principal, &self.info, bookmark_prefix, place.subscribe())
+            .await?;
+        forward.begin(options)?;
+        // The member looks for the database, and whether it leads, with the first statement.
+        forward.run("RETURN 1", &Map::new(), None)?;
+        forward.pull(0, None, true, records, &mut Seen::default(), Seen::default()).await?;
+        Ok(OpenForward { forward, _place: place, result: 1 })
+    }
+
+    fn run(&mut self, text: &str, parameters: &Map) -> Result<i64, Failure> {
+        let open = self.open.as_mut().ok_or_else(failures::leader_lost)?;
+        let node = open.forward.node();
+        open.forward.run(text, parameters, None).map_err(|error| error.into_failure(node))?;
+        open.result += 1;
+        Ok(open.result as i64 - 1)
+    }
+
+    async fn pull<R: RecordSink>(
+        &mut self,
+        result: i64,
+        n: Option<u64>,
+        records: &mut R,
+    ) -> Result<PullReply, Failure> {
+        let open = self.open.as_mut().ok_or_else(failures::leader_lost)?;
+        let (node, statement) = (open.forward.node(), result as usize);
+        let pulled =
+            open.forward.pull(statement, n, false, records, &mut Seen::default(), Seen::default()).await;
+        pulled.map_err(|error| error.into_failure(node))
+    }
+
+    async fn commit(&mut self) -> Result<Arc<str>, Failure> {
+        let mut open = self.open.take().ok_or_else(failures::leader_lost)?;
+        match open.forward.commit_unkeyed().await {
+            Ok(bookmark) => {
+                self.forwarder.give_back(open.forward);
+                Ok(bookmark)
+            }
+            Err(ForwardError::Answered(failure)) => Err(failure),
+            Err(_) => Err(failures::unknown()),
+        }
+    }
+}

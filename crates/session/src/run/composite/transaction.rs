@@ -1,0 +1,181 @@
+//! A transaction on a composite database. It has an open transaction in each graph that it has used.
+//!
+//! Each graph that it only reads shows one state until the end. It can write to one graph. If it has read that one
+//! before, it reads the same there again, on the leader and together with the write, and fails if something has
+//! changed.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Instant;
+
+use futures_util::future::try_join_all;
+use parking_lot::Mutex;
+use samyama_api::{ConnectionInfo, Failure, TransactionOptions};
+use samyama_exec::{Constituents, Counters, ExecError, GraphQuery, GraphRows, SecurityContext, WaitLimits};
+use samyama_graph::Map;
+use samyama_raft::GroupId;
+
+use super::graphs;
+use super::part::{Part, PartQuery};
+use super::place::{PartLocation, Remote};
+use crate::database::bookmark::merge_bookmarks;
+use crate::database::bookmark_prefix;
+use crate::failures;
+use crate::forward::Forwarder;
+use crate::node::NodeContext;
+use crate::node::databases::DatabaseLookup;
+use crate::run::{ContainedSession, SessionFactory};
+use crate::security::LoggedOn;
+
+/// What the sessions for the parts need.
+pub(super) struct PartClient {
+    pub node_context: Arc<NodeContext>,
+    pub forwarder: Arc<Forwarder>,
+    pub info: Arc<ConnectionInfo>,
+    pub logged_on: LoggedOn,
+}
+
+/// The parts of a transaction, by the names of their databases.
+#[derive(Default)]
+struct OpenParts {
+    reading: BTreeMap<Arc<str>, Part>,
+    writing: Option<Writing>,
+    /// The group for which each name of a graph or a database stood when it was first used. ALTER ALIAS and CREATE OR
+    /// REPLACE DATABASE can change that at any time.
+    groups: BTreeMap<Arc<str>, GroupId>,
+}
+
+/// The part to which the transaction writes.
+struct Writing {
+    /// The name of its database, and that of the graph.
+    database: Arc<str>,
+    graph: Arc<str>,
+    part: Part,
+}
+
+/// An open transaction on a composite database. Dropping it rolls back.
+pub struct CompositeTransaction {
+    /// The name of the composite database.
+    name: Arc<str>,
+    client: PartClient,
+    /// The options as the client has sent them.
+    options: TransactionOptions,
+    deadline: Option<Instant>,
+    parts: Mutex<OpenParts>,
+    counters: Arc<Mutex<Counters>>,
+}
+
+impl CompositeTransaction {
+    pub(super) fn new(
+        name: &Arc<str>,
+        client: PartClient,
+        options: TransactionOptions,
+        deadline: Option<Instant>,
+    ) -> Arc<Self> {
+        let (name, parts, counters) = (Arc::clone(name), Mutex::default(), Arc::default());
+        Arc::new(Self { name, client, options, deadline, parts, counters })
+    }
+
+    /// Returns whether no graph has been used yet.
+    pub fn is_untouched(&self) -> bool {
+        let parts = self.parts.lock();
+        parts.reading.is_empty() && parts.writing.is_none()
+    }
+
+    /// Returns what the statements since the last call have changed.
+    pub(super) fn take_counters(&self) -> Counters {
+        std::mem::take(&mut *self.counters.lock())
+    }
+
+    fn open(&self, database: &Arc<str>, read_only: bool, earlier: Option<Part>) -> Part {
+        let PartClient { node_context, forwarder, info, logged_on } = &self.client;
+        let (node_context, forwarder, info) =
+            (Arc::clone(node_context), Arc::clone(forwarder), Arc::clone(info));
+        let place = match node_context.database(database) {
+            DatabaseLookup::Elsewhere(record) | DatabaseLookup::Quarantined(record, _) => {
+                let principal = logged_on.principal.clone();
+                let bookmark_prefix = bookmark_prefix(database, GroupId(record.group));
+                PartLocation::There(Box::new(Remote {
+                    node_context,
+                    forwarder,
+                    info,
+                    principal,
+                    record,
+                    bookmark_prefix,
+                    open: None,
+                }))
+            }
+            _ => {
+                let backend = SessionFactory { node_context, forwarder };
+                let session = backend.connect_as(info, logged_on.clone());
+                PartLocation::Here(Box::new(ContainedSession::new(session)))
+            }
+        };
+        let left = |deadline: Instant| deadline.saturating_duration_since(Instant::now()).as_millis() as u64;
+        let options = TransactionOptions {
+            database: Some(Arc::clone(database)),
+            read_only,
+            // 0 means that this sets no limit.
+            timeout_ms: Some(self.deadline.map_or(0, |deadline| left(deadline).max(1))),
+            ..self.options.clone()
+        };
+        let counters = Arc::clone(&self.counters);
+        Part::open(&self.client.node_context, place, options, earlier, counters)
+    }
+
+    fn ask(&self, query: GraphQuery) -> Result<Box<dyn GraphRows>, ExecError> {
+        let graph = graphs::find(&self.client.node_context, &self.name, &query)?;
+        let asked = PartQuery { text: query.text, parameters: query.parameters, writes: query.writes };
+        let mut parts = self.parts.lock();
+        let OpenParts { reading, writing, groups } = &mut *parts;
+        for name in [&graph.name, &graph.database] {
+            if *groups.entry(Arc::clone(name)).or_insert(graph.group) != graph.group {
+                return Err(failures::as_error(failures::graph_changed(name)));
+            }
+        }
+        match writing {
+            Some(one) if one.database == graph.database => return Ok(one.part.ask(asked)),
+            Some(one) if query.writes => return Err(ExecError::second_write(&graph.name, &one.graph)),
+            _ => {}
+        }
+        if !query.writes {
+            let open = || self.open(&graph.database, true, None);
+            return Ok(reading.entry(Arc::clone(&graph.database)).or_insert_with(open).ask(asked));
+        }
+        let earlier = reading.remove(&graph.database);
+        if earlier.as_ref().is_some_and(Part::has_read_too_much) {
+            return Err(ExecError::too_much_read(&graph.name));
+        }
+        let mut part = self.open(&graph.database, false, earlier);
+        let rows = part.ask(asked);
+        *writing = Some(Writing { database: graph.database, graph: graph.name, part });
+        Ok(rows)
+    }
+
+    /// Commits. Returns a bookmark that covers all databases that the transaction has used, or None if it has used
+    /// none.
+    pub async fn commit(&self) -> Result<Option<Arc<str>>, Failure> {
+        let OpenParts { reading, writing, .. } = std::mem::take(&mut *self.parts.lock());
+        let mut bookmarks = Vec::new();
+        if let Some(one) = &writing {
+            bookmarks.push(one.part.commit().await?);
+        }
+        match try_join_all(reading.values().map(Part::commit)).await {
+            Ok(read) => bookmarks.extend(read),
+            // The write is committed, and nobody may run it again.
+            Err(failure) if writing.is_some() => tracing::debug!("a part that was read: {}", failure.message),
+            Err(failure) => return Err(failure),
+        }
+        Ok(merge_bookmarks(&bookmarks, None))
+    }
+}
+
+impl Constituents for CompositeTransaction {
+    fn list(&self, security: &SecurityContext) -> Vec<(Arc<str>, Arc<Map>)> {
+        graphs::listed(&self.client.node_context, &self.name, security)
+    }
+
+    fn run(&self, query: GraphQuery, wait_limits: &WaitLimits) -> Result<Box<dyn GraphRows>, ExecError> {
+        if wait_limits.may_wait { self.ask(query) } else { Err(ExecError::budget_spent()) }
+    }
+}

@@ -1,0 +1,153 @@
+//! Contains the panics of a session, so that they end the statement but not the connection.
+//!
+//! A panic of a statement is contained where the statement runs (`crates/replica/src/engine/mod.rs`), and a panic of the writer in the
+//! writer (`crates/replica/src/writer/panicked.rs`). What is left is a session's own work: reading options, looking for the leader,
+//! forwarding, and turning rows into bytes. [`ContainedSession`] contains the panics of that work.
+//!
+//! This is safe because a session does not share what it changes. Its results and its transaction are its
+//! own, and are dropped after a panic as if the client had gone away. What others see (the writer, the plan
+//! cache, the registry) is changed by single calls, and each of these keeps its own data consistent.
+
+use std::convert::Infallible;
+use std::future::pending;
+use std::pin::pin;
+use std::sync::Arc;
+
+use samyama_api::{
+    Auth, CommitReply, Failure, PipelinedStatement, PullReply, RecordSink, RouteRequest, RoutingTable,
+    RunReply, Session, TransactionOptions,
+};
+use samyama_base::failpoints::{self, Place};
+use samyama_base::panics::{PanicId, contained_future};
+use samyama_graph::{Map, Value};
+
+use super::ClientSession;
+use crate::admit::Admitted;
+use crate::failures::{panicked, panicked_in_commit};
+
+/// A session in which a panic ends the statement, but not the connection.
+pub struct ContainedSession(ClientSession);
+
+impl ContainedSession {
+    pub fn new(session: ClientSession) -> Self {
+        Self(session)
+    }
+
+    /// Returns the last statement, or None if it has started. Its text and parameters contain no passwords.
+    pub fn admitted(&self) -> Option<&Admitted> {
+        self.0.admitted()
+    }
+
+    /// Returns the name of the user who has logged on.
+    pub fn user(&self) -> &str {
+        self.0.user()
+    }
+
+    /// Drops a result that nobody will read to its end. None means the last result.
+    pub fn abandon(&mut self, qid: Option<i64>) {
+        self.0.abandon(qid);
+    }
+
+    /// Turns a panic into a failure. With `may_commit`, the call may have committed something before it
+    /// panicked.
+    fn outcome<T>(
+        &mut self,
+        done: Result<Result<T, Failure>, PanicId>,
+        may_commit: bool,
+    ) -> Result<T, Failure> {
+        done.unwrap_or_else(|id| {
+            self.0.drop_all();
+            Err(if may_commit { panicked_in_commit(id) } else { panicked(id) })
+        })
+    }
+}
+
+impl Session for ContainedSession {
+    async fn authenticate(&mut self, auth: Auth) -> Result<(), Failure> {
+        let done = contained_future(pin!(self.0.authenticate(auth))).await;
+        self.outcome(done, false)
+    }
+
+    async fn route(&mut self, request: RouteRequest) -> Result<RoutingTable, Failure> {
+        let done = contained_future(pin!(self.0.route(request))).await;
+        self.outcome(done, false)
+    }
+
+    async fn begin(&mut self, options: TransactionOptions) -> Result<Map, Failure> {
+        let done = contained_future(pin!(self.0.begin(options))).await;
+        self.outcome(done, false)
+    }
+
+    async fn run(
+        &mut self,
+        query: Arc<str>,
+        parameters: Arc<Map>,
+        options: Option<TransactionOptions>,
+    ) -> Result<RunReply, Failure> {
+        let may_commit = self.0.may_commit();
+        let done = contained_future(pin!(self.0.run(query, parameters, options))).await;
+        self.outcome(done, may_commit)
+    }
+
+    async fn pull<R: RecordSink>(
+        &mut self,
+        qid: Option<i64>,
+        n: Option<u64>,
+        discard: bool,
+        records: &mut R,
+    ) -> Result<PullReply, Failure> {
+        let may_commit = self.0.may_commit();
+        let done = {
+            let pulling = pin!(async {
+                failpoints::pass(Place::Session);
+                self.0.pull(qid, n, discard, records).await
+            });
+            contained_future(pulling).await
+        };
+        self.outcome(done, may_commit)
+    }
+
+    fn announce(&mut self, pipeline: Vec<PipelinedStatement>) {
+        self.0.announce(pipeline);
+    }
+
+    fn looks_ahead(&self) -> bool {
+        self.0.looks_ahead()
+    }
+
+    fn owes_outcome(&self) -> bool {
+        self.0.owes_outcome()
+    }
+
+    async fn commit(&mut self, forward: Value) -> Result<CommitReply, Failure> {
+        let done = contained_future(pin!(self.0.commit(forward))).await;
+        self.outcome(done, true)
+    }
+
+    async fn rollback(&mut self) -> Result<(), Failure> {
+        let done = contained_future(pin!(self.0.rollback())).await;
+        self.outcome(done, false)
+    }
+
+    async fn rest(&mut self) -> Infallible {
+        let rested = contained_future(pin!(self.0.rest())).await;
+        if rested.is_err() {
+            self.0.drop_all();
+        }
+        pending().await
+    }
+
+    async fn reset(&mut self) {
+        if contained_future(pin!(self.0.reset())).await.is_err() {
+            self.0.drop_all();
+        }
+    }
+
+    fn interrupter(&self) -> Arc<dyn Fn() + Send + Sync> {
+        self.0.interrupter()
+    }
+
+    fn logoff(&mut self) {
+        self.0.logoff();
+    }
+}

@@ -1,0 +1,83 @@
+//! Passes on the result of an auto-commit write that another member runs.
+
+use samyama_api::{Failure, RecordSink};
+use samyama_replica::submit::AttemptError;
+
+use super::statement::{Pending, ResultState};
+use super::{ClientSession, PullAttempt};
+use crate::failures::{self, NOT_A_LEADER};
+use crate::forward::{ForwardConnection, ForwardError, Seen};
+
+/// A statement that was sent to the leader. It is also kept here, so that it can be sent to the next leader.
+pub(super) struct Forwarded {
+    forward: ForwardConnection,
+    pending: Pending,
+    /// The rows that have come over this connection.
+    came: Seen,
+}
+
+impl Forwarded {
+    pub fn new(forward: ForwardConnection, pending: Pending) -> Self {
+        Self { forward, pending, came: Seen::default() }
+    }
+
+    /// Returns the number of rows that the client has received.
+    pub fn sent(&self) -> u64 {
+        self.pending.seen.count
+    }
+
+    pub fn into_forward(self) -> ForwardConnection {
+        self.forward
+    }
+}
+
+impl ClientSession {
+    /// Sends rows of the result to the client. Returns `Retry` if the leader was lost and the statement is
+    /// pending again.
+    pub(super) async fn pull_forwarded<R: RecordSink>(
+        &mut self,
+        qid: i64,
+        mut forwarded: Box<Forwarded>,
+        n: Option<u64>,
+        discard: bool,
+        records: &mut R,
+    ) -> Result<PullAttempt, Failure> {
+        let Forwarded { forward, pending, came } = &mut *forwarded;
+        let pulling = Box::pin(forward.pull(0, n, discard, records, came, pending.seen));
+        let Ok(outcome) = self.client.interrupt.guard(pulling).await else {
+            self.results.insert(qid, ResultState::Forwarded(forwarded));
+            return Err(self.interrupted());
+        };
+        if !pending.is_many() && came.count > pending.seen.count {
+            pending.seen = *came;
+        }
+        let error = match outcome {
+            Ok(reply) => {
+                pending.submission.answered();
+                self.results.insert(qid, ResultState::Forwarded(forwarded));
+                return Ok(PullAttempt::Answered(reply));
+            }
+            Err(error) => error,
+        };
+        let node = forward.node();
+        let mut pending = forwarded.pending;
+        let attempt_error = match error {
+            error if pending.is_many() => of_many(node, error),
+            ForwardError::Differs => AttemptError::Final(failures::rows_lost(pending.seen.count)),
+            error => self.attempt_error(node, error),
+        };
+        self.again(&mut pending, Some(node), attempt_error).await?;
+        self.results.insert(qid, ResultState::Pending(Box::new(pending)));
+        Ok(PullAttempt::Retry)
+    }
+}
+
+/// Returns what the failure of `CALL { } IN TRANSACTIONS` at another member means. It is many transactions,
+/// and some of them may be committed.
+fn of_many(node: u64, error: ForwardError) -> AttemptError<Failure> {
+    match error {
+        ForwardError::Answered(failure) if failure.code == NOT_A_LEADER => AttemptError::NotDone,
+        ForwardError::Lost(why) => AttemptError::Final(failures::unknown_batches(node, &why)),
+        error => AttemptError::Final(error.into_failure(node)),
+    }
+}

@@ -1,0 +1,152 @@
+//! Finds the leader of a database for a session: this node with its writer, or another member, which is reached
+//! over Bolt.
+
+use std::sync::Arc;
+
+use samyama_api::{Failure, TransactionOptions};
+use samyama_raft::MemberId;
+use samyama_replica::keys::ForwardKey;
+use samyama_replica::limits::FORWARD_RETRY_PAUSE;
+use samyama_replica::state::ReplicaState;
+use samyama_replica::submit::key_allocator::{ForwardNote, KeyAllocator};
+use samyama_replica::submit::{self, AttemptError, Leader, Resolution};
+
+use super::ClientSession;
+use crate::admit::databases::SessionDatabase;
+use crate::database::Database;
+use crate::failures;
+use crate::forward::{ForwardConnection, ForwardError};
+
+/// The node to which writes go now.
+pub(super) enum WritePlace {
+    /// This node.
+    Here,
+    /// Another member.
+    There(MemberId),
+}
+
+/// Connects a session and one of its databases to the policy in `samyama_replica::submit`.
+pub(super) struct LeaderLocator<'a> {
+    pub session: &'a ClientSession,
+    pub database: &'a SessionDatabase,
+}
+
+impl Leader for LeaderLocator<'_> {
+    type Failure = Failure;
+
+    fn replica(&self) -> &ReplicaState {
+        &self.database.replica
+    }
+
+    fn keys(&self) -> &Arc<KeyAllocator> {
+        &self.database.forward_keys
+    }
+
+    fn leader(&self) -> Option<MemberId> {
+        self.database.raft.leader_now()
+    }
+
+    async fn leader_change(&self) {
+        let mut leader = self.database.raft.leader();
+        // It does not matter how the wait ends, because the caller looks at the leader again.
+        drop(tokio::time::timeout(FORWARD_RETRY_PAUSE, leader.changed()).await);
+    }
+
+    async fn resolve(&self, key: ForwardKey) -> Option<Resolution> {
+        match self.session.place_of_writes(self.database) {
+            Ok(WritePlace::Here) => submit::resolve_here(&self.database.writer, key).await,
+            Ok(WritePlace::There(node)) => self.session.resolve_at(node, self.database, key).await,
+            Err(_) => None,
+        }
+    }
+}
+
+impl ClientSession {
+    /// Returns where writes to a database go now. Fails with `NotDone` if no leader is known.
+    pub(super) fn place_of_writes(&self, database: &Database) -> Result<WritePlace, AttemptError<Failure>> {
+        let own = self.client.node_context.settings.node;
+        match database.raft.leader_now() {
+            None => Err(AttemptError::NotDone),
+            Some(node) if node == own => Ok(WritePlace::Here),
+            // The member that has forwarded the write to this node looks for the leader itself. So no write is
+            // forwarded in a circle.
+            Some(node) if self.client.info.forwarded_by.is_some() => {
+                Err(AttemptError::Final(failures::not_a_leader(own, node)))
+            }
+            Some(node) => Ok(WritePlace::There(node)),
+        }
+    }
+
+    /// Opens a connection to the member that leads a database.
+    pub(super) async fn open_forward(
+        &self,
+        node: MemberId,
+        database: &Database,
+    ) -> Result<ForwardConnection, ForwardError> {
+        let bookmark_prefix = Arc::clone(&database.bookmark_prefix);
+        self.forwarder
+            .open(
+                node,
+                self.client.identity.principal(),
+                &self.client.info,
+                bookmark_prefix,
+                database.raft.leader(),
+            )
+            .await
+    }
+
+    /// Asks another member to resolve a key. Returns None if it does not lead or does not answer.
+    async fn resolve_at(
+        &self,
+        node: MemberId,
+        database: &SessionDatabase,
+        key: ForwardKey,
+    ) -> Option<Resolution> {
+        let mut forward = self.open_forward(node, database).await.ok()?;
+        let note = ForwardNote { key, is_again: false, resolves: true };
+        forward.begin(&TransactionOptions::default()).ok()?;
+        match forward.commit(note).await {
+            Ok(index) => {
+                self.forwarder.give_back(forward);
+                Some(Resolution::Applied(index))
+            }
+            Err(ForwardError::Answered(failure)) if failure.code == failures::ABANDONED => {
+                Some(Resolution::Never)
+            }
+            Err(ForwardError::Answered(failure)) if failure.code == failures::STALE_KEY => {
+                Some(Resolution::Unknown)
+            }
+            Err(_) => None,
+        }
+    }
+
+    /// Returns what the failure of a request to another member means for the write.
+    pub(super) fn attempt_error(&self, node: MemberId, error: ForwardError) -> AttemptError<Failure> {
+        match error {
+            ForwardError::Answered(failure) if failures::is_not_done(&failure) => AttemptError::NotDone,
+            ForwardError::Answered(failure) if failure.code == failures::STALE_KEY => AttemptError::KeyStale,
+            ForwardError::Answered(failure) if failure.code != failures::COMMIT_FAILED => {
+                AttemptError::Failed(failure)
+            }
+            ForwardError::Answered(_) | ForwardError::Lost(_) => {
+                self.forwarder.forget(node);
+                AttemptError::Unknown
+            }
+            ForwardError::Invalid(failure) => AttemptError::Failed(failure),
+            ForwardError::CommittedElsewhere => AttemptError::Final(failures::unknown()),
+            ForwardError::Differs => AttemptError::Final(failures::another_answer()),
+        }
+    }
+
+    /// Returns what it means for the write that no connection to another member could be opened. Nothing was
+    /// sent.
+    pub(super) fn unopened(node: MemberId, error: ForwardError) -> AttemptError<Failure> {
+        match error {
+            ForwardError::Lost(why) => {
+                tracing::debug!(node, %why, "a write could not be forwarded yet");
+                AttemptError::NotDone
+            }
+            error => AttemptError::Failed(error.into_failure(node)),
+        }
+    }
+}

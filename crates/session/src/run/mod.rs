@@ -1,0 +1,538 @@
+//! Serves the requests of one client: BEGIN, RUN, PULL, DISCARD, COMMIT, ROLLBACK and RESET.
+//!
+//! # The path of a statement
+//!
+//! 1. `backend.rs` makes a [`ClientSession`] for each connection. `contained.rs` wraps it, so that a panic ends
+//!    the statement and not the connection.
+//! 2. RUN has `crate::admit` resolve and admit the statement. The result is a *pending* statement (`statement.rs`).
+//!    Nothing has run yet.
+//! 3. The first PULL or DISCARD starts the statement:
+//!    - An auto-commit read gets a view that is fresh enough, and runs on it (`read.rs`).
+//!    - An auto-commit write goes to the writer if this node leads, and is forwarded to the leader if not
+//!      (`write.rs`, `forwarded.rs`). Writes that have already arrived behind it go to the writer together with
+//!      it (`pipeline.rs`).
+//!    - `CALL { } IN TRANSACTIONS` becomes many writes (`batches.rs`).
+//!    - In an explicit transaction (`transaction.rs`), statements run on one view if the access mode is READ.
+//!      Otherwise they run on the leader, which may be another member (`remote.rs`).
+//!    - On a composite database, each part of the query that runs on a graph gets a session of its own
+//!      (`composite`).
+//! 4. The first and each further PULL sends rows (`result.rs`). If a read takes long, a thread of the pool
+//!    makes its rows while the client reads them (`stream.rs`). The last answer contains the summary
+//!    (`summary.rs`, `timeline.rs`, `summary_keys.rs`).
+//!
+//! If the writer finds that a transaction was committed before under the same key, the client gets the first
+//! answer again (`repeated.rs`). `results.rs` keeps the open results. `idle.rs` ends what a client leaves
+//! open for too long. `commands.rs` audits and announces changes of users and databases.
+//!
+//! # Why it is divided like this
+//!
+//! - Statements start with their first PULL and not with RUN. By then the session knows which other writes
+//!   the client has sent, and can let them share a log entry.
+//! - A session hides from its client which node leads. `leader.rs` finds the leader, and `samyama_replica::submit`
+//!   decides what happens when the leader is lost. The files here do what it decides: they send a write to
+//!   the next leader under the same key (`write.rs`, `forwarded.rs`), or run a transaction there again
+//!   (`remote.rs`).
+//!
+//! # What it does not do
+//!
+//! - It does not read or write Bolt messages, or check their order (`samyama-bolt`).
+//! - It does not execute plans (`samyama_replica::engine`) or order writes (`samyama_replica::writer`).
+//! - It does not check passwords or work out what a user may do (`crate::security`).
+
+mod backend;
+mod batches;
+pub(crate) mod commands;
+mod composite;
+mod contained;
+mod forwarded;
+mod idle;
+mod leader;
+mod pipeline;
+mod read;
+mod remote;
+mod repeated;
+mod result;
+mod results;
+mod statement;
+mod stream;
+mod summary;
+mod summary_keys;
+mod timeline;
+mod transaction;
+mod write;
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Instant;
+
+use samyama_api::{
+    Auth, CommitReply, Failure, PipelinedStatement, PullReply, RecordSink, RouteRequest, RoutingTable,
+    RunReply, Session, TransactionOptions,
+};
+use samyama_bolt::{Dialect, Version};
+use samyama_exec::{ExecError, PlanKind};
+use samyama_graph::{Map, Value};
+
+use self::pipeline::{Pipeline, Submitted};
+use self::result::Rows;
+use self::results::Results;
+use self::statement::{Pending, ResultState};
+use self::summary_keys::WORDS;
+use self::transaction::{ExplicitTransaction, Mode, Writing};
+use crate::admit::client::ClientContext;
+use crate::admit::options::TransactionSettings;
+use crate::admit::{Admitted, Execution, TransactionScope, security_context};
+use crate::failures;
+use crate::forward::Forwarder;
+use crate::limits::RESULTS_OPEN_MAX;
+use crate::security::principal::Principal;
+
+pub use self::backend::SessionFactory;
+pub use self::contained::ContainedSession;
+
+/// The session of one connection.
+pub struct ClientSession {
+    client: ClientContext,
+    /// The connections to other members.
+    forwarder: Arc<Forwarder>,
+    /// The open explicit transaction.
+    open: Option<ExplicitTransaction>,
+    /// Why the open transaction or result was ended between two requests. The next request fails with this.
+    ended: Option<Failure>,
+    /// The open results, by their numbers (`qid`).
+    results: Results<ResultState>,
+    next_qid: i64,
+    /// The statements that have arrived behind the one that runs.
+    pipeline: Pipeline,
+    /// Whether the transaction has sent a change of users, privileges or databases to another member.
+    has_forwarded_command: bool,
+}
+
+/// The result of one attempt to send rows.
+enum PullAttempt {
+    Answered(PullReply),
+    Retry,
+}
+
+impl Session for ClientSession {
+    async fn authenticate(&mut self, auth: Auth) -> Result<(), Failure> {
+        self.client.authenticate(auth).await
+    }
+
+    async fn route(&mut self, request: RouteRequest) -> Result<RoutingTable, Failure> {
+        self.client.route(request).await
+    }
+
+    async fn begin(&mut self, options: TransactionOptions) -> Result<Map, Failure> {
+        if self.open.is_some() {
+            return Err(failures::invalid("A transaction is open already on this connection."));
+        }
+        self.client.check_in()?;
+        let may_write = !options.read_only;
+        let mut checked = self.client.settings(options.clone(), may_write).await?;
+        if self.client.has_to_log_on(&checked.0) {
+            self.client.log_on_late().await?;
+            // The user may have another home database.
+            checked = Box::pin(self.client.settings(options, may_write)).await?;
+        }
+        let (settings, options) = checked;
+        if !self.client.identity.is_forwarded() {
+            self.client
+                .authorize(|| security_context(&self.client.node_context, &self.client.identity, &settings))
+                .await?;
+        }
+        let Some(admission) = self.client.node_context.admit_transaction() else {
+            return Err(Failure::new(
+                "Neo.TransientError.Transaction.MaximumTransactionLimitReached",
+                "51N73",
+                format!(
+                    "{} transactions are open, which is limits.transactions_max.",
+                    self.client.node_context.settings.transactions_max
+                ),
+            ));
+        };
+        let mut reply = Map::new();
+        if settings.unnamed {
+            reply.insert(Arc::from("db"), Value::String(Arc::clone(&settings.database.name)));
+        }
+        self.client.registration.begin(&settings.database.name, &options.metadata);
+        let mode = self.mode_of(&settings, &options);
+        self.open = Some(ExplicitTransaction::new(settings, options, mode, admission));
+        Ok(reply)
+    }
+
+    async fn run(
+        &mut self,
+        query: Arc<str>,
+        parameters: Arc<Map>,
+        options: Option<TransactionOptions>,
+    ) -> Result<RunReply, Failure> {
+        let started = Instant::now();
+        self.check_open()?;
+        if self.results.len() >= RESULTS_OPEN_MAX {
+            return Err(failures::invalid(format!(
+                "{RESULTS_OPEN_MAX} results are open in this transaction; read or discard some."
+            )));
+        }
+        // Statements take effect in the order of their RUNs. So the earlier ones that were not pulled yet
+        // start now.
+        self.start_pending().await?;
+        if let Some(Submitted { admitted, options, reply }) = self.pipeline.take(&query, &parameters) {
+            let pending = Pending::new(admitted, options, started);
+            return Ok(self.open_result(Pending { submitted: Some(reply), ..pending }));
+        }
+        let (admitted, mut options) = loop {
+            match self.client.admit(&query, &parameters, options.as_ref(), self.open_transaction()).await {
+                Ok(admitted) => break admitted,
+                Err(failure) if failure.code == failures::UNAUTHORIZED && self.client.unchecked.is_some() => {
+                    self.client.log_on_late().await?;
+                    if self.client.unchecked.is_some() {
+                        return Err(failure);
+                    }
+                }
+                Err(failure) => {
+                    self.client.note_refusal(&failure);
+                    return Err(failure);
+                }
+            }
+        };
+        if let Some(options) = options.take_if(|_| self.open.is_some()) {
+            self.move_transaction(&admitted.settings, options);
+        }
+        if let Some(open) = &mut self.open {
+            open.changes_accounts |= crate::admit::changes_accounts(&admitted.prepared.plan);
+        }
+        Ok(self.open_result(Pending::new(admitted, options, started)))
+    }
+
+    async fn pull<R: RecordSink>(
+        &mut self,
+        qid: Option<i64>,
+        n: Option<u64>,
+        discard: bool,
+        records: &mut R,
+    ) -> Result<PullReply, Failure> {
+        self.check_open()?;
+        let qid = qid.filter(|qid| *qid >= 0).unwrap_or(self.next_qid - 1);
+        let before = self.sent(qid);
+        let mut retry_until = None;
+        loop {
+            self.start(qid).await?;
+            // If a leader was lost during this call, the client has received some of the `n` rows already.
+            let left = n.map(|n| n.saturating_sub(self.sent(qid).saturating_sub(before)));
+            if let PullAttempt::Answered(reply) =
+                self.pull_once(qid, left, discard, records, &mut retry_until).await?
+            {
+                if matches!(reply, PullReply::Done(_)) {
+                    self.finish_result(qid);
+                    if self.open.is_none() {
+                        self.follow_forwarded_command().await;
+                    }
+                }
+                return Ok(reply);
+            }
+        }
+    }
+
+    fn announce(&mut self, pipeline: Vec<PipelinedStatement>) {
+        self.pipeline.announce(pipeline);
+    }
+
+    /// Returns false if the next statement is no write, because only a write goes to the writer together with the
+    /// statements behind it.
+    fn looks_ahead(&self) -> bool {
+        self.admitted().is_none_or(|admitted| admitted.execution() == Execution::Write)
+    }
+
+    fn owes_outcome(&self) -> bool {
+        let has_begun = |result: &ResultState| match result {
+            ResultState::Pending(pending) => pending.submitted.is_some(),
+            ResultState::Running(running) => !running.read,
+            ResultState::Forwarded(_) | ResultState::Remote { .. } => true,
+        };
+        // What was ended between two requests has left its failure, which may say that it is committed.
+        self.ended.as_ref().is_some_and(|why| !why.is_terminated())
+            || self.open.is_none()
+                && (self.pipeline.submitted() > 0 || self.results.iter().any(|(_, result)| has_begun(result)))
+    }
+
+    async fn commit(&mut self, forward: Value) -> Result<CommitReply, Failure> {
+        let note = crate::admit::options::forward_note(&forward)?;
+        self.check_open()?;
+        self.start_pending().await?;
+        self.results.clear();
+        let Some(mut open) = self.open.take() else {
+            return Err(failures::invalid("There is no open transaction."));
+        };
+        if let Mode::Composite(transaction) = &open.mode {
+            let bookmark = Box::pin(transaction.commit()).await;
+            self.client.registration.end(true);
+            return Ok(CommitReply { bookmark: bookmark?.unwrap_or_else(|| open.settings.bookmark_at(0)) });
+        }
+        let settings = Arc::clone(&open.settings);
+        // If another member has forwarded the transaction, that member waits.
+        let awaited = if note.is_none() { std::mem::take(&mut open.awaited) } else { Vec::new() };
+        let list_before = open.list_before;
+        let index = Box::pin(self.commit_open(open, note)).await;
+        if list_before.is_some() {
+            Box::pin(self.client.node_context.announce_list(list_before)).await;
+        }
+        self.client.written_at = Instant::now();
+        self.client.registration.end(true);
+        self.follow_forwarded_command().await;
+        let bookmark = settings.bookmark_at(index?);
+        for awaited in &awaited {
+            Box::pin(self.client.wait_for_change(awaited)).await?;
+        }
+        Ok(CommitReply { bookmark })
+    }
+
+    async fn rollback(&mut self) -> Result<(), Failure> {
+        self.reset().await;
+        Ok(())
+    }
+
+    async fn reset(&mut self) {
+        self.reset_all().await;
+        self.ended = None;
+        self.client.interrupt.clear();
+    }
+
+    async fn rest(&mut self) -> Infallible {
+        self.end_when_due().await
+    }
+
+    fn interrupter(&self) -> Arc<dyn Fn() + Send + Sync> {
+        let interrupt = Arc::clone(&self.client.interrupt);
+        Arc::new(move || interrupt.raise())
+    }
+
+    fn logoff(&mut self) {
+        self.drop_all();
+        self.client.unchecked = None;
+        self.client.become_client(Principal::Nobody.into());
+    }
+}
+
+impl ClientSession {
+    fn open_transaction(&self) -> Option<TransactionScope<'_>> {
+        self.open.as_ref().map(|open| TransactionScope {
+            settings: &open.settings,
+            options: &open.options,
+            is_untouched: open.is_untouched() && self.results.len() == 0,
+            changes_accounts: open.changes_accounts,
+        })
+    }
+
+    /// Makes the open transaction, in which nothing has run yet, one of another database.
+    fn move_transaction(&mut self, settings: &Arc<TransactionSettings>, options: TransactionOptions) {
+        let mode = self.mode_of(settings, &options);
+        if let Some(open) = &mut self.open {
+            (open.settings, open.options, open.mode) = (Arc::clone(settings), options, mode);
+        }
+    }
+
+    /// Drops the transaction and all results.
+    pub(super) fn drop_all(&mut self) {
+        self.results.clear();
+        self.pipeline.clear();
+        self.open = None;
+        self.client.registration.end(true);
+    }
+
+    async fn reset_all(&mut self) {
+        self.client.written_at = Instant::now();
+        self.results.clear();
+        self.pipeline.clear();
+        if let Some(open) = self.open.take() {
+            Box::pin(open.rollback(&self.forwarder)).await;
+        }
+        self.client.registration.end(true);
+    }
+
+    /// Returns the last statement, or None if it has started.
+    pub fn admitted(&self) -> Option<&Admitted> {
+        match self.results.get(&(self.next_qid - 1)) {
+            Some(ResultState::Pending(pending)) => Some(&pending.admitted),
+            _ => None,
+        }
+    }
+
+    /// Returns the name of the user who has logged on.
+    pub fn user(&self) -> &str {
+        self.client.identity.principal().name()
+    }
+
+    /// Returns whether the next `run` or `pull` may commit something. It may if an auto-commit write is open.
+    pub fn may_commit(&self) -> bool {
+        let writes = |result: &ResultState| match result {
+            ResultState::Pending(pending) => pending.admitted.prepared.plan.kind() != PlanKind::Read,
+            ResultState::Running(running) => !running.read,
+            ResultState::Forwarded(_) | ResultState::Remote { .. } => true,
+        };
+        self.open.is_none()
+            && (self.pipeline.submitted() > 0 || self.results.iter().any(|(_, result)| writes(result)))
+    }
+
+    /// Keeps a statement that is ready to run, and returns the answer to its RUN.
+    fn open_result(&mut self, pending: Pending) -> RunReply {
+        let metadata = pending.options.as_ref().map(|options| &options.metadata);
+        let database = &pending.admitted.settings.database.name;
+        self.client.registration.run(database, &pending.admitted.query, metadata);
+        let mut extra = Map::with_capacity(2);
+        let first_ms = pending.started.elapsed().as_millis() as i64;
+        WORDS.with(|words| {
+            if pending.admitted.settings.unnamed && pending.options.is_some() {
+                extra.insert(Arc::clone(&words.db), summary_keys::value(database));
+            }
+            extra.insert(Arc::clone(&words.t_first), Value::Integer(first_ms));
+        });
+        let qid = self.next_qid;
+        self.next_qid += 1;
+        let (fields, qid_told) =
+            (Arc::clone(&pending.admitted.prepared.fields), self.open.as_ref().map(|_| qid));
+        self.results.insert(qid, ResultState::Pending(Box::new(pending)));
+        RunReply { fields, qid: qid_told, extra }
+    }
+
+    /// Returns the number of rows of a result that the client has received from another member.
+    fn sent(&self, qid: i64) -> u64 {
+        match (self.results.get(&qid), &self.open) {
+            (Some(ResultState::Forwarded(forwarded)), _) => forwarded.sent(),
+            (Some(ResultState::Pending(pending)), _) => pending.seen.count,
+            (
+                Some(ResultState::Remote { statement }),
+                Some(ExplicitTransaction { mode: Mode::Writing(Writing::There(remote)), .. }),
+            ) => remote.sent(*statement),
+            (Some(ResultState::Running(running)), _) => running.rows.sent_before(),
+            _ => 0,
+        }
+    }
+
+    /// Sends rows of a result that has started. Returns `Retry` if the leader was lost and the call has to be
+    /// repeated.
+    async fn pull_once<R: RecordSink>(
+        &mut self,
+        qid: i64,
+        n: Option<u64>,
+        discard: bool,
+        records: &mut R,
+        retry_until: &mut Option<Instant>,
+    ) -> Result<PullAttempt, Failure> {
+        let interrupt = Arc::clone(&self.client.interrupt);
+        let auto_commit = self.open.is_none();
+        match self.results.get_mut(&qid) {
+            None => Err(failures::invalid(format!("There is no open result {qid}."))),
+            Some(ResultState::Pending(_)) => {
+                Err(failures::invalid("The result has not been started; this is a bug."))
+            }
+            Some(ResultState::Running(running)) => {
+                if running.rows.are_missing && !discard {
+                    return Err(failures::rows_not_kept(running.index));
+                }
+                // An auto-commit write is committed before its rows are sent. After a timeout the client
+                // would think that it had failed.
+                let deadline = running.settings.deadline.filter(|_| running.read || !auto_commit);
+                let emitting = until(deadline, running.rows.emit(n, discard, records));
+                let Ok(more) = interrupt.guard(emitting).await else { return Err(self.interrupted()) };
+                if more.map_err(|error| running.failure(&error))? {
+                    return Ok(PullAttempt::Answered(PullReply::HasMore));
+                }
+                if let Some(transaction) = running.composite.take() {
+                    running.bookmark = interrupt.guard(Box::pin(transaction.commit())).await??;
+                }
+                Ok(PullAttempt::Answered(PullReply::Done(running.summary(auto_commit))))
+            }
+            Some(ResultState::Remote { statement }) => {
+                let statement = *statement;
+                Box::pin(self.pull_remote(statement, n, discard, records, retry_until)).await
+            }
+            Some(ResultState::Forwarded(_)) => {
+                let Some(ResultState::Forwarded(forwarded)) = self.results.remove(&qid) else {
+                    return Ok(PullAttempt::Retry);
+                };
+                Box::pin(self.pull_forwarded(qid, forwarded, n, discard, records)).await
+            }
+        }
+    }
+
+    /// Starts all statements that are still pending, oldest first.
+    async fn start_pending(&mut self) -> Result<(), Failure> {
+        let pending: Vec<i64> = self
+            .results
+            .iter()
+            .filter(|(_, r)| matches!(r, ResultState::Pending(_)))
+            .map(|(qid, _)| *qid)
+            .collect();
+        for qid in pending {
+            self.start(qid).await?;
+        }
+        Ok(())
+    }
+
+    /// Starts a statement, unless it has started before.
+    async fn start(&mut self, qid: i64) -> Result<(), Failure> {
+        if !matches!(self.results.get(&qid), Some(ResultState::Pending(_))) {
+            return Ok(());
+        }
+        let Some(ResultState::Pending(pending)) = self.results.remove(&qid) else { return Ok(()) };
+        let command = self.begin_command(&pending.admitted)?;
+        let state = match pending.admitted.execution() {
+            Execution::Explain => {
+                let database = &pending.admitted.settings.database;
+                let published = database.published();
+                let rows = Rows::buffered(Vec::new(), published.view.clone(), Arc::clone(&database.uuid));
+                ResultState::Running(pending.running(rows, published.position()))
+            }
+            Execution::OnComposite => {
+                // After a failure the transaction is dropped, with all its parts.
+                Box::pin(self.start_on_composite(pending)).await.inspect_err(|_| self.open = None)?
+            }
+            Execution::InBatches if self.open.is_some() => return Err(batches::not_in_transaction()),
+            Execution::InBatches => Box::pin(self.write_in_batches(*pending)).await?,
+            _ if self.open.is_some() => Box::pin(self.start_in_transaction(pending)).await?,
+            Execution::Read => ResultState::Running(self.read(pending).await?),
+            Execution::Write | Execution::Command => Box::pin(self.write(*pending)).await?,
+        };
+        if let Some(command) = command {
+            Box::pin(self.finish_command(command, &state)).await?;
+        }
+        self.results.insert(qid, state);
+        Ok(())
+    }
+
+    /// Returns the form in which values are written for this client.
+    fn dialect(&self) -> Dialect {
+        let (major, minor) = self.client.info.version;
+        Dialect::of(Version::new(major, minor), self.client.info.utc_datetimes)
+    }
+
+    fn finish_result(&mut self, qid: i64) {
+        let finished = self.results.remove(&qid);
+        if !matches!(&finished, Some(ResultState::Running(running)) if running.read) {
+            self.client.written_at = Instant::now();
+        }
+        if let Some(ResultState::Forwarded(forwarded)) = finished {
+            self.forwarder.give_back(forwarded.into_forward());
+        }
+        if self.open.is_none() {
+            self.client.registration.end(false);
+            self.next_qid = 0;
+        }
+    }
+}
+
+/// Waits for rows to be made or sent, but only until `deadline`. So the time limit also holds while the client
+/// does not read.
+async fn until<T>(
+    deadline: Option<Instant>,
+    emitting: impl Future<Output = Result<T, ExecError>>,
+) -> Result<T, ExecError> {
+    match deadline {
+        None => emitting.await,
+        Some(deadline) => {
+            let done = tokio::time::timeout_at(deadline.into(), emitting).await;
+            done.unwrap_or_else(|_| Err(ExecError::timed_out()))
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! Runs auto-commit reads: gets a view at the consistency level that the client asked for, and runs the
+//! statement on it.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use samyama_api::Failure;
+use samyama_base::clock::now_ns;
+use samyama_config::ReadLevel;
+use samyama_exec::ExecError;
+use samyama_replica::engine::Statement;
+use samyama_replica::state::{Published, ReadPosition};
+
+use super::ClientSession;
+use super::result::{self, Rows};
+use super::statement::{Pending, Running};
+use crate::admit::Admitted;
+use crate::admit::databases::closed;
+use crate::admit::options::TransactionSettings;
+use crate::failures::{of_execution, of_read};
+
+impl ClientSession {
+    /// Returns a view at the consistency level of the transaction, and what is known about it. Waits until this node has
+    /// applied the log far enough. [`TransactionSettings::known_read_index`] explains `since`.
+    pub(super) async fn read_view(
+        &self,
+        settings: &TransactionSettings,
+        since: Instant,
+    ) -> Result<(Arc<Published>, ReadPosition), Failure> {
+        let (database, timeout) = (&settings.database, self.client.node_context.settings.read_timeout);
+        let begun = Instant::now();
+        let known = settings.known_read_index(since);
+        let is_confirmed = known.is_none();
+        let (asked, age) = match known {
+            Some(known) => known,
+            None => {
+                let asking = Box::pin(database.read_index());
+                let point = self.client.interrupt.guard(asking).await?.map_err(|error| {
+                    if self.client.node_context.is_open(database) {
+                        of_read(&error)
+                    } else {
+                        closed(&database.name)
+                    }
+                })?;
+                // The point is as old as the question.
+                let age = (settings.level == ReadLevel::Bounded).then_some(Duration::ZERO);
+                (point.max(settings.bookmark), age)
+            }
+        };
+        let with_position = |published: Arc<Published>| {
+            let staleness = age.map(|age| age + begun.elapsed());
+            let position = ReadPosition { staleness, is_confirmed, ..published.position() };
+            if published.is_closed { Err(closed(&database.name)) } else { Ok((published, position)) }
+        };
+        let published = database.published();
+        let asked = published.needed_for(asked);
+        if published.index >= asked {
+            return with_position(published);
+        }
+        // A read that waits must not keep the old graph in memory.
+        drop(published);
+        if !self.client.interrupt.guard(Box::pin(database.wait_for_bookmark(asked, timeout))).await? {
+            return Err(Failure::new(
+                "Neo.TransientError.Transaction.BookmarkTimeout",
+                "08N13",
+                format!("This node has not applied log index {asked} within {timeout:?}."),
+            ));
+        }
+        with_position(database.published())
+    }
+
+    /// Runs an auto-commit read. If the published view is fresh enough, it runs at once on this thread. If it
+    /// takes too long there, it runs again on the pool.
+    pub(super) async fn read(&self, pending: Box<Pending>) -> Result<Box<Running>, Failure> {
+        let mut statement = self.statement(&pending, now_ns());
+        let timeout = pending.admitted.settings.client_timeout;
+        let since = self.read_since(&pending);
+        let is_long = loop {
+            match self.read_at_once(&mut statement, &pending.admitted, since) {
+                Some(Ok((Some(rows), position))) => return Ok(pending.running(rows, position)),
+                Some(Ok((None, _))) => match statement.waits.sleep_left() {
+                    Some(time) => self.sleep(&statement, time).await?,
+                    None => break true,
+                },
+                Some(Err(error)) => return Err(of_execution(&error, timeout)),
+                None => break false,
+            }
+        };
+        let (published, position) = self.read_view(&pending.admitted.settings, since).await?;
+        statement.security = self.client.security_now(&pending.admitted)?;
+        let (statement, view) = (Arc::new(statement), published.view.clone());
+        let (node_context, database) = (&self.client.node_context, &pending.admitted.settings.database);
+        let rows = if is_long {
+            let reading = Box::pin(result::read_on_pool(node_context, database, statement, view));
+            self.client.interrupt.guard(reading).await?
+        } else {
+            self.client
+                .interrupt
+                .guard(Box::pin(result::read(node_context, database, statement, view)))
+                .await?
+        };
+        Ok(pending.running(rows.map_err(|error| of_execution(&error, timeout))?, position))
+    }
+
+    /// Returns the time from which on a read index has to be asked for to serve this read: the read has arrived, and
+    /// the writes before it on this connection are done.
+    ///
+    /// A client may send many reads without waiting for the answers. They have all arrived when the first of them
+    /// asks for a read index, so they share it.
+    fn read_since(&self, pending: &Pending) -> Instant {
+        let received = pending.options.as_ref().and_then(|options| options.received);
+        received.map_or_else(Instant::now, |received| received.max(self.client.written_at))
+    }
+
+    /// Sleeps for a statement that calls `apoc.util.sleep`, without holding a thread. Ends at the deadline of
+    /// the statement.
+    async fn sleep(&self, statement: &Statement, time: Duration) -> Result<(), Failure> {
+        let left = |deadline: Instant| deadline.saturating_duration_since(Instant::now());
+        let time = statement.deadline.map_or(time, |deadline| time.min(left(deadline)));
+        self.client.interrupt.guard(Box::pin(tokio::time::sleep(time))).await?;
+        statement.waits.add_sleep(time.max(Duration::from_millis(1)));
+        Ok(())
+    }
+
+    /// Runs a read on the published view, if that is fresh enough. Returns None if something has to be waited
+    /// for, and no rows if the read takes too long for this thread.
+    ///
+    /// This does not clone the Arc of the view; a clone would make all threads write one shared counter.
+    fn read_at_once(
+        &self,
+        statement: &mut Statement,
+        admitted: &Admitted,
+        since: Instant,
+    ) -> Option<Result<(Option<Rows>, ReadPosition), ExecError>> {
+        let database = &admitted.settings.database;
+        let (asked, staleness) = admitted.settings.known_read_index(since)?;
+        database.replica.with_published(|published| {
+            if published.index < published.needed_for(asked) || published.is_closed {
+                return None;
+            }
+            if statement.security.user.is_some() {
+                // If the user is refused now, the caller's other way finds that too, and reports it.
+                statement.security = self.client.security_now(admitted).ok()?;
+            }
+            let rows = result::read_here(database, statement, &published.view);
+            Some(rows.map(|rows| (rows, ReadPosition { staleness, ..published.position() })))
+        })
+    }
+}

@@ -1,0 +1,302 @@
+//! Keeps an explicit transaction that is open on another member, and what its client was told of it, so that
+//! it can run again.
+//!
+//! The transaction is lost together with its leader. If the client were told so, its driver would wait a
+//! second and send everything again. This node can run the transaction again at once: it sends the same
+//! statements to the new leader, and compares the answers with those that the client has, record by record.
+//! If they are the same, the client notices nothing. If not, the client is told to run the transaction again.
+//! `samyama_replica::submit` decides when that happens.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use samyama_api::{Failure, PullReply, RecordSink, TransactionOptions};
+use samyama_exec::expression::value_bytes;
+use samyama_graph::entity_records::Entities;
+use samyama_graph::{Digest, Map, Value};
+use samyama_raft::MemberId;
+use samyama_replica::submit::{self, AttemptError};
+use samyama_replica::writer::{HeldTransaction, JobKind, Refusal, Reply};
+
+use super::leader::WritePlace;
+use super::statement::{Pending, ResultState, Running};
+use super::summary::stats;
+use super::summary_keys::WORDS;
+use super::transaction::{ExplicitTransaction, Mode, OpenTransaction, Writing, lost};
+use super::{ClientSession, PullAttempt};
+use crate::admit::Admitted;
+use crate::failures;
+use crate::forward::{ForwardConnection, ForwardError, Seen};
+use crate::limits::{TRANSCRIPT_BYTES_MAX, TRANSCRIPT_STATEMENTS_MAX};
+
+/// A transaction that is open on another member.
+pub(super) struct RemoteTransaction {
+    pub forward: ForwardConnection,
+    pub transcript: Transcript,
+}
+
+/// The statements of a transaction, and what its client was told of them.
+#[derive(Default)]
+pub(super) struct Transcript {
+    /// The statements in the order in which the connection got them. The connection numbers them in the same way.
+    statements: Vec<ToldStatement>,
+    /// The size of the texts and parameters.
+    bytes: usize,
+}
+
+/// A statement, and what its client was told of its result.
+struct ToldStatement {
+    admitted: Admitted,
+    started: Instant,
+    /// The rows that the client has received.
+    seen: Seen,
+    /// Set when the client was told that the result has ended.
+    end: Option<ResultEnd>,
+    /// The summary, if the repeated run has ended right after the rows that the client has. The client's next
+    /// PULL gets it.
+    final_summary: Option<Map>,
+}
+
+/// How the client was told that a result has ended.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct ResultEnd {
+    /// Whether the client has discarded the rest of the rows.
+    discarded: bool,
+    /// A hash of the counters.
+    stats: u128,
+}
+
+/// Where a transaction is open after it has run again.
+pub(super) enum Moved {
+    Here(HeldTransaction),
+    There(Box<ForwardConnection>),
+}
+
+/// Ignores records. The connection compares them before it passes them on.
+struct DiscardRecords;
+
+impl RecordSink for DiscardRecords {
+    fn record(&mut self, _: &[Value], _: &dyn Entities) {}
+    fn raw(&mut self, _: &[u8]) {}
+    async fn flush_if_full(&mut self) -> std::io::Result<()> {
+        Ok(())
+    }
+}
+
+impl RemoteTransaction {
+    pub fn begin(mut forward: ForwardConnection, options: &TransactionOptions) -> Result<Self, ForwardError> {
+        forward.begin(options)?;
+        Ok(Self { forward, transcript: Transcript::default() })
+    }
+
+    /// Adds a statement, which is sent with the next pull. Returns its number.
+    pub fn run(&mut self, pending: &Pending) -> Result<usize, Failure> {
+        let admitted = pending.admitted.clone();
+        let sent = self.forward.run(&admitted.query, &admitted.parameters, None);
+        sent.map_err(|error| error.into_failure(self.forward.node()))?;
+        let parameters = admitted.parameters.iter().map(|(_, value)| value_bytes(value));
+        self.transcript.bytes += admitted.query.len() + parameters.sum::<usize>();
+        self.transcript.statements.push(ToldStatement {
+            admitted,
+            started: pending.started,
+            seen: Seen::default(),
+            end: None,
+            final_summary: None,
+        });
+        Ok(self.transcript.statements.len() - 1)
+    }
+
+    async fn pull<R: RecordSink>(
+        &mut self,
+        statement: usize,
+        n: Option<u64>,
+        discard: bool,
+        records: &mut R,
+    ) -> Result<PullReply, ForwardError> {
+        let Some(told) = self.transcript.statements.get_mut(statement) else {
+            return Err(ForwardError::Lost("the statement is not known".into()));
+        };
+        let has = told.seen;
+        let reply = match told.final_summary.take() {
+            Some(summary) => PullReply::Done(summary),
+            // The client had received all rows that it asked for when the leader was lost.
+            None if n == Some(0) => PullReply::HasMore,
+            None => self.forward.pull(statement, n, discard, records, &mut told.seen, has).await?,
+        };
+        told.end = end_of(&reply, discard).or(told.end);
+        Ok(reply)
+    }
+
+    /// Returns the number of rows of a statement that the client has received.
+    pub fn sent(&self, statement: usize) -> u64 {
+        self.transcript.statements.get(statement).map_or(0, |told| told.seen.count)
+    }
+
+    pub async fn rollback(mut self: Box<Self>) -> Option<ForwardConnection> {
+        self.forward.rollback().await.then_some(self.forward)
+    }
+}
+
+impl Transcript {
+    /// Returns whether the transaction is too long to run again.
+    pub fn is_too_long(&self) -> bool {
+        self.statements.len() > TRANSCRIPT_STATEMENTS_MAX || self.bytes > TRANSCRIPT_BYTES_MAX
+    }
+}
+
+impl ToldStatement {
+    /// Runs the statement again on another connection, up to the last row that the client has.
+    async fn repeat(&mut self, forward: &mut ForwardConnection, number: usize) -> Result<(), ForwardError> {
+        forward.run(&self.admitted.query, &self.admitted.parameters, None)?;
+        let mut seen = Seen::default();
+        let mut end = None;
+        let pulled_all = self.end.is_some_and(|end| !end.discarded);
+        if self.seen.count > 0 || pulled_all {
+            let n = (!pulled_all).then_some(0);
+            let reply = forward.pull(number, n, false, &mut DiscardRecords, &mut seen, self.seen).await?;
+            match reply {
+                PullReply::Done(summary) if self.end.is_none() => self.final_summary = Some(summary),
+                reply => end = end_of(&reply, false),
+            }
+        }
+        if self.end.is_some_and(|end| end.discarded) && end.is_none() {
+            let nothing = Seen::default();
+            end = end_of(
+                &forward.pull(number, None, true, &mut DiscardRecords, &mut seen, nothing).await?,
+                true,
+            );
+        }
+        if seen != self.seen || end != self.end { Err(ForwardError::Differs) } else { Ok(()) }
+    }
+}
+
+fn end_of(reply: &PullReply, discarded: bool) -> Option<ResultEnd> {
+    match reply {
+        PullReply::Done(summary) => Some(ResultEnd { discarded, stats: stats_of(summary.get("stats")) }),
+        PullReply::HasMore => None,
+    }
+}
+
+fn stats_of(stats: Option<&Value>) -> u128 {
+    Digest::default().value(stats.unwrap_or(&Value::Null)).finish()
+}
+
+impl ClientSession {
+    /// Sends rows of a statement to the client. Returns `Retry` if the leader was lost and the transaction has
+    /// run again on the next one. Then the pull has to be repeated, with the same `retry_until`.
+    pub(super) async fn pull_remote<R: RecordSink>(
+        &mut self,
+        statement: usize,
+        n: Option<u64>,
+        discard: bool,
+        records: &mut R,
+        retry_until: &mut Option<Instant>,
+    ) -> Result<PullAttempt, Failure> {
+        let Some(ExplicitTransaction { mode: Mode::Writing(Writing::There(remote)), .. }) = &mut self.open
+        else {
+            return Err(failures::invalid("The transaction has ended."));
+        };
+        let pulling = Box::pin(remote.pull(statement, n, discard, records));
+        let error = match self.client.interrupt.guard(pulling).await? {
+            Ok(reply) => return Ok(PullAttempt::Answered(reply)),
+            Err(error) => error,
+        };
+        let node = remote.forward.node();
+        match self.attempt_error(node, error) {
+            AttemptError::Failed(failure) | AttemptError::Final(failure) => return Err(failure),
+            AttemptError::NotDone | AttemptError::Unknown | AttemptError::KeyStale => {}
+        }
+        let interrupt = Arc::clone(&self.client.interrupt);
+        let Some(mut open) = self.open.take() else { return Ok(PullAttempt::Retry) };
+        let mut transaction = OpenTransaction { session: self, open: &mut open };
+        interrupt.guard(Box::pin(submit::resume(&mut transaction, retry_until))).await?.map_err(lost)?;
+        self.open = Some(open);
+        Ok(PullAttempt::Retry)
+    }
+
+    /// Runs the statements of a transaction again on the node that leads now.
+    pub(super) async fn run_transcript(
+        &mut self,
+        open: &ExplicitTransaction,
+        transcript: &mut Transcript,
+    ) -> Result<Moved, AttemptError<Failure>> {
+        let moved = match self.place_of_writes(&open.settings.database)? {
+            WritePlace::There(node) => self.run_transcript_at(node, open, transcript).await,
+            WritePlace::Here => self.run_transcript_here(open, transcript).await.map(Moved::Here),
+        };
+        if moved.is_ok() {
+            tracing::debug!("a transaction whose leader was lost has run again");
+        }
+        moved
+    }
+
+    async fn run_transcript_at(
+        &self,
+        node: MemberId,
+        open: &ExplicitTransaction,
+        transcript: &mut Transcript,
+    ) -> Result<Moved, AttemptError<Failure>> {
+        let again = async {
+            let mut forward = self.open_forward(node, &open.settings.database).await?;
+            forward.begin(&open.options)?;
+            for (number, told) in transcript.statements.iter_mut().enumerate() {
+                told.repeat(&mut forward, number).await?;
+            }
+            Ok::<_, ForwardError>(Moved::There(Box::new(forward)))
+        };
+        again.await.map_err(|error| match self.attempt_error(node, error) {
+            AttemptError::NotDone | AttemptError::Unknown => AttemptError::NotDone,
+            // A statement that succeeded before has now failed or returned something else.
+            _ => AttemptError::Final(failures::another_answer()),
+        })
+    }
+
+    /// Runs the statements again in the writer of this node, which leads now.
+    async fn run_transcript_here(
+        &mut self,
+        open: &ExplicitTransaction,
+        transcript: &Transcript,
+    ) -> Result<HeldTransaction, AttemptError<Failure>> {
+        let writer = &open.settings.database.writer;
+        let mut held = HeldTransaction::new(None, writer.clone());
+        let mut results = Vec::with_capacity(transcript.statements.len());
+        for told in &transcript.statements {
+            let statement = self.statement_of(&told.admitted, self.new_cancel_flag(), open.began_ns);
+            let (statement, transaction) = (Arc::new(statement), held.take());
+            let answer = match writer.run(JobKind::Step { statement, transaction }).await {
+                Reply::Answer(answer) => *answer,
+                Reply::Refused(Refusal::NotLeader) => return Err(AttemptError::NotDone),
+                Reply::Refused(Refusal::TimedOut) => {
+                    return Err(failures::timed_out_waiting().into());
+                }
+                _ => return Err(failures::another_answer().into()),
+            };
+            held = HeldTransaction::new(answer.transaction, writer.clone());
+            let Ok(result) = answer.outcome else { return Err(failures::another_answer().into()) };
+            let stats = WORDS.with(|words| stats(&result.counters, words)).map(Value::from);
+            let pending = Pending::new(told.admitted.clone(), None, told.started);
+            let mut running = pending.written(result, answer.index, answer.leader);
+            let is_same = running.rows.skip(told.seen, self.dialect())
+                && told.end.is_none_or(|end| {
+                    (end.discarded || running.rows.is_over()) && end.stats == stats_of(stats.as_ref())
+                });
+            if !is_same {
+                return Err(failures::another_answer().into());
+            }
+            results.push(Some(running));
+        }
+        self.take_over(results);
+        Ok(held)
+    }
+
+    /// Replaces the results that the client is still reading by those that this node has made.
+    fn take_over(&mut self, mut results: Vec<Option<Running>>) {
+        for state in self.results.values_mut() {
+            if let ResultState::Remote { statement } = state
+                && let Some(running) = results.get_mut(*statement).and_then(Option::take)
+            {
+                *state = ResultState::Running(Box::new(running));
+            }
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! Answers a transaction that was committed before under the same key. The client gets the first answers
+//! again, and nothing runs.
+
+use samyama_api::Failure;
+use samyama_raft::LogIndex;
+use samyama_replica::answer::{self, StoredResult};
+use samyama_replica::keys::AppliedTransaction;
+
+use super::statement::{Pending, Running, digest};
+use crate::failures;
+
+/// An explicit transaction that was committed before.
+pub(super) struct RepeatedTransaction {
+    key: String,
+    /// The answers to the statements that the client has not sent again yet, the last one first.
+    answers: Vec<StoredResult>,
+    /// The log index at which the transaction was committed.
+    index: LogIndex,
+}
+
+/// Returns the answers that are kept with a key.
+pub(super) fn answers(applied: &AppliedTransaction) -> Result<Vec<StoredResult>, Failure> {
+    if applied.is_abandoned {
+        return Err(failures::abandoned());
+    }
+    answer::read(&applied.answers).ok_or_else(|| {
+        Failure::new(
+            "Neo.DatabaseError.General.UnknownError",
+            "50N42",
+            "What was answered under this key cannot be read; this is a bug.",
+        )
+    })
+}
+
+impl RepeatedTransaction {
+    pub fn new(key: &str, applied: &AppliedTransaction) -> Result<Self, Failure> {
+        let mut answers = answers(applied)?;
+        answers.reverse();
+        Ok(Self { key: key.to_owned(), answers, index: applied.index })
+    }
+
+    /// Returns the first answer to the next statement. Fails if this is not the same statement as the first
+    /// time.
+    pub fn run(&mut self, pending: &Pending) -> Result<Running, Failure> {
+        let digest = digest(&pending.admitted);
+        match self.answers.pop_if(|answered| answered.digest == digest) {
+            Some(answered) => Ok(pending.told_again(answered, self.index)),
+            None => Err(failures::key_misused(&self.key)),
+        }
+    }
+
+    /// Returns the log index at which the transaction was committed. Fails if some of its statements have not
+    /// come.
+    pub fn commit(&self) -> Result<LogIndex, Failure> {
+        if self.answers.is_empty() { Ok(self.index) } else { Err(failures::key_misused(&self.key)) }
+    }
+}

@@ -1,0 +1,287 @@
+//! Gives the rows of an open result to the client: those that are ready, and then those of a stream that
+//! still makes them.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use samyama_api::RecordSink;
+use samyama_bolt::Dialect;
+use samyama_bolt::packstream::write_record;
+use samyama_exec::{Batch, ExecError};
+use samyama_graph::entity_records::{Entities, NoEntities};
+use samyama_graph::{Value, View};
+use samyama_replica::answer::StoredEntities;
+use samyama_replica::engine::{self, RunOn, Statement};
+use samyama_replica::entities::GraphEntities;
+use samyama_replica::limits::INLINE_READ_BUDGET;
+
+use super::stream::{BufferPermit, Next, Stream};
+use crate::database::Database;
+use crate::forward::Seen;
+use crate::limits::INLINE_READ_ROWS_MAX;
+use crate::node::NodeContext;
+
+/// The rows of a result.
+pub struct Rows {
+    /// The rows that are ready.
+    ready: VecDeque<Batch>,
+    /// The number of rows of the first batch that were given already.
+    skip: usize,
+    /// Makes the rows after the `ready` ones. None if there are no more.
+    stream: Option<Stream>,
+    /// The room that the batch being given takes in the stream.
+    room: Option<BufferPermit>,
+    /// The error of the statement, if it has failed after the `ready` rows.
+    failure: Option<ExecError>,
+    /// Whether the client wants a profile of the statement.
+    is_profiled: bool,
+    /// Whether the rows are not available: they were given before, and were too large to be kept.
+    pub are_missing: bool,
+    /// The number of rows that the client has received from another member. They are not given again.
+    sent_before: u64,
+    source: EntitySource,
+    pub profile: Option<Value>,
+    /// Whether the result has at least one row, as far as that is known.
+    pub any: bool,
+}
+
+/// Where the nodes and relationships among the rows are looked up: in the view on which the statement has
+/// run, or in what was kept with an earlier answer.
+enum EntitySource {
+    /// There are no nodes or relationships among the rows.
+    Nothing,
+    Graph {
+        view: View,
+        uuid: Arc<str>,
+    },
+    Recalled(StoredEntities),
+}
+
+impl EntitySource {
+    fn with<T>(&self, work: impl FnOnce(&dyn Entities) -> T) -> T {
+        match self {
+            EntitySource::Nothing => work(&NoEntities),
+            EntitySource::Graph { view, uuid } => work(&GraphEntities { graph: view, uuid }),
+            EntitySource::Recalled(recalled) => work(recalled),
+        }
+    }
+}
+
+impl Rows {
+    pub fn buffered(batches: Vec<Batch>, view: View, uuid: Arc<str>) -> Self {
+        Self::of(batches.into(), EntitySource::Graph { view, uuid })
+    }
+
+    /// Makes a result of rows that were given before. `rows` is None if they were too large to be kept.
+    pub fn recalled(rows: Option<Batch>, recalled: StoredEntities) -> Self {
+        let are_missing = rows.is_none();
+        Self { are_missing, ..Self::of(rows.into_iter().collect(), EntitySource::Recalled(recalled)) }
+    }
+
+    fn of(ready: VecDeque<Batch>, source: EntitySource) -> Self {
+        Self {
+            ready,
+            skip: 0,
+            stream: None,
+            room: None,
+            failure: None,
+            is_profiled: false,
+            are_missing: false,
+            sent_before: 0,
+            source,
+            profile: None,
+            any: false,
+        }
+    }
+
+    /// Skips the rows that the client has already. Returns false if these are other rows. Works only without
+    /// a stream.
+    pub fn skip(&mut self, has: Seen, dialect: Dialect) -> bool {
+        let (mut seen, mut bytes) = (Seen::default(), Vec::new());
+        while seen.count < has.count {
+            let Some(batch) = self.ready.front().filter(|_| !self.are_missing) else { return false };
+            if self.skip >= batch.rows {
+                self.skip = 0;
+                self.ready.pop_front();
+                continue;
+            }
+            bytes.clear();
+            let row = batch.row(self.skip);
+            let written = self.source.with(|entities| write_record(&mut bytes, row, dialect, entities));
+            if written.is_err() {
+                return false;
+            }
+            seen.note(&bytes);
+            self.skip += 1;
+        }
+        self.any |= has.count > 0;
+        self.sent_before = has.count;
+        seen == has
+    }
+
+    /// Returns the number of rows that the client has received from another member.
+    pub fn sent_before(&self) -> u64 {
+        self.sent_before
+    }
+
+    /// Returns whether all rows have been given. Works only without a stream.
+    pub fn is_over(&self) -> bool {
+        self.ready.iter().map(|batch| batch.rows).sum::<usize>() <= self.skip
+    }
+
+    /// Gives at most `n` rows to the client. Returns true if there may be more.
+    ///
+    /// If the statement fails after it has made some rows, the client gets these rows first. The next pull
+    /// returns the error.
+    pub async fn emit<R: RecordSink>(
+        &mut self,
+        n: Option<u64>,
+        discard: bool,
+        records: &mut R,
+    ) -> Result<bool, ExecError> {
+        if discard && n.is_none() && self.give_up() {
+            return Ok(false);
+        }
+        let mut left = n.unwrap_or(u64::MAX);
+        loop {
+            let Some(batch) = self.ready.front() else {
+                match self.fill().await {
+                    Ok(true) => continue,
+                    Ok(false) => return Ok(false),
+                    Err(error) if left == 0 => {
+                        self.failure = Some(error);
+                        return Ok(true);
+                    }
+                    Err(error) => return Err(error),
+                }
+            };
+            if self.skip >= batch.rows {
+                self.skip = 0;
+                self.ready.pop_front();
+                self.room = None;
+                continue;
+            }
+            if left == 0 {
+                return Ok(true);
+            }
+            let end = batch.rows.min(self.skip.saturating_add(usize::try_from(left).unwrap_or(usize::MAX)));
+            let mut next = if discard { end } else { self.skip };
+            self.source.with(|entities| {
+                // A single row may be very large, so the buffer is checked after each row.
+                while next < end && !records.is_full() {
+                    records.record(batch.row(next), entities);
+                    next += 1;
+                }
+            });
+            self.any |= next > self.skip;
+            left -= (next - self.skip) as u64;
+            self.skip = next;
+            if !discard && records.flush_if_full().await.is_err() {
+                // The client has gone away, so the statement has to end.
+                return Err(ExecError::cancelled());
+            }
+        }
+    }
+
+    /// Waits for all rows, and keeps them. They may take `bytes_max` bytes.
+    pub async fn gather(&mut self, bytes_max: usize) -> Result<(), ExecError> {
+        let mut bytes: usize = self.ready.iter().map(|batch| batch.bytes).sum();
+        while self.fill().await? {
+            bytes += self.ready.back().map_or(0, |batch| batch.bytes);
+            if bytes > bytes_max {
+                return Err(engine::too_many_rows(bytes_max));
+            }
+        }
+        Ok(())
+    }
+
+    /// Drops the rows that are left, and ends the statement that still makes them. Returns false if the
+    /// statement has to run to its end because the client wants its profile.
+    fn give_up(&mut self) -> bool {
+        if self.is_profiled && self.stream.is_some() {
+            return false;
+        }
+        self.any |= self.stream.is_some() || !self.is_over();
+        self.ready.clear();
+        (self.skip, self.stream, self.room, self.failure) = (0, None, None, None);
+        true
+    }
+
+    /// Gets the next batch from the stream. Returns false if there is none.
+    async fn fill(&mut self) -> Result<bool, ExecError> {
+        if let Some(error) = self.failure.take() {
+            return Err(error);
+        }
+        let Some(stream) = &mut self.stream else { return Ok(false) };
+        let next = stream.next().await;
+        if let Ok(Next::Rows(batch, room)) = next {
+            self.ready.push_back(batch);
+            self.room = Some(room);
+            return Ok(true);
+        }
+        self.stream = None;
+        if let Next::End(done) = next? {
+            self.profile = done.profile;
+        }
+        Ok(false)
+    }
+}
+
+/// Runs a read to its end on this thread. Returns None if it takes too long or has too many rows for that.
+/// Then nobody has seen any of the rows, and it can run elsewhere.
+pub fn read_here(database: &Database, statement: &Statement, view: &View) -> Result<Option<Rows>, ExecError> {
+    let mut batches = VecDeque::new();
+    let mut rows = 0;
+    let budget = std::time::Instant::now() + INLINE_READ_BUDGET;
+    let result = engine::run_read(statement, view, RunOn::SharedThreadUntil(budget), |batch| {
+        rows += batch.rows;
+        batches.push_back(batch);
+        rows <= INLINE_READ_ROWS_MAX
+    });
+    let (profile, failure) = match result {
+        Ok(_) if rows > INLINE_READ_ROWS_MAX => return Ok(None),
+        Ok(done) => (done.profile, None),
+        Err(error) if engine::is_budget_spent(&error) => return Ok(None),
+        Err(error) if rows == 0 => return Err(error),
+        Err(error) => (None, Some(error)),
+    };
+    let has_entities = |batch: &Batch| batch.values.iter().any(engine::has_entities);
+    let source = if batches.iter().any(has_entities) {
+        EntitySource::Graph {
+            view: statement.security.sees(view).into_owned(),
+            uuid: Arc::clone(&database.uuid),
+        }
+    } else {
+        EntitySource::Nothing
+    };
+    Ok(Some(Rows { profile, failure, ..Rows::of(batches, source) }))
+}
+
+/// Runs a read on a view: on this thread if it is short, otherwise on the pool.
+pub async fn read(
+    node_context: &Arc<NodeContext>,
+    database: &Database,
+    statement: Arc<Statement>,
+    view: View,
+) -> Result<Rows, ExecError> {
+    match read_here(database, &statement, &view)? {
+        Some(rows) => Ok(rows),
+        None => read_on_pool(node_context, database, statement, view).await,
+    }
+}
+
+/// Runs a read from its beginning on a thread of the pool, where it delays nobody.
+pub async fn read_on_pool(
+    node_context: &Arc<NodeContext>,
+    database: &Database,
+    statement: Arc<Statement>,
+    view: View,
+) -> Result<Rows, ExecError> {
+    let uuid = Arc::clone(&database.uuid);
+    let is_profiled = statement.is_profiled();
+    let seen = statement.security.sees(&view).into_owned();
+    // A statement on a composite database waits for others, which need places in the pool themselves.
+    let pool = if database.is_composite() { &node_context.composites } else { &node_context.pool };
+    let stream = Stream::start(node_context, pool, statement, view).await?;
+    Ok(Rows { stream: Some(stream), is_profiled, ..Rows::buffered(Vec::new(), seen, uuid) })
+}

@@ -1,0 +1,260 @@
+//! Keeps a statement of a session: pending between RUN and its first PULL, then running on this node or on
+//! another one.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use samyama_api::{Failure, TransactionOptions};
+use samyama_exec::{CancelFlag, CompletedWaits, Counters, ExecError, Parameters, SecurityContext};
+use samyama_graph::{Digest, Map, Value};
+use samyama_raft::{Leadership, LogIndex};
+use samyama_replica::answer::StoredResult;
+use samyama_replica::engine::{Program, Statement, WriteResult};
+use samyama_replica::keys::TransactionKeys;
+use samyama_replica::state::ReadPosition;
+use samyama_replica::submit::Submission;
+use samyama_replica::writer::Reply;
+use tokio::sync::oneshot;
+
+use super::ClientSession;
+use super::batches::after_some;
+use super::composite::CompositeTransaction;
+use super::forwarded::Forwarded;
+use super::result::Rows;
+use super::summary::Summary;
+use crate::admit::options::TransactionSettings;
+use crate::admit::{Admitted, is_from_session};
+use crate::compile::plan_cache::Prepared;
+use crate::failures::of_execution;
+use crate::forward::Seen;
+
+/// A statement between RUN and its first PULL.
+pub struct Pending {
+    pub admitted: Admitted,
+    /// The options that the client has sent, if the statement is a transaction of its own. They are needed to
+    /// forward it.
+    pub options: Option<TransactionOptions>,
+    pub started: Instant,
+    /// Receives the reply of the writer, if the statement was handed in together with the one before it.
+    pub submitted: Option<oneshot::Receiver<Reply>>,
+    /// What is known of the attempts to get it done, if it is an auto-commit write.
+    pub submission: Submission,
+    /// The rows that the client has received from a leader that is lost.
+    pub seen: Seen,
+}
+
+/// A statement that runs or has run.
+pub struct Running {
+    pub prepared: Arc<Prepared>,
+    pub settings: Arc<TransactionSettings>,
+    pub rows: Rows,
+    pub counters: Counters,
+    pub profile: Option<Value>,
+    /// The log index at which the statement took effect, or on which its result rests.
+    pub index: LogIndex,
+    /// The leader of that entry, if it is known.
+    pub leader: Option<Leadership>,
+    /// See [`ReadPosition::staleness`].
+    pub staleness: Option<Duration>,
+    /// See [`ReadPosition::is_confirmed`].
+    pub is_confirmed: bool,
+    /// Whether the statement is a read.
+    pub read: bool,
+    /// The user on whose behalf it runs.
+    pub security: SecurityContext,
+    /// Whether it was done before under the same key, and this is the first answer again.
+    pub repeated: bool,
+    /// The bookmark, if it covers other databases than the statement's own.
+    pub bookmark: Option<Arc<str>>,
+    /// The transaction on a composite database that ends with the last row.
+    pub composite: Option<Arc<CompositeTransaction>>,
+    pub started: Instant,
+}
+
+/// An open result.
+pub enum ResultState {
+    Pending(Box<Pending>),
+    Running(Box<Running>),
+    /// An auto-commit statement that another member runs.
+    Forwarded(Box<Forwarded>),
+    /// A statement of an explicit transaction on another member, by its number there.
+    Remote {
+        statement: usize,
+    },
+}
+
+impl Pending {
+    pub fn new(admitted: Admitted, options: Option<TransactionOptions>, started: Instant) -> Self {
+        let submission = Submission::once(admitted.settings.deadline);
+        Self { admitted, options, started, submitted: None, submission, seen: Seen::default() }
+    }
+
+    /// Returns whether the statement is many transactions (`CALL { } IN TRANSACTIONS`).
+    pub fn is_many(&self) -> bool {
+        self.admitted.prepared.plan.batched().is_some()
+    }
+
+    /// Makes the result of a read that rests on `position`.
+    pub fn running(self: Box<Self>, rows: Rows, position: ReadPosition) -> Box<Running> {
+        let Pending { admitted: Admitted { prepared, settings, security, .. }, started, .. } = *self;
+        Box::new(Running {
+            profile: rows.profile.clone(),
+            rows,
+            prepared,
+            settings,
+            counters: Counters::default(),
+            index: position.index,
+            leader: position.leader,
+            staleness: position.staleness,
+            is_confirmed: position.is_confirmed,
+            read: true,
+            security,
+            repeated: false,
+            bookmark: None,
+            composite: None,
+            started,
+        })
+    }
+
+    /// Makes the result of a statement that has run in the writer of this node.
+    pub fn written(&self, result: WriteResult, index: LogIndex, leader: Leadership) -> Running {
+        let view = result.entities.unwrap_or_default();
+        let rows = Rows::buffered(result.rows, view, Arc::clone(&self.admitted.settings.database.uuid));
+        let done = self.done(rows, result.counters, index);
+        Running { profile: result.profile, leader: Some(leader), ..done }
+    }
+
+    /// Makes a result of the first answer that was given under the same key.
+    pub fn told_again(&self, answered: StoredResult, index: LogIndex) -> Running {
+        let recalled = answered.recalled.with_uuid(Arc::clone(&self.admitted.settings.database.uuid));
+        let rows = Rows::recalled(answered.rows, recalled);
+        Running { repeated: true, ..self.done(rows, answered.counters, index) }
+    }
+
+    /// Makes the result of a write that took effect at `index`.
+    pub fn done(&self, rows: Rows, counters: Counters, index: LogIndex) -> Running {
+        Running {
+            rows,
+            profile: None,
+            prepared: Arc::clone(&self.admitted.prepared),
+            settings: Arc::clone(&self.admitted.settings),
+            counters,
+            index,
+            leader: None,
+            staleness: None,
+            is_confirmed: false,
+            read: false,
+            security: self.admitted.security.clone(),
+            repeated: false,
+            bookmark: None,
+            composite: None,
+            started: self.started,
+        }
+    }
+}
+
+impl Running {
+    /// Returns the failure for an error that comes while the rows are made.
+    pub fn failure(&self, error: &ExecError) -> Failure {
+        let failure = of_execution(error, self.settings.client_timeout);
+        let follows_batches = self.prepared.plan.batched().is_some() && self.counters != Counters::default();
+        if follows_batches { after_some(failure) } else { failure }
+    }
+
+    pub fn summary(&self, auto_commit: bool) -> Map {
+        let profile = self.rows.profile.clone().or_else(|| self.profile.clone());
+        let summary = Summary {
+            plan: &self.prepared.plan,
+            notifications: &self.prepared.notifications,
+            settings: &self.settings,
+            counters: self.counters,
+            profile,
+            any_row: self.rows.any,
+            columns: self.prepared.fields.len(),
+            index: self.index,
+            leader: self.leader,
+            staleness: self.staleness,
+            is_confirmed: self.is_confirmed,
+            read: self.read,
+            security: &self.security,
+            repeated: self.repeated,
+            bookmark: self.bookmark.as_ref(),
+            auto_commit,
+            started: self.started,
+        };
+        summary.into_map()
+    }
+}
+
+impl ClientSession {
+    pub(super) fn statement(&self, pending: &Pending, transaction_ns: i128) -> Statement {
+        self.statement_with(pending, self.new_cancel_flag(), transaction_ns)
+    }
+
+    pub(super) fn statement_with(
+        &self,
+        pending: &Pending,
+        cancel: CancelFlag,
+        transaction_ns: i128,
+    ) -> Statement {
+        let mut statement = self.statement_of(&pending.admitted, cancel, transaction_ns);
+        // The statement was forwarded to another member before this node came to lead.
+        if let Some(note) = pending.submission.earlier_note() {
+            statement.keys.forward = Some(note.key);
+            statement.takes_key |= note.is_again;
+        }
+        statement
+    }
+
+    /// Makes the value that the engine runs.
+    pub(super) fn statement_of(
+        &self,
+        admitted: &Admitted,
+        cancel: CancelFlag,
+        transaction_ns: i128,
+    ) -> Statement {
+        let Admitted { prepared, parameters, settings, security, .. } = admitted;
+        let client = admitted.owned_key();
+        let digest = if client.is_some() { digest(admitted) } else { 0 };
+        Statement {
+            takes_key: client.is_some() || settings.forward.is_some_and(|note| note.is_again),
+            keys: TransactionKeys { forward: settings.forward.map(|note| note.key), client },
+            digest,
+            program: Program::Cached(Arc::<Prepared>::clone(prepared)),
+            parameters: Parameters { named: Arc::clone(parameters), literals: prepared.literals.to_vec() },
+            memory_bytes_max: self.client.node_context.settings.query_memory_bytes_max,
+            deadline: settings.deadline,
+            exclusive_timeout: self.client.node_context.settings.exclusive_write_timeout,
+            cancel,
+            transaction_ns,
+            resources: Arc::clone(&settings.database.resources),
+            security: security.clone(),
+            waits: CompletedWaits::default(),
+        }
+    }
+
+    /// Returns the flag with which other tasks can end the statement that runs next.
+    pub(super) fn new_cancel_flag(&self) -> CancelFlag {
+        let cancel = CancelFlag::default();
+        *self.client.interrupt.cancel.lock() = cancel.clone();
+        if self.client.interrupt.is_raised() {
+            cancel.raise();
+        }
+        cancel
+    }
+}
+
+/// Returns a hash of a statement's text, parameters and user, to recognise the statement when it comes again. With
+/// the user among them, nobody gets an answer that was given to somebody else.
+pub(super) fn digest(admitted: &Admitted) -> u128 {
+    let mut digest = Digest::default();
+    digest.bytes(admitted.query.as_bytes());
+    // What the session has added are hashes of passwords, which differ each time.
+    for (key, value) in admitted.parameters.iter().filter(|(key, _)| !is_from_session(key)) {
+        digest.bytes(key.as_bytes()).value(value);
+    }
+    if let Some(user) = &admitted.security.user {
+        digest.bytes(user.as_bytes());
+    }
+    digest.finish()
+}

@@ -1,0 +1,160 @@
+//! Streams the rows of a read from a thread of the pool to the client that reads them.
+//!
+//! The rows that are made and not yet read are limited in number and size. If the limit is reached, the
+//! thread waits for the client. It then uses no core and gives its place in the pool to another read, so
+//! clients that do not read delay nobody. Dropping a [`Stream`] ends its read.
+
+use std::sync::Arc;
+
+use samyama_exec::{Batch, CancelFlag, ErrorKind, ExecError};
+use samyama_graph::View;
+use samyama_replica::engine::{self, ReadDone, RunOn, Statement};
+use tokio::runtime::Handle;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, mpsc};
+
+use crate::limits::{STREAM_BATCHES_MAX, STREAM_BYTES_MAX, STREAMS_WAITING_MAX};
+use crate::node::{NodeContext, Unsent};
+
+/// An item of a stream.
+pub enum Next {
+    /// A batch of rows, and the room that it takes in the stream until that is dropped.
+    Rows(Batch, BufferPermit),
+    End(ReadDone),
+}
+
+/// The room that a batch takes in its stream. It also counts the batch among the rows that this node has not
+/// sent yet.
+pub struct BufferPermit {
+    _permit: OwnedSemaphorePermit,
+    _unsent: Unsent,
+}
+
+/// The receiving end of a stream.
+pub struct Stream {
+    pieces: mpsc::UnboundedReceiver<Result<Next, ExecError>>,
+    room: Arc<Semaphore>,
+    cancel: CancelFlag,
+    has_ended: bool,
+}
+
+impl Stream {
+    /// Waits for a place in the pool and starts a read there.
+    pub async fn start(
+        node_context: &Arc<NodeContext>,
+        pool: &Arc<Semaphore>,
+        statement: Arc<Statement>,
+        view: View,
+    ) -> Result<Self, ExecError> {
+        let place = Arc::clone(pool).acquire_owned().await.map_err(|_| pool_died())?;
+        let (sender, pieces) = mpsc::unbounded_channel();
+        let room = Arc::new(Semaphore::new(STREAM_BYTES_MAX));
+        let cancel = statement.cancel.clone();
+        let mut maker = Producer {
+            node_context: Arc::clone(node_context),
+            pool: Arc::clone(pool),
+            runtime: Handle::current(),
+            pieces: sender,
+            room: Arc::clone(&room),
+            place: Some(place),
+            refusal: None,
+        };
+        tokio::task::spawn_blocking(move || {
+            let ended = engine::run_read(&statement, &view, RunOn::Pool, |batch| maker.send(batch));
+            let ended = maker.refusal.take().map_or(ended, Err);
+            // It does not matter if the reader has gone away.
+            drop(maker.pieces.send(ended.map(Next::End)));
+        });
+        Ok(Self { pieces, room, cancel, has_ended: false })
+    }
+
+    pub async fn next(&mut self) -> Result<Next, ExecError> {
+        let next = self.pieces.recv().await.unwrap_or_else(|| Err(pool_died()));
+        self.has_ended = !matches!(next, Ok(Next::Rows(..)));
+        next
+    }
+}
+
+impl Drop for Stream {
+    fn drop(&mut self) {
+        if !self.has_ended {
+            // While the thread makes no row for a long time, this flag is the only thing that it checks.
+            self.cancel.raise();
+        }
+        self.room.close();
+    }
+}
+
+/// The sending end of a stream.
+struct Producer {
+    node_context: Arc<NodeContext>,
+    pool: Arc<Semaphore>,
+    runtime: Handle,
+    pieces: mpsc::UnboundedSender<Result<Next, ExecError>>,
+    room: Arc<Semaphore>,
+    /// The place of this thread in the pool. None while it waits for the client.
+    place: Option<OwnedSemaphorePermit>,
+    /// Why the stream has to end although its statement has not failed.
+    refusal: Option<ExecError>,
+}
+
+impl Producer {
+    /// Sends a batch, and waits while there is no room for it. Returns false if the statement has to end.
+    fn send(&mut self, batch: Batch) -> bool {
+        // The lower bound limits the number of batches. Because of the upper bound, a batch that is larger
+        // than the whole room can still be sent.
+        let weight = batch.bytes.clamp(STREAM_BYTES_MAX / STREAM_BATCHES_MAX, STREAM_BYTES_MAX) as u32;
+        let permit = match Arc::clone(&self.room).try_acquire_many_owned(weight) {
+            Ok(permit) => permit,
+            Err(TryAcquireError::Closed) => return false,
+            Err(TryAcquireError::NoPermits) => match self.wait_for_room(weight) {
+                Some(permit) => permit,
+                None => return false,
+            },
+        };
+        let Some(unsent) = self.node_context.unsent(batch.bytes) else {
+            self.refusal = Some(ExecError::shared_memory_used(self.node_context.memory.figures().bytes_max));
+            return false;
+        };
+        let room = BufferPermit { _permit: permit, _unsent: unsent };
+        self.pieces.send(Ok(Next::Rows(batch, room))).is_ok()
+    }
+
+    /// Waits until the client has read enough. Returns None if it has gone away, or if too many threads wait
+    /// already.
+    fn wait_for_room(&mut self, weight: u32) -> Option<OwnedSemaphorePermit> {
+        let Ok(_waiting) = self.node_context.streams_waiting.try_acquire() else {
+            self.refusal = Some(too_many_waiting());
+            return None;
+        };
+        self.place = None;
+        let permit = self.runtime.block_on(Arc::clone(&self.room).acquire_many_owned(weight)).ok()?;
+        let place = self.runtime.block_on(Arc::clone(&self.pool).acquire_owned()).ok()?;
+        self.place = Some(place);
+        Some(permit)
+    }
+}
+
+fn too_many_waiting() -> ExecError {
+    ExecError {
+        kind: ErrorKind::Query,
+        code: "Neo.TransientError.Request.NoThreadsAvailable",
+        gql_status: "51N73",
+        error_type: "",
+        detail: "",
+        message: format!(
+            "{STREAMS_WAITING_MAX} large results are open on this node and are not being read, which is the limit. Read them \
+             to their end, or close their sessions."
+        ),
+    }
+}
+
+fn pool_died() -> ExecError {
+    ExecError {
+        kind: ErrorKind::Internal,
+        code: "Neo.DatabaseError.Statement.ExecutionFailed",
+        gql_status: "50N00",
+        error_type: "",
+        detail: "",
+        message: "the thread that ran the query has ended; this is a bug, the node's log says more".into(),
+    }
+}

@@ -1,0 +1,391 @@
+//! Makes the summary of a result, which Bolt sends in the last SUCCESS: type, counters, statuses, bookmark
+//! and plan.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use samyama_config::ReadLevel;
+use samyama_exec::{Counters, Notification, Plan, PlanKind, PlanMode, SecurityContext};
+use samyama_graph::{Map, Value};
+use samyama_raft::{Leadership, LogIndex};
+use samyama_replica::state::Published;
+
+use super::summary_keys::{WORDS, Words, value};
+use crate::admit::options::TransactionSettings;
+use crate::database::bookmark::write_bookmark;
+
+/// Everything that the summary of a result depends on.
+pub struct Summary<'a> {
+    pub plan: &'a Plan,
+    pub notifications: &'a [Notification],
+    pub settings: &'a TransactionSettings,
+    pub counters: Counters,
+    pub profile: Option<Value>,
+    /// Whether the result has at least one row.
+    pub any_row: bool,
+    pub columns: usize,
+    /// The log index that was read or written, and the leader of that entry.
+    pub index: LogIndex,
+    pub leader: Option<Leadership>,
+    pub staleness: Option<Duration>,
+    /// See [`ReadPosition::is_confirmed`](samyama_replica::state::ReadPosition::is_confirmed).
+    pub is_confirmed: bool,
+    pub read: bool,
+    pub security: &'a SecurityContext,
+    /// Whether the statement was done before under the same key.
+    pub repeated: bool,
+    /// The bookmark, if it covers other databases than the statement's own.
+    pub bookmark: Option<&'a Arc<str>>,
+    /// Whether the statement is a transaction of its own. Only then does the summary have a bookmark.
+    pub auto_commit: bool,
+    pub started: Instant,
+}
+
+impl Summary<'_> {
+    pub fn into_map(self) -> Map {
+        WORDS.with(|words| self.map(words))
+    }
+
+    fn map(&self, words: &Words) -> Map {
+        let mut map = Map::with_capacity(8);
+        let database = &self.settings.database.name;
+        // The frequent keys are inserted in their order, so that the map never has to move an entry.
+        let mut put = |key: &Arc<str>, value: Value| map.insert(Arc::clone(key), value);
+        if self.auto_commit {
+            let own = || match self.settings.other_bookmarks {
+                Some(_) => Value::String(self.settings.bookmark_at(self.index)),
+                None => {
+                    bookmark(&self.settings.database.bookmark_prefix, self.index.max(self.settings.bookmark))
+                }
+            };
+            put(&words.bookmark, self.bookmark.map_or_else(own, value));
+        }
+        put(&words.db, value(if self.settings.system { &words.system } else { database }));
+        if let Some(stats) = stats(&self.counters, words) {
+            put(&words.stats, stats.into());
+        }
+        match (self.plan.mode(), &self.profile) {
+            (PlanMode::Explain, _) => put(&Arc::from("plan"), self.told(self.plan.describe())),
+            (PlanMode::Profile, Some(profile)) => put(&Arc::from("profile"), self.told(profile.clone())),
+            _ => {}
+        }
+        let notifications = self.notifications.iter().filter(|n| shown(n, self.settings));
+        let (mut statuses, mut old): (Vec<Value>, Vec<Value>) = Default::default();
+        for notification in notifications {
+            statuses.push(as_status(notification).into());
+            old.push(as_notification(notification).into());
+        }
+        if old.is_empty() {
+            put(&words.statuses, self.outcome().in_memory(database, words));
+        } else {
+            statuses.insert(0, self.outcome().status(words).into());
+            put(&words.statuses, statuses.into());
+            put(&Arc::from("notifications"), old.into());
+        }
+        put(&words.t_last, Value::Integer(self.started.elapsed().as_millis() as i64));
+        put(&words.type_, value(kind_name(self.plan.kind(), words)));
+        map
+    }
+
+    /// Returns a description of the plan with only what the client may know.
+    fn told(&self, plan: Value) -> Value {
+        // The numbers of rows that the planner expects are worked out from the whole graph.
+        let sees_all = |published: &Published| self.security.sees_all_of(&published.view);
+        if self.settings.database.replica.with_published(sees_all) { plan } else { without_estimates(plan) }
+    }
+
+    fn outcome(&self) -> StatusFacts {
+        StatusFacts {
+            has_columns: self.columns > 0,
+            any_row: self.any_row,
+            level: match self.settings.level {
+                ReadLevel::Lease if self.is_confirmed => ReadLevel::Linearizable,
+                level if self.read => level,
+                _ => ReadLevel::Linearizable,
+            },
+            index: self.index,
+            leader: self.leader,
+            staleness_ms: self.staleness.map(|age| age.as_millis() as u64),
+            repeated: self.repeated,
+        }
+    }
+}
+
+/// Removes the numbers of rows that the planner expects from the description of a plan.
+fn without_estimates(plan: Value) -> Value {
+    match plan {
+        Value::Map(map) => {
+            let kept = map.iter().filter(|(key, _)| key.as_ref() != "EstimatedRows");
+            Map::from_pairs(kept.map(|(key, value)| (Arc::clone(key), without_estimates(value.clone()))))
+                .into()
+        }
+        Value::List(items) => items.iter().cloned().map(without_estimates).collect::<Vec<_>>().into(),
+        other => other,
+    }
+}
+
+/// A value that this thread has made for a summary, with the facts from which it was made.
+struct LastMade<T> {
+    /// The name of the database.
+    database: Arc<str>,
+    /// The facts from which the value was made.
+    what: T,
+    value: Value,
+}
+
+impl<T: PartialEq> LastMade<T> {
+    /// Returns the value for `what`. Makes it with `write` only if the last one was made from other facts.
+    fn again(last: &mut Option<Self>, database: &Arc<str>, what: T, write: impl FnOnce() -> Value) -> Value {
+        match last {
+            Some(last) if last.what == what && last.database == *database => last.value.clone(),
+            last => last.insert(Self { database: Arc::clone(database), what, value: write() }).value.clone(),
+        }
+    }
+}
+
+/// The values that this thread has made last. They can be used again as long as nothing is written to the
+/// database, because then all its reads have the same outcome and bookmark.
+struct Last {
+    outcome: Option<LastMade<StatusFacts>>,
+    bookmark: Option<LastMade<LogIndex>>,
+}
+
+thread_local! {
+    static LAST: RefCell<Last> = const { RefCell::new(Last { outcome: None, bookmark: None }) };
+}
+
+fn bookmark(database: &Arc<str>, index: LogIndex) -> Value {
+    LAST.with_borrow_mut(|last| {
+        LastMade::again(&mut last.bookmark, database, index, || write_bookmark(database, index).into())
+    })
+}
+
+/// The facts that the status of a result contains. Its diagnostic record says on which log index and leader
+/// the result rests.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct StatusFacts {
+    has_columns: bool,
+    any_row: bool,
+    level: ReadLevel,
+    index: LogIndex,
+    leader: Option<Leadership>,
+    staleness_ms: Option<u64>,
+    /// Whether the statement was done before under the same key.
+    repeated: bool,
+}
+
+impl StatusFacts {
+    /// Returns a list that contains only the status of this outcome.
+    fn in_memory(self, database: &Arc<str>, words: &Words) -> Value {
+        LAST.with_borrow_mut(|last| {
+            LastMade::again(&mut last.outcome, database, self, || {
+                vec![Value::from(self.status(words))].into()
+            })
+        })
+    }
+
+    fn status(self, words: &Words) -> Map {
+        let (status, description) = match (self.has_columns, self.any_row) {
+            (false, _) => (&words.omitted, &words.omitted_text),
+            (_, true) => (&words.success, &words.success_text),
+            (_, false) => (&words.no_data, &words.no_data_text),
+        };
+        let mut record = Map::with_capacity(4);
+        record.insert(Arc::clone(&words.index), Value::Integer(self.index as i64));
+        record.insert(Arc::clone(&words.level), value(level_name(self.level, words)));
+        if let Some(leader) = self.leader {
+            record.insert(Arc::clone(&words.term), Value::Integer(leader.term as i64));
+            record.insert(Arc::clone(&words.leader), Value::Integer(leader.node as i64));
+        }
+        if let Some(ms) = self.staleness_ms {
+            record.insert(Arc::from("_samyama_staleness_ms"), Value::Integer(ms as i64));
+        }
+        if self.repeated {
+            record.insert(Arc::from("_samyama_repeated"), Value::Boolean(true));
+        }
+        Map::from_pairs([
+            (Arc::clone(&words.gql_status), value(status)),
+            (Arc::clone(&words.status_description), value(description)),
+            (Arc::clone(&words.diagnostic_record), record.into()),
+        ])
+    }
+}
+
+fn pairs(pairs: impl IntoIterator<Item = (&'static str, Value)>) -> Map {
+    Map::from_pairs(pairs.into_iter().map(|(key, value)| (Arc::from(key), value)))
+}
+
+fn kind_name(kind: PlanKind, words: &Words) -> &Arc<str> {
+    match kind {
+        PlanKind::Read => &words.read,
+        PlanKind::ReadWrite => &words.read_write,
+        PlanKind::Write => &words.write,
+        PlanKind::Schema => &words.schema,
+    }
+}
+
+fn level_name(level: ReadLevel, words: &Words) -> &Arc<str> {
+    match level {
+        ReadLevel::Linearizable => &words.linearizable,
+        ReadLevel::Lease => &words.lease,
+        ReadLevel::Bounded => &words.bounded,
+        ReadLevel::Bookmark => &words.bookmarked,
+        ReadLevel::Stale => &words.stale,
+    }
+}
+
+/// Returns the counters in the summary of a result.
+pub(super) fn counters_of(summary: &Map) -> Counters {
+    let Some(Value::Map(stats)) = summary.get("stats") else { return Counters::default() };
+    let count = |key: &str| match stats.get(key) {
+        Some(Value::Integer(count)) => count.cast_unsigned(),
+        _ => 0,
+    };
+    Counters {
+        nodes_created: count("nodes-created"),
+        nodes_deleted: count("nodes-deleted"),
+        relationships_created: count("relationships-created"),
+        relationships_deleted: count("relationships-deleted"),
+        properties_set: count("properties-set"),
+        labels_added: count("labels-added"),
+        labels_removed: count("labels-removed"),
+        indexes_added: count("indexes-added"),
+        indexes_removed: count("indexes-removed"),
+        constraints_added: count("constraints-added"),
+        constraints_removed: count("constraints-removed"),
+        system_updates: count("system-updates"),
+    }
+}
+
+/// Returns the counters that are not zero, or None if all are.
+pub(super) fn stats(counters: &Counters, words: &Words) -> Option<Map> {
+    let frequent = [
+        (&words.nodes_created, counters.nodes_created),
+        (&words.relationships_created, counters.relationships_created),
+        (&words.properties_set, counters.properties_set),
+        (&words.labels_added, counters.labels_added),
+    ];
+    let rare = [
+        ("nodes-deleted", counters.nodes_deleted),
+        ("relationships-deleted", counters.relationships_deleted),
+        ("labels-removed", counters.labels_removed),
+        ("indexes-added", counters.indexes_added),
+        ("indexes-removed", counters.indexes_removed),
+        ("constraints-added", counters.constraints_added),
+        ("constraints-removed", counters.constraints_removed),
+    ];
+    let has_updates = frequent.iter().any(|(_, n)| *n > 0) || rare.iter().any(|(_, n)| *n > 0);
+    if !has_updates && counters.system_updates == 0 {
+        return None;
+    }
+    let mut stats = Map::with_capacity(6);
+    for (key, n) in frequent.into_iter().filter(|(_, n)| *n > 0) {
+        stats.insert(Arc::clone(key), Value::Integer(n as i64));
+    }
+    for (key, n) in rare.into_iter().filter(|(_, n)| *n > 0) {
+        stats.insert(Arc::from(key), Value::Integer(n as i64));
+    }
+    if has_updates {
+        stats.insert(Arc::clone(&words.contains_updates), Value::Boolean(true));
+    }
+    if counters.system_updates > 0 {
+        stats.insert(Arc::from("system-updates"), Value::Integer(counters.system_updates as i64));
+        stats.insert(Arc::from("contains-system-updates"), Value::Boolean(true));
+    }
+    Some(stats)
+}
+
+/// Returns whether the client wants this notification.
+fn shown(notification: &Notification, settings: &TransactionSettings) -> bool {
+    let severe = match settings.severity.as_deref() {
+        Some("OFF") => false,
+        Some("WARNING") => notification.severity.as_ref() == "WARNING",
+        _ => true,
+    };
+    severe && !settings.disabled.iter().any(|disabled| disabled.eq_ignore_ascii_case(&notification.category))
+}
+
+fn position(notification: &Notification) -> Value {
+    let Notification { offset, line, column, .. } = notification;
+    pairs([
+        ("offset", Value::Integer(*offset)),
+        ("line", Value::Integer(*line)),
+        ("column", Value::Integer(*column)),
+    ])
+    .into()
+}
+
+fn text(text: &Arc<str>) -> Value {
+    Value::String(Arc::clone(text))
+}
+
+/// Returns a notification in the form of Bolt 5.6 and later.
+fn as_status(notification: &Notification) -> Map {
+    pairs([
+        ("gql_status", text(&notification.gql_status)),
+        ("status_description", text(&notification.description)),
+        ("neo4j_code", text(&notification.code)),
+        ("title", text(&notification.title)),
+        (
+            "diagnostic_record",
+            pairs([
+                ("_severity", text(&notification.severity)),
+                ("_classification", text(&notification.category)),
+                ("_position", position(notification)),
+            ])
+            .into(),
+        ),
+    ])
+}
+
+/// Returns a notification in the form of Bolt 5.4 and earlier.
+fn as_notification(notification: &Notification) -> Map {
+    pairs([
+        ("code", text(&notification.code)),
+        ("title", text(&notification.title)),
+        ("description", text(&notification.description)),
+        ("severity", text(&notification.severity)),
+        ("category", text(&notification.category)),
+        ("position", position(notification)),
+    ])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_was_told_last_is_not_told_of_another_outcome() {
+        let leader = |term| Some(Leadership { term, node: 1 });
+        let first = StatusFacts {
+            has_columns: true,
+            any_row: true,
+            level: ReadLevel::Linearizable,
+            index: 7,
+            leader: leader(1),
+            staleness_ms: None,
+            repeated: false,
+        };
+        let others = [
+            StatusFacts { has_columns: false, ..first },
+            StatusFacts { any_row: false, ..first },
+            StatusFacts { level: ReadLevel::Stale, ..first },
+            StatusFacts { index: 8, ..first },
+            StatusFacts { leader: leader(2), ..first },
+            StatusFacts { leader: None, ..first },
+            StatusFacts { repeated: true, ..first },
+            StatusFacts { staleness_ms: Some(3), ..first },
+        ];
+        let database = Arc::from("films");
+        WORDS.with(|words| {
+            for other in others.into_iter().flat_map(|other| [first, first, other]) {
+                let fresh = Value::from(vec![Value::from(other.status(words))]);
+                assert_eq!(other.in_memory(&database, words), fresh, "{:?}", other.index);
+            }
+        });
+        for (name, index) in [("films", 7), ("films", 7), ("books", 7), ("films", 7), ("films", 8)] {
+            assert_eq!(bookmark(&Arc::from(name), index), Value::from(write_bookmark(name, index)));
+        }
+    }
+}

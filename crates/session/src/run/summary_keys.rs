@@ -1,0 +1,39 @@
+//! Keeps the strings that summaries contain, allocated once for each thread. If threads shared them, cores
+//! would wait for each other whenever they count references to the same string.
+
+use std::sync::Arc;
+
+use samyama_graph::Value;
+
+use crate::node::databases::SYSTEM;
+
+macro_rules! words {
+    ($($name:ident = $text:expr),* $(,)?) => {
+        pub struct Words { $(pub $name: Arc<str>),* }
+
+        thread_local! {
+            /// Cloning one of these only counts a reference, which is faster than an allocation.
+            pub static WORDS: Words = Words { $($name: Arc::from($text)),* };
+        }
+    };
+}
+
+words! {
+    // Keys of summaries.
+    t_first = "t_first", t_last = "t_last", type_ = "type", bookmark = "bookmark", db = "db", stats = "stats",
+    statuses = "statuses", gql_status = "gql_status", status_description = "status_description",
+    diagnostic_record = "diagnostic_record", index = "_samyama_index", level = "_samyama_level", term = "_samyama_term",
+    leader = "_samyama_leader", contains_updates = "contains-updates", nodes_created = "nodes-created",
+    relationships_created = "relationships-created", properties_set = "properties-set", labels_added = "labels-added",
+    // Values of summaries.
+    system = SYSTEM, read = "r", read_write = "rw", write = "w", schema = "s",
+    linearizable = "linearizable", lease = "lease", stale = "stale", bookmarked = "bookmark", bounded = "bounded",
+    omitted = "00001", omitted_text = "note: successful completion - omitted result",
+    success = "00000", success_text = "note: successful completion",
+    no_data = "02000", no_data_text = "note: no data",
+}
+
+/// Returns a word as a value.
+pub fn value(word: &Arc<str>) -> Value {
+    Value::String(Arc::clone(word))
+}

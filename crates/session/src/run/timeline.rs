@@ -1,0 +1,43 @@
+//! Adds to the profile of a write how long each step of its replication took. The leader's page `/log/INDEX`
+//! says the same.
+
+use std::sync::Arc;
+
+use samyama_graph::{Map, Value};
+use samyama_raft::EntryTrace;
+
+/// Returns the profile with one more argument at its root, `Consensus`. It contains the index and the term of
+/// the log entry, and when the entry was
+///
+/// - on the disk of this node,
+/// - on the disk of each follower that has answered,
+/// - on the disks of a quorum,
+/// - applied.
+///
+/// Times are in microseconds and count from when the entry was proposed. The write is answered, so it is
+/// applied by now. Where no time has been noted yet, the current time is used.
+pub(super) fn with_timeline(profile: Value, trace: &EntryTrace) -> Value {
+    let Value::Map(root) = profile else { return profile };
+    let now = trace.proposed.elapsed().as_micros() as u64;
+    let us = |us: u64| Value::Integer(us as i64);
+    let mut stations = Map::from_pairs([
+        (Arc::from("index"), us(trace.index)),
+        (Arc::from("term"), us(trace.term)),
+        (Arc::from("proposed_us"), us(0)),
+        (Arc::from("on_quorum_us"), us(trace.committed_us.unwrap_or(now))),
+        (Arc::from("applied_us"), us(trace.applied_us.unwrap_or(now))),
+    ]);
+    if let Some(flushed) = trace.flushed_us {
+        stations.insert(Arc::from("on_disk_here_us"), us(flushed));
+    }
+    let followers = trace.followers_us.iter().map(|(node, at)| (Arc::from(node.to_string()), us(*at)));
+    stations.insert(Arc::from("on_disk_of_followers_us"), Map::from_pairs(followers).into());
+    let mut root = Map::clone(&root);
+    let mut arguments = match root.remove("args") {
+        Some(Value::Map(arguments)) => Map::clone(&arguments),
+        _ => Map::new(),
+    };
+    arguments.insert(Arc::from("Consensus"), stations.into());
+    root.insert(Arc::from("args"), arguments.into());
+    root.into()
+}

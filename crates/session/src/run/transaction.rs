@@ -1,0 +1,417 @@
+//! Runs explicit transactions for a session.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use samyama_api::{Failure, TransactionOptions};
+use samyama_base::clock::now_ns;
+use samyama_raft::{LogIndex, MemberId};
+use samyama_replica::keys::ForwardKey;
+use samyama_replica::state::{Published, ReplicaState};
+use samyama_replica::submit::key_allocator::{ForwardNote, KeyAllocator};
+use samyama_replica::submit::{self, AttemptError, Leader, Resolution, Submission, SubmitError};
+use samyama_replica::writer::{Answer, HeldTransaction, JobKind, Refusal, Reply, Transaction};
+
+use super::composite::CompositeTransaction;
+use super::leader::{LeaderLocator, WritePlace};
+use super::remote::{Moved, RemoteTransaction, Transcript};
+use super::repeated::RepeatedTransaction;
+use super::statement::{Pending, ResultState};
+use super::{ClientSession, result};
+use crate::admit::databases::SessionDatabase;
+use crate::admit::options::TransactionSettings;
+use crate::database::Database;
+use crate::failures::{self, of_execution, of_read, of_refusal};
+use crate::forward::Forwarder;
+use crate::node::Admission;
+use crate::node::databases::waiting::Awaited;
+
+/// An open explicit transaction.
+pub struct ExplicitTransaction {
+    pub settings: Arc<TransactionSettings>,
+    /// The options as the client has sent them. They are sent to the leader if another member leads.
+    pub options: TransactionOptions,
+    /// The time of BEGIN, in nanoseconds since the epoch.
+    pub began_ns: i128,
+    pub mode: Mode,
+    /// The databases for which statements have said WAIT.
+    pub awaited: Vec<Awaited>,
+    /// The version of the list of databases before the first command about users or databases, if one has run on this node.
+    pub list_before: Option<u128>,
+    /// Whether a command about users or databases has been admitted.
+    pub changes_accounts: bool,
+    _admission: Admission,
+}
+
+/// The access mode of a transaction, with its state.
+pub enum Mode {
+    /// The access mode is READ. All statements see the same view, which is None before the first one.
+    Reading(Option<Arc<Published>>),
+    Writing(Writing),
+    /// The database is a composite one.
+    Composite(Arc<CompositeTransaction>),
+}
+
+/// Where a transaction that may write is open.
+pub enum Writing {
+    /// Nothing has run yet.
+    Nowhere,
+    /// In the writer of this node.
+    Here(HeldTransaction),
+    /// On another member, which leads.
+    There(Box<RemoteTransaction>),
+    /// Nowhere any more, because its leader is lost. It can run again when it is certain that it was not
+    /// committed.
+    Lost(Box<Transcript>),
+    /// It was committed before, under the same key.
+    Repeated(RepeatedTransaction),
+}
+
+impl ExplicitTransaction {
+    pub fn new(
+        settings: Arc<TransactionSettings>,
+        options: TransactionOptions,
+        mode: Mode,
+        admission: Admission,
+    ) -> Self {
+        Self {
+            settings,
+            options,
+            began_ns: now_ns(),
+            mode,
+            awaited: Vec::new(),
+            list_before: None,
+            changes_accounts: false,
+            _admission: admission,
+        }
+    }
+
+    /// Returns whether nothing has run yet.
+    pub fn is_untouched(&self) -> bool {
+        match &self.mode {
+            Mode::Reading(published) => published.is_none(),
+            Mode::Writing(writing) => matches!(writing, Writing::Nowhere),
+            Mode::Composite(transaction) => transaction.is_untouched(),
+        }
+    }
+
+    pub async fn rollback(self, forwarder: &Forwarder) {
+        if let Mode::Writing(Writing::There(remote)) = self.mode
+            && let Some(forward) = remote.rollback().await
+        {
+            forwarder.give_back(forward);
+        }
+    }
+}
+
+/// Returns the failure for a client whose transaction could not be finished on another leader either.
+pub(super) fn lost(given_up: SubmitError<Failure>) -> Failure {
+    match given_up {
+        SubmitError::Failed(failure) => failure,
+        SubmitError::NotDone => failures::leader_lost(),
+        SubmitError::Unknown => failures::unknown(),
+    }
+}
+
+impl ClientSession {
+    /// Returns the mode in which a transaction begins.
+    pub(super) fn mode_of(&self, settings: &TransactionSettings, options: &TransactionOptions) -> Mode {
+        if settings.database.is_composite() {
+            return Mode::Composite(self.begin_on_composite(settings, options));
+        }
+        if settings.read_only { Mode::Reading(None) } else { Mode::Writing(Writing::Nowhere) }
+    }
+
+    /// Commits a transaction. Returns the log index for its bookmark. This cannot be interrupted, because a
+    /// client that has sent COMMIT has to be told what became of it.
+    pub(super) async fn commit_open(
+        &mut self,
+        mut open: ExplicitTransaction,
+        note: Option<ForwardNote>,
+    ) -> Result<LogIndex, Failure> {
+        if let Some(note) = note.filter(|note| note.resolves) {
+            return self.resolve_for_member(&open.settings.database, note.key).await;
+        }
+        let database = Arc::clone(&open.settings.database);
+        let index = match &mut open.mode {
+            Mode::Reading(Some(published)) => published.index,
+            Mode::Reading(None) | Mode::Writing(Writing::Nowhere) => database.published().index,
+            Mode::Writing(Writing::Repeated(repeat)) => repeat.commit()?,
+            Mode::Writing(Writing::Here(held)) => {
+                commit_here(&database, held.take(), note.map(|note| note.key)).await?
+            }
+            Mode::Composite(_) => {
+                return Err(failures::invalid("A composite database has no log of its own."));
+            }
+            Mode::Writing(Writing::There(_) | Writing::Lost(_)) => {
+                let mut transaction = OpenTransaction { session: self, open: &mut open };
+                submit::commit(&mut transaction).await.map_err(lost)?
+            }
+        };
+        Ok(index)
+    }
+
+    /// Resolves a key for another member. Returns the log index at which its transaction was committed, and
+    /// fails if it was not.
+    async fn resolve_for_member(
+        &self,
+        database: &SessionDatabase,
+        key: ForwardKey,
+    ) -> Result<LogIndex, Failure> {
+        match self.place_of_writes(database) {
+            // If this node does not lead, its writer refuses the request.
+            Ok(_) | Err(AttemptError::NotDone) => {}
+            Err(AttemptError::Final(failure)) => return Err(failure),
+            Err(_) => return Err(failures::no_leader()),
+        }
+        match submit::resolve_here(&database.writer, key).await {
+            Some(Resolution::Applied(index)) => Ok(index),
+            Some(Resolution::Never) => Err(failures::abandoned()),
+            Some(Resolution::Unknown) => Err(of_refusal(&Refusal::KeyStale)),
+            None => Err(failures::no_leader()),
+        }
+    }
+
+    /// Starts a statement in the open transaction. If it fails, the transaction ends.
+    pub(super) async fn start_in_transaction(
+        &mut self,
+        pending: Box<Pending>,
+    ) -> Result<ResultState, Failure> {
+        let Some(mut open) = self.open.take() else {
+            return Err(failures::invalid("There is no open transaction."));
+        };
+        let state = match &open.mode {
+            Mode::Reading(_) => self.read_in_transaction(&mut open, pending).await,
+            Mode::Writing(_) => self.write_in_transaction(&mut open, &pending).await,
+            Mode::Composite(_) => Err(failures::invalid("A composite database has no graph of its own.")),
+        };
+        // After a failure the transaction is dropped, which gives up everything that it holds.
+        if state.is_ok() {
+            self.open = Some(open);
+        }
+        state
+    }
+
+    async fn read_in_transaction(
+        &mut self,
+        open: &mut ExplicitTransaction,
+        pending: Box<Pending>,
+    ) -> Result<ResultState, Failure> {
+        let published = match &open.mode {
+            Mode::Reading(Some(published)) => Arc::clone(published),
+            _ => self.read_view(&open.settings, Instant::now()).await?.0,
+        };
+        open.mode = Mode::Reading(Some(Arc::clone(&published)));
+        let mut statement = self.statement(&pending, open.began_ns);
+        statement.security = self.client.security_now(&pending.admitted)?;
+        let statement = Arc::new(statement);
+        let reading = result::read(
+            &self.client.node_context,
+            &open.settings.database,
+            statement,
+            published.view.clone(),
+        );
+        let rows = self.client.interrupt.guard(reading).await?;
+        let rows = rows.map_err(|error| of_execution(&error, pending.admitted.settings.client_timeout))?;
+        Ok(ResultState::Running(pending.running(rows, published.position())))
+    }
+
+    /// Runs a statement of a transaction that may write. The first statement waits for a leader if none is
+    /// known.
+    async fn write_in_transaction(
+        &mut self,
+        open: &mut ExplicitTransaction,
+        pending: &Pending,
+    ) -> Result<ResultState, Failure> {
+        let database = Arc::clone(&open.settings.database);
+        let mut submission = Submission::uncommitted();
+        loop {
+            let asked = database.raft.leader_now();
+            let attempt_error = match self.step(open, pending).await {
+                Ok(state) => return Ok(state),
+                Err(attempt_error) => attempt_error,
+            };
+            let locator = LeaderLocator { session: self, database: &database };
+            let again = Box::pin(submit::again(&locator, &mut submission, asked, attempt_error));
+            self.client.interrupt.guard(again).await?.map_err(|given_up| match given_up {
+                SubmitError::Failed(failure) => failure,
+                SubmitError::NotDone | SubmitError::Unknown => failures::no_leader(),
+            })?;
+        }
+    }
+
+    /// Runs a statement where the transaction is open. The first statement opens it.
+    async fn step(
+        &self,
+        open: &mut ExplicitTransaction,
+        pending: &Pending,
+    ) -> Result<ResultState, AttemptError<Failure>> {
+        let database = &open.settings.database;
+        let Mode::Writing(writing) = &mut open.mode else {
+            return Err(failures::write_in_read_mode().into());
+        };
+        if matches!(writing, Writing::Nowhere)
+            && let WritePlace::There(node) = self.place_of_writes(database)?
+        {
+            *writing = Writing::There(Box::new(self.begin_at(node, database, &open.options).await?));
+        }
+        let transaction = match writing {
+            Writing::Repeated(repeat) => {
+                let running = repeat.run(pending)?;
+                return Ok(ResultState::Running(Box::new(running)));
+            }
+            Writing::There(remote) => return Ok(ResultState::Remote { statement: remote.run(pending)? }),
+            Writing::Lost(_) => return Err(failures::leader_lost().into()),
+            Writing::Nowhere => None,
+            Writing::Here(held) => held.take(),
+        };
+        let is_first = matches!(writing, Writing::Nowhere);
+        let statement = Arc::new(self.statement(pending, open.began_ns));
+        let reply = database.writer.run(JobKind::Step { statement, transaction });
+        match self.client.interrupt.guard(reply).await? {
+            Reply::Answer(answer) => Ok(stepped(open, pending, *answer)?),
+            Reply::Repeated(applied) => {
+                let key = open.settings.client_key.as_deref().unwrap_or_default();
+                let mut repeat = RepeatedTransaction::new(key, &applied)?;
+                let running = repeat.run(pending)?;
+                open.mode = Mode::Writing(Writing::Repeated(repeat));
+                Ok(ResultState::Running(Box::new(running)))
+            }
+            Reply::Refused(Refusal::NotLeader) if is_first => Err(AttemptError::NotDone),
+            Reply::Refused(refusal) => Err(of_refusal(&refusal).into()),
+        }
+    }
+
+    /// Opens a transaction on another member.
+    async fn begin_at(
+        &self,
+        node: MemberId,
+        database: &SessionDatabase,
+        options: &TransactionOptions,
+    ) -> Result<RemoteTransaction, AttemptError<Failure>> {
+        let opening = Box::pin(self.open_forward(node, database));
+        let forward =
+            self.client.interrupt.guard(opening).await?.map_err(|error| Self::unopened(node, error))?;
+        RemoteTransaction::begin(forward, options).map_err(|error| error.into_failure(node).into())
+    }
+}
+
+/// Commits a transaction in the writer of this node.
+async fn commit_here(
+    database: &Database,
+    transaction: Option<Box<Transaction>>,
+    forward: Option<ForwardKey>,
+) -> Result<LogIndex, Failure> {
+    let Some(transaction) = transaction else { return Ok(database.published().index) };
+    match database.writer.run(JobKind::Commit { transaction, forward }).await {
+        Reply::Answer(answer) if answer.proven => Ok(answer.index),
+        // The transaction has changed nothing. What it has read was true if this node still leads.
+        Reply::Answer(answer) => {
+            let confirmed = database.confirm(answer.leader).await.map_err(|error| of_read(&error))?;
+            confirmed.ok_or_else(failures::leader_lost)
+        }
+        Reply::Repeated(applied) => Ok(applied.index),
+        Reply::Refused(refusal) => Err(of_refusal(&refusal)),
+    }
+}
+
+/// Turns the answer of the writer into a result, and keeps the transaction, which comes back with it.
+fn stepped(
+    open: &mut ExplicitTransaction,
+    pending: &Pending,
+    answer: Answer,
+) -> Result<ResultState, Failure> {
+    let Answer { outcome, index, leader, transaction, .. } = answer;
+    let held = HeldTransaction::new(transaction, open.settings.database.writer.clone());
+    let result = outcome.map_err(|error| of_execution(&error, pending.admitted.settings.client_timeout))?;
+    open.mode = Mode::Writing(Writing::Here(held));
+    Ok(ResultState::Running(Box::new(pending.written(result, index, leader))))
+}
+
+/// The open transaction of a session, for `samyama_replica::submit`.
+pub(super) struct OpenTransaction<'a> {
+    pub session: &'a mut ClientSession,
+    pub open: &'a mut ExplicitTransaction,
+}
+
+impl OpenTransaction<'_> {
+    fn locator(&self) -> LeaderLocator<'_> {
+        LeaderLocator { session: self.session, database: &self.open.settings.database }
+    }
+}
+
+impl Leader for OpenTransaction<'_> {
+    type Failure = Failure;
+
+    fn replica(&self) -> &ReplicaState {
+        &self.open.settings.database.replica
+    }
+
+    fn keys(&self) -> &Arc<KeyAllocator> {
+        &self.open.settings.database.forward_keys
+    }
+
+    fn leader(&self) -> Option<MemberId> {
+        self.locator().leader()
+    }
+
+    async fn leader_change(&self) {
+        self.locator().leader_change().await;
+    }
+
+    async fn resolve(&self, key: ForwardKey) -> Option<Resolution> {
+        self.locator().resolve(key).await
+    }
+}
+
+impl submit::Transaction for OpenTransaction<'_> {
+    async fn commit(&mut self, note: ForwardNote) -> Result<LogIndex, AttemptError<Failure>> {
+        let nowhere = Mode::Writing(Writing::Nowhere);
+        match std::mem::replace(&mut self.open.mode, nowhere) {
+            Mode::Writing(Writing::There(mut remote)) => match remote.forward.commit(note).await {
+                Ok(index) => {
+                    self.session.forwarder.give_back(remote.forward);
+                    Ok(index)
+                }
+                Err(error) => {
+                    let node = remote.forward.node();
+                    self.open.mode = Mode::Writing(Writing::Lost(Box::new(remote.transcript)));
+                    Err(self.session.attempt_error(node, error))
+                }
+            },
+            // The transaction has run again on this node, which leads now.
+            Mode::Writing(Writing::Here(mut held)) => {
+                Ok(commit_here(&self.open.settings.database, held.take(), None).await?)
+            }
+            lost => {
+                self.open.mode = lost;
+                Err(AttemptError::NotDone)
+            }
+        }
+    }
+
+    async fn run_again(&mut self) -> Result<(), AttemptError<Failure>> {
+        let Mode::Writing(writing) = &mut self.open.mode else { return Ok(()) };
+        let mut transcript = match std::mem::replace(writing, Writing::Nowhere) {
+            Writing::There(remote) => remote.transcript,
+            Writing::Lost(transcript) => *transcript,
+            other => {
+                *writing = other;
+                return Ok(());
+            }
+        };
+        if transcript.is_too_long() {
+            return Err(failures::leader_lost().into());
+        }
+        let moved = self.session.run_transcript(self.open, &mut transcript).await;
+        let (writing, result) = match moved {
+            Ok(Moved::Here(held)) => (Writing::Here(held), Ok(())),
+            Ok(Moved::There(forward)) => {
+                (Writing::There(Box::new(RemoteTransaction { forward: *forward, transcript })), Ok(()))
+            }
+            Err(attempt_error) => (Writing::Lost(Box::new(transcript)), Err(attempt_error)),
+        };
+        self.open.mode = Mode::Writing(writing);
+        result
+    }
+}

@@ -1,0 +1,173 @@
+//! Runs auto-commit writes in the writer of this node, or forwards them to the leader. `samyama_replica::submit` decides
+//! what happens when the leader is lost.
+
+use samyama_api::Failure;
+use samyama_exec::Counters;
+use samyama_raft::MemberId;
+use samyama_replica::keys::AppliedTransaction;
+use samyama_replica::submit::{self, AttemptError, SubmitError};
+use samyama_replica::writer::{Answer, Refusal, Reply};
+
+use super::ClientSession;
+use super::forwarded::Forwarded;
+use super::leader::{LeaderLocator, WritePlace};
+use super::pipeline::with_those_behind;
+use super::statement::{Pending, ResultState, Running};
+use super::timeline::with_timeline;
+use crate::failures::{self, of_execution, of_read, of_refusal};
+use crate::forward::ForwardConnection;
+
+/// Where a write runs.
+enum Started {
+    Here(Box<Running>),
+    /// The leader is asked with the first PULL.
+    There(Box<ForwardConnection>),
+}
+
+impl ClientSession {
+    /// Runs an auto-commit write, on the next leader if one is lost.
+    pub(super) async fn write(&mut self, mut pending: Pending) -> Result<ResultState, Failure> {
+        loop {
+            let asked = pending.admitted.settings.database.raft.leader_now();
+            match self.attempt(&mut pending).await {
+                Ok(Started::Here(running)) => return Ok(ResultState::Running(running)),
+                Ok(Started::There(forward)) => {
+                    return Ok(ResultState::Forwarded(Box::new(Forwarded::new(*forward, pending))));
+                }
+                Err(attempt_error) => self.again(&mut pending, asked, attempt_error).await?,
+            }
+        }
+    }
+
+    /// Decides after an attempt without an answer. Returns when the write has to be tried again, or fails
+    /// with what the client is told.
+    pub(super) async fn again(
+        &self,
+        pending: &mut Pending,
+        asked: Option<MemberId>,
+        attempt_error: AttemptError<Failure>,
+    ) -> Result<(), Failure> {
+        let locator = LeaderLocator { session: self, database: &pending.admitted.settings.database };
+        // The future is boxed, because few writes come here and it would make the future of every write
+        // large.
+        let decided = Box::pin(submit::again(&locator, &mut pending.submission, asked, attempt_error)).await;
+        decided.map_err(|given_up| match given_up {
+            SubmitError::Failed(failure) => failure,
+            SubmitError::NotDone => failures::no_leader(),
+            SubmitError::Unknown if pending.seen.count > 0 => failures::rows_lost(pending.seen.count),
+            SubmitError::Unknown => failures::unknown(),
+        })
+    }
+
+    /// Tries once to get the write done by the node that leads now.
+    async fn attempt(&mut self, pending: &mut Pending) -> Result<Started, AttemptError<Failure>> {
+        if let Some(submitted) = pending.submitted.take() {
+            let reply = submitted.await.unwrap_or(Reply::Refused(Refusal::Unknown));
+            // If the writer refused it because of the statement before it, it is tried again like any other
+            // write.
+            if !matches!(reply, Reply::Refused(Refusal::Behind)) {
+                return self.replied(pending, reply).await;
+            }
+        }
+        match self.place_of_writes(&pending.admitted.settings.database)? {
+            WritePlace::There(node) => self.forward_write(node, pending).await,
+            WritePlace::Here => {
+                let reply = self.submit(pending).await;
+                self.replied(pending, reply).await
+            }
+        }
+    }
+
+    /// Handles the reply of this node's writer.
+    async fn replied(&self, pending: &Pending, reply: Reply) -> Result<Started, AttemptError<Failure>> {
+        let mut running = match reply {
+            Reply::Answer(answer) => self.answered(pending, *answer).await?,
+            Reply::Repeated(applied) => self.repeated(pending, &applied)?,
+            Reply::Refused(Refusal::NotLeader) => return Err(AttemptError::NotDone),
+            // The key is that of the member that forwards. Only that member can draw another one.
+            Reply::Refused(Refusal::KeyStale) if pending.admitted.settings.forward.is_some() => {
+                return Err(AttemptError::Final(of_refusal(&Refusal::KeyStale)));
+            }
+            Reply::Refused(Refusal::KeyStale) => return Err(AttemptError::KeyStale),
+            // The write has a key, and the log applies one transaction for each key. So it can be tried
+            // again.
+            Reply::Refused(Refusal::Unknown) if pending.submission.earlier_note().is_some() => {
+                return Err(AttemptError::Unknown);
+            }
+            Reply::Refused(refusal) => {
+                let failure = of_refusal(&refusal);
+                let failure = with_those_behind(failure, &refusal, self.pipeline.submitted());
+                let is_certain = refusal != Refusal::Unknown;
+                return Err(if is_certain {
+                    AttemptError::Failed(failure)
+                } else {
+                    AttemptError::Final(failure)
+                });
+            }
+        };
+        // Rows that the client has received from a leader that is lost are not sent again.
+        if pending.seen.count > 0 && !running.rows.skip(pending.seen, self.dialect()) {
+            return Err(AttemptError::Final(failures::rows_lost(pending.seen.count)));
+        }
+        Ok(Started::Here(Box::new(running)))
+    }
+
+    /// Sends the write to another member. The answer comes with the first PULL.
+    async fn forward_write(
+        &self,
+        node: MemberId,
+        pending: &mut Pending,
+    ) -> Result<Started, AttemptError<Failure>> {
+        let database = &pending.admitted.settings.database;
+        let opened = Box::pin(self.open_forward(node, database)).await;
+        let mut forward = opened.map_err(|error| Self::unopened(node, error))?;
+        let mut options = pending.options.clone().unwrap_or_default();
+        options.forward = pending.submission.note(&database.forward_keys).to_value();
+        let sent = forward.run(&pending.admitted.query, &pending.admitted.parameters, Some(&options));
+        sent.map_err(|error| AttemptError::Failed(error.into_failure(node)))?;
+        Ok(Started::There(Box::new(forward)))
+    }
+
+    /// Makes the result of a statement that the writer has run. First makes sure that this node led when it
+    /// ran.
+    async fn answered(&self, pending: &Pending, answer: Answer) -> Result<Running, AttemptError<Failure>> {
+        let database = &pending.admitted.settings.database;
+        let Answer { outcome, mut index, leader, proven, .. } = answer;
+        if !proven {
+            index = match (database.confirm(leader).await, self.pipeline.submitted()) {
+                (Ok(Some(index)), _) => index,
+                (Ok(None), 0) => return Err(AttemptError::NotDone),
+                (Err(error), 0) => return Err(of_read(&error).into()),
+                // The statements behind this one may have been committed, so it must not run again after them.
+                (_, behind) => {
+                    return Err(with_those_behind(failures::unknown(), &Refusal::Unknown, behind).into());
+                }
+            };
+        }
+        let mut result = outcome.map_err(|error| {
+            AttemptError::Failed(of_execution(&error, pending.admitted.settings.client_timeout))
+        })?;
+        // A statement that has changed nothing has no log entry.
+        if result.profile.is_some() && proven && result.counters != Counters::default() {
+            let trace = database.raft.trace(index);
+            result.profile = match (result.profile, &trace) {
+                (Some(profile), Some(trace)) => Some(with_timeline(profile, trace)),
+                (profile, _) => profile,
+            };
+        }
+        Ok(pending.written(result, index, leader))
+    }
+
+    /// Makes the result of a statement that was done before under the same key: the client gets the first
+    /// answer again.
+    fn repeated(&self, pending: &Pending, applied: &AppliedTransaction) -> Result<Running, Failure> {
+        let mut answers = super::repeated::answers(applied)?;
+        let digest = super::statement::digest(&pending.admitted);
+        let client_key = pending.admitted.settings.client_key.as_deref();
+        let is_it = answers.len() == 1 && client_key.is_none_or(|_| answers[0].digest == digest);
+        match answers.pop() {
+            Some(answered) if is_it => Ok(pending.told_again(answered, applied.index)),
+            _ => Err(failures::key_misused(client_key.unwrap_or_default())),
+        }
+    }
+}

@@ -1,0 +1,38 @@
+//! Slows addresses whose connections come to nothing: they speak no known protocol, or do not log on.
+
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use samyama_raft::network::Refusals;
+
+/// How long a connection waits for each one from its address that came to nothing lately.
+const WAIT_EACH: Duration = Duration::from_millis(2);
+const WAIT_MAX: Duration = Duration::from_millis(200);
+
+/// The addresses whose connections came to nothing lately.
+pub struct ConnectionThrottle(Mutex<Refusals>);
+
+impl Default for ConnectionThrottle {
+    fn default() -> Self {
+        Self(Mutex::new(Refusals::new(WAIT_EACH, WAIT_MAX)))
+    }
+}
+
+impl ConnectionThrottle {
+    /// Notes that a connection from this address came to nothing, or that a password was wrong.
+    pub fn note(&self, address: Option<SocketAddr>) {
+        if let Some(address) = address {
+            self.0.lock().note(address.ip(), Instant::now());
+        }
+    }
+
+    /// Waits before a new connection from this address is read. Most do not have to wait.
+    pub async fn pause(&self, address: Option<SocketAddr>) {
+        let Some(address) = address else { return };
+        let wait = self.0.lock().wait(address.ip(), Instant::now());
+        if !wait.is_zero() {
+            tokio::time::sleep(wait).await;
+        }
+    }
+}

@@ -1,0 +1,37 @@
+//! Decides who a client is, and what a statement may do on behalf of its user.
+//!
+//! Users, roles and privileges are part of the graph of the first database (`samyama_graph::Accounts`), so every
+//! member has the same ones. This module reads them, and never keeps a list of its own.
+//!
+//! # From a connection to a statement
+//!
+//! 1. LOGON and HTTP requests bring a name and a password. [`Security::log_on`] (`logon.rs`) checks them against
+//!    the stored hash. `passwords.rs` computes the hashes on a thread of its own, and `attempts.rs` and
+//!    `connection_throttle.rs` slow those who guess. Or they bring a token, which `oidc` checks. The result is a
+//!    [`Principal`](crate::security::principal::Principal).
+//! 2. Before each statement, the session asks its [`Identity`] (`identity.rs`) on whose behalf the statement runs.
+//!    The answer is a `SecurityContext`. It is worked out again when a user, role or privilege has
+//!    changed, so a change holds from the next statement on, also for open connections.
+//! 3. `crate::admit` checks what the plan requires. `samyama_replica::engine` hides from the statement what its
+//!    user may not see, and refuses the changes that the user may not make.
+//!
+//! A member that forwards a statement sends the name of its client, and the roles from the client's token if there is
+//! one. The leader does steps 2 and 3 again under that name. It believes the member, because members prove who they
+//! are to each other.
+//!
+//! `audit.rs` writes down who did what.
+
+mod attempts;
+mod audit;
+mod connection_throttle;
+mod identity;
+mod logon;
+mod oidc;
+mod passwords;
+pub mod principal;
+
+pub use self::audit::{Audit, Event};
+pub use self::connection_throttle::ConnectionThrottle;
+pub use self::identity::{DatabaseScope, Identity, may_access};
+pub use self::logon::{CATCH_UP_TIMEOUT, FORWARDED, FORWARDED_EXTERNAL, LoggedOn, LogonOrigin, Security};
+pub use self::passwords::{HashingFailed, Passwords};

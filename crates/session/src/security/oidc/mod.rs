@@ -1,0 +1,166 @@
+//! Checks the tokens of an identity provider (OpenID Connect): JSON Web Tokens that the provider has signed.
+//!
+//! `jsonwebtoken` does the checking, `signatures.rs` gives it the cryptography, `keys.rs` the right key, and
+//! `source.rs` finds out which keys the provider has. Nothing in a token is believed before its signature was
+//! checked, except the name of its key. In particular, the node never asks an address that a token contains.
+
+mod keys;
+mod signatures;
+mod source;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use jsonwebtoken::errors::{Error, ErrorKind};
+use jsonwebtoken::{Validation, decode, decode_header};
+use samyama_api::Failure;
+use samyama_config::Oidc;
+use samyama_exec::ExternalUser;
+use serde_json::{Map, Value};
+
+use self::source::KeySource;
+use crate::failures;
+
+/// The largest size of a token. Those with many groups have some kilobytes.
+const TOKEN_BYTES_MAX: usize = 32 * 1024;
+const NAME_BYTES_MAX: usize = 256;
+/// How far the clocks of the provider and of this node may differ.
+const CLOCK_TOLERANCE_S: u64 = 30;
+
+/// What a token says.
+#[derive(Debug)]
+pub struct Proven {
+    pub user: Arc<ExternalUser>,
+    /// The time from which the token is not accepted any more, in nanoseconds since the epoch.
+    pub until_ns: i128,
+}
+
+/// Why a token is refused.
+#[derive(Debug)]
+pub struct Refused {
+    /// What the client is told. It does not say what is wrong with the token.
+    pub failure: Failure,
+    /// What the audit log says.
+    pub why: String,
+    /// Whether the provider has signed the token. Then it does not come from a stranger.
+    pub is_signed: bool,
+}
+
+impl Refused {
+    fn new(is_signed: bool, why: impl ToString) -> Self {
+        Self { failure: failures::wrong_token(), why: why.to_string(), is_signed }
+    }
+}
+
+/// Knows which tokens are accepted, and what they mean.
+pub struct TokenVerifier {
+    keys: KeySource,
+    validation: Validation,
+    user_claim: String,
+    groups_claim: String,
+    group_roles: BTreeMap<String, Vec<Arc<str>>>,
+}
+
+impl TokenVerifier {
+    /// Returns None if the configuration names no identity provider.
+    ///
+    /// # Errors
+    /// The keys cannot be read from their file.
+    pub fn new(config: &Oidc) -> Result<Option<Self>, String> {
+        if config.issuer.is_empty() {
+            return Ok(None);
+        }
+        signatures::install();
+        let mut validation = Validation::default();
+        validation.set_issuer(&[&config.issuer]);
+        validation.set_audience(&[&config.audience]);
+        validation.set_required_spec_claims(&["exp", "iss", "aud"]);
+        validation.validate_nbf = true;
+        validation.leeway = CLOCK_TOLERANCE_S;
+        Ok(Some(Self {
+            keys: KeySource::open(config)?,
+            validation,
+            user_claim: config.user_claim.clone(),
+            groups_claim: config.groups_claim.clone(),
+            group_roles: config.group_roles.clone(),
+        }))
+    }
+
+    /// Reads the keys of the provider again and again.
+    pub async fn follow(self: Arc<Self>) {
+        self.keys.follow().await;
+    }
+
+    /// Checks a token.
+    ///
+    /// # Errors
+    /// It is refused.
+    pub async fn check(&self, token: &str) -> Result<Proven, Refused> {
+        if token.len() > TOKEN_BYTES_MAX {
+            return Err(Refused::new(false, format!("the token has more than {TOKEN_BYTES_MAX} bytes")));
+        }
+        let header = decode_header(token).map_err(|error| Refused::new(false, of_token(&error)))?;
+        let keys = self.keys.keys_for(&header).await;
+        if keys.is_empty() {
+            let why = "the keys of the identity provider could not be read yet".to_owned();
+            return Err(Refused { failure: failures::no_token_keys(), why, is_signed: false });
+        }
+        let Some(key) = keys.find(&header) else {
+            return Err(Refused::new(
+                false,
+                "the identity provider has no such key for the token's algorithm",
+            ));
+        };
+        let validation = Validation { algorithms: vec![header.alg], ..self.validation.clone() };
+        let claims = decode::<Map<String, Value>>(token, &key.public, &validation).map_err(refused)?.claims;
+        self.proven(&claims).map_err(|why| Refused::new(true, why))
+    }
+
+    fn proven(&self, claims: &Map<String, Value>) -> Result<Proven, String> {
+        let claim = &self.user_claim;
+        let name = claims.get(claim).and_then(Value::as_str).unwrap_or_default();
+        if name.is_empty() || name.len() > NAME_BYTES_MAX || name.chars().any(char::is_control) {
+            return Err(format!("the token's claim `{claim}` is no name of a user"));
+        }
+        let groups = match claims.get(&self.groups_claim) {
+            Some(Value::Array(groups)) => groups.as_slice(),
+            Some(group) => std::slice::from_ref(group),
+            None => &[],
+        };
+        let roles = groups.iter().filter_map(|group| self.group_roles.get(group.as_str()?)).flatten();
+        let expires_s = claims.get("exp").and_then(Value::as_f64).unwrap_or_default();
+        // `jsonwebtoken` counts whole seconds, and accepts the token in the last one, too.
+        let until_ns = (expires_s as i128 + i128::from(CLOCK_TOLERANCE_S) + 1) * 1_000_000_000;
+        Ok(Proven { user: Arc::new(ExternalUser::new(name.into(), roles.cloned().collect())), until_ns })
+    }
+}
+
+/// Returns the refusal for a token that `jsonwebtoken` does not accept. It checks the signature first.
+fn refused(error: Error) -> Refused {
+    let is_signed = matches!(
+        error.kind(),
+        ErrorKind::ExpiredSignature
+            | ErrorKind::ImmatureSignature
+            | ErrorKind::InvalidIssuer
+            | ErrorKind::InvalidAudience
+            | ErrorKind::MissingRequiredClaim(_)
+            | ErrorKind::InvalidClaimFormat(_)
+    );
+    let refused = Refused::new(is_signed, of_token(&error));
+    match error.kind() {
+        ErrorKind::ExpiredSignature => Refused { failure: failures::token_expired(), ..refused },
+        _ => refused,
+    }
+}
+
+fn of_token(error: &Error) -> String {
+    match error.kind() {
+        ErrorKind::ExpiredSignature => "the token has expired".into(),
+        ErrorKind::ImmatureSignature => "the token is not valid yet".into(),
+        ErrorKind::InvalidIssuer => "the token has another issuer than oidc.issuer".into(),
+        ErrorKind::InvalidAudience => "the token is for another audience than oidc.audience".into(),
+        ErrorKind::InvalidSignature => "the token's signature is wrong".into(),
+        ErrorKind::MissingRequiredClaim(claim) => format!("the token has no claim `{claim}`"),
+        _ => format!("the token cannot be read: {error}"),
+    }
+}

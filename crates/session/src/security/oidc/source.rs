@@ -1,0 +1,144 @@
+//! Where the keys of the identity provider come from: a file, or an address that the node asks.
+//!
+//! They are read at regular intervals, and when a token names a key that is not known yet. Strangers can cause the
+//! second, so there is a pause between two readings, and all who wait share one.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use arc_swap::ArcSwap;
+use jsonwebtoken::Header;
+use samyama_config::Oidc;
+use tokio::sync::Mutex;
+use ureq::Agent;
+use ureq::http::StatusCode;
+
+use super::keys::KeySet;
+use crate::sources::web_agent;
+
+/// The largest size of a set of keys. Those of large providers have some ten kilobytes.
+const KEYS_BYTES_MAX: u64 = 1024 * 1024;
+/// The time limit for one request.
+const FETCH_TIMEOUT: Duration = Duration::from_secs(5);
+
+enum Origin {
+    File(PathBuf),
+    Web { url: String, agent: Agent },
+}
+
+impl Origin {
+    /// The interval at which the keys are read again. A key that the provider has withdrawn is accepted for so long.
+    fn interval(&self) -> Duration {
+        match self {
+            Self::File(_) => Duration::from_secs(5),
+            Self::Web { .. } => Duration::from_secs(10 * 60),
+        }
+    }
+
+    /// The shortest time between two readings.
+    fn pause(&self) -> Duration {
+        match self {
+            Self::File(_) => Duration::from_secs(1),
+            Self::Web { .. } => Duration::from_secs(5),
+        }
+    }
+
+    fn read(&self) -> Result<KeySet, String> {
+        match self {
+            Self::File(path) => {
+                let text = std::fs::read(path).map_err(|error| format!("it cannot be read: {error}"))?;
+                KeySet::parse(&text)
+            }
+            Self::Web { url, agent } => KeySet::parse(&fetch(url, agent).map_err(|error| error.to_string())?),
+        }
+    }
+}
+
+fn fetch(url: &str, agent: &Agent) -> Result<Vec<u8>, ureq::Error> {
+    let mut response = agent.get(url).config().timeout_global(Some(FETCH_TIMEOUT)).build().call()?;
+    // A redirect is not followed: only the address in the configuration is asked.
+    if response.status() != StatusCode::OK {
+        return Err(ureq::Error::StatusCode(response.status().as_u16()));
+    }
+    response.body_mut().with_config().limit(KEYS_BYTES_MAX).read_to_vec()
+}
+
+/// How the keys were read last.
+#[derive(Default)]
+struct Reading {
+    ended: Option<Instant>,
+    /// Why it failed. Empty if it did not.
+    error: String,
+}
+
+/// The keys that are valid now.
+pub struct KeySource {
+    /// The setting and its value, for the log.
+    name: String,
+    origin: Arc<Origin>,
+    keys: ArcSwap<KeySet>,
+    last: Mutex<Reading>,
+}
+
+impl KeySource {
+    /// Reads the keys, if they are in a file. An address is asked later, so that a node also starts while the
+    /// provider is away.
+    ///
+    /// # Errors
+    /// The file has no keys.
+    pub fn open(config: &Oidc) -> Result<Self, String> {
+        let (name, origin) = if config.keys_file.is_empty() {
+            let url = config.keys_url.clone();
+            (format!("oidc.keys_url = {url}"), Origin::Web { url, agent: web_agent() })
+        } else {
+            (format!("oidc.keys_file = {}", config.keys_file), Origin::File(config.keys_file.clone().into()))
+        };
+        let keys = match &origin {
+            Origin::File(_) => origin.read().map_err(|why| format!("{name}: {why}"))?,
+            Origin::Web { .. } => KeySet::default(),
+        };
+        Ok(Self { name, origin: Arc::new(origin), keys: ArcSwap::from_pointee(keys), last: Mutex::default() })
+    }
+
+    /// Returns the keys, after reading them again if the one that a token names is not among them.
+    pub async fn keys_for(&self, header: &Header) -> Arc<KeySet> {
+        if self.keys.load().find(header).is_none() {
+            self.renew().await;
+        }
+        self.keys.load_full()
+    }
+
+    /// Reads the keys again and again.
+    pub async fn follow(&self) {
+        loop {
+            self.renew().await;
+            tokio::time::sleep(self.origin.interval()).await;
+        }
+    }
+
+    /// Reads the keys, unless that was done a moment ago. If it fails, the old ones stay in use.
+    async fn renew(&self) {
+        let mut last = self.last.lock().await;
+        if last.ended.is_some_and(|ended| ended.elapsed() < self.origin.pause()) {
+            return;
+        }
+        let origin = Arc::clone(&self.origin);
+        let read = tokio::task::spawn_blocking(move || origin.read()).await;
+        let error = match read.unwrap_or_else(|error| Err(error.to_string())) {
+            Ok(keys) => {
+                self.keys.store(Arc::new(keys));
+                String::new()
+            }
+            Err(error) => error,
+        };
+        if error != last.error {
+            if error.is_empty() {
+                tracing::info!("{}: the keys for tokens can be read again", self.name);
+            } else {
+                tracing::warn!("{}: no new keys for tokens could be read: {error}", self.name);
+            }
+        }
+        *last = Reading { ended: Some(Instant::now()), error };
+    }
+}

@@ -1,0 +1,271 @@
+//! Hashes passwords, and checks them against stored hashes.
+//!
+//! A hash is made slow on purpose, so that nobody can try many passwords if the hashes are stolen. With the
+//! parameters here it takes 20 to 50 ms of a core. Threads with a low priority compute the hashes, so that
+//! somebody who sends thousands of wrong passwords does not take the processor from other clients.
+//!
+//! Drivers open many connections with the same password. So a password that was right is remembered for a short
+//! time, under a quick hash with a key that only this process knows.
+
+use std::collections::HashMap;
+use std::io;
+use std::sync::{Arc, mpsc};
+use std::time::{Duration, Instant};
+
+use argon2::{Algorithm, Argon2, Params, Version};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+use parking_lot::Mutex;
+use rand::RngExt;
+use samyama_base::panics;
+use tokio::sync::oneshot;
+
+/// The memory, passes and writers of a new hash. OWASP recommends these as the least for argon2id.
+const COSTS: Costs = Costs { memory_kib: 19 * 1024, passes: 2, writers: 1 };
+/// The costs of the hash under which a right password is remembered. It takes some microseconds.
+const QUICK_COSTS: Costs = Costs { memory_kib: 8, passes: 1, writers: 1 };
+/// A stored hash with higher costs is refused. An administrator can store any hash, and checking one must not use
+/// up the memory of the node.
+const MEMORY_KIB_MAX: u32 = 256 * 1024;
+const PASSES_MAX: u32 = 64;
+const SALT_BYTES: usize = 16;
+const HASH_BYTES: usize = 32;
+/// How long a right password is remembered.
+const REMEMBERED_FOR: Duration = Duration::from_secs(60);
+/// The largest number of passwords that are remembered.
+const REMEMBERED_MAX: usize = 10_000;
+/// How much the threads step back for others. With 10, such a thread gets a tenth of the time of a normal one when
+/// all cores are busy.
+#[cfg(target_os = "linux")]
+const NICENESS: i32 = 10;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Costs {
+    memory_kib: u32,
+    passes: u32,
+    writers: u32,
+}
+
+/// A stored hash, as its text says it: `$argon2id$v=19$m=19456,t=2,p=1$SALT$HASH` (the PHC format).
+#[derive(Debug, PartialEq, Eq)]
+struct Stored {
+    costs: Costs,
+    salt: Vec<u8>,
+    hash: Vec<u8>,
+}
+
+impl Stored {
+    /// Returns None if the text is not an argon2id hash, or if it is too expensive to check.
+    fn parse(text: &str) -> Option<Self> {
+        let parts: Vec<&str> = text.split('$').collect();
+        let ["", "argon2id", "v=19", costs, salt, hash] = parts.as_slice() else { return None };
+        let mut costs = costs.split(',');
+        let mut next = |name: &str| costs.next()?.strip_prefix(name)?.parse::<u32>().ok();
+        let costs = Costs { memory_kib: next("m=")?, passes: next("t=")?, writers: next("p=")? };
+        if costs.memory_kib > MEMORY_KIB_MAX || costs.passes > PASSES_MAX {
+            return None;
+        }
+        let (salt, hash) = (STANDARD_NO_PAD.decode(salt).ok()?, STANDARD_NO_PAD.decode(hash).ok()?);
+        (hash.len() >= HASH_BYTES / 2).then_some(Self { costs, salt, hash })
+    }
+
+    fn to_text(&self) -> String {
+        let Costs { memory_kib, passes, writers } = self.costs;
+        let (salt, hash) = (STANDARD_NO_PAD.encode(&self.salt), STANDARD_NO_PAD.encode(&self.hash));
+        format!("$argon2id$v=19$m={memory_kib},t={passes},p={writers}${salt}${hash}")
+    }
+}
+
+/// Computes a hash of `bytes` bytes. `key` makes it different for everybody who does not know the key.
+fn compute(
+    password: &[u8],
+    salt: &[u8],
+    key: &[u8],
+    costs: Costs,
+    bytes: usize,
+) -> Result<Vec<u8>, argon2::Error> {
+    let params = Params::new(costs.memory_kib, costs.passes, costs.writers, Some(bytes))?;
+    let mut hash = vec![0; bytes];
+    Argon2::new_with_secret(key, Algorithm::Argon2id, Version::V0x13, params)?
+        .hash_password_into(password, salt, &mut hash)?;
+    Ok(hash)
+}
+
+fn hash_now(password: &str) -> Result<Arc<str>, argon2::Error> {
+    let salt = rand::rng().random::<[u8; SALT_BYTES]>().to_vec();
+    let hash = compute(password.as_bytes(), &salt, &[], COSTS, HASH_BYTES)?;
+    Ok(Stored { costs: COSTS, salt, hash }.to_text().into())
+}
+
+/// Returns whether the password belongs to the stored hash. Without a stored hash it does not, and finding that
+/// out takes as long as for a user who exists.
+fn fits_now(password: &str, stored: Option<&str>) -> bool {
+    let known = stored.and_then(Stored::parse);
+    let is_known = known.is_some();
+    let Stored { costs, salt, hash } = known.unwrap_or_else(|| Stored {
+        costs: COSTS,
+        salt: vec![0; SALT_BYTES],
+        hash: vec![0; HASH_BYTES],
+    });
+    let Ok(found) = compute(password.as_bytes(), &salt, &[], costs, hash.len()) else { return false };
+    // All bytes are compared, so that the time does not tell how many of them are right.
+    let differences = found.iter().zip(&hash).fold(0, |sum, (one, other)| sum | (one ^ other));
+    is_known && differences == 0
+}
+
+type HashJob = Box<dyn FnOnce() + Send>;
+
+/// Hashes and checks passwords for all sessions of a node.
+pub struct Passwords {
+    work: mpsc::Sender<HashJob>,
+    /// The key of the hashes in `remembered`.
+    key: [u8; 32],
+    /// Until when a password is remembered, by a hash of the password and the stored hash to which it belongs. When
+    /// a user gets another password, the stored hash is another one, and the old password is not found any more.
+    remembered: Mutex<HashMap<Vec<u8>, Instant>>,
+}
+
+/// A hash could not be computed, because the thread has ended or there is no memory.
+#[derive(Debug, thiserror::Error)]
+#[error("a password could not be hashed: {0}")]
+pub struct HashingFailed(String);
+
+impl Passwords {
+    /// Starts the threads. They end when the returned value is dropped.
+    pub fn start() -> io::Result<Arc<Self>> {
+        let (work, waiting) = mpsc::channel::<HashJob>();
+        let waiting = Arc::new(Mutex::new(waiting));
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        for _ in 0..(cores / 4).max(1) {
+            let waiting = Arc::clone(&waiting);
+            panics::spawn_thread("samyama-passwords", move || {
+                step_back();
+                loop {
+                    let next = waiting.lock().recv();
+                    let Ok(work) = next else { return };
+                    work();
+                }
+            })?;
+        }
+        Ok(Arc::new(Self { work, key: rand::rng().random(), remembered: Mutex::default() }))
+    }
+
+    /// Runs `work` on one of the threads. Returns None if the thread has ended.
+    async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+        let (sender, receiver) = oneshot::channel();
+        let work = move || {
+            // A client that has gone away needs no answer.
+            if !sender.is_closed() {
+                drop(sender.send(work()));
+            }
+        };
+        self.work.send(Box::new(work)).ok()?;
+        receiver.await.ok()
+    }
+
+    /// Returns the hash of a new password, as it is stored.
+    ///
+    /// # Errors
+    /// If the hash could not be computed.
+    pub async fn hash(&self, password: &Arc<str>) -> Result<Arc<str>, HashingFailed> {
+        let password = Arc::clone(password);
+        match self.run(move || hash_now(&password)).await {
+            Some(hash) => hash.map_err(|error| HashingFailed(error.to_string())),
+            None => Err(HashingFailed("the node is stopping".into())),
+        }
+    }
+
+    /// Returns whether the password was found to belong to the stored hash a short time ago. This takes some
+    /// microseconds.
+    pub fn is_remembered(&self, password: &str, stored: &str) -> bool {
+        let Some(mark) = self.mark(password, stored) else { return false };
+        self.remembered.lock().get(&mark).is_some_and(|until| Instant::now() < *until)
+    }
+
+    /// Returns whether the password belongs to the stored hash. For None it never does.
+    ///
+    /// A right password is remembered even if the client has stopped waiting. On a busy machine a check can take
+    /// longer than a client waits, and that client would otherwise never get in.
+    pub async fn fits(self: &Arc<Self>, password: &Arc<str>, stored: Option<&Arc<str>>) -> bool {
+        let (this, password, stored) = (Arc::clone(self), Arc::clone(password), stored.cloned());
+        self.run(move || this.check_and_remember(&password, stored.as_deref())).await.unwrap_or(false)
+    }
+
+    fn check_and_remember(&self, password: &str, stored: Option<&str>) -> bool {
+        let fits = fits_now(password, stored);
+        if fits && let Some(mark) = stored.and_then(|stored| self.mark(password, stored)) {
+            let now = Instant::now();
+            let mut remembered = self.remembered.lock();
+            if remembered.len() >= REMEMBERED_MAX {
+                remembered.retain(|_, until| now < *until);
+            }
+            if remembered.len() < REMEMBERED_MAX {
+                remembered.insert(mark, now + REMEMBERED_FOR);
+            }
+        }
+        fits
+    }
+
+    /// Returns the quick hash under which a password is remembered together with the stored hash.
+    fn mark(&self, password: &str, stored: &str) -> Option<Vec<u8>> {
+        compute(password.as_bytes(), stored.as_bytes(), &self.key, QUICK_COSTS, HASH_BYTES).ok()
+    }
+}
+
+/// Lowers the priority of this thread.
+fn step_back() {
+    // On other systems this would concern the whole process.
+    #[cfg(target_os = "linux")]
+    if let Err(error) = rustix::process::nice(NICENESS) {
+        tracing::debug!(%error, "the thread for passwords has a normal priority");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_password_fits_its_own_hash_only() {
+        let passwords = Passwords::start().expect("threads start");
+        let (right, wrong): (Arc<str>, Arc<str>) = ("correct horse".into(), "correct horsf".into());
+        let stored = passwords.hash(&right).await.expect("there is memory");
+        assert!(stored.starts_with("$argon2id$v=19$m=19456,t=2,p=1$"), "{stored}");
+        assert_ne!(stored, passwords.hash(&right).await.expect("there is memory"), "salts are random");
+        assert!(!passwords.fits(&wrong, Some(&stored)).await && !passwords.is_remembered(&right, &stored));
+        assert!(passwords.fits(&right, Some(&stored)).await && passwords.is_remembered(&right, &stored));
+        assert!(!passwords.is_remembered(&wrong, &stored));
+        assert!(!passwords.fits(&right, None).await);
+        // The answer would be true if the bytes that stand for a missing hash were compared.
+        assert!(!passwords.fits(&right, Some(&"no hash".into())).await);
+    }
+
+    #[tokio::test]
+    async fn a_client_that_never_waits_long_enough_gets_in_at_last() {
+        let passwords = Passwords::start().expect("threads start");
+        let right: Arc<str> = "correct horse".into();
+        let stored = passwords.hash(&right).await.expect("there is memory");
+        let until = Instant::now() + Duration::from_secs(60);
+        while !passwords.is_remembered(&right, &stored) {
+            assert!(Instant::now() < until, "every finished check was thrown away");
+            drop(tokio::time::timeout(Duration::from_millis(2), passwords.fits(&right, Some(&stored))).await);
+        }
+    }
+
+    #[test]
+    fn hashes_of_the_reference_implementation_are_understood() {
+        // Made by `echo -n password | argon2 somesalt -id -t 2 -k 65536 -p 1 -l 32 -e`.
+        let stored = "$argon2id$v=19$m=65536,t=2,p=1$c29tZXNhbHQ$CTFhFdXPJO1aFaMaO6Mm5c8y7cJHAph8ArZWb2GRPPc";
+        assert!(fits_now("password", Some(stored)) && !fits_now("passwore", Some(stored)));
+        assert_eq!(Stored::parse(stored).map(|stored| stored.to_text()).as_deref(), Some(stored));
+        for wrong in [
+            stored.replace("argon2id", "argon2i"),
+            stored.replace("m=65536", "m=4294967295"),
+            stored.replace("t=2", "t=1000000"),
+            stored.replace("CTFhFdXPJO1aFaMaO6Mm5c8y7cJHAph8ArZWb2GRPPc", ""),
+            String::new(),
+        ] {
+            assert_eq!(Stored::parse(&wrong), None, "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! What a write has read from the web, kept as long as the write may have to run again.
+//!
+//! Nothing may wait for the network on the writer, so a write that reads from the web moves to the pool. If
+//! others change what it rests on, it runs again, in the end on the writer after all. Then the data has to be
+//! available at once, and the same as before. So the whole body is first written to a file without a name,
+//! which disappears with the statement.
+
+use std::fs::File;
+use std::io::{self, Read, Write};
+use std::os::unix::fs::FileExt;
+use std::sync::Arc;
+
+use samyama_exec::{Downloads, ExecError, WaitLimits};
+
+use super::unreadable;
+
+/// The number of bytes that are read and written at a time.
+const PIECE_BYTES: usize = 1 << 16;
+
+/// Reads a file that other readers use at the same time.
+struct Reader {
+    file: Arc<File>,
+    at: u64,
+}
+
+impl Read for Reader {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let read = self.file.read_at(buffer, self.at)?;
+        self.at += read as u64;
+        Ok(read)
+    }
+}
+
+/// Returns the body of a web address from `downloads`. If it is not there yet, `open` supplies it.
+pub(super) fn open_once(
+    url: &str,
+    wait_limits: &WaitLimits,
+    downloads: &Downloads,
+    open: impl FnOnce() -> Result<Box<dyn Read + Send>, ExecError>,
+) -> Result<Box<dyn Read + Send>, ExecError> {
+    let kept = downloads.lock().get(url).cloned();
+    let file = kept.map_or_else(|| download(url, open()?, wait_limits), Ok)?;
+    downloads.lock().insert(url.to_owned(), Arc::clone(&file));
+    Ok(Box::new(Reader { file, at: 0 }))
+}
+
+/// Reads the whole body of a web address into a file.
+fn download(url: &str, mut body: impl Read, wait_limits: &WaitLimits) -> Result<Arc<File>, ExecError> {
+    let failed = |error: io::Error| unreadable(url, error);
+    let mut file = tempfile::tempfile().map_err(failed)?;
+    let mut piece = vec![0; PIECE_BYTES];
+    loop {
+        wait_limits.check()?;
+        match body.read(&mut piece).map_err(failed)? {
+            0 => break,
+            read => file.write_all(&piece[..read]).map_err(failed)?,
+        }
+    }
+    Ok(Arc::new(file))
+}

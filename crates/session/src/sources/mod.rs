@@ -1,0 +1,82 @@
+//! What LOAD CSV may read: files below one directory, and the web addresses of a list. Both are off until
+//! they are configured.
+
+mod fetched;
+mod files;
+mod web;
+
+use std::fmt::Display;
+use std::io::Read;
+
+use samyama_config::{ConfigError, Load};
+use samyama_exec::{Downloads, ExecError, FileSource, WaitLimits};
+
+use self::files::Files;
+use self::web::{Web, is_web};
+
+pub use self::web::web_agent;
+
+pub struct Sources {
+    files: Files,
+    web: Web,
+}
+
+impl Sources {
+    /// # Errors
+    /// The configuration has a web address that cannot be understood.
+    pub fn new(load: &Load) -> Result<Self, ConfigError> {
+        Ok(Self { files: Files::below(&load.csv_directory), web: Web::new(load)? })
+    }
+}
+
+impl FileSource for Sources {
+    fn open(
+        &self,
+        url: &str,
+        wait_limits: &WaitLimits,
+        downloads: Option<&Downloads>,
+    ) -> Result<Box<dyn Read + Send>, ExecError> {
+        if !is_web(url) {
+            return self.files.open(url);
+        }
+        self.web.admit(url, url)?;
+        let open = || {
+            if wait_limits.may_wait {
+                self.web.open(url, wait_limits.until)
+            } else {
+                Err(ExecError::budget_spent())
+            }
+        };
+        match downloads {
+            Some(downloads) => fetched::open_once(url, wait_limits, downloads, open),
+            None => open(),
+        }
+    }
+}
+
+fn refused(message: String) -> ExecError {
+    ExecError {
+        code: "Neo.ClientError.Statement.ExternalResourceFailed",
+        ..ExecError::argument_error("InvalidArgumentValue", message)
+    }
+}
+
+fn unreadable(url: &str, why: impl Display) -> ExecError {
+    refused(format!("Cannot read `{url}`: {why}"))
+}
+
+/// Decodes the escapes of a path. Returns None if one of them is invalid, or if the result is not UTF-8.
+fn percent_decoded(path: &str) -> Option<String> {
+    let mut bytes = Vec::with_capacity(path.len());
+    let mut rest = path.bytes();
+    while let Some(byte) = rest.next() {
+        if byte == b'%' {
+            let digit = |byte: Option<u8>| char::from(byte?).to_digit(16);
+            let (high, low) = (digit(rest.next())?, digit(rest.next())?);
+            bytes.push((high * 16 + low) as u8);
+        } else {
+            bytes.push(byte);
+        }
+    }
+    String::from_utf8(bytes).ok()
+}

@@ -1,0 +1,94 @@
+//! Files for the rows of sorts and groupings that do not fit into memory.
+//!
+//! The files are in the data directory and have no names, so nothing is left of them after a crash. Only the
+//! process that wrote a file reads it. It keeps the place and the checksum of each block in memory.
+
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use samyama_base::os_usage::file_system;
+use samyama_config::Config;
+use samyama_exec::{ExecError, SpillFile, SpillSpace};
+
+/// Queries leave this much of the disk free, because a node stops if its log cannot grow.
+const RESERVED_BYTES: u64 = 1 << 30;
+
+/// The space that all queries of a node share.
+#[derive(Clone)]
+pub struct Space {
+    directory: Arc<Path>,
+    bytes_max: u64,
+    used_bytes: Arc<AtomicU64>,
+}
+
+impl Space {
+    /// Returns None if the node keeps nothing on disk, or if queries may not use the disk.
+    pub fn new(config: &Config) -> Option<Self> {
+        let (directory, bytes_max) = (&config.node.data_directory, config.limits.spill_bytes_max);
+        (!directory.is_empty() && bytes_max > 0).then(|| Space {
+            directory: Path::new(directory).into(),
+            bytes_max,
+            used_bytes: Arc::default(),
+        })
+    }
+}
+
+impl SpillSpace for Space {
+    fn create(&self) -> Result<Box<dyn SpillFile>, ExecError> {
+        let file = tempfile::tempfile_in(&self.directory).map_err(refusal)?;
+        Ok(Box::new(Blocks { file, space: self.clone(), bytes: 0, blocks: Vec::new() }))
+    }
+}
+
+fn refusal(reason: impl std::fmt::Display) -> ExecError {
+    ExecError::memory_limit(format!(
+        "The query needs more memory than limits.query_memory_bytes_max, and cannot use the disk instead: {reason}. \
+         Sort or group fewer rows at a time."
+    ))
+}
+
+struct Blocks {
+    file: File,
+    space: Space,
+    bytes: u64,
+    /// The offset, the length and the checksum of each block.
+    blocks: Vec<(u64, usize, u32)>,
+}
+
+impl SpillFile for Blocks {
+    fn write(&mut self, block: &[u8]) -> Result<(), ExecError> {
+        let (offset, length) = (self.bytes, block.len() as u64);
+        self.bytes += length;
+        if self.space.used_bytes.fetch_add(length, Ordering::Relaxed) + length > self.space.bytes_max {
+            return Err(refusal(format!(
+                "limits.spill_bytes_max ({} bytes) is used up",
+                self.space.bytes_max
+            )));
+        }
+        if file_system(&self.space.directory).is_some_and(|disk| disk.free_bytes < RESERVED_BYTES + length) {
+            return Err(refusal("the disk is nearly full"));
+        }
+        self.blocks.push((offset, block.len(), crc32c::crc32c(block)));
+        self.file.write_all_at(block, offset).map_err(refusal)
+    }
+
+    fn read(&self, block: usize) -> Result<Vec<u8>, ExecError> {
+        let (offset, length, checksum) = self.blocks[block];
+        let mut bytes = vec![0; length];
+        self.file.read_exact_at(&mut bytes, offset).map_err(refusal)?;
+        if crc32c::crc32c(&bytes) == checksum {
+            Ok(bytes)
+        } else {
+            Err(refusal("the disk returned damaged data"))
+        }
+    }
+}
+
+impl Drop for Blocks {
+    fn drop(&mut self) {
+        self.space.used_bytes.fetch_sub(self.bytes, Ordering::Relaxed);
+    }
+}

@@ -1,0 +1,226 @@
+//! Simulates a member that takes a write from a client and forwards it to the leader.
+//!
+//! The policy of the server, `samyama_replica::submit`, decides what happens when a leader is lost.
+//! This file only connects it with the simulated network.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use samyama_exec::Plan;
+use samyama_graph::Value;
+use samyama_raft::{LogIndex, MemberId};
+use samyama_replica::engine::Statement;
+use samyama_replica::keys::{ForwardKey, TransactionKeys};
+use samyama_replica::state::ReplicaState;
+use samyama_replica::submit::key_allocator::{ForwardNote, KeyAllocator};
+use samyama_replica::submit::{self, AttemptError, Leader, Resolution, Submission};
+
+use crate::cluster::{Cluster, Running, Silence};
+use crate::history::ClientOutcome;
+use crate::plans::keyed_statement;
+use crate::platform::runtime::sleep;
+use crate::sessions::{Attempt, ClientReply, Done, pay_here, write_here};
+use crate::setup::Defect;
+
+/// How long a member waits for another leader to be known before it asks again.
+const PAUSE: Duration = Duration::from_millis(25);
+
+/// An auto-commit write that can be sent again.
+#[derive(Clone)]
+pub struct Write {
+    pub plan: Arc<Plan>,
+    pub parameters: Vec<(&'static str, Value)>,
+    /// The client's idempotency key, if it uses one.
+    pub client_key: Option<Arc<str>>,
+}
+
+impl Write {
+    fn statement(&self, note: Option<ForwardNote>) -> Arc<Statement> {
+        let keys = TransactionKeys { forward: note.map(|note| note.key), client: self.client_key.clone() };
+        let takes_key = note.is_some_and(|note| note.is_again) || keys.client.is_some();
+        keyed_statement(&self.plan, &self.parameters, keys, takes_key).0
+    }
+}
+
+/// Gets a write done on the leader, for a client of this member.
+pub async fn write_anywhere(cluster: Arc<Cluster>, running: Running, write: Write) -> ClientReply {
+    let member = ForwardMember { cluster, running };
+    let mut submission = Submission::once(None);
+    loop {
+        let asked = member.leader();
+        let attempt_error = match member.attempt(&mut submission, &write).await {
+            Ok(done) => return Ok(done),
+            Err(attempt_error) => attempt_error,
+        };
+        member.cluster.world.note(|| {
+            format!("node {}: {:?} at {asked:?} of {:?}", member.own(), attempt_error, write.parameters)
+        });
+        if attempt_error == AttemptError::Unknown {
+            member.cluster.world.count("forwarded writes without an answer");
+        }
+        let attempt_error = match member.cluster.setup.defect {
+            Some(Defect::UnknownIsNotDone) if attempt_error == AttemptError::Unknown => AttemptError::NotDone,
+            _ => attempt_error,
+        };
+        submit::again(&member, &mut submission, asked, attempt_error).await?;
+        if member.cluster.setup.defect == Some(Defect::AnotherKeyEachTime) {
+            submission = Submission::once(None);
+        }
+    }
+}
+
+/// Gets a transaction done on the leader, for a client of this member.
+pub async fn pay_anywhere(
+    cluster: Arc<Cluster>,
+    running: Running,
+    steps: Vec<Arc<Statement>>,
+    gives_up: bool,
+) -> ClientReply {
+    let mut payment = Payment { member: ForwardMember { cluster, running }, steps, gives_up };
+    submit::commit(&mut payment).await.map(|index| Done { rows: Vec::new(), index })
+}
+
+/// A member that handles the request of a client.
+struct ForwardMember {
+    cluster: Arc<Cluster>,
+    running: Running,
+}
+
+impl ForwardMember {
+    fn own(&self) -> MemberId {
+        self.running.life.node
+    }
+
+    /// Tries once to get the write done on the node that leads now.
+    async fn attempt(&self, submission: &mut Submission, write: &Write) -> Attempt {
+        match self.leader() {
+            None => Err(AttemptError::NotDone),
+            Some(node) if node == self.own() => {
+                let note = submission.earlier_note();
+                let done = write_here(self.running.clone(), write.statement(note)).await;
+                done.map_err(|attempt_error| of_own_writer(attempt_error, note.is_some()))
+            }
+            Some(node) => {
+                let note = submission.note(self.keys());
+                let what = if note.is_again { "forwarded writes sent again" } else { "forwarded writes" };
+                self.cluster.world.count(what);
+                let statement = write.statement(Some(note));
+                self.ask(node, move |there| write_here(there, statement)).await
+            }
+        }
+    }
+
+    /// Lets another member do something, over a connection that may break.
+    async fn ask<F>(&self, node: MemberId, work: impl FnOnce(Running) -> F + Send + 'static) -> Attempt
+    where
+        F: Future<Output = Attempt> + Send + 'static,
+    {
+        match self.cluster.ask(self.own(), node, work).await {
+            Ok(attempt) => attempt,
+            Err(Silence::Refused) => Err(AttemptError::NotDone),
+            Err(Silence::Broken) => Err(AttemptError::Unknown),
+        }
+    }
+}
+
+/// If this member's own writer does not know the outcome, it can only be found out with a key. Without one, the
+/// client is told that the outcome is unknown.
+fn of_own_writer(attempt_error: AttemptError<ClientOutcome>, has_key: bool) -> AttemptError<ClientOutcome> {
+    if attempt_error == AttemptError::Unknown && !has_key {
+        AttemptError::Final(ClientOutcome::Unknown)
+    } else {
+        attempt_error
+    }
+}
+
+impl Leader for ForwardMember {
+    type Failure = ClientOutcome;
+
+    fn replica(&self) -> &ReplicaState {
+        &self.running.replica
+    }
+
+    fn keys(&self) -> &Arc<KeyAllocator> {
+        &self.running.ring
+    }
+
+    fn leader(&self) -> Option<MemberId> {
+        self.running.member.leader_now()
+    }
+
+    async fn leader_change(&self) {
+        sleep(PAUSE).await;
+    }
+
+    async fn resolve(&self, key: ForwardKey) -> Option<Resolution> {
+        self.cluster.world.count("keys resolved");
+        let resolved = match self.leader() {
+            None => None,
+            Some(node) if node == self.own() => submit::resolve_here(&self.running.writer, key).await,
+            Some(node) => {
+                let resolving =
+                    move |there: Running| async move { submit::resolve_here(&there.writer, key).await };
+                self.cluster.ask(self.own(), node, resolving).await.ok().flatten()
+            }
+        };
+        match self.cluster.setup.defect {
+            Some(Defect::ResolvedTooEarly) => resolved.or(Some(Resolution::Never)),
+            _ => resolved,
+        }
+    }
+}
+
+/// A transaction of several statements. The leader runs them together with COMMIT.
+struct Payment {
+    member: ForwardMember,
+    steps: Vec<Arc<Statement>>,
+    /// Whether the client rolls back instead of committing.
+    gives_up: bool,
+}
+
+impl Leader for Payment {
+    type Failure = ClientOutcome;
+
+    fn replica(&self) -> &ReplicaState {
+        self.member.replica()
+    }
+
+    fn keys(&self) -> &Arc<KeyAllocator> {
+        self.member.keys()
+    }
+
+    fn leader(&self) -> Option<MemberId> {
+        self.member.leader()
+    }
+
+    async fn leader_change(&self) {
+        self.member.leader_change().await;
+    }
+
+    async fn resolve(&self, key: ForwardKey) -> Option<Resolution> {
+        self.member.resolve(key).await
+    }
+}
+
+impl submit::Transaction for Payment {
+    async fn commit(&mut self, note: ForwardNote) -> Result<LogIndex, AttemptError<ClientOutcome>> {
+        let (steps, gives_up) = (self.steps.clone(), self.gives_up);
+        let done = match self.leader() {
+            None => Err(AttemptError::NotDone),
+            Some(node) if node == self.member.own() => {
+                let done = pay_here(self.member.running.clone(), steps, gives_up, None).await;
+                done.map_err(|attempt_error| of_own_writer(attempt_error, false))
+            }
+            Some(node) => {
+                self.member.ask(node, move |there| pay_here(there, steps, gives_up, Some(note.key))).await
+            }
+        };
+        done.map(|done| done.index)
+    }
+
+    /// Does nothing but wait, because the statements run again together with the next COMMIT.
+    async fn run_again(&mut self) -> Result<(), AttemptError<ClientOutcome>> {
+        self.leader_change().await;
+        Ok(())
+    }
+}

@@ -1,0 +1,64 @@
+//! Keeps the names of the files in a directory: those that a program sees, and those that are durable.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use super::image::Image;
+
+/// The content of a file.
+#[derive(Default)]
+pub struct Inode {
+    /// The content that a program reads.
+    pub seen: Image,
+    /// The content that certainly survives a loss of power.
+    pub durable: Image,
+    /// The size up to which space is reserved for the file.
+    pub reserved: u64,
+    /// The blocks that were written since the last sync.
+    pub pending: BTreeSet<u64>,
+    /// Whether the last write began with a vote. It is used by a disk that does not sync votes
+    /// ([`super::DiskDefect::Votes`]).
+    pub ends_with_vote: bool,
+}
+
+pub type File = Arc<Mutex<Inode>>;
+
+/// A change of names that is not durable yet.
+pub enum Change {
+    Made(String, File),
+    Renamed(String, String),
+    Removed(String),
+}
+
+/// A directory.
+#[derive(Default)]
+pub struct Folder {
+    /// The files that a program sees.
+    pub seen: BTreeMap<String, File>,
+    /// The files whose names are durable.
+    pub durable: BTreeMap<String, File>,
+    /// The changes of names since the last sync, in order.
+    pub pending: Vec<Change>,
+}
+
+impl Folder {
+    pub fn apply(names: &mut BTreeMap<String, File>, change: &Change) {
+        match change {
+            Change::Made(name, file) => drop(names.insert(name.clone(), Arc::clone(file))),
+            Change::Renamed(from, to) => {
+                if let Some(file) = names.remove(from) {
+                    names.insert(to.clone(), file);
+                }
+            }
+            Change::Removed(name) => drop(names.remove(name)),
+        }
+    }
+
+    /// Makes a change that is not durable yet.
+    pub fn note(&mut self, change: Change) {
+        Self::apply(&mut self.seen, &change);
+        self.pending.push(change);
+    }
+}

@@ -1,0 +1,284 @@
+//! Simulates a disk that can lose everything that was not synced.
+//!
+//! Each file has two images: the content that a program reads, and the content that is durable. They may
+//! differ in the 512-byte blocks that were written since the last sync. Names of files are treated in the
+//! same way: a directory has the names that a program sees, and those that are durable.
+//!
+//! A crash of the process loses nothing. A loss of power keeps only some of the blocks and changes of names
+//! that were not synced. So a write may be torn at any block, and files may appear without content or not at
+//! all. A single block is written as a whole or not at all.
+//!
+//! Faults can be set: an error at the nth call of a kind, a full disk, a crash *inside* the nth call, and a
+//! disk that hangs. There are also disks that lie about having synced, to prove that the checks find it.
+
+mod folder;
+mod image;
+mod view;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use samyama_raft::MemberId;
+use samyama_raft::disk::Disk;
+
+use self::folder::{File, Folder, Inode};
+use self::image::BLOCK;
+use self::view::{Passage, View};
+use super::life::Life;
+use super::runtime::{now, sleep, sleep_until};
+use crate::world::World;
+
+/// The kinds of calls that can be made to fail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Call {
+    Read,
+    Write,
+    Sync,
+    /// Calls that open, rename or remove a file.
+    Names,
+}
+
+/// How a disk lies about syncs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum DiskDefect {
+    #[default]
+    None,
+    /// One in this many syncs does nothing.
+    Syncs(u64),
+    /// A write that begins with a vote is not synced.
+    Votes,
+}
+
+/// Which changes of names are left after a loss of power.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NameOrder {
+    /// The first ones, as on a journalling file system.
+    Journal,
+    /// Any of them.
+    Any,
+}
+
+/// The faults of a disk.
+#[derive(Default)]
+struct Switches {
+    /// The kind of call that is going to fail, and the number of such calls until then.
+    fail: Option<(Call, u64)>,
+    /// The number of calls until the node crashes inside one.
+    crash_in: Option<u64>,
+    is_full: bool,
+    /// Whether all calls fail, because the node has crashed inside a call.
+    is_frozen: bool,
+    hangs_until: Option<Instant>,
+    /// Whether a call has failed in this life of the node.
+    has_failed: bool,
+}
+
+#[derive(Default)]
+struct FileContent {
+    folders: BTreeMap<&'static str, Folder>,
+    switches: Switches,
+}
+
+/// The disk of one node. All lives of the node use the same one.
+pub struct Drive {
+    node: MemberId,
+    world: Arc<World>,
+    /// The mean time that the log's writer waits before it writes.
+    pub latency: Duration,
+    lie: DiskDefect,
+    order: NameOrder,
+    content: Mutex<FileContent>,
+}
+
+impl Drive {
+    pub fn new(
+        node: MemberId,
+        world: Arc<World>,
+        latency: Duration,
+        lie: DiskDefect,
+        order: NameOrder,
+    ) -> Arc<Drive> {
+        Arc::new(Drive { node, world, latency, lie, order, content: Mutex::default() })
+    }
+
+    /// Waits as long as the disk takes until it writes. While it hangs, that takes longer.
+    pub async fn wait(&self) {
+        sleep(self.world.delay(self.latency)).await;
+        loop {
+            let until = self.content.lock().switches.hangs_until;
+            match until.filter(|until| *until > now()) {
+                Some(until) => sleep_until(until).await,
+                None => return,
+            }
+        }
+    }
+
+    pub fn hang(&self, duration: Duration) {
+        self.content.lock().switches.hangs_until = Some(now() + duration);
+    }
+
+    pub fn fail_at(&self, call: Call, nth: u64) {
+        self.content.lock().switches.fail = Some((call, nth));
+    }
+
+    pub fn crash_at(&self, nth: u64) {
+        self.content.lock().switches.crash_in = Some(nth);
+    }
+
+    pub fn set_full(&self, is_full: bool) {
+        self.content.lock().switches.is_full = is_full;
+    }
+
+    /// Removes all faults, including those that are still to come.
+    pub fn heal(&self) {
+        let switches = &mut self.content.lock().switches;
+        // A node may notice only now that a call has failed.
+        *switches = Switches { has_failed: switches.has_failed, ..Switches::default() };
+    }
+
+    /// Returns whether the disk is full. A call that needs more space asks this, and has to fail if it is.
+    fn is_full(&self) -> bool {
+        let switches = &mut self.content.lock().switches;
+        if switches.is_full {
+            switches.has_failed = true;
+            self.world.count("writes that found the disk full");
+        }
+        switches.is_full
+    }
+
+    /// Changes the disk as a loss of power does: only a part of what was not synced is left.
+    pub fn lose_power(&self) {
+        self.thaw();
+        let mut content = self.content.lock();
+        for (name, folder) in &mut content.folders {
+            let kept = match self.order {
+                NameOrder::Journal => self.world.between(0, folder.pending.len() as u64) as usize,
+                NameOrder::Any => folder.pending.len(),
+            };
+            let pending = std::mem::take(&mut folder.pending);
+            let lost = pending.len();
+            for change in pending.iter().take(kept) {
+                if self.order == NameOrder::Journal || self.world.chance(0.5) {
+                    Folder::apply(&mut folder.durable, change);
+                }
+            }
+            folder.seen = folder.durable.clone();
+            let files: Vec<(String, File)> =
+                folder.seen.iter().map(|(name, file)| (name.clone(), Arc::clone(file))).collect();
+            let mut torn = 0;
+            for (_, file) in files {
+                torn += self.tear(&mut file.lock());
+            }
+            self.world
+                .note(|| format!("disk {} {name}: {lost} names, {torn} blocks were not synced", self.node));
+            self.world.count_many("blocks at stake in power losses", torn as u64);
+        }
+    }
+
+    /// Keeps some of the blocks that were not synced. Returns the number of all that were not.
+    fn tear(&self, inode: &mut Inode) -> usize {
+        let pending = std::mem::take(&mut inode.pending);
+        let at_stake = pending.len();
+        // Either none of the blocks is kept, or all, or the first ones, or any.
+        let way = self.world.between(0, 3);
+        let point = self.world.between(0, at_stake as u64) as usize;
+        let mut len = inode.durable.len;
+        for (position, number) in pending.into_iter().enumerate() {
+            let is_kept = match way {
+                0 => false,
+                1 => true,
+                2 => position < point,
+                _ => self.world.chance(0.5),
+            };
+            if is_kept {
+                inode.durable.set_block(number, inode.seen.block(number));
+                len = len.max(((number + 1) * BLOCK).min(inode.seen.len));
+            }
+        }
+        // The length of the file is written independently of the blocks.
+        inode.durable.len = self.world.between(len, inode.seen.len);
+        inode.seen = inode.durable.clone();
+        at_stake
+    }
+
+    /// Lets a new life use the disk after the last one has crashed inside a call.
+    pub fn thaw(&self) {
+        let switches = &mut self.content.lock().switches;
+        switches.is_frozen = false;
+        switches.crash_in = None;
+        switches.has_failed = false;
+    }
+
+    /// Returns whether a call has failed in the current life. That is a valid reason for the node to stop.
+    pub fn has_failed(&self) -> bool {
+        self.content.lock().switches.has_failed
+    }
+
+    /// Returns a copy that contains only what was synced.
+    pub fn durable_copy(&self) -> Arc<Drive> {
+        let copy = Drive::new(self.node, Arc::clone(&self.world), self.latency, DiskDefect::None, self.order);
+        let content = self.content.lock();
+        for (name, folder) in &content.folders {
+            let files = folder.durable.iter().map(|(name, file)| {
+                let durable = file.lock().durable.clone();
+                let inode = Inode { seen: durable.clone(), durable, ..Inode::default() };
+                (name.clone(), Arc::new(Mutex::new(inode)))
+            });
+            let durable: BTreeMap<String, File> = files.collect();
+            let folder = Folder { seen: durable.clone(), durable, pending: Vec::new() };
+            copy.content.lock().folders.insert(name, folder);
+        }
+        copy
+    }
+
+    /// Returns a directory as one life sees it. `life` is None for checks from outside, which meet no faults.
+    pub fn folder(self: &Arc<Self>, name: &'static str, life: Option<&Arc<Life>>) -> Arc<dyn Disk> {
+        self.content.lock().folders.entry(name).or_default();
+        Arc::new(View { drive: Arc::clone(self), name, life: life.cloned() })
+    }
+
+    /// Returns how many bytes of a write are written if it is cut short. It ends at the end of a block.
+    fn short(&self, offset: u64, len: usize) -> usize {
+        let blocks = (offset + len as u64).div_ceil(BLOCK) - offset / BLOCK;
+        let end = (offset / BLOCK + self.world.between(0, blocks)) * BLOCK;
+        (end.saturating_sub(offset) as usize).min(len)
+    }
+
+    /// Decides how a call goes. Every call begins with this.
+    fn enter(&self, life: Option<&Arc<Life>>, call: Call) -> io::Result<Passage> {
+        let mut content = self.content.lock();
+        let switches = &mut content.switches;
+        if switches.is_frozen || life.is_some_and(|life| life.is_over()) {
+            return Err(io::Error::other("the node has crashed"));
+        }
+        if life.is_none() {
+            return Ok(Passage::Free);
+        }
+        if let Some((failing, left)) = &mut switches.fail
+            && *failing == call
+        {
+            *left = left.saturating_sub(1);
+            if *left == 0 {
+                switches.fail = None;
+                switches.has_failed = true;
+                self.world.count("disk errors");
+                self.world.note(|| format!("disk {}: {call:?} fails", self.node));
+                return Ok(Passage::Fails);
+            }
+        }
+        if let Some(left) = &mut switches.crash_in {
+            *left = left.saturating_sub(1);
+            if *left == 0 {
+                switches.crash_in = None;
+                switches.is_frozen = true;
+                self.world.count("crashes inside a call of the disk");
+                self.world.note(|| format!("disk {}: the node crashes in {call:?}", self.node));
+                return Ok(Passage::Crashes);
+            }
+        }
+        Ok(Passage::Free)
+    }
+}

@@ -1,0 +1,296 @@
+//! Keeps the tasks of one life of a node. A life lasts from a start of the node until it stops or crashes.
+//!
+//! Every task that is spawned while a task of a life runs belongs to that life. So a crash is one call: it
+//! drops the futures of all these tasks wherever they are, including those of openraft. Nothing is told and
+//! nothing is flushed. While a life is paused, its tasks are not polled. Its timers expire meanwhile and are
+//! noticed when it goes on, as after SIGSTOP.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::future::Future;
+use std::panic::AssertUnwindSafe;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll, Waker};
+
+use futures_util::FutureExt;
+use openraft_rt::AsyncRuntime;
+use openraft_rt_sim::{SimJoinError, SimRuntime};
+use parking_lot::Mutex;
+use samyama_base::panics::Fatal;
+use samyama_raft::MemberId;
+
+use super::disk::Drive;
+use crate::panics;
+use crate::world::World;
+
+pub type Work = Pin<Box<dyn Future<Output = ()> + Send>>;
+
+thread_local! {
+    static CURRENT: RefCell<Option<Arc<Life>>> = const { RefCell::new(None) };
+}
+
+/// One life of a node.
+pub struct Life {
+    pub node: MemberId,
+    /// The number of this life. The first one is 1.
+    pub number: u32,
+    pub world: Arc<World>,
+    pub drive: Arc<Drive>,
+    /// The probability that a task which could run lets the others run first.
+    give_way: f64,
+    /// How fast the clock runs with which the node measures leases.
+    pub clock_rate: f64,
+    is_dead: AtomicBool,
+    /// Whether the life ends as soon as the poll of the current task returns.
+    is_doomed: AtomicBool,
+    /// Whether the node was told to stop.
+    is_leaving: AtomicBool,
+    state: Mutex<LifeState>,
+}
+
+#[derive(Default)]
+struct LifeState {
+    is_paused: bool,
+    /// The wakers of the tasks that were due while the life was paused.
+    waiting: Vec<Waker>,
+    next_task: u64,
+    tasks: BTreeMap<u64, Arc<Slot>>,
+}
+
+/// The future of a task. It is kept here and not in the executor, so that a crash can drop it.
+#[derive(Default)]
+struct Slot {
+    work: Mutex<Option<Work>>,
+    waker: Mutex<Option<Waker>>,
+}
+
+/// Returns the life whose task is being polled.
+pub fn current() -> Option<Arc<Life>> {
+    CURRENT.with(|current| current.borrow().clone())
+}
+
+/// Makes a life the current one until it is dropped.
+struct Scope(Option<Arc<Life>>);
+
+impl Scope {
+    fn enter(life: &Arc<Life>) -> Scope {
+        Scope(CURRENT.with(|current| current.replace(Some(Arc::clone(life)))))
+    }
+}
+
+impl Drop for Scope {
+    fn drop(&mut self) {
+        let before = self.0.take();
+        CURRENT.with(|current| *current.borrow_mut() = before);
+    }
+}
+
+impl Life {
+    pub fn new(
+        node: MemberId,
+        number: u32,
+        world: Arc<World>,
+        drive: Arc<Drive>,
+        give_way: f64,
+        clock_rate: f64,
+    ) -> Arc<Life> {
+        Arc::new(Life {
+            node,
+            number,
+            world,
+            drive,
+            give_way,
+            clock_rate,
+            is_dead: AtomicBool::new(false),
+            is_doomed: AtomicBool::new(false),
+            is_leaving: AtomicBool::new(false),
+            state: Mutex::default(),
+        })
+    }
+
+    pub fn is_dead(&self) -> bool {
+        self.is_dead.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether the life has ended or is about to. Nothing that it still does has an effect outside.
+    pub fn is_over(&self) -> bool {
+        self.is_dead() || self.is_doomed.load(Ordering::Relaxed)
+    }
+
+    /// Lets the node crash in the middle of the task that runs now.
+    pub fn doom(&self) {
+        self.is_doomed.store(true, Ordering::Relaxed);
+    }
+
+    /// Ends the life after a fatal error, as the process of a server would end. That is a finding, unless the node was told to
+    /// stop or its disk has failed.
+    pub fn fail(&self, why: &Fatal) {
+        self.world.note(|| format!("node {}: stops: {why}", self.node));
+        if !self.is_leaving() {
+            self.world.count("stops by a fatal error");
+            if !self.drive.has_failed() {
+                self.world
+                    .find(format!("node {} stopped and nothing was wrong with its disk: {why}", self.node));
+            }
+        }
+        self.doom();
+    }
+
+    /// Notes that the node was told to stop.
+    pub fn leave(&self) {
+        self.is_leaving.store(true, Ordering::Relaxed);
+    }
+
+    pub fn is_leaving(&self) -> bool {
+        self.is_leaving.load(Ordering::Relaxed)
+    }
+
+    /// Runs a task as a part of this life. Drops it if the life is over.
+    pub fn adopt(self: &Arc<Self>, work: Work) {
+        if self.is_over() {
+            return;
+        }
+        let slot = Arc::new(Slot { work: Mutex::new(Some(work)), waker: Mutex::default() });
+        let id = {
+            let mut state = self.state.lock();
+            state.next_task += 1;
+            let id = state.next_task;
+            state.tasks.insert(id, Arc::clone(&slot));
+            id
+        };
+        drop(SimRuntime::spawn(Guarded { life: Arc::clone(self), slot, id, gave_way: false }));
+    }
+
+    /// Ends the life. All its tasks are dropped wherever they are.
+    pub fn end(self: &Arc<Self>) {
+        if self.is_dead.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        let _scope = Scope::enter(self);
+        loop {
+            let tasks = std::mem::take(&mut self.state.lock().tasks);
+            if tasks.is_empty() {
+                break;
+            }
+            for slot in tasks.into_values() {
+                let work = slot.work.lock().take();
+                drop(work);
+                let waker = slot.waker.lock().take();
+                if let Some(waker) = waker {
+                    waker.wake();
+                }
+            }
+        }
+    }
+
+    pub fn pause(&self) {
+        self.state.lock().is_paused = true;
+    }
+
+    pub fn go_on(&self) {
+        let waiting = {
+            let mut state = self.state.lock();
+            state.is_paused = false;
+            std::mem::take(&mut state.waiting)
+        };
+        for waker in waiting {
+            waker.wake();
+        }
+    }
+
+    pub fn is_paused(&self) -> bool {
+        self.state.lock().is_paused
+    }
+}
+
+/// The part of a task that the executor has.
+struct Guarded {
+    life: Arc<Life>,
+    slot: Arc<Slot>,
+    id: u64,
+    gave_way: bool,
+}
+
+impl Future for Guarded {
+    type Output = ();
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
+        let life = Arc::clone(&self.life);
+        if life.is_dead() {
+            return Poll::Ready(());
+        }
+        {
+            let mut state = life.state.lock();
+            if state.is_paused {
+                state.waiting.push(context.waker().clone());
+                return Poll::Pending;
+            }
+        }
+        if !self.gave_way && life.world.chance(life.give_way) {
+            self.gave_way = true;
+            context.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+        self.gave_way = false;
+        let Some(mut work) = self.slot.work.lock().take() else { return Poll::Ready(()) };
+        *self.slot.waker.lock() = Some(context.waker().clone());
+        let polled = {
+            let _scope = Scope::enter(&life);
+            let polled = work.as_mut().poll(context);
+            if polled.is_ready() || life.is_over() {
+                drop(work);
+            } else {
+                *self.slot.work.lock() = Some(work);
+            }
+            polled
+        };
+        if life.is_over() {
+            life.end();
+            return Poll::Ready(());
+        }
+        if polled.is_ready() {
+            life.state.lock().tasks.remove(&self.id);
+        }
+        polled
+    }
+}
+
+/// Spawns a task that belongs to the current life, or to no life if there is none. A panic of a node's task
+/// is a finding, whoever waits for the task.
+pub fn spawn<F>(future: F) -> Join<F::Output>
+where
+    F: Future + Send + 'static,
+    F::Output: Send + 'static,
+{
+    let (sender, receiver) = tokio::sync::oneshot::channel();
+    let life = current();
+    let witness = life.clone();
+    let work = async move {
+        let outcome = AssertUnwindSafe(future).catch_unwind().await.map_err(|payload| {
+            let what = panics::describe(&*payload);
+            if let Some(life) = &witness {
+                life.world.find(format!("node {} panicked: {what}", life.node));
+            }
+            SimJoinError::Panic(what)
+        });
+        drop(sender.send(outcome));
+    };
+    match life {
+        Some(life) => life.adopt(Box::pin(work)),
+        None => drop(SimRuntime::spawn(work)),
+    }
+    Join(receiver)
+}
+
+/// A future that returns the result of a task. If it is dropped, the task goes on.
+pub struct Join<T>(tokio::sync::oneshot::Receiver<Result<T, SimJoinError>>);
+
+impl<T> Future for Join<T> {
+    type Output = Result<T, SimJoinError>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        Pin::new(&mut self.0).poll(context).map(|received| received.unwrap_or(Err(SimJoinError::Cancelled)))
+    }
+}

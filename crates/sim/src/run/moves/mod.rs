@@ -1,0 +1,223 @@
+//! Runs in which databases are created, moved, stopped, started and dropped, and nodes join and leave, while faults occur.
+//!
+//! Each node runs the real life cycle of replicas ([`samyama_raft::replicas`]) for a [`host`] of the simulation. An [`operator`]
+//! changes the [`list`] of databases at random, also foolishly. The state of each database is a [`checksum`] of its log. These
+//! properties must hold:
+//!
+//! - A group is bootstrapped once: all nodes, in all their lives and replicas, apply the same entries.
+//! - Acknowledged writes survive every move: no linearizable read goes back behind one.
+//! - When the faults have ended, every database gets a leader again, and comes to the nodes that should have it.
+//!   Their replicas catch up without another write.
+//! - Disk space comes back: nothing is left of a replica that has moved away, or of a dropped database.
+
+pub mod operator;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::{join_all, select};
+use openraft_rt::AsyncRuntime;
+use openraft_rt_sim::SimRuntime;
+use samyama_raft::replicas::{ReplicaStatus, WantedGroup};
+use samyama_raft::{GroupId, LogIndex, Member, MemberId};
+
+use crate::cluster::{Cluster, Running, until};
+use crate::faults::break_things;
+use crate::platform::runtime::{Simulated, now, sleep};
+use crate::setup::Setup;
+use crate::world::World;
+
+/// The longest time that a repaired cluster may take to bring all databases to where they are wanted.
+const CONVERGENCE: Duration = Duration::from_secs(120);
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(1);
+const CLIENTS: usize = 3;
+/// A few such entries fill a request, so a new replica gets the log in pieces and passes through old memberships.
+pub const LARGE_BYTES: usize = 700 << 10;
+
+/// The story of such a run.
+pub async fn storm(world: Arc<World>, setup: Setup) {
+    let Some(cluster) = begin(&world, setup).await else { return };
+    let clients = join_all((0..CLIENTS).map(|_| client(&cluster)));
+    let (operating, breaking) = (operator::operate(&cluster), break_things(Arc::clone(&cluster)));
+    let all = futures_util::future::join3(clients, operating, breaking);
+    drop(SimRuntime::timeout(3 * cluster.setup.safety, all).await);
+    conclude(&cluster).await;
+}
+
+/// Starts a cluster, and creates its first database. Returns None if that fails.
+pub async fn begin(world: &Arc<World>, setup: Setup) -> Option<Arc<Cluster>> {
+    let cluster = Cluster::new(Arc::clone(world), setup);
+    cluster.ids().into_iter().for_each(|id| cluster.start(id));
+    if !until(CONVERGENCE, || cluster.leader().is_some()).await {
+        world.find("the new cluster elects no leader");
+        return None;
+    }
+    // The other nodes can join now that the cluster has an id.
+    cluster.ids().into_iter().for_each(|id| cluster.start(id));
+    operator::create(&cluster).await;
+    while cluster.moves.acknowledged.lock().is_empty() {
+        write(&cluster, GroupId(1)).await;
+        sleep(Duration::from_millis(20)).await;
+    }
+    Some(cluster)
+}
+
+/// Repairs everything and starts all databases, which must then come to their nodes. Then drops them.
+pub async fn conclude(cluster: &Arc<Cluster>) {
+    // The groups that still have a majority become idle before their other members return.
+    if cluster.world.chance(0.5) {
+        sleep(Duration::from_secs(3)).await;
+    }
+    crate::run::revive(cluster, &cluster.ids()).await;
+    let restarting = async {
+        loop {
+            cluster.ids().into_iter().for_each(|id| cluster.start(id));
+            sleep(Duration::from_millis(50)).await;
+        }
+    };
+    let judging = async {
+        operator::change(cluster, |list| list.databases.values_mut().for_each(|one| one.is_stopped = false))
+            .await;
+        if settles(cluster).await {
+            operator::change(cluster, |list| list.databases.clear()).await;
+            settles(cluster).await;
+        }
+    };
+    select(std::pin::pin!(restarting), std::pin::pin!(judging)).await;
+}
+
+/// Returns the member through which clients can use a database on a node.
+pub fn served(running: &Running, group: GroupId) -> Option<Member<Simulated>> {
+    let replicas = running.replicas.as_ref().filter(|all| all.state(group) == Some(ReplicaStatus::Online))?;
+    replicas.members().into_iter().find(|member| member.group() == group)
+}
+
+/// Returns the nodes that believe that they lead a group.
+fn leaders(cluster: &Cluster, group: GroupId) -> Vec<MemberId> {
+    let leads = |running: &Running| {
+        served(running, group).is_some_and(|member| member.writer_ready().borrow().is_some())
+    };
+    cluster.all_running().into_iter().filter(|(_, running)| leads(running)).map(|(id, _)| id).collect()
+}
+
+async fn client(cluster: &Cluster) {
+    let world = &cluster.world;
+    loop {
+        sleep(world.delay(4 * cluster.setup.think + Duration::from_millis(20))).await;
+        let groups: Vec<GroupId> = cluster.moves.lists.newest().databases.keys().copied().collect();
+        match world.pick(&groups) {
+            Some(group) if world.chance(0.5) => drop(write(cluster, *group).await),
+            Some(group) => read(cluster, *group).await,
+            None => {}
+        }
+        if cluster.setup.has_pauses && world.chance(0.01) {
+            sleep(Duration::from_secs(4)).await;
+        }
+    }
+}
+
+/// Writes to any node that believes that it leads. Returns the index of the entry if it was acknowledged.
+pub async fn write(cluster: &Cluster, group: GroupId) -> Option<LogIndex> {
+    let world = &cluster.world;
+    write_bytes(cluster, group, if world.chance(0.01) { LARGE_BYTES } else { world.between(8, 500) as usize })
+        .await
+}
+
+/// Like [`write`], with an entry of about this size.
+pub async fn write_bytes(cluster: &Cluster, group: GroupId, size_bytes: usize) -> Option<LogIndex> {
+    let world = &cluster.world;
+    let node = *world.pick(&leaders(cluster, group))?;
+    let payload = Bytes::from(world.bits().to_le_bytes().repeat(size_bytes / 8));
+    let writing = cluster
+        .visit(node, 0.0, move |running| async move { served(&running, group)?.propose(payload).await.ok() });
+    let (index, _) = SimRuntime::timeout(CLIENT_TIMEOUT, writing).await.ok()?.ok()??;
+    world.count("writes acknowledged");
+    let mut acknowledged = cluster.moves.acknowledged.lock();
+    let highest = acknowledged.entry(group).or_default();
+    *highest = index.max(*highest);
+    Some(index)
+}
+
+async fn read(cluster: &Cluster, group: GroupId) {
+    let Some(node) = cluster.world.pick(&cluster.ids()).copied() else { return };
+    let before = cluster.moves.acknowledged.lock().get(&group).copied().unwrap_or(0);
+    let reading = cluster.visit(node, 0.0, move |running| async move {
+        let member = served(&running, group)?;
+        match member.decides_alone() {
+            true => Some(member.committed_elsewhere().max(*member.applied().borrow())),
+            false => member.read_index(CLIENT_TIMEOUT).await.ok(),
+        }
+    });
+    let Ok(Ok(Some(index))) = SimRuntime::timeout(2 * CLIENT_TIMEOUT, reading).await else { return };
+    cluster.world.count("reads of databases that move");
+    if index < before {
+        cluster.world.find(format!(
+            "node {node} reads group {group} at {index}, after a write at {before} was acknowledged"
+        ));
+    }
+}
+
+/// Waits until every database takes a write and is where it should be, and nothing else is left on the disks.
+pub async fn settles(cluster: &Cluster) -> bool {
+    let began = now();
+    loop {
+        let Err(what) = check_settled(cluster).await else { return true };
+        if now() - began > CONVERGENCE {
+            cluster.world.find(format!("after {CONVERGENCE:?} without faults, {what}"));
+            return false;
+        }
+        sleep(Duration::from_millis(500)).await;
+    }
+}
+
+async fn check_settled(cluster: &Cluster) -> Result<(), String> {
+    let leader =
+        cluster.leader().and_then(|id| cluster.running(id)).ok_or("the first group has no leader")?;
+    let (status, list) = (leader.member.status(), cluster.moves.lists.newest());
+    let wanted = list.wanted(&status);
+    for (group, one) in &wanted.groups {
+        check_placed(cluster, *group, one).await.map_err(|what| format!("group {group} {what}: {one:?}"))?;
+    }
+    for node in status.members.iter().map(|member| member.id) {
+        let is_left = |group: &GroupId| !wanted.groups.get(group).is_some_and(|one| one.includes(node));
+        let on_disk = cluster.groups_on_disk(node, list.last_group).map_err(|error| error.to_string())?;
+        if let Some(group) = on_disk.into_iter().find(is_left) {
+            return Err(format!("node {node} still has data of group {group}"));
+        }
+    }
+    Ok(())
+}
+
+async fn check_placed(cluster: &Cluster, group: GroupId, wanted: &WantedGroup) -> Result<(), String> {
+    // A write would wake an idle group, and so hide a replica that does not catch up by itself.
+    let acknowledged = cluster.moves.acknowledged.lock().get(&group).copied().unwrap_or(0);
+    check_replicas(cluster, group, wanted, acknowledged)?;
+    let index = write(cluster, group).await.ok_or("takes no write")?;
+    sleep(Duration::from_millis(200)).await;
+    check_replicas(cluster, group, wanted, index)
+}
+
+/// Checks that the wanted nodes serve a group, know each other as its members, and have applied the entry `index`.
+fn check_replicas(
+    cluster: &Cluster,
+    group: GroupId,
+    wanted: &WantedGroup,
+    index: LogIndex,
+) -> Result<(), String> {
+    let voters = wanted.primaries.iter().map(|node| (*node, true));
+    let mut expected: Vec<_> = voters.chain(wanted.secondaries.iter().map(|node| (*node, false))).collect();
+    expected.sort_unstable();
+    for (node, _) in &expected {
+        let member = cluster.running(*node).and_then(|running| served(&running, group));
+        let status = member.ok_or_else(|| format!("is not served by node {node}"))?.status();
+        let members: Vec<_> = status.members.iter().map(|member| (member.id, member.voter)).collect();
+        if members != expected || status.applied_index < index {
+            return Err(format!(
+                "has the members {members:?} on node {node}, at {} of {index}",
+                status.applied_index
+            ));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,146 @@
+//! An operator who changes databases and members at random, and waits for no move to end.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use openraft_rt::AsyncRuntime;
+use openraft_rt_sim::SimRuntime;
+use samyama_raft::{Change, GroupId, MemberId, RaftStatus};
+
+use crate::cluster::Cluster;
+use crate::platform::runtime::sleep;
+use crate::replicas::list::{Database, List};
+
+const DATABASES_MAX: usize = 4;
+const STEP_TIMEOUT: Duration = Duration::from_secs(2);
+/// A change of the cluster's members is given up after this many attempts, and stays half done.
+const ATTEMPTS_MAX: usize = 30;
+
+/// Gives commands until the task is dropped.
+pub async fn operate(cluster: &Cluster) {
+    let world = &cluster.world;
+    let between_commands = Duration::from_millis([100, 700, 2_000][world.between(0, 2) as usize]);
+    loop {
+        sleep(world.delay(between_commands)).await;
+        let list = cluster.moves.lists.newest();
+        let groups: Vec<GroupId> = list.databases.keys().copied().collect();
+        let group = world.pick(&groups).copied();
+        match (world.between(0, 19), group) {
+            (_, None) => create(cluster).await,
+            (0..=1, _) if groups.len() < DATABASES_MAX => create(cluster).await,
+            (2, Some(group)) => {
+                change(cluster, |list| drop(list.databases.remove(&group))).await;
+                world.count("databases dropped");
+            }
+            (3, _) => add_node(cluster).await,
+            (4, _) => remove_node(cluster).await,
+            (number, Some(group)) => {
+                let mut database = list.databases[&group].clone();
+                if number <= 6 || database.is_stopped && number <= 12 {
+                    database.is_stopped = !database.is_stopped;
+                    world.count("databases stopped or started");
+                } else {
+                    place(cluster, &mut database);
+                    world.count("placements changed");
+                }
+                change(cluster, |list| drop(list.databases.insert(group, database))).await;
+            }
+        }
+    }
+}
+
+/// Draws any placement.
+fn place(cluster: &Cluster, database: &mut Database) {
+    let (world, mut ids) = (&cluster.world, cluster.ids());
+    database.preferred.clear();
+    while !ids.is_empty() {
+        database.preferred.push(ids.remove(world.between(0, ids.len() as u64 - 1) as usize));
+    }
+    database.primaries = [1, 1, 1, 2, 3, 3, 5][world.between(0, 6) as usize];
+    database.secondaries = [0, 0, 1, 4][world.between(0, 3) as usize];
+}
+
+pub async fn create(cluster: &Cluster) {
+    let mut database = Database::default();
+    place(cluster, &mut database);
+    let group = GroupId(cluster.moves.lists.newest().last_group + 1);
+    commit(cluster, |list, status| {
+        let primaries = database.wanted(group, status).primaries;
+        let initial_members = status.members.iter().filter(|member| primaries.contains(&member.id));
+        database.initial_members =
+            initial_members.map(|member| (member.id, member.address.clone())).collect();
+        list.databases.insert(group, database);
+        list.last_group = group.0;
+    })
+    .await;
+    cluster.world.count("databases created");
+}
+
+/// Changes the list of databases.
+pub async fn change(cluster: &Cluster, edit: impl FnOnce(&mut List)) {
+    commit(cluster, |list, _| edit(list)).await;
+}
+
+/// Commits an entry of the first group, and lets a new version of the list hold from there on.
+async fn commit(cluster: &Cluster, edit: impl FnOnce(&mut List, &RaftStatus)) {
+    let (index, status) = loop {
+        if let Some(leader) = cluster.leader() {
+            let proposing = cluster.visit(leader, 0.0, |running| async move {
+                let (index, _) = running.member.propose(Bytes::new()).await.ok()?;
+                Some((index, running.member.status()))
+            });
+            if let Ok(Ok(Some(committed))) = SimRuntime::timeout(STEP_TIMEOUT, proposing).await {
+                break committed;
+            }
+        }
+        sleep(Duration::from_millis(50)).await;
+    };
+    let mut list = List::clone(&cluster.moves.lists.newest());
+    edit(&mut list, &status);
+    cluster.world.note(|| format!("list at {index}: {:?}", list.wanted(&status)));
+    cluster.moves.lists.add(index, list);
+}
+
+fn status(cluster: &Cluster) -> Option<RaftStatus> {
+    Some(cluster.running(cluster.leader()?)?.member.status())
+}
+
+async fn add_node(cluster: &Cluster) {
+    let Some(id) = status(cluster).map(|status| status.next_id) else { return };
+    let Some(address) = cluster.address(id) else { return };
+    if step(cluster, Change::Add { id, address }).await
+        && step(cluster, Change::Promote { id, instead_of: None }).await
+    {
+        cluster.world.count("nodes added");
+    }
+}
+
+/// Removes a node from the cluster, and switches it off for ever as soon as that is acknowledged.
+async fn remove_node(cluster: &Cluster) {
+    let members: Vec<MemberId> =
+        status(cluster).iter().flat_map(|status| &status.members).map(|one| one.id).collect();
+    let Some(id) = cluster.world.pick(&members).copied().filter(|_| members.len() > 2) else { return };
+    change(cluster, |list| list.databases.values_mut().for_each(|one| one.is_stopped = false)).await;
+    if step(cluster, Change::Remove { id }).await {
+        cluster.retire(id);
+        cluster.world.count("nodes removed");
+    }
+}
+
+/// Repeats a step of a change of the cluster's members. Returns whether it was done.
+async fn step(cluster: &Cluster, change: Change) -> bool {
+    cluster.world.note(|| format!("operator: {change}"));
+    for _ in 0..ATTEMPTS_MAX {
+        if let Some(leader) = cluster.leader() {
+            let change = change.clone();
+            let taking = cluster.visit(leader, 0.0, |running| async move {
+                running.replicas?.change_cluster(change).await.ok()
+            });
+            if let Ok(Ok(Some(()))) = SimRuntime::timeout(STEP_TIMEOUT, taking).await {
+                return true;
+            }
+        }
+        sleep(Duration::from_millis(100)).await;
+    }
+    false
+}

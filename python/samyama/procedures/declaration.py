@@ -1,0 +1,143 @@
+"""Derives the declaration of a procedure from a Python function."""
+
+from __future__ import annotations
+
+import inspect
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from types import MappingProxyType, NoneType, UnionType
+from typing import Any, get_args, get_origin, get_type_hints
+
+import msgspec
+
+from samyama.cypher.procedures import Field, Mode, Procedure
+from samyama.procedures.context import Context, ProcedureError
+from samyama.procedures.defined import constant
+from samyama.types import Node, Relationship
+
+__all__ = ["EMPTY", "Map", "PythonProcedure", "Row", "procedure"]
+
+Map = Mapping[str, Any]
+#: The default of an argument that is a map.
+EMPTY: Map = MappingProxyType({})
+
+Function = Callable[..., Iterator["Row"] | None]
+
+_TYPES: Mapping[object, str] = {
+    Any: "ANY",
+    bool: "BOOLEAN",
+    int: "INTEGER",
+    float: "FLOAT",
+    str: "STRING",
+    dict: "MAP",
+    Mapping: "MAP",
+    Node: "NODE",
+    Relationship: "RELATIONSHIP",
+}
+
+
+class Row(msgspec.Struct):
+    """The base of the class whose objects a procedure yields. Its fields are the columns."""
+
+
+@dataclass(frozen=True)
+class PythonProcedure:
+    """A function with its declaration."""
+
+    declaration: Procedure
+    function: Function
+    row_type: type[Row]
+    #: The value that each argument gets in place of null. An argument that must not be null is missing.
+    for_null: Map
+
+    def rows(self, context: Context, values: Sequence[object]) -> Iterator[tuple[object, ...]]:
+        """Calls the function, and yields the values of its rows."""
+        arguments = []
+        for argument, value in zip(self.declaration.arguments, values, strict=True):
+            if value is None and argument.name not in self.for_null:
+                raise ProcedureError(f"`{argument.name}` must not be null")
+            arguments.append(self.for_null[argument.name] if value is None else value)
+        for row in self.function(context, *arguments) or ():
+            if type(row) is not self.row_type:
+                raise TypeError(f"a row is a {type(row).__name__}, and no {self.row_type.__name__}")
+            yield msgspec.structs.astuple(row)
+
+
+def procedure(
+    name: str, *, mode: Mode = "READ", privileges: Sequence[str] = (), commits: bool = False
+) -> Callable[[Function], PythonProcedure]:
+    """Declares a function as a procedure.
+
+    The function takes a :class:`Context` and then the arguments. It yields objects of one subclass of
+    :class:`Row`, or returns None if it has no columns. The first paragraph of its docstring is its description.
+    Names become camel case in Cypher. A null argument is None if its type allows that; otherwise it stands for the
+    default, or is refused if there is none.
+
+    Args:
+        name: The name after CALL.
+        mode: What the queries of the procedure may change.
+        privileges: The actions that a caller needs besides ``execute``, such as ``show_index``.
+        commits: Whether the procedure writes with :meth:`Context.commit`, and not in the transaction of its caller.
+
+    Raises:
+        TypeError: A type hint is missing, or Cypher has no such type.
+
+    Examples:
+        >>> class Number(Row):
+        ...     value: int
+        >>> def count(context: Context, up_to: int = 3) -> Iterator[Number]:
+        ...     yield from map(Number, range(up_to))
+        >>> procedure("example.count")(count).declaration.signature
+        'example.count(upTo = 3 :: INTEGER) :: (value :: INTEGER)'
+    """
+
+    def declare(function: Function) -> PythonProcedure:
+        hints = get_type_hints(function)
+        arguments, for_null = [], dict[str, Any]()
+        for parameter in list(inspect.signature(function).parameters.values())[1:]:
+            hint, has_default = hints.get(parameter.name), parameter.default is not parameter.empty
+            argument = _field(
+                parameter.name, hint, constant(parameter.default) if has_default else None
+            )
+            arguments.append(argument)
+            if hint is Any or (isinstance(hint, UnionType) and NoneType in get_args(hint)):
+                for_null[argument.name] = None
+            elif has_default:
+                for_null[argument.name] = parameter.default
+        row_type = (
+            Row
+            if hints.get("return") is NoneType
+            else next(iter(get_args(hints.get("return"))), None)
+        )
+        if not (isinstance(row_type, type) and issubclass(row_type, Row)):
+            raise TypeError(f"{name} must return None, or an Iterator of a subclass of Row")
+        columns = tuple(
+            _field(field.name, field.type) for field in msgspec.structs.fields(row_type)
+        )
+        description = " ".join(inspect.cleandoc(function.__doc__ or "").split("\n\n")[0].split())
+        declaration = Procedure(
+            name, tuple(arguments), columns, description, mode, tuple(privileges), commits=commits
+        )
+        return PythonProcedure(declaration, function, row_type, for_null)
+
+    return declare
+
+
+def _field(name: str, hint: object, default: str | None = None) -> Field:
+    return Field(
+        re.sub(r"_(\w)", lambda found: found[1].upper(), name), _cypher_type(name, hint), default
+    )
+
+
+def _cypher_type(name: str, hint: object) -> str:
+    """Returns the type of Cypher for a type hint. Every such type contains null."""
+    origin = get_origin(hint) or hint
+    inner = [one for one in get_args(hint) if one is not NoneType]
+    if isinstance(hint, UnionType) and len(inner) == 1:
+        return _cypher_type(name, inner[0])
+    if origin in (list, Sequence) and inner:
+        return f"LIST<{_cypher_type(name, inner[0])}>"
+    if origin not in _TYPES:
+        raise TypeError(f"`{name}` needs a type hint for which Cypher has a type, not {hint}")
+    return _TYPES[origin]

@@ -1,0 +1,124 @@
+"""Runs the calls of Python procedures for the engine (``crates/py/src/procedures.rs``).
+
+Each call has a thread. It sends requests to the thread of its statement and waits for each reply, so only one of
+the two runs at a time. The first reply has the arguments.
+"""
+
+from __future__ import annotations
+
+import _thread
+import atexit
+import ctypes
+import importlib
+import pkgutil
+import traceback
+from collections.abc import Callable
+from functools import partial
+from itertools import islice
+from queue import Empty, SimpleQueue
+from typing import Any
+
+import msgspec
+
+from samyama import _core
+from samyama.cypher.compile import do_nothing
+from samyama.procedures.context import Context, ProcedureError
+from samyama.procedures.declaration import PythonProcedure
+
+__all__ = ["Call", "library"]
+
+BATCH_ROWS = 128
+
+atexit.register(_core.close_interpreter)
+
+#: The kind of a request, its query or name or message, and its parameters or rows.
+Request = tuple[str, str, object]
+
+
+def library() -> list[tuple[bytes, Callable[[], Call]]]:
+    """Returns each procedure of the package ``library``: its encoded declaration, and the function that starts a
+    call.
+    """
+    package = importlib.import_module("samyama.procedures.library")
+    names = (
+        module.name for module in pkgutil.iter_modules(package.__path__, f"{package.__name__}.")
+    )
+    return [
+        (msgspec.msgpack.encode(found.declaration), partial(Call, found))
+        for name in names
+        for found in vars(importlib.import_module(name)).values()
+        if isinstance(found, PythonProcedure) and found.function.__module__ == name
+    ]
+
+
+class _Interrupted(SystemExit):
+    """Ends a procedure whose statement has ended.
+
+    ``except Exception`` does not catch it, and its thread ends silently.
+    """
+
+
+class Call:
+    """One call of a procedure. The thread of the statement calls the public methods."""
+
+    def __init__(self, procedure: PythonProcedure) -> None:
+        self._requests: SimpleQueue[Request] = SimpleQueue()
+        self._replies: SimpleQueue[object] = SimpleQueue()
+        self._is_closed = False
+        #: Whether the function has a reply, and has not sent its next request yet.
+        self._is_computing = False
+        #: Keeps the thread alive while an exception is raised in it, because another thread may get its id afterwards.
+        self._lock = _thread.allocate_lock()
+        self._has_ended = False
+        # `threading.Thread` runs code of its own after the function, which an interrupt must not hit.
+        self._thread = _thread.start_new_thread(self._run, (procedure,))
+
+    def reply(self, reply: object) -> None:
+        self._is_computing = True
+        self._replies.put(reply)
+
+    def next_request(self, timeout_s: float) -> Request | None:
+        try:
+            request = self._requests.get(timeout=timeout_s)
+        except Empty:
+            return None
+        self._is_computing = False
+        return request
+
+    def close(self) -> None:
+        """Ends the function at its next step in Python, without waiting for that."""
+        self._is_closed = True
+        self._replies.put(None)
+        with self._lock:
+            if self._is_computing and not self._has_ended:
+                ctypes.pythonapi.PyThreadState_SetAsyncExc(
+                    ctypes.c_ulong(self._thread), ctypes.py_object(_Interrupted)
+                )
+
+    def _receive(self) -> Any:
+        reply = None if self._is_closed else self._replies.get()
+        if self._is_closed:
+            raise _Interrupted
+        return reply
+
+    def _request(self, kind: str, text: str, data: object) -> Any:
+        self._requests.put((kind, text, data))
+        return self._receive()
+
+    def _run(self, procedure: PythonProcedure) -> None:
+        try:
+            _, (arguments,) = self._receive()
+            rows = procedure.rows(Context(self._request), arguments)
+            while len(batch := list(islice(rows, BATCH_ROWS))) == BATCH_ROWS:
+                self._request("rows", "", batch)
+            self._requests.put(("last rows", "", batch))
+        except ProcedureError as error:
+            self._requests.put(("fail", str(error), None))
+        except BaseException as error:
+            *_, (frame, line) = traceback.walk_tb(error.__traceback__)
+            place = f"{frame.f_globals.get('__name__')}, line {line}"
+            self._requests.put(("fail", f"{type(error).__name__}: {error} ({place})", None))
+        finally:
+            with self._lock:
+                self._has_ended = True
+            do_nothing()

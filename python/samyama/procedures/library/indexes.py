@@ -1,0 +1,144 @@
+"""Procedures that list, create and drop indexes and constraints."""
+
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from samyama.cypher.lexer import quoted_name
+from samyama.procedures import EMPTY, Context, Map, ProcedureError, Row, procedure
+
+
+@procedure("db.index.fulltext.awaitEventuallyConsistentIndexRefresh")
+def await_refresh(context: Context) -> None:
+    """Full-text indexes are never behind: returns."""
+
+
+@procedure("db.resampleIndex")
+def resample_index(context: Context, index_name: str) -> None:
+    """Statistics of indexes are exact: returns."""
+
+
+@procedure("db.resampleOutdatedIndexes")
+def resample_outdated_indexes(context: Context) -> None:
+    """Statistics of indexes are exact: returns."""
+
+
+@procedure("db.index.vector.createNodeIndex", mode="SCHEMA", privileges=["create_index"])
+def create_vector_index(
+    context: Context,
+    index_name: str,
+    label: str,
+    property_key: str,
+    vector_dimension: int,
+    vector_similarity_function: str,
+) -> None:
+    """Make a vector index on nodes; CREATE VECTOR INDEX says the same."""
+    pattern, properties = _Rule(label, (property_key,), is_unique=False).target()
+    config = {
+        "vector.dimensions": vector_dimension,
+        "vector.similarity_function": vector_similarity_function,
+    }
+    command = f"CREATE VECTOR INDEX $name FOR {pattern} ON {properties} OPTIONS $options"
+    context.run(command, name=index_name, options={"indexConfig": config})
+
+
+class NodeIndex(Row):
+    name: str
+    label: Any
+    properties: list[str]
+    status: str
+    type: str
+    failure: str = "NO FAILURE"
+    population_progress: float = 100.0
+    size: int | None = None
+    values_selectivity: float | None = None
+    user_description: str = ""
+
+
+@procedure("apoc.schema.nodes", privileges=["show_index", "show_constraint"])
+def schema_nodes(context: Context, config: Map = EMPTY) -> Iterator[NodeIndex]:
+    """Indexes and constraints of nodes."""
+    for index in context.call("samyama.show.indexes"):
+        if index["entityType"] == "NODE" and index["type"] != "LOOKUP":
+            kind = "UNIQUENESS" if index["owningConstraint"] else index["type"]
+            yield NodeIndex(
+                index["name"], index["labelsOrTypes"][0], index["properties"], "ONLINE", kind
+            )
+
+
+class Asserted(Row):
+    label: Any
+    key: str | None
+    keys: list[str]
+    unique: bool
+    action: str
+
+
+class _Rule(NamedTuple):
+    """A range index or a uniqueness constraint on nodes."""
+
+    label: str
+    keys: tuple[str, ...]
+    is_unique: bool
+
+    def target(self) -> tuple[str, str]:
+        """Returns the pattern and the properties for a command, which cannot have them as parameters."""
+        properties = ", ".join(f"n.{quoted_name(key)}" for key in self.keys)
+        return f"(n:{quoted_name(self.label)})", f"({properties})"
+
+    def row(self, action: str) -> Asserted:
+        key = self.keys[0] if len(self.keys) == 1 else None
+        return Asserted(self.label, key, list(self.keys), self.is_unique, action)
+
+
+def _wanted(by_label: Map | None, *, is_unique: bool) -> Iterator[_Rule]:
+    """Reads an argument such as ``{Person: ['name', ['born', 'city']]}``."""
+    for label, listed in (by_label or {}).items():
+        for one in listed if isinstance(listed, list) else [listed]:
+            keys = tuple(one) if isinstance(one, list) else (one,)
+            if not keys or not all(isinstance(key, str) for key in keys):
+                raise ProcedureError(f"the keys of `{label}` must be strings or lists of strings")
+            yield _Rule(label, keys, is_unique)
+
+
+def _existing(context: Context) -> Iterator[tuple[str, _Rule]]:
+    for one in context.call("samyama.show.indexes") + context.call("samyama.show.constraints"):
+        is_unique = one["type"] == "UNIQUENESS"
+        if is_unique or (
+            one["type"] == "RANGE" and one["entityType"] == "NODE" and not one["owningConstraint"]
+        ):
+            yield one["name"], _Rule(one["labelsOrTypes"][0], tuple(one["properties"]), is_unique)
+
+
+@procedure(
+    "apoc.schema.assert",
+    mode="SCHEMA",
+    privileges=["create_index", "drop_index", "create_constraint", "drop_constraint"],
+)
+def assert_schema(
+    context: Context,
+    indexes: Map | None,
+    constraints: Map | None,
+    drop_existing: bool | None = True,
+) -> Iterator[Asserted]:
+    """Make these range indexes and uniqueness constraints of nodes, by label, and drop the others."""
+    if drop_existing is None:
+        raise ProcedureError("`dropExisting` must be true or false")
+    missing = dict.fromkeys(
+        [*_wanted(indexes, is_unique=False), *_wanted(constraints, is_unique=True)]
+    )
+    for name, rule in _existing(context):
+        if rule in missing:
+            del missing[rule]
+            yield rule.row("KEPT")
+        elif drop_existing:
+            context.run(
+                "DROP CONSTRAINT $name" if rule.is_unique else "DROP INDEX $name", name=name
+            )
+            yield rule.row("DROPPED")
+    for rule in missing:
+        pattern, properties = rule.target()
+        if rule.is_unique:
+            context.run(f"CREATE CONSTRAINT FOR {pattern} REQUIRE {properties} IS UNIQUE")
+        else:
+            context.run(f"CREATE INDEX FOR {pattern} ON {properties}")
+        yield rule.row("CREATED")

@@ -1,0 +1,145 @@
+"""``apoc.periodic.iterate``: runs one query for the rows of another, with one transaction for each batch of rows."""
+
+import time
+from collections import Counter
+from collections.abc import Iterator
+from itertools import islice
+from typing import Annotated, Any, Literal
+
+import msgspec
+
+from samyama.cypher import ast
+from samyama.cypher.errors import CypherError
+from samyama.cypher.lexer import quoted_name
+from samyama.cypher.parser import parse
+from samyama.cypher.tree import walk
+from samyama.procedures import EMPTY, Context, Map, ProcedureError, Row, procedure
+
+#: The number of different error messages, and of failed batches, that are returned.
+ERROR_MESSAGES_MAX = 1_000
+
+#: The second query is parsed here, before the engine can refuse it for its size.
+ACTION_CHARACTERS_MAX = 1 << 20
+
+_ROW_BY_ROW = """
+    UNWIND $_batch AS row
+    CALL apoc.cypher.doIt($_action, apoc.map.merge($_parameters, row)) YIELD value
+    RETURN count(*)"""
+
+
+class _Options(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
+    batch_size: Annotated[int, msgspec.Meta(ge=1)] = 10_000
+    batch_mode: Literal["BATCH", "SINGLE", "BATCH_SINGLE"] = "BATCH"
+    #: False is the old way to ask for the mode SINGLE.
+    iterate_list: bool = True
+    params: dict[str, Any] | None = None
+    #: The time limit is that of one transaction, so only this bound ends the attempts.
+    retries: Annotated[int, msgspec.Meta(ge=0, le=100)] = 0
+    #: These allow batches to run at the same time. A database has one writer, so they never do.
+    parallel: bool = False
+    concurrency: int = 1
+    planner: Literal["DEFAULT", "COST", "IDP", "DP"] = "DEFAULT"
+    #: The rows of each failed batch are returned up to this index. -1 means none.
+    failed_params: int = -1
+
+
+class Iterated(Row):
+    batches: int
+    total: int
+    time_taken: int
+    committed_operations: int
+    failed_operations: int
+    failed_batches: int
+    retries: int
+    error_messages: Map
+    batch: Map
+    operations: Map
+    was_terminated: bool
+    failed_params: Map
+
+
+def _options(config: Map) -> _Options:
+    try:
+        # JavaScript sends whole numbers as floats.
+        return msgspec.convert(config, _Options, strict=False)
+    except msgspec.ValidationError as error:
+        raise ProcedureError(f"`config` is wrong: {error}") from None
+
+
+def _bound(action: str, columns: list[str], options: _Options) -> tuple[str, bool]:
+    """Returns the action with the columns as variables, and whether it takes one row as parameters instead of
+    ``$_batch``.
+    """
+    if len(action) > ACTION_CHARACTERS_MAX:
+        raise ProcedureError(f"the second query has more than {ACTION_CHARACTERS_MAX} characters")
+    try:
+        used = {node.name for node in walk(parse(action).body) if isinstance(node, ast.Parameter)}
+    except CypherError as error:
+        raise ProcedureError(f"the second query is wrong: {error.message}") from None
+    if options.batch_mode == "BATCH_SINGLE" or "_batch" in used:
+        return action, False
+    names = [quoted_name(column) for column in columns]
+    if (
+        options.batch_mode == "SINGLE"
+        or not options.iterate_list
+        or used.intersection(columns) - set(options.params or {})
+    ):
+        variables = ", ".join(f"${name} AS {name}" for name in names)
+        return f"WITH {variables}\n{action}", True
+    variables = ", ".join(f"_batch.{name} AS {name}" for name in names)
+    return f"UNWIND $_batch AS _batch WITH {variables}\n{action}", False
+
+
+@procedure("apoc.periodic.iterate", mode="WRITE", commits=True)
+def iterate(
+    context: Context, cypher_iterate: str, cypher_action: str, config: Map = EMPTY
+) -> Iterator[Iterated]:
+    """Run the second query for each batch of rows of the first, as a transaction of its own. As in APOC, it runs behind
+    `UNWIND $_batch`, with the columns as variables; with `batchMode: 'SINGLE'`, or if it uses a column as a parameter,
+    it runs for each row alone. Stands first in its statement, outside of explicit transactions. `config`: `batchSize`,
+    `batchMode`, `params`, `retries` (at most 100), `failedParams`.
+    """
+    began_s, options = time.monotonic(), _options(config)
+    given = options.params or {}
+    if not (columns := context.columns(cypher_iterate, **given)):
+        raise ProcedureError("the first query must return columns")
+    action, takes_one_row = _bound(cypher_action, columns, options)
+    # A wrong action fails the call, and not each batch.
+    context.columns(action, **given)
+    query = _ROW_BY_ROW if takes_one_row else action
+    parameters = {"_action": action, "_parameters": given} if takes_one_row else given
+
+    batches, operations = (Counter(total=0, committed=0, failed=0) for _ in range(2))
+    errors, failed_rows, retries = Counter[str](), dict[str, list[object]](), 0
+    rows = context.stream(cypher_iterate, **given)
+    while batch := list(islice(rows, options.batch_size)):
+        values = {**parameters, "_batch": batch, "_count": operations["total"]}
+        attempts = 0
+        while (error := context.commit(query, **values)) is not None and attempts < options.retries:
+            attempts += 1
+        retries += attempts
+        if error is not None and (error in errors or len(errors) < ERROR_MESSAGES_MAX):
+            errors[error] += 1
+        if (
+            error is not None
+            and options.failed_params >= 0
+            and len(failed_rows) < ERROR_MESSAGES_MAX
+        ):
+            failed_rows[str(batches["total"])] = batch[: options.failed_params + 1]
+        for outcome in ("total", "committed" if error is None else "failed"):
+            batches[outcome] += 1
+            operations[outcome] += len(batch)
+    yield Iterated(
+        batches=batches["total"],
+        total=operations["total"],
+        time_taken=int(time.monotonic() - began_s),
+        committed_operations=operations["committed"],
+        failed_operations=operations["failed"],
+        failed_batches=batches["failed"],
+        retries=retries,
+        error_messages=errors,
+        batch={**batches, "errors": errors},
+        operations={**operations, "errors": errors},
+        was_terminated=False,
+        failed_params=failed_rows,
+    )

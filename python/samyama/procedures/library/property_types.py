@@ -1,0 +1,159 @@
+"""Procedures that list which properties nodes and relationships have, and the types of their values."""
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from samyama.procedures import EMPTY, Context, Map, Row, procedure
+
+# Each query counts the values by group, key and type. The row whose key is null counts the entities of the group.
+_NODES = """
+    MATCH (n) UNWIND [null] + keys(n) AS key
+    RETURN [labels(n)] AS group, key, valueType(n[key]) AS type, count(*) AS count"""
+_RELATIONSHIPS = """
+    MATCH ()-[r]->() UNWIND [null] + keys(r) AS key
+    RETURN [[type(r)]] AS group, key, valueType(r[key]) AS type, count(*) AS count"""
+_RELATIONSHIPS_BY_ENDS = """
+    MATCH (a)-[r]->(b) UNWIND [null] + keys(r) AS key
+    RETURN [[type(r)], labels(a), labels(b)] AS group, key, valueType(r[key]) AS type, count(*) AS count"""
+
+_JAVA_TYPES = {
+    "INTEGER": "Long",
+    "FLOAT": "Double",
+    "STRING": "String",
+    "BOOLEAN": "Boolean",
+    "POINT": "Point",
+    "DATE": "Date",
+    "ZONED DATETIME": "DateTime",
+    "LOCAL DATETIME": "LocalDateTime",
+    "ZONED TIME": "Time",
+    "LOCAL TIME": "LocalTime",
+    "DURATION": "Duration",
+}
+
+
+def _java_type(value_type: str) -> str:
+    """Returns the name that Neo4j's schema procedures have for a result of ``valueType()``.
+
+    >>> _java_type("LIST<INTEGER NOT NULL> NOT NULL"), _java_type("ZONED TIME NOT NULL")
+    ('LongArray', 'Time')
+    """
+    name = re.split(" NOT NULL|>", value_type.removeprefix("LIST<"))[0]
+    if value_type.startswith("LIST<"):
+        return _JAVA_TYPES.get(name, "Any") + "Array"
+    return _JAVA_TYPES.get(name, "ByteArray")
+
+
+class _Usage(NamedTuple):
+    """How the entities of one group use one property. A group without any property has one, whose key is None."""
+
+    #: The labels of the nodes or the type of the relationships, and then the labels of their two ends if those count.
+    group: list[list[str]]
+    key: str | None
+    types: list[str] | None
+    present: int
+    total: int
+
+    @property
+    def name(self) -> str:
+        return "".join(f":`{name}`" for name in self.group[0])
+
+    def is_required(self, required: set[tuple[str, str]]) -> bool:
+        return any((name, self.key) in required for name in self.group[0])
+
+
+def _usages(context: Context, query: str) -> list[_Usage]:
+    groups: dict[Any, dict[Any, Counter[str]]] = defaultdict(lambda: defaultdict(Counter))
+    for row in context.run(query):
+        group = tuple(tuple(sorted(names)) for names in row["group"])
+        groups[group][row["key"]][_java_type(row["type"])] += row["count"]
+    found = []
+    for group, keys in groups.items():
+        names, total = [list(names) for names in group], keys.pop(None).total()
+        used = [
+            _Usage(names, key, list(types), types.total(), total) for key, types in keys.items()
+        ]
+        found += used or [_Usage(names, None, None, 0, total)]
+    return sorted(found, key=lambda usage: (usage.name, usage.group, usage.key or ""))
+
+
+def _required(context: Context, entity_type: str) -> set[tuple[str, str]]:
+    """Returns the labels or types with the keys that a constraint requires. Only these are mandatory for APOC."""
+    return {
+        (rule["labelsOrTypes"][0], key)
+        for rule in context.call("samyama.show.constraints")
+        if rule["entityType"] == entity_type and rule["type"].endswith(("EXISTENCE", "KEY"))
+        for key in rule["properties"]
+    }
+
+
+class NodeProperty(Row):
+    node_type: str
+    node_labels: list[str]
+    property_name: str | None
+    property_types: list[str] | None
+    mandatory: bool
+
+
+@procedure("db.schema.nodeTypeProperties")
+def node_properties(context: Context) -> Iterator[NodeProperty]:
+    """The properties of nodes by their combination of labels. Reads every node."""
+    for one in _usages(context, _NODES):
+        yield NodeProperty(one.name, one.group[0], one.key, one.types, one.present == one.total)
+
+
+class RelationshipProperty(Row):
+    rel_type: str
+    property_name: str | None
+    property_types: list[str] | None
+    mandatory: bool
+
+
+@procedure("db.schema.relTypeProperties")
+def relationship_properties(context: Context) -> Iterator[RelationshipProperty]:
+    """The properties of relationships by type. Reads every relationship."""
+    for one in _usages(context, _RELATIONSHIPS):
+        yield RelationshipProperty(one.name, one.key, one.types, one.present == one.total)
+
+
+class CountedNodeProperty(NodeProperty):
+    property_observations: int
+    total_observations: int
+
+
+@procedure("apoc.meta.nodeTypeProperties")
+def counted_node_properties(context: Context, config: Map = EMPTY) -> Iterator[CountedNodeProperty]:
+    """The properties of nodes by their combination of labels, counted. Reads every node; samples are not taken."""
+    required = _required(context, "NODE")
+    for one in _usages(context, _NODES):
+        is_required = one.is_required(required)
+        yield CountedNodeProperty(
+            one.name, one.group[0], one.key, one.types, is_required, one.present, one.total
+        )
+
+
+class CountedRelationshipProperty(Row):
+    rel_type: str
+    source_node_labels: list[str]
+    target_node_labels: list[str]
+    property_name: str | None
+    property_types: list[str] | None
+    mandatory: bool
+    property_observations: int
+    total_observations: int
+
+
+@procedure("apoc.meta.relTypeProperties")
+def counted_relationship_properties(
+    context: Context, config: Map = EMPTY
+) -> Iterator[CountedRelationshipProperty]:
+    """The properties of relationships by type and the labels of both ends, counted. Reads every relationship;
+    samples are not taken.
+    """
+    required = _required(context, "RELATIONSHIP")
+    for one in _usages(context, _RELATIONSHIPS_BY_ENDS):
+        (_, source, target), is_required = one.group, one.is_required(required)
+        yield CountedRelationshipProperty(
+            one.name, source, target, one.key, one.types, is_required, one.present, one.total
+        )
