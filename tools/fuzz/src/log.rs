@@ -7,7 +7,7 @@ use std::sync::{Arc, LazyLock, Mutex, MutexGuard};
 use bytes::Bytes;
 use samyama_raft::Leadership;
 use samyama_raft::disk::{Disk, DiskFile};
-use samyama_raft::log::{EntryKind, FlushCallback, Log, LogEntry, LogId, LogOptions, WriteProgress, Vote};
+use samyama_raft::log::{EntryKind, FlushCallback, Log, LogEntry, LogId, LogOptions, Vote, WriteProgress};
 
 const OWNER: [u8; 24] = [7; 24];
 const OPTIONS: LogOptions = LogOptions { segment_bytes: 2_048, sync: true, memory_bytes_max: 0 };

@@ -7,27 +7,15 @@
 mod log;
 mod samples;
 
-
-
-
 use std::sync::{Arc, LazyLock};
 
-use samyama_bolt::{Dialect, ProtocolLimits, Version};
 use samyama_bolt::client::RecordReader;
 use samyama_bolt::message::Request;
 use samyama_bolt::packstream::{Interner, write_record};
+use samyama_bolt::{Dialect, ProtocolLimits, Version};
 use samyama_exec::fuzz as exec;
 use samyama_graph::entity_records::NoEntities;
 use samyama_session::forward::zones::BundledZones;
-
-
-
-
-
-
-
-
-
 
 struct Target {
     name: &'static str,

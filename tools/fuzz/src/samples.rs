@@ -13,7 +13,7 @@ use samyama_graph::{
 use samyama_raft::Leadership;
 use samyama_raft::fuzz::framed;
 use samyama_raft::log::{EntryKind, LogEntry, LogId, Vote};
-use samyama_raft::messages::{Response, Request, SnapshotChunk};
+use samyama_raft::messages::{Request, Response, SnapshotChunk};
 
 fn texts(texts: &[&str]) -> Vec<Vec<u8>> {
     texts.iter().map(|text| text.as_bytes().to_vec()).collect()

@@ -317,7 +317,7 @@ impl EntryReader for RocksReader {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use super::super::{NodeLog, Step};
+    use super::super::{NodeLog, WriteProgress};
     use super::*;
 
     const OWNER: [u8; 24] = [7; 24];
@@ -382,7 +382,7 @@ mod tests {
         let log = node.group(GroupId(3)).unwrap();
         let entries: Vec<_> = (0..50).map(|index| entry(index, 50)).collect();
         log.append(entries.clone(), super::super::FlushCallback::new(|_| {})).unwrap();
-        while writer.step() == Step::Wrote {}
+        while writer.step() == WriteProgress::Wrote {}
         assert_eq!(log.read(0..u64::MAX, usize::MAX).unwrap(), entries);
     }
 }
