@@ -109,7 +109,8 @@ bench-etcd: shipped ## long: the same loads against three nodes of Samyama and t
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python tools/bench_etcd.py
 
 bench: shipped ## long: the benchmark set with the engine that is shipped: fsync on, every time as a ratio to a yardstick of the same run; what security costs; BENCH_JSON
-	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m samyama bench suite --json $(BENCH_JSON)
+	@cargo run --release --quiet -p samyama-graph --example load -- 1000000 10 > target/bench-store.txt
+	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m samyama bench suite --store-report target/bench-store.txt --json $(BENCH_JSON)
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m samyama bench security
 
 tck: build ## the openCypher TCK, embedded and over Bolt on three nodes: counts per folder, failing names, JSON reports

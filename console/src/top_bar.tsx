@@ -18,7 +18,7 @@ function nextTheme(): void {
 }
 
 export function TopBar() {
-  const names = [...new Set(databases.value.filter((row) => row.type !== "system").map((row) => row.name))];
+  const names = [...new Set(databases.value.map((row) => row.name))];
   return (
     <header class="top">
       <span class="name">

@@ -41,9 +41,10 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: 'Nobody leads a database of {{ $labels.job }}: no writes.'
+      summary: 'Nobody leads {{ $labels.database }} in {{ $labels.job }}: no writes.'
       description: The nodes that answer have no leader among them for longer than
-        an election takes.
+        an election takes. If the database is `system`, users, databases and members
+        cannot be changed.
       runbook: docs/operations/alerts/no_leader.md
   - alert: SamyamaLeaderUnknown
     expr: samyama_raft_leader_known == 0
@@ -51,7 +52,8 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: Node {{ $labels.instance }} knows no leader.
+      summary: Node {{ $labels.instance }} knows no leader of {{ $labels.database
+        }}.
       description: 'The node is cut off from the leader: it acknowledges no writes
         and answers no linearizable reads. Its stale reads work.'
       runbook: docs/operations/alerts/leader_unknown.md
@@ -61,8 +63,8 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: '{{ $value }} nodes of {{ $labels.job }} believe that they lead the
-        same database.'
+      summary: '{{ $value }} nodes of {{ $labels.job }} believe that they lead {{
+        $labels.database }}.'
       description: One of them has the highest term and a majority; the other is cut
         off from it and has not noticed. It acknowledges nothing, so nothing is lost
         and nothing is answered wrongly.
@@ -74,7 +76,8 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: '{{ $value }} elections in {{ $labels.job }} within ten minutes.'
+      summary: '{{ $value }} elections for {{ $labels.database }} in {{ $labels.job
+        }} within ten minutes.'
       description: Leadership moves, or somebody keeps trying to get it. Each election
         costs a few hundred milliseconds of writes.
       runbook: docs/operations/alerts/elections_unstable.md
@@ -84,8 +87,8 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: Node {{ $labels.instance }} gave up on its leader {{ $value }} times
-        within ten minutes.
+      summary: Node {{ $labels.instance }} gave up on the leader of {{ $labels.database
+        }} {{ $value }} times within ten minutes.
       description: 'This node does not hear from the leader in time although there
         is one: its network, its CPU or its disk, rather than the leader''s if the
         others are quiet.'
@@ -96,7 +99,8 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: Follower {{ $labels.follower }} is {{ $value }} ms behind.
+      summary: Follower {{ $labels.follower }} is {{ $value }} ms behind in {{ $labels.database
+        }}.
       description: The follower does not keep up, or is down. While it lags, the cluster
         survives one failure less, and its stale reads are old.
       runbook: docs/operations/alerts/follower_lagging.md
@@ -106,8 +110,8 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: No quorum has acknowledged leader {{ $labels.instance }} for {{ $value
-        }} ms.
+      summary: No quorum has acknowledged leader {{ $labels.instance }} of {{ $labels.database
+        }} for {{ $value }} ms.
       description: 'The leader is in a minority: it acknowledges nothing. If the others
         have a majority, they have elected another.'
       runbook: docs/operations/alerts/leader_isolated.md
@@ -136,13 +140,14 @@ groups:
         the election timeout it costs leadership.
       runbook: docs/operations/alerts/slow_disk.md
   - alert: SamyamaSlowCommits
-    expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(samyama_commit_seconds_bucket[5m])))
+    expr: histogram_quantile(0.99, sum by (job, instance, database, le) (rate(samyama_commit_seconds_bucket[5m])))
       > 0.5
     for: 300s
     labels:
       severity: warning
     annotations:
-      summary: Commits take {{ $value }} s on {{ $labels.instance }} (99th percentile).
+      summary: Commits to {{ $labels.database }} take {{ $value }} s on {{ $labels.instance
+        }} (99th percentile).
       description: 'From proposal to applied on the leader: its disk, the network,
         the disks of the fastest majority, applying.'
       runbook: docs/operations/alerts/slow_commits.md
@@ -152,8 +157,8 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: The outcome of {{ $value }} entries of {{ $labels.instance }} had to
-        be found out.
+      summary: The outcome of {{ $value }} entries of {{ $labels.database }} on {{
+        $labels.instance }} had to be found out.
       description: Leadership was lost while entries were on their way, or no majority
         confirmed them within `limits.commit_timeout_ms`. The node looked up what
         became of them. Where that took too long, clients were told `Neo.DatabaseError.Transaction.TransactionCommitFailed`,
@@ -219,7 +224,8 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: The log of {{ $labels.instance }} is {{ $value }} bytes long.
+      summary: The log of {{ $labels.database }} on {{ $labels.instance }} is {{ $value
+        }} bytes long.
       description: Snapshots that would let the log be shortened are not built, or
         a follower is so far behind that what it needs is kept. A long log makes the
         next start slow.
@@ -238,7 +244,7 @@ groups:
         entries stay. They do not grow, but many such databases add up.
       runbook: docs/operations/alerts/log_not_reclaimed.md
   - alert: SamyamaLogFull
-    expr: samyama_log_has_room == 0
+    expr: min by (job, instance) (samyama_log_has_room) == 0
     for: 5s
     labels:
       severity: critical
@@ -253,10 +259,10 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: A copy of a database on {{ $labels.instance }} is quarantined.
+      summary: The copy of {{ $labels.database }} on {{ $labels.instance }} is quarantined.
       description: Its graph differs from that of a majority, or its files cannot
         be read. The node does not serve this database and keeps its files. Its other
-        databases go on. Without the label `database`, the copy is that of `neo4j`.
+        databases go on.
       runbook: docs/operations/alerts/copy_quarantined.md
   - alert: SamyamaCertificateExpires
     expr: samyama_certificate_expires_seconds < 2592000

@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 
 from samyama import _core, _credentials
 from samyama._authority import authority_file
-from samyama._results import FETCH_ROWS
+from samyama._results import FETCH_ROWS, Result
 from samyama._session import AccessMode, Query, Session
 from samyama.errors import SamyamaError
 
@@ -140,16 +140,13 @@ class Remote:
             fetch_size=fetch_size,
         )
 
-    def leader(self) -> str | None:
-        """Return the leader's ``host:port`` as the connected member knows it, or None.
+    def leader(self, database: str | None = None) -> str | None:
+        """Return ``host:port`` of a database's leader as the connected member knows it, or None.
 
         May be called only while no result or transaction is open on the connection.
         """
-        query = Query(
-            "CALL samyama.cluster() YIELD bolt, role WITH * WHERE role = 'leader' RETURN bolt",
-            metadata={"samyama.read": "stale"},
-        )
-        record = self.session(default_access_mode="READ").run(query).single()
+        query = "CALL samyama.cluster() YIELD bolt, role WITH * WHERE role = 'leader' RETURN bolt"
+        record = self._read(query, database).single()
         return None if record is None else str(record["bolt"])
 
     def console(self) -> str:
@@ -157,11 +154,8 @@ class Remote:
 
         May be called only while no result or transaction is open on the connection.
         """
-        query = Query(
-            "CALL samyama.cluster() YIELD http, role RETURN http ORDER BY role = 'leader' DESC LIMIT 1",
-            metadata={"samyama.read": "stale"},
-        )
-        record = self.session(default_access_mode="READ").run(query).single(strict=True)
+        query = "CALL samyama.cluster() YIELD http, role RETURN http ORDER BY role = 'leader' DESC LIMIT 1"
+        record = self._read(query, "system").single(strict=True)
         host, _, port = str(record["http"]).rpartition(":")
         if host in ("0.0.0.0", "[::]"):
             # The member listens everywhere, so it is where this connection leads.
@@ -179,6 +173,11 @@ class Remote:
     def close(self) -> None:
         """Close the connection."""
         self._client.close()
+
+    def _read(self, text: str, database: str | None) -> Result:
+        """Ask the connected member, which answers without the others."""
+        session = Session(self._client, default_access_mode="READ", database=database)
+        return session.run(Query(text, metadata={"samyama.read": "stale"}))
 
     def _open(self, address: str) -> _core.Client:
         return _core.Client.connect(
@@ -211,9 +210,7 @@ class Remote:
         try:
             servers = client.route(self.address, self._database)["servers"]
         except SamyamaError:
-            if self._database is None:
-                raise
-            # There is no such database, or it is stopped. The connection accepts nothing after a failure.
+            # The database is missing, stopped or forbidden. The connection accepts nothing after a failure.
             client.close()
             return self._open(self.address)
         roles = {server["role"]: server["addresses"] for server in servers}

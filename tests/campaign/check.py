@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from tests.campaign.model import ADMIN, CONTENT, HOME, Database
+from tests.campaign.model import ADMIN, CONTENT, DEFAULT, Database
 from tests.campaign.run import LINEARIZABLE, Finding, Run
 
 from samyama.testing import Node
@@ -23,6 +23,7 @@ def check_everything(run: Run) -> None:
     """End all faults, let the cluster settle, and compare it with the model. Raises: Finding."""
     run.recover()
     _check_lists(run)
+    _check_system(run)
     run.wait("copies are left over", lambda: _left_over(run))
     for database in run.model.started():
         _wait_until_settled(run, database)
@@ -45,9 +46,19 @@ def _copies(run: Run, database: Database) -> dict[int, Any]:
     return {
         status.id: copy
         for status in run.statuses()
-        for copy in ([status] if database.name == HOME else status.databases)
-        if database.name == HOME or copy.name == database.name
+        for copy in status.databases
+        if copy.name == database.name
     }
+
+
+def _check_system(run: Run) -> None:
+    """Every member has a copy of ``system`` and votes in it, and all copies are equal."""
+
+    def look() -> str | None:
+        found = {status.id: status.system for status in run.statuses()}
+        return _unsettled(Database("system"), found, len(found))
+
+    run.wait("a database does not settle", look)
 
 
 def _left_over(run: Run) -> str | None:
@@ -110,7 +121,9 @@ def _check_lists(run: Run) -> None:
         },
         "SHOW ALIASES FOR DATABASE YIELD name, database": {*model.aliases.items()},
         f"SHOW USERS YIELD user, home WHERE user <> '{ADMIN.name}'"
-        f" RETURN user, coalesce(home, '{HOME}')": {(user.name, user.home) for user in model.users},
+        f" RETURN user, coalesce(home, '{DEFAULT}')": {
+            (user.name, user.home) for user in model.users
+        },
     }
     for node in run.cluster:
         for query, expected in lists.items():

@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from tests.campaign.model import HOME, Batch, Database, Write
+from tests.campaign.model import DEFAULT, Batch, Database, Write
 from tests.campaign.run import Run
 
-__all__ = ["CREATE", "Address", "draw_address", "draw_batch", "draw_write", "new_batch"]
+__all__ = ["CREATE", "Address", "draw_address", "draw_batch", "draw_use", "draw_write", "new_batch"]
 
 #: What stands before a statement, and the fields of RUN or BEGIN.
 Address = tuple[str, dict[str, Any]]
@@ -31,15 +31,24 @@ LARGE_BYTES = 24 << 20
 LARGE_NODES = 20_000
 
 
+def draw_use(run: Run, name: str) -> Address:
+    """Name a database with USE, in a session on ``system`` or, if every node serves that, on the default database."""
+    default = run.model.resolve(DEFAULT)
+    has_default = default is not None and not default.is_stopped and default.topology is None
+    return f"USE {name} ", run.pick([{"db": "system"}, *[{}, {}] * has_default])
+
+
 def draw_address(run: Run, database: Database) -> Address:
     """Return one of the ways to name a database: by name, by alias or as a part; with USE or beside the statement."""
     names = [database.name, *(a for a, name in run.model.aliases.items() if name == database.name)]
     name = run.pick(names)
-    ways: list[Address] = [(f"USE {name} ", {})]
+    ways: list[Address] = [draw_use(run, name)]
     if "." in name:
         ways.append((f"USE {name} ", {"db": name.partition(".")[0]}))
     else:
-        ways.append(("", {} if name == HOME else {"db": name}))
+        ways.append(("", {"db": name}))
+    if name == DEFAULT:
+        ways.append(("", {}))
     return run.pick(ways)
 
 

@@ -15,9 +15,10 @@ from typing import Any
 
 from samyama.testing.outcomes import Told
 
-__all__ = ["ADMIN", "CONTENT", "HOME", "Batch", "Database", "Model", "User", "Write"]
+__all__ = ["ADMIN", "CONTENT", "DEFAULT", "Batch", "Database", "Model", "User", "Write"]
 
-HOME = "neo4j"
+#: The name that is used for a client which names no database. A new cluster has a database with this name.
+DEFAULT = "neo4j"
 #: Returns the rows that :meth:`Database.differences` judges.
 CONTENT = (
     "MATCH (n) RETURN n.batch AS batch, count(*) AS nodes, size(n.text) AS characters,"
@@ -107,7 +108,7 @@ class User:
     #: The role that only this user has.
     role: str = "admin"
     #: The name of a database or an alias.
-    home: str = HOME
+    home: str = DEFAULT
     may_write: bool = True
 
 
@@ -116,7 +117,7 @@ ADMIN = User("neo4j", "password of the campaign")
 
 @dataclass
 class Model:
-    databases: dict[str, Database] = field(default_factory=lambda: {HOME: Database(HOME)})
+    databases: dict[str, Database] = field(default_factory=lambda: {DEFAULT: Database(DEFAULT)})
     #: The target of each alias. The parts of a composite database are aliases with the name ``composite.part``.
     aliases: dict[str, str] = field(default_factory=dict)
     composites: list[str] = field(default_factory=list)
@@ -136,9 +137,8 @@ class Model:
     def writable(self) -> list[Database]:
         return [database for database in self.started() if not database.is_read_only]
 
-    def created(self) -> list[Database]:
-        """Return all databases except the first one, which cannot be changed by commands."""
-        return [database for database in self.databases.values() if database.name != HOME]
+    def stopped(self) -> list[Database]:
+        return [database for database in self.databases.values() if database.is_stopped]
 
     def resolve(self, name: str) -> Database | None:
         """Return the database that has this name or alias."""

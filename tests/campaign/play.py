@@ -94,11 +94,10 @@ def _take_steps(run: Run, result: Result, trace: Callable[[str], None]) -> None:
         run.end_step()
     trace("the last check")
     check_everything(run)
-    for database in run.model.created():
-        if database.is_stopped:
-            run.administer("START DATABASE $name", name=database.name)
-            database.is_stopped = False
-            check_everything(run)
+    for database in run.model.stopped():
+        run.administer("START DATABASE $name", name=database.name)
+        database.is_stopped = False
+        check_everything(run)
 
 
 @contextmanager

@@ -77,6 +77,11 @@ class Run:
             raise Skip
         return self.random.choice(listed)
 
+    def pick_group(self) -> str:
+        """Return the name of a database that has a leader: ``system`` in half of the cases, else a started one."""
+        started = [database.name for database in self.model.started()]
+        return self.pick(self.pick([["system"], started or ["system"]]))
+
     def magnitude(self, low: int, high: int) -> int:
         """Return a number of the range, such that all orders of magnitude are equally likely."""
         return round(low * (high / low) ** self.random.random())
@@ -247,8 +252,8 @@ class Run:
             time.sleep(0.1)
 
     def statuses(self) -> list[NodeStatus]:
-        """Return the status of every member. Raises: NodeUnreachable."""
-        return [node.status() for node in self.cluster]
+        """Return the status of every member, whose top-level fields are about ``system``. Raises: NodeUnreachable."""
+        return [node.status(database="system") for node in self.cluster]
 
     def wait_caught_up(self) -> None:
         """Wait until all members know of the newest databases, aliases and users."""

@@ -14,7 +14,7 @@ function time(at: number): string {
 
 export function Databases({ view }: { view: ClusterView }) {
   const leaders = leadersOf(electionsOf(view.members));
-  const names = [...new Set(view.databases.filter((row) => row.type === "standard").map((row) => row.name))];
+  const names = [...new Set(view.databases.filter((row) => row.type !== "composite").map((row) => row.name))];
   const rows = names.map((name) => {
     const copies = view.databases.filter((row) => row.name === name);
     const writer = copies.find((row) => row.writer);

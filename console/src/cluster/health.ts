@@ -75,7 +75,7 @@ function examineMajority(members: Member[]): Finding[] {
 }
 
 function examineDatabases(databases: DatabaseOnNode[]): Finding[] {
-  const online = databases.filter((row) => row.requestedStatus === "online" && row.type === "standard");
+  const online = databases.filter((row) => row.requestedStatus === "online" && row.type !== "composite");
   const names = [...new Set(online.map((row) => row.name))];
   const without = names.filter((name) => !online.some((row) => row.name === name && row.writer));
   if (without.length === 0) return [];
@@ -83,7 +83,7 @@ function examineDatabases(databases: DatabaseOnNode[]): Finding[] {
   return [
     {
       level: "bad",
-      what: `Nobody leads ${shown}. Reads and writes wait.`,
+      what: `Nobody leads ${shown}. Reads and writes wait there.`,
       remedy:
         "An election takes less than a second. If this stays, a majority of the nodes cannot reach each other: look at the network.",
     },
@@ -91,7 +91,8 @@ function examineDatabases(databases: DatabaseOnNode[]): Finding[] {
 }
 
 function examineCopies(databases: DatabaseOnNode[]): Finding[] {
-  const having = (status: string) => databases.filter((row) => row.type === "standard" && row.currentStatus === status);
+  const having = (status: string) =>
+    databases.filter((row) => row.type !== "composite" && row.currentStatus === status);
   const quarantined = having("quarantined").map((row): Finding => ({
     level: "bad",
     what: `The copy of ${row.name} on node ${row.serverID} is quarantined, because ${row.statusMessage}.`,

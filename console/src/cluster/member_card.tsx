@@ -33,7 +33,11 @@ function Meter({ share, name, children }: { share: number; name: string; childre
 
 function leads(member: Member, view: ClusterView): string {
   const leaders = [...leadersOf(electionsOf(view.members)).values()].filter(({ leader }) => leader === member.id);
-  const names = leaders.map(({ database }) => database).filter((name) => name !== "system");
+  const running = new Set(view.databases.filter((row) => row.requestedStatus === "online").map((row) => row.name));
+  const names = leaders
+    .map(({ database }) => database)
+    .filter((name) => running.has(name))
+    .toSorted();
   if (names.length === 0) return member.voter ? "follower" : "learner";
   return names.length <= 2 ? `leads ${names.join(" and ")}` : `leads ${names.length} databases`;
 }

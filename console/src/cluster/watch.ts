@@ -51,7 +51,7 @@ function driverOf(bolt: string): Driver {
 
 /** Asks a node questions that it answers from its own memory, without the other nodes. */
 async function askNode<Answers extends unknown[]>(bolt: string, ...questions: string[]): Promise<Answers> {
-  const session = driverOf(bolt).session({ database: "neo4j", defaultAccessMode: neo4j.session.READ });
+  const session = driverOf(bolt).session({ database: "system", defaultAccessMode: neo4j.session.READ });
   try {
     const answers: unknown[] = [];
     for (const question of questions) {
@@ -144,7 +144,7 @@ export function watchCluster(): () => void {
 }
 
 export async function endTransaction(bolt: string, id: string): Promise<void> {
-  const session = driverOf(bolt).session({ database: "neo4j" });
+  const session = driverOf(bolt).session({ database: "system" });
   try {
     await session.run("TERMINATE TRANSACTIONS $id", { id });
   } finally {

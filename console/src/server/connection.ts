@@ -36,11 +36,11 @@ export function openDriver(hostAndPort: string, login: Login | undefined): Drive
   });
 }
 
-/** Connects, and checks that the node accepts the login. It refuses every statement while a new password is due. */
+/** Connects, and checks that the node accepts the login. It refuses this statement while a new password is due. */
 export async function signIn(settings: NodeSettings, login?: Login): Promise<void> {
   const driver = openDriver(settings.bolt, login);
   try {
-    await driver.executeQuery("SHOW CURRENT USER", {}, { database: "system" });
+    await driver.executeQuery("RETURN 1", {}, { database: "system" });
   } catch (error) {
     await driver.close();
     throw error;

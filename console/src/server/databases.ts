@@ -24,10 +24,17 @@ const isSilent = signal(false);
 export async function readDatabases(): Promise<void> {
   databases.value = await ask<DatabaseOnNode>("SHOW DATABASES YIELD *", {}, "system");
   isSilent.value = false;
-  if (database.value === undefined) {
-    const home = databases.value.find((row) => row.home) ?? databases.value.find((row) => row.type !== "system");
-    database.value = home?.name ?? "neo4j";
+  database.value ??= await firstUsable(databases.value);
+}
+
+/** Returns the home database, or else another one that runs and that the user may access, or else `system`. */
+async function firstUsable(rows: DatabaseOnNode[]): Promise<string> {
+  const running = rows.filter((row) => row.type !== "system" && row.requestedStatus === "online");
+  for (const name of new Set(running.toSorted((a, b) => Number(b.home) - Number(a.home)).map((row) => row.name))) {
+    const problem = await ask("RETURN 1", {}, name).then(() => undefined, asProblem);
+    if (!problem?.code.endsWith("Forbidden")) return name;
   }
+  return "system";
 }
 
 const REFRESH_MS = 10_000;
@@ -37,7 +44,6 @@ effect(() => {
   const read = () =>
     void readDatabases().catch((error: unknown) => {
       isSilent.value = isUnreachable(asProblem(error));
-      database.value ??= "neo4j";
     });
   read();
   const timer = setInterval(() => document.hidden || read(), REFRESH_MS);
@@ -48,9 +54,10 @@ effect(() => {
 export function leadership(rows: DatabaseOnNode[], name: string | undefined): string {
   const here = connection.value?.settings.node;
   if (isSilent.value) return `this node (${here}) does not answer`;
-  if (rows.length === 0) return "";
+  if (rows.length === 0 || name === undefined) return "";
   // A composite database has no data of its own, and so no leader.
   if (rows.some((row) => row.name === name && row.type === "composite")) return "composed of others";
+  if (rows.some((row) => row.name === name && row.requestedStatus === "offline")) return "stopped";
   const leader = rows.find((row) => row.name === name && row.writer);
   if (!leader) return "no leader at the moment";
   const id = Number(leader.serverID);

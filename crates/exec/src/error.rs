@@ -69,22 +69,9 @@ impl ExecError {
         Self::query("ArithmeticError", "DivisionByZero", code, "22012", "/ by zero")
     }
 
-    /// A command about users, roles or privileges cannot be carried out.
-    pub fn account_error(gql_status: &'static str, message: impl Into<String>) -> Self {
-        let code = "Neo.ClientError.Statement.ArgumentError";
-        Self::query("ArgumentError", "InvalidArgumentValue", code, gql_status, message)
-    }
-
-    /// A command about databases or aliases cannot be carried out.
+    /// An error for which the TCK has no name.
     pub fn database_error(code: &'static str, gql_status: &'static str, message: impl Into<String>) -> Self {
         Self::query("ArgumentError", "InvalidArgumentValue", code, gql_status, message)
-    }
-
-    /// The old password in `ALTER CURRENT USER SET PASSWORD` is wrong.
-    pub fn wrong_current_password(user: &str) -> Self {
-        let message =
-            format!("User '{user}' failed to alter their own password: Invalid principal or credentials.");
-        Self::account_error("42NFF", message)
     }
 
     /// A SyntaxError that is only found at run time, for example when a parameter gives an invalid

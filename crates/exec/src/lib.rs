@@ -31,14 +31,13 @@ pub use error::{ErrorKind, ExecError};
 pub use execution::{Execution, Finished};
 pub use interface::procedure;
 pub use interface::resources::{
-    ClusterMember, ClusterMembers, CompiledText, Constituents, FileSource, GraphQuery, GraphRows,
-    InnerOutcome, InnerTransactions, QueryCompiler, Resources, SharedMemory, SpareCores, SpillFile,
-    SpillSpace,
+    CompiledText, Constituents, FileSource, GraphQuery, GraphRows, InnerOutcome, InnerTransactions,
+    QueryCompiler, Resources, SharedMemory, SpareCores, SpillFile, SpillSpace,
 };
-pub use interface::security::{ExternalUser, Forbidden, SecurityContext};
+pub use interface::security::{ExternalUser, SecurityContext};
 pub use interface::waits::{CompletedWaits, Downloads};
 pub use interface::{Access, Caller, CancelFlag, ClockAndSeed, Counters, Limits, WaitLimits};
-pub use operators::schema::{index_options, names as schema_names};
+pub use operators::schema::{analyzer_named, names as schema_names};
 pub use parameters::Parameters;
 pub use plan::{Batched, NameKind, NamePiece, Notification, OnError, Plan, PlanKind, PlanMode};
 pub use reads::{Lookup, Read, ReadSet, Side};

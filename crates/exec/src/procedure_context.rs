@@ -12,7 +12,6 @@ use crate::interface::procedure::{
 use crate::operators::nested_query::NestedQuery;
 use crate::operators::procedure::{CallContext, all_rows};
 use crate::operators::writes::{create, set};
-use crate::plan::Operator;
 use crate::{Caller, CompiledText, ExecError, InnerOutcome, Plan, PlanKind, PlanMode, Read, WaitLimits};
 
 /// The greatest depth to which queries of procedures may call procedures that run queries. A query can call itself through a
@@ -54,7 +53,7 @@ impl<'a> CallContext<'_, 'a> {
             Some("its query cannot commit transactions of its own")
         } else if plan.database().is_some() || !plan.graphs().is_empty() {
             Some("its query cannot have USE: put that into the query around it")
-        } else if matches!(plan.root().input, Operator::Administer(_)) {
+        } else if plan.administration().is_some() {
             Some("its query cannot change users, roles or databases")
         } else if plan.kind() == PlanKind::Schema && self.declaration.mode != ProcedureMode::Schema {
             Some("its query cannot change indexes or constraints")

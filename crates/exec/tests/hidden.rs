@@ -79,29 +79,17 @@ fn graph() -> Draft {
 }
 
 /// Returns the rights of a user who sees and changes everything except secret nodes, salaries and OWNS.
-fn rights(draft: &mut Draft) -> Arc<Rights> {
-    let row = |is_denied, action: &str, resource: &str, segment: &str| Privilege {
-        is_denied,
-        action: action.into(),
-        resource: resource.into(),
-        graph: "*".into(),
-        segment: segment.into(),
-    };
+fn rights() -> Arc<Rights> {
+    let row = |is_denied, action, resource, segment| Privilege { is_denied, action, segment, resource };
     let privileges = vec![
-        row(false, "graph_actions", "graph", "NODE(*)"),
-        row(false, "graph_actions", "graph", "RELATIONSHIP(*)"),
-        row(true, "traverse", "graph", "NODE(Secret)"),
-        row(true, "read", "property(salary)", "NODE(Person)"),
-        row(true, "match", "all_properties", "RELATIONSHIP(OWNS)"),
-        row(true, "set_property", "property(about)", "NODE(*)"),
+        row(false, Action::GraphActions, Resource::All, Segment::Nodes(None)),
+        row(false, Action::GraphActions, Resource::All, Segment::Relationships(None)),
+        row(true, Action::Traverse, Resource::All, Segment::Nodes(Some("Secret".into()))),
+        row(true, Action::Read, Resource::Property("salary".into()), Segment::Nodes(Some("Person".into()))),
+        row(true, Action::Match, Resource::All, Segment::Relationships(Some("OWNS".into()))),
+        row(true, Action::SetProperty, Resource::Property("about".into()), Segment::Nodes(None)),
     ];
-    let user = User { roles: vec!["clerk".into()], ..User::default() };
-    let effects = [
-        Effect::SetRole { name: "clerk".into(), role: Some(Arc::new(Role { privileges })) },
-        Effect::SetUser { name: "alice".into(), user: Some(Arc::new(user)) },
-    ];
-    apply(draft, effects);
-    Arc::new(Rights::of(draft.accounts(), "alice", "neo4j", true).expect("the user exists"))
+    Arc::new(Rights::new("alice", "neo4j", vec!["PUBLIC".into(), "clerk".into()], privileges))
 }
 
 /// Returns the graph from which the hidden part is removed.
@@ -146,7 +134,7 @@ fn run(plan: &Plan, access: Access<'_>) -> Result<Vec<String>, ExecError> {
 #[test]
 fn a_user_gets_the_answers_of_a_graph_without_the_hidden() {
     let mut draft = graph();
-    let rights = rights(&mut draft);
+    let rights = rights();
     let (whole, left) = (draft.view(), without_the_hidden(&draft));
     let seen = whole.seen_by(&rights);
     let mut same = BTreeSet::new();
@@ -177,7 +165,7 @@ fn a_user_changes_what_the_privileges_allow_and_errors_tell_nothing_more() {
         .filter(|(text, _)| text.contains("CREATE") || text.contains(" SET ") || text.contains("DELETE"))
         .map(|(text, plan)| {
             let mut draft = graph();
-            let rights = rights(&mut draft);
+            let rights = rights();
             draft.act_for(Some(&rights));
             let answer = match run(&plan, Access::Write(&mut draft)) {
                 Ok(rows) if rows.is_empty() => "no rows".into(),
@@ -208,7 +196,7 @@ fn a_broken_constraint_does_not_show_the_hidden_node() {
     let constraint =
         ConstraintDefinition { name: "unique".into(), kind, entity, keys: vec![NAME], index: index_id };
     apply(&mut draft, [Effect::CreateConstraint { constraint, index: Some(index) }]);
-    let rights = rights(&mut draft);
+    let rights = rights();
     let (_, plan) =
         queries().into_iter().find(|(text, _)| text.contains("'Eve'}) RETURN")).expect("it is there");
     assert_eq!(run(&plan, Access::Write(&mut draft)).expect("a read"), ["2"]);

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use crate::{
-    Alias, ConstraintDefinition, DatabaseRecord, IndexDefinition, KeyId, LabelId, NodeId, RelationshipId,
-    Role, TokenKind, TypeId, User, Value,
+    ConstraintDefinition, IndexDefinition, KeyId, LabelId, NodeId, RelationshipId, TokenKind, TypeId, Value,
 };
 
 /// One change to a graph. Applying the same effects in the same order to equal graphs gives equal graphs.
@@ -74,26 +73,6 @@ pub enum Effect {
     },
     DropConstraint {
         name: Arc<str>,
-    },
-    /// Creates or replaces a user. None removes the user.
-    SetUser {
-        name: Arc<str>,
-        user: Option<Arc<User>>,
-    },
-    /// Creates or replaces a role. None removes the role.
-    SetRole {
-        name: Arc<str>,
-        role: Option<Arc<Role>>,
-    },
-    /// Creates or replaces a database. None removes it.
-    SetDatabase {
-        name: Arc<str>,
-        database: Option<Arc<DatabaseRecord>>,
-    },
-    /// Creates or replaces an alias for a database. None removes it.
-    SetAlias {
-        name: Arc<str>,
-        target: Option<Alias>,
     },
 }
 

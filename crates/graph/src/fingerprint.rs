@@ -23,12 +23,6 @@ pub(crate) enum Fact {
     Constraint,
     /// Not a fact about a graph: the input of a [`Digest`].
     Said,
-    User,
-    Role,
-    Database,
-    Alias,
-    /// The highest Raft group that any database has had.
-    LastGroup,
 }
 
 /// Hashes a sequence of words with two independent 64-bit mixers.

@@ -13,7 +13,6 @@
 pub mod analyzer;
 mod codec;
 pub mod compare;
-mod databases;
 mod effect;
 pub mod entity_records;
 mod fingerprint;
@@ -33,7 +32,7 @@ pub use codec::{
     write_snapshot,
 };
 pub use compare::Equivalent;
-pub use databases::{Alias, DatabaseRecord, Databases, InitialMember, Placement, Topology};
+
 pub use effect::{ApplyError, Effect};
 pub use fingerprint::Digest;
 pub use graph::draft::{Draft, View};
@@ -46,7 +45,7 @@ pub use schema::{
     Bound, ConstraintDefinition, ConstraintKind, EntityKind, IndexDefinition, IndexKind, IndexRange,
     Similarity,
 };
-pub use security::{Accounts, Privilege, Requirement, Rights, Role, User};
+pub use security::{Action, Privilege, Requirement, Resource, Rights, Segment};
 pub use store::record::{Adjacent, RelationshipEnds};
 pub use value::borrowed::ValueRef;
 pub use value::copied::{Copied, CopiedNode, CopiedRelationship};

@@ -96,35 +96,37 @@ fn random_graph(random: &mut Random, start: &Draft) -> Draft {
 
 /// Returns one or a few privileges. Most lists begin with one that shows everything, so that some of it is left.
 fn random_privileges(random: &mut Random) -> Vec<Privilege> {
-    let row = |is_denied, action: &str, resource: &str, segment: String| Privilege {
-        is_denied,
-        action: action.into(),
-        resource: resource.into(),
-        graph: "*".into(),
-        segment: segment.into(),
-    };
+    use Action::{GraphActions, Match, Merge, Read, Traverse, Write};
     let mut rows = Vec::new();
     if !random.one_in(4) {
-        for kind in ["NODE(*)", "RELATIONSHIP(*)"] {
-            rows.push(row(false, "match", "all_properties", kind.into()));
+        for kind in ["NODE", "RELATIONSHIP"] {
+            rows.push(Privilege {
+                is_denied: false,
+                action: Match,
+                segment: segment(kind, "*"),
+                resource: Resource::All,
+            });
         }
     }
     for _ in 0..1 + random.below(5) {
-        let action = *random.pick(&["traverse", "read", "match", "match", "graph_actions", "merge", "write"]);
-        let resource = match action {
-            "read" | "match" | "merge" => {
-                random.pick(&["all_properties", "property(A)", "property(B)", "property(C)", "property(new)"])
-            }
-            _ => "graph",
+        let action = *random.pick(&[Traverse, Read, Match, Match, GraphActions, Merge, Write]);
+        let key = if matches!(action, Read | Match | Merge) {
+            random.pick(&["*", "A", "B", "C", "new"])
+        } else {
+            "*"
         };
-        let kind = random.pick(&["NODE", "NODE", "RELATIONSHIP"]);
-        let name = random.pick(&["*", "A", "B", "C", "New"]);
-        let is_denied = action != "merge" && !random.one_in(3);
-        rows.push(row(is_denied, action, resource, format!("{kind}({name})")));
+        let resource = if key == "*" { Resource::All } else { Resource::Property(key.into()) };
+        let kind = *random.pick(&["NODE", "NODE", "RELATIONSHIP"]);
+        let name = *random.pick(&["*", "A", "B", "C", "New"]);
+        let is_denied = action != Merge && !random.one_in(3);
+        rows.push(Privilege { is_denied, action, segment: segment(kind, name), resource });
     }
-    rows.sort();
-    rows.dedup();
     rows
+}
+
+fn segment(kind: &str, name: &str) -> Segment {
+    let name = (name != "*").then(|| name.into());
+    if kind == "NODE" { Segment::Nodes(name) } else { Segment::Relationships(name) }
 }
 
 /// The privileges of a case, which decide what is hidden.
@@ -135,8 +137,8 @@ struct Judge<'a> {
 impl Judge<'_> {
     fn allows(&self, kind: &str, names: &[&str], is_about: impl Fn(&Privilege) -> bool) -> bool {
         let applies = |row: &&Privilege| {
-            let is_segment = *row.segment == format!("{kind}(*)")
-                || names.iter().any(|name| *row.segment == format!("{kind}({name})"));
+            let is_segment = row.segment == segment(kind, "*")
+                || names.iter().any(|name| row.segment == segment(kind, name));
             is_segment && is_about(row)
         };
         let found: Vec<_> = self.rows.iter().filter(applies).collect();
@@ -144,18 +146,18 @@ impl Judge<'_> {
     }
 
     fn finds(&self, kind: &str, names: &[&str]) -> bool {
-        self.allows(kind, names, |row| match row.action.as_ref() {
-            "traverse" | "graph_actions" | "merge" => true,
-            "match" => !row.is_denied || *row.resource == *"all_properties",
+        self.allows(kind, names, |row| match row.action {
+            Action::Traverse | Action::GraphActions | Action::Merge => true,
+            Action::Match => !row.is_denied || row.resource == Resource::All,
             _ => false,
         })
     }
 
     fn reads(&self, kind: &str, names: &[&str], key: &str) -> bool {
-        self.allows(kind, names, |row| match row.action.as_ref() {
-            "graph_actions" => true,
-            "read" | "match" | "merge" => {
-                *row.resource == *"all_properties" || *row.resource == format!("property({key})")
+        self.allows(kind, names, |row| match row.action {
+            Action::GraphActions => true,
+            Action::Read | Action::Match | Action::Merge => {
+                row.resource == Resource::All || row.resource == Resource::Property(key.into())
             }
             _ => false,
         })
@@ -205,7 +207,7 @@ fn answers(graph: &Graph) -> String {
     note!(graph.token_counts());
     note!((graph.next_node_id(), graph.next_relationship_id(), graph.next_index_id()));
     note!((graph.node_count(), graph.relationship_count()));
-    note!((graph.schema_fingerprint(), graph.has_rules(), graph.accounts().fingerprint()));
+    note!((graph.schema_fingerprint(), graph.has_rules()));
     note!(graph.indexes().collect::<Vec<_>>());
     note!(graph.constraints().count());
     note!((graph.index_named("words"), graph.constraint_named("words")));
@@ -325,14 +327,6 @@ fn lookups(graph: &Graph, out: &mut String) {
     }
 }
 
-fn rights_of(draft: &mut Draft, privileges: Vec<Privilege>) -> Arc<Rights> {
-    let role = Some(Arc::new(Role { privileges }));
-    let user = Some(Arc::new(User { roles: vec!["r".into()], ..User::default() }));
-    draft.apply(&Effect::SetRole { name: "r".into(), role }).expect("a role");
-    draft.apply(&Effect::SetUser { name: "alice".into(), user }).expect("a user");
-    Arc::new(Rights::of(draft.accounts(), "alice", "neo4j", true).expect("the user exists"))
-}
-
 fn assert_same(seen: &str, left: &str, seed: u64, rows: &[Privilege]) {
     if seen != left {
         let first = seen.lines().zip(left.lines()).find(|(a, b)| a != b);
@@ -348,7 +342,7 @@ fn what_is_hidden_exists_for_no_function_that_reads() {
         let mut random = Random(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15));
         let mut draft = random_graph(&mut random, &start);
         let rows = random_privileges(&mut random);
-        let rights = rights_of(&mut draft, rows.clone());
+        let rights = Arc::new(Rights::new("alice", "neo4j", Vec::new(), rows.clone()));
         let left = answers(&Judge { rows: &rows }.remove_hidden(&draft));
         let seen = draft.view().seen_by(&rights);
         assert_same(&answers(&seen), &left, seed, &rows);

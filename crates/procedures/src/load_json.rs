@@ -6,7 +6,7 @@ use std::io::Read as _;
 use samyama_exec::ExecError;
 use samyama_exec::expression::functions::json::from_json;
 use samyama_exec::procedure::ProcedureContext;
-use samyama_graph::{Map, Value};
+use samyama_graph::{Action, Map, Value};
 
 use crate::native::{Native, Opened, rows};
 
@@ -15,7 +15,7 @@ pub const PROCEDURES: &[Native] = &[Native {
             {} :: MAP) :: (value :: MAP)",
     description: "The documents of a JSON file, or the maps of the list in it. Files and addresses are those that \
             LOAD CSV may read; a path is refused.",
-    privileges: &["load"],
+    privileges: &[Action::Load],
     ..Native::read(load)
 }];
 

@@ -6,7 +6,7 @@ use samyama_exec::ExecError;
 use samyama_exec::procedure::{
     Declaration, Field, Procedure, ProcedureContext, ProcedureMode, ProcedureRows, RowCursor,
 };
-use samyama_graph::Value;
+use samyama_graph::{Action, Value};
 
 /// The result of beginning a call.
 pub type Opened = Result<Box<dyn RowCursor>, ExecError>;
@@ -19,8 +19,9 @@ pub struct Native {
     /// `name(argument = default :: TYPE, ...) :: (column :: TYPE, ...)`. Without columns it ends after the arguments.
     pub signature: &'static str,
     pub description: &'static str,
-    pub privileges: &'static [&'static str],
+    pub privileges: &'static [Action],
     pub is_deterministic: bool,
+    pub is_internal: bool,
     pub mode: ProcedureMode,
     pub open: OpenFn,
 }
@@ -32,6 +33,7 @@ impl Native {
             description: "",
             privileges: &[],
             is_deterministic: false,
+            is_internal: false,
             mode: ProcedureMode::Read,
             open,
         }
@@ -43,6 +45,10 @@ impl Native {
 
     pub const fn dbms(open: OpenFn) -> Self {
         Self { mode: ProcedureMode::Dbms, ..Self::read(open) }
+    }
+
+    pub const fn internal(open: OpenFn) -> Self {
+        Self { is_internal: true, ..Self::dbms(open) }
     }
 
     /// # Panics
@@ -61,9 +67,10 @@ impl Native {
             columns,
             description: self.description.into(),
             mode: self.mode,
-            privileges: self.privileges.iter().map(|action| action.to_string()).collect(),
+            privileges: self.privileges.to_vec(),
             is_deterministic: self.is_deterministic,
             commits: false,
+            is_internal: self.is_internal,
         };
         Arc::new(NativeProcedure { declaration, open: self.open })
     }

@@ -11,7 +11,9 @@ use pyo3::types::PyDict;
 use samyama_api::ConnectionInfo;
 use samyama_base::panics::Fatal;
 use samyama_config::Config;
+use samyama_replica::catalog::DEFAULT_DATABASE;
 use samyama_server::Node as ServerNode;
+use samyama_session::node::databases::DatabaseLookup;
 use samyama_session::run::ContainedSession;
 
 use crate::convert::map_to_rust;
@@ -112,7 +114,9 @@ impl Node {
         rounds: u32,
     ) -> PyResult<Option<f64>> {
         let (query, parameters) = (Arc::<str>::from(query), map_to_rust(parameters)?);
-        let database = self.inner.node_context().home();
+        let DatabaseLookup::Open(database) = self.inner.node_context().database(DEFAULT_DATABASE) else {
+            return Ok(None);
+        };
         detached(py, || {
             let published = database.published();
             let began = Instant::now();
@@ -126,7 +130,7 @@ impl Node {
     /// Returns the ids of the members that this node knows.
     fn members(&self) -> PyResult<Vec<u64>> {
         self.check_process()?;
-        Ok(self.inner.node_context().home().raft.status().members.iter().map(|member| member.id).collect())
+        Ok(self.inner.node_context().system().raft.status().members.iter().map(|member| member.id).collect())
     }
 
     /// Opens a session without a socket.

@@ -3,9 +3,11 @@
 //! Each call runs on a Python thread of its own (`samyama.procedures.host`), and sends requests to the thread of its
 //! statement. So Python never holds a reference to the graph, and the statement can end while the function still runs.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use parking_lot::Mutex;
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
@@ -49,6 +51,15 @@ pub fn named_queries(document: &[u8]) -> PyResult<Vec<Arc<dyn Procedure>>> {
     Ok(queries.into_iter().map(|query| Arc::new(query) as _).collect())
 }
 
+/// Keeps a status code for ever. The built-in procedures have only a few.
+fn interned(code: String) -> &'static str {
+    static CODES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+    let mut codes = CODES.lock();
+    let code = codes.get(&*code).copied().unwrap_or_else(|| code.leak());
+    codes.insert(code);
+    code
+}
+
 fn invalid(error: impl ToString) -> PyErr {
     PyValueError::new_err(error.to_string())
 }
@@ -67,6 +78,8 @@ struct PythonCall {
     stream: Option<(CompiledText, Box<dyn RowCursor>)>,
     /// The size of the rows of streams that are alive in Python.
     held_bytes: Arc<AtomicUsize>,
+    /// The name and the arguments, as long as the rows can depend on nothing else.
+    pure_call: Option<String>,
     _permit: SemaphorePermit<'static>,
 }
 
@@ -87,6 +100,8 @@ enum HostRequest {
         arguments: Vec<Value>,
     },
     Fail(String),
+    /// A failure with a status code of its own.
+    Refuse(ExecError),
 }
 
 struct HostQuery {
@@ -123,17 +138,27 @@ impl Procedure for PythonProcedure {
         arguments: &[Value],
         context: &mut dyn ProcedureContext,
     ) -> Result<Box<dyn RowCursor>, ExecError> {
+        let pure_call =
+            self.declaration.is_deterministic.then(|| format!("{}{arguments:?}", self.declaration.name));
+        if let Some((earlier, rows)) = &*context.caller().waits.pure_call.lock()
+            && Some(earlier) == pure_call.as_ref()
+        {
+            return Ok(Box::new(rows.clone()));
+        }
         // Neither the writer nor a serving thread may wait for the interpreter.
         if !context.wait_limits().may_wait {
             return Err(ExecError::budget_spent());
         }
-        let _permit = OPEN_CALLS.try_acquire().map_err(|_| { let why = "Too many calls of Python procedures are open on this node. Read their results, or try again.";
+        // The calls of users must not keep a command from running. It runs to its end, so the pool limits these.
+        let is_command = self.declaration.is_internal && self.declaration.mode.may_write();
+        let _permit = OPEN_CALLS.try_acquire_many(u32::from(!is_command)).map_err(|_| { let why = "Too many calls of Python procedures are open on this node. Read their results, or try again.";
 ExecError::database_error("Neo.TransientError.Request.NoThreadsAvailable", "51N73", why) })?;
         let reply = Some(HostReply::table(&[], &[arguments.to_vec()], context));
         Ok(Box::new(PythonCall {
             call: in_python(context, |py| self.start.call0(py))?,
             reply,
             stream: None,
+            pure_call,
             held_bytes: Arc::default(),
             _permit,
         }))
@@ -202,6 +227,10 @@ impl HostRequest {
             "fetch" => Self::Fetch,
             "commit" => Self::Commit(query()?),
             "call" => Self::Call { arguments: values(&data)?, name: text },
+            "refuse" => {
+                let (code, status) = data.extract()?;
+                Self::Refuse(ExecError::database_error(interned(code), interned(status), text))
+            }
             "fail" => Self::Fail(text),
             _ => return Err(invalid(format!("`{kind}` is no request"))),
         })
@@ -248,8 +277,12 @@ impl PythonCall {
 impl RowCursor for PythonCall {
     fn next(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
         while let Some(reply) = self.reply.take() {
+            let pure_call = self.pure_call.take();
             self.reply = Some(match self.exchange(reply, context)? {
                 HostRequest::Rows { rows, is_last } => {
+                    if let Some(call) = pure_call.filter(|_| is_last) {
+                        *context.caller().waits.pure_call.lock() = Some((call, rows.clone()));
+                    }
                     self.reply = (!is_last).then_some(HostReply::Nothing);
                     return Ok(Some(rows));
                 }
@@ -278,6 +311,7 @@ impl RowCursor for PythonCall {
                         callee.declaration().columns.iter().map(|column| Arc::clone(&column.name)).collect();
                     HostReply::table(&columns, &context.call_procedure(&*callee, &arguments)?, context)
                 }
+                HostRequest::Refuse(error) => return Err(error),
                 HostRequest::Fail(why) => return Err(failed(context, &why)),
             });
             context.step()?;

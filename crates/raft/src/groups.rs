@@ -78,15 +78,15 @@ mod tests {
         let met = Arc::new(KnownPeers::load(None).unwrap());
         let cluster_membership = Arc::new(ClusterMembership::new(identity, met));
         let secrets = Secrets::of(&["secret"], false);
-        Credentials { cluster_membership, secrets, versions: Arc::default(), tls: None }
+        Credentials { cluster_membership, secrets, tls: None }
     }
 
     #[tokio::test]
     async fn a_request_for_a_group_that_is_not_open_is_refused_and_its_connection_stays() {
-        // Node 2 answers for the first group and has no other.
+        // Node 2 answers for the system group and has no other.
         let others = Groups::default().answerer();
         let answerer: Answerer = Arc::new(move |from, group, request| match group {
-            GroupId::FIRST => Box::pin(ready(Response::Room { has_room: true }.encode())),
+            GroupId::SYSTEM => Box::pin(ready(Response::Room { has_room: true }.encode())),
             _ => others(from, group, request),
         });
         let ended = Arc::new(AtomicUsize::new(0));
@@ -104,7 +104,7 @@ mod tests {
         tokio::spawn(listen(listener, reception));
         let timeout = Duration::from_secs(10);
         let transport = TcpTransport::new(credentials(1), BTreeMap::new(), &BTreeMap::new(), timeout);
-        transport.keep(GroupId::FIRST, &BTreeMap::from([(2, address)]));
+        transport.keep(GroupId::SYSTEM, &BTreeMap::from([(2, address)]));
         let ask = |group| {
             let request = GroupRequest { group, bytes: Request::Room.encode() };
             let call = transport.call(2, Channel::Heartbeat, request, timeout);
@@ -112,7 +112,7 @@ mod tests {
         };
         let refusal = ask(GroupId(7)).await;
         assert_eq!(refusal, Response::Refused("Raft group 7 is not open on this node".into()));
-        assert_eq!(ask(GroupId::FIRST).await, Response::Room { has_room: true });
+        assert_eq!(ask(GroupId::SYSTEM).await, Response::Room { has_room: true });
         assert_eq!(ended.load(Ordering::Relaxed), 0, "the connection was closed");
     }
 }

@@ -30,7 +30,7 @@ use crate::{ClusterId, MemberId, NodeConfig};
 
 const IDENTITY_MAGIC: &[u8; 8] = b"SAMYNODE";
 const PEERS_MAGIC: &[u8; 8] = b"SAMYPRS1";
-const VERSION: u16 = 2;
+const VERSION: u16 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Identity {
@@ -345,7 +345,7 @@ mod tests {
         let mut earlier = IDENTITY.encode()[..42].to_vec();
         earlier[8] = 1;
         let why = Identity::decode(&with_checksum(earlier)).unwrap_err();
-        assert!(why.contains("of format version 1, and this program reads 2"), "{why}");
+        assert!(why.contains("of format version 1, and this program reads 3"), "{why}");
         assert!(why.contains("samyama backup"), "{why}");
     }
 }

@@ -12,7 +12,7 @@
 //! - [`network`]: requests and answers between nodes, behind a trait; frames over TCP in production.
 //! - `consensus`: openraft on top of these three.
 //! - [`Member`]: the handle of one member of a Raft group.
-//! - [`replicas`]: opens, moves and deletes the members of all groups but the first.
+//! - [`replicas`]: opens, moves and deletes the members of all groups but the system group.
 //! - [`RaftProcess`]: what all groups of a node share: the data directory and the sockets.
 //!
 //! Everything up to [`replicas`] is generic over the [`Runtime`]. A simulation can therefore run it in virtual

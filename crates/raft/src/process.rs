@@ -1,8 +1,8 @@
 //! What all Raft groups of a node share: the data directory with its lock, the identity of the node, the
 //! connections to other nodes, and the listener.
 //!
-//! Each group is a [`Member`] with its own leader and state machine, and its own part of the log. The first group
-//! is opened first, because its log tells which nodes may connect. Until then the process accepts no connections.
+//! Each group is a [`Member`] with its own leader and state machine, and its own part of the log. The system group
+//! is opened system, because its log tells which nodes may connect. Until then the process accepts no connections.
 //! [`Replicas`] opens the others.
 //!
 //! A node that is alone and was told of no others does not listen at all ([`is_told_of_others`]).
@@ -32,7 +32,7 @@ use crate::member::Member;
 use crate::member::environment::{MemberEnvironment, open_log};
 use crate::member::failover::is_gone;
 use crate::membership::ClusterMembership;
-use crate::network::hello::{Credentials, PeerVersions};
+use crate::network::hello::Credentials;
 use crate::network::listen::{Lost, PeerListener, listen};
 use crate::network::secrets::Secrets;
 use crate::network::tcp::TcpTransport;
@@ -54,14 +54,14 @@ pub struct RaftProcess {
 /// This node's members of the open groups.
 #[derive(Default)]
 struct Members {
-    first: Option<(Member<Tokio>, MemberEnvironment)>,
+    system: Option<(Member<Tokio>, MemberEnvironment)>,
     others: Option<Replicas<Tokio>>,
 }
 
 impl Members {
     fn all(&self) -> Vec<Member<Tokio>> {
-        let first = self.first.iter().map(|(member, _)| member.clone());
-        first.chain(self.others.iter().flat_map(Replicas::members)).collect()
+        let system = self.system.iter().map(|(member, _)| member.clone());
+        system.chain(self.others.iter().flat_map(Replicas::members)).collect()
     }
 }
 
@@ -70,7 +70,7 @@ struct ProcessState {
     config: NodeConfig,
     /// None if nothing is kept on disk.
     disks: Option<Disks>,
-    /// The membership of the first group. It tells which nodes may connect.
+    /// The membership of the system group. It tells which nodes may connect.
     cluster_membership: Arc<ClusterMembership>,
     /// What this node needs to recognise others, with that membership.
     credentials: Credentials,
@@ -82,13 +82,13 @@ struct ProcessState {
     records: RecordFile,
     /// Receives the byte streams that other nodes open.
     streams: Arc<dyn StreamHandler>,
-    /// The socket for peers, until the first group is open. Peers that connect before then have to wait.
+    /// The socket for peers, until the system group is open. Peers that connect before then have to wait.
     listener: Mutex<Option<TcpListener>>,
     /// The tasks that accept connections and read the secret file again.
     tasks: Mutex<Vec<AbortHandle>>,
     /// Measure the syncs of the log, and the start.
     meters: Meters,
-    /// The log of all groups. None until the first group is opened.
+    /// The log of all groups. None until the system group is opened.
     log: Mutex<Option<NodeLog>>,
     /// The lock on the data directory, until nothing is written there any more.
     lock: Mutex<Option<DirectoryLock>>,
@@ -96,27 +96,31 @@ struct ProcessState {
     runtime: Handle,
 }
 
-/// The directory `groups`, which has a directory for each group but the first.
-struct GroupDirectories(PathBuf);
+/// The directory `groups`, which has a directory for each group but the system group.
+struct GroupDirectories {
+    path: PathBuf,
+    starting: Arc<StartProgress>,
+}
 
 impl GroupDisks for GroupDirectories {
     fn open(&self, group: GroupId) -> io::Result<Arc<dyn Disk>> {
-        let own = self.0.join(group.to_string());
+        let own = self.path.join(group.to_string());
         // Opening a directory makes its name durable in its parent.
-        open_disk(&self.0)?;
+        open_disk(&self.path)?;
         open_disk(&own)?;
-        Ok(Arc::new(open_disk(&own.join("snapshots"))?))
+        let meters = Meters { starting: Arc::clone(&self.starting), ..Meters::default() };
+        Ok(Arc::new(MeasuredDisk::new(open_disk(&own.join("snapshots"))?, meters)))
     }
 
     fn remove(&self, group: GroupId) -> io::Result<()> {
-        match std::fs::remove_dir_all(self.0.join(group.to_string())) {
+        match std::fs::remove_dir_all(self.path.join(group.to_string())) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            removed => removed.and_then(|()| open_disk(&self.0)?.sync_directory()),
+            removed => removed.and_then(|()| open_disk(&self.path)?.sync_directory()),
         }
     }
 }
 
-/// Opens the directories of the process and of the first group, and creates them if they do not exist. Returns
+/// Opens the directories of the process and of the system group, and creates them if they do not exist. Returns
 /// None if nothing is kept on disk.
 fn open_disks(config: &NodeConfig, meters: &Meters) -> io::Result<Option<Disks>> {
     let Some(data) = &config.directory else { return Ok(None) };
@@ -130,13 +134,6 @@ fn open_disks(config: &NodeConfig, meters: &Meters) -> io::Result<Option<Disks>>
 /// Returns the size of all files of a directory.
 fn bytes_in(disk: &dyn Disk) -> io::Result<u64> {
     disk.list()?.iter().map(|name| disk.open(name)?.len()).sum()
-}
-
-/// Returns the size of the newest snapshot, or 0 if there is none.
-fn newest_snapshot_bytes(snapshots: &dyn Disk) -> io::Result<u64> {
-    let names = snapshots.list()?;
-    let newest = names.iter().rfind(|name| name.starts_with("snap-") && !name.contains('.'));
-    newest.map_or(Ok(0), |name| snapshots.open(name)?.len())
 }
 
 fn open_disk(path: &Path) -> io::Result<RealDisk> {
@@ -179,17 +176,12 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
     let listener = if is_told_of_others(&config, &identity) { Some(bind(&config).await?) } else { None };
     let cluster_membership = Arc::new(ClusterMembership::new(identity, met));
     let timeout = Duration::from_millis(config.election_timeout_ms_max);
-    let versions = Arc::new(PeerVersions::default());
     let reading = tokio::spawn(Arc::clone(&secrets).watch()).abort_handle();
-    let credentials = Credentials {
-        cluster_membership: Arc::clone(&cluster_membership),
-        secrets,
-        versions,
-        tls: config.tls.clone(),
-    };
+    let credentials =
+        Credentials { cluster_membership: Arc::clone(&cluster_membership), secrets, tls: config.tls.clone() };
     let transport = TcpTransport::new(credentials.clone(), config.dial.clone(), &config.members, timeout);
     let transport = Arc::new(transport);
-    transport.keep(GroupId::FIRST, &config.members);
+    transport.keep(GroupId::SYSTEM, &config.members);
     let inner = ProcessState {
         config,
         disks,
@@ -228,10 +220,9 @@ impl ProcessState {
         Ok(log.insert(opened).clone())
     }
 
-    async fn open_first_group(&self, machine: Box<dyn StateMachine>) -> io::Result<Member<Tokio>> {
+    async fn open_system_group(&self, machine: Box<dyn StateMachine>) -> io::Result<Member<Tokio>> {
         let snapshots = self.disks.as_ref().map(|disks| Arc::clone(&disks.snapshots));
-        let snapshot_bytes = snapshots.as_ref().map_or(Ok(0), |disk| newest_snapshot_bytes(&**disk))?;
-        self.meters.starting.expect_snapshot(snapshot_bytes);
+
         let transport = Arc::clone(&self.transport) as Arc<dyn Transport>;
         let mut environment = MemberEnvironment::new(
             self.open_log()?,
@@ -243,10 +234,19 @@ impl ProcessState {
         environment.promises = Arc::clone(&self.promises);
         environment.records = self.records.clone();
         let member =
-            Member::<Tokio>::open(self.config.clone(), GroupId::FIRST, machine, environment.clone()).await?;
-        self.members.lock().first = Some((member.clone(), environment));
+            Member::<Tokio>::open(self.config.clone(), GroupId::SYSTEM, machine, environment.clone()).await?;
+        self.members.lock().system = Some((member.clone(), environment));
         self.groups.add(&member);
         member.form_cluster().await?;
+        // openraft reports the first entry a moment after it has accepted it. A node that is alone must know that it is.
+        let is_alone = self.config.members.len() == 1 && self.cluster_membership.identity().initial_member;
+        while is_alone
+            && let status = member.status()
+            && status.members.is_empty()
+            && status.fatal.is_none()
+        {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
         // The members are known now, which tells who may connect.
         self.accept().await?;
         Ok(member)
@@ -294,9 +294,9 @@ impl ProcessState {
 
     async fn shutdown(&self) {
         self.tasks.lock().drain(..).for_each(|task| task.abort());
-        let Members { first, others } = std::mem::take(&mut *self.members.lock());
-        // The first group's member ends the tasks that would open further replicas.
-        join_all(first.iter().map(|(member, _)| member.shutdown())).await;
+        let Members { system, others } = std::mem::take(&mut *self.members.lock());
+        // The system group's member ends the tasks that would open further replicas.
+        join_all(system.iter().map(|(member, _)| member.shutdown())).await;
         join_all(others.iter().map(Replicas::shutdown)).await;
         let log = self.log.lock().clone();
         if let Some(log) = log {
@@ -322,25 +322,26 @@ impl RaftProcess {
         Box::pin(start(config, streams))
     }
 
-    /// Opens the first group, then joins or forms it. The tasks of the group run on the runtime on which the process was
+    /// Opens the system group, then joins or forms it. The tasks of the group run on the runtime on which the process was
     /// started. A node that is no initial member waits until it is added.
     ///
     /// # Errors
     /// When the log or the newest snapshot is damaged, or the group is open already.
-    pub fn open_first_group(&self, machine: Box<dyn StateMachine>) -> Boxed<io::Result<Member<Tokio>>> {
+    pub fn open_system_group(&self, machine: Box<dyn StateMachine>) -> Boxed<io::Result<Member<Tokio>>> {
         let inner = Arc::clone(&self.inner);
-        let task = self.inner.runtime.spawn(async move { inner.open_first_group(machine).await });
+        let task = self.inner.runtime.spawn(async move { inner.open_system_group(machine).await });
         Box::pin(async move { task.await.unwrap_or_else(|error| Err(io::Error::other(error))) })
     }
 
-    /// Begins to keep the replicas of the other groups for `host`. Returns None if the first group is not open, or nothing
+    /// Begins to keep the replicas of the other groups for `host`. Returns None if the system group is not open, or nothing
     /// is kept on disk.
     pub fn keep_replicas(&self, host: Arc<dyn ReplicaHost<Tokio>>) -> Option<Replicas<Tokio>> {
         let inner = &self.inner;
-        let disks = Arc::new(GroupDirectories(inner.config.directory.as_ref()?.join("groups")));
-        let (first, environment) = inner.members.lock().first.clone()?;
+        let path = inner.config.directory.as_ref()?.join("groups");
+        let disks = Arc::new(GroupDirectories { path, starting: Arc::clone(&inner.meters.starting) });
+        let (system, environment) = inner.members.lock().system.clone()?;
         let _runtime = inner.runtime.enter();
-        let replicas = Replicas::start(first, environment, inner.groups.clone(), disks, host);
+        let replicas = Replicas::start(system, environment, inner.groups.clone(), disks, host);
         inner.members.lock().others = Some(replicas.clone());
         Some(replicas)
     }
@@ -355,12 +356,6 @@ impl RaftProcess {
         self.inner.transport.can_be_called()
     }
 
-    /// Returns the lowest version of the peer protocol among this node and the members that were connected to it
-    /// since it started. An entry that an older version cannot read must not be written while this is too low.
-    pub fn peer_protocol_min(&self) -> u16 {
-        self.inner.credentials.versions.lowest(self.inner.cluster_membership.others().into_iter())
-    }
-
     /// Returns how long the syncs of the files of all logs take. This includes the syncs of the helper
     /// threads that prepare the files.
     pub fn sync_times(&self) -> &Histogram {
@@ -372,7 +367,7 @@ impl RaftProcess {
         self.inner.meters.recent_syncs.counts()
     }
 
-    /// Returns how far the first group has come with its start.
+    /// Returns how far the node has come with its start.
     pub fn start_progress(&self) -> &Arc<StartProgress> {
         &self.inner.meters.starting
     }

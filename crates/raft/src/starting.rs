@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-/// The steps of a start, in their order.
+/// The steps of a start, in their order. The last two are taken for each replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StartStep {
     /// The directory is locked and looked at.
@@ -46,7 +46,7 @@ pub struct StartProgress {
     step: AtomicU8,
     done: AtomicU64,
     all: AtomicU64,
-    snapshot_bytes: AtomicU64,
+
     /// What was read since the guard was asked.
     unguarded_bytes: AtomicU64,
     /// None if the start is over or nobody guards it.
@@ -64,11 +64,6 @@ impl StartProgress {
         self.done.store(0, Ordering::Relaxed);
         self.all.store(all, Ordering::Relaxed);
         self.step.store(step as u8, Ordering::Release);
-    }
-
-    /// Notes the size of the snapshot that will be read.
-    pub(crate) fn expect_snapshot(&self, bytes: u64) {
-        self.snapshot_bytes.store(bytes, Ordering::Relaxed);
     }
 
     /// Notes that `count` more is done, or will be next. It has `bytes` on disk.
@@ -98,11 +93,7 @@ impl StartProgress {
         let step = STEPS[usize::from(self.step.load(Ordering::Acquire)).min(STEPS.len() - 1)];
         let all = self.all.load(Ordering::Relaxed);
         let done = self.done.load(Ordering::Relaxed).min(all);
-        let snapshot_bytes_left = match step {
-            StartStep::Opens | StartStep::ReadsLog => self.snapshot_bytes.load(Ordering::Relaxed),
-            StartStep::ReadsSnapshot => all - done,
-            StartStep::AppliesLog => 0,
-        };
+        let snapshot_bytes_left = if step == StartStep::ReadsSnapshot { all - done } else { 0 };
         StartState { step, done, all, snapshot_bytes_left }
     }
 }
@@ -114,8 +105,7 @@ mod tests {
     #[test]
     fn a_step_is_done_up_to_its_end_and_can_be_given_up() {
         let progress = StartProgress::default();
-        progress.expect_snapshot(10);
-        assert_eq!((progress.state().step, progress.state().snapshot_bytes_left), (StartStep::Opens, 10));
+        assert_eq!((progress.state().step, progress.state().snapshot_bytes_left), (StartStep::Opens, 0));
         progress.begin(StartStep::ReadsSnapshot, 10);
         assert!(progress.advance(7, 7).is_ok());
         assert_eq!(progress.state().snapshot_bytes_left, 3);

@@ -19,7 +19,7 @@ pub struct GroupId(pub u32);
 
 impl GroupId {
     /// The group that every node has. Its members are the members of the cluster.
-    pub const FIRST: GroupId = GroupId(0);
+    pub const SYSTEM: GroupId = GroupId(0);
 }
 
 impl fmt::Display for GroupId {

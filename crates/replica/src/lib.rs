@@ -12,6 +12,7 @@
 //! virtual time. `docs/architecture/glossary.md` explains *view*, *draft* and *head*.
 
 pub mod answer;
+pub mod catalog;
 pub mod consensus;
 pub mod engine;
 pub mod entities;

@@ -22,3 +22,6 @@ pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 pub const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The longest time for handing over the leadership.
 pub const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long the only voter of a new cluster may take to commit its first transaction.
+pub const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(60);

@@ -22,19 +22,21 @@ use samyama_base::panics::{self, EndNode, Fatal};
 use samyama_base::polling::Poller;
 use samyama_config::Config;
 use samyama_exec::procedure::ProcedureRegistry;
+use samyama_graph::View;
 use samyama_raft::network::PeerStream;
 use samyama_raft::{GroupId, Member, NodeConfig, RaftProcess, StreamHandler, Tokio};
+use samyama_replica::catalog::{SYSTEM, SharedCatalog};
 use samyama_replica::consensus::{Consensus, InMemoryLog, random_uuid};
 use samyama_replica::state::ReplicaState;
 use samyama_replica::state_machine::Machine;
 use samyama_session::compile::frontend::Frontend;
 use samyama_session::compile::planner::Planner;
-use samyama_session::database::{Database, DatabaseId, HOME_DATABASE};
+use samyama_session::database::{Database, DatabaseId};
 use samyama_session::forward::Forwarder;
 use samyama_session::limits::{COMPOSITES_MAX, POOL_THREADS_MAX, STREAMS_WAITING_MAX};
 use samyama_session::memory::{MemoryManager, keep_counting, keep_measuring};
 use samyama_session::node::NodeContext;
-use samyama_session::node::databases::seeds;
+use samyama_session::node::databases::{OpenDatabases, seeds};
 use samyama_session::node::lifecycle::Lifecycle;
 use samyama_session::run::SessionFactory;
 use tokio::net::TcpListener;
@@ -47,8 +49,8 @@ use crate::encryption::Encryption;
 use crate::first_user::ensure_first_user;
 use crate::http::{self, Handlers, HttpState};
 use crate::limits::{DRAIN_POLL_INTERVAL, DRAIN_TIMEOUT, START_POLL_INTERVAL, TRANSFER_TIMEOUT};
-use crate::replicas::host::DatabaseHost;
-use crate::replicas::reconciler::{end_with, follow_list};
+use crate::replicas::load::load_databases;
+use crate::replicas::reconciler;
 use crate::starting::Starting;
 use crate::statements::{MeteredBackend, SlowLog, StatementMetrics};
 use crate::{files, listen};
@@ -82,7 +84,7 @@ struct NodeThreads {
 }
 
 impl Node {
-    /// Starts everything. Returns when the log has been read and the listeners are open.
+    /// Starts everything. Returns when all replicas are loaded and the listeners are open.
     pub fn start(
         config: &Config,
         frontend: Arc<dyn Frontend>,
@@ -110,13 +112,13 @@ impl Node {
         let starting = Starting::new(memory, Arc::clone(&lifecycle));
         let http_state = Arc::new(HttpState::new(config, starting, Arc::new(encryption)));
         let replica = ReplicaState::new();
-        let verify = std::env::var("SAMYAMA_VERIFY").is_ok_and(|level| level == "all");
-        let machine = Machine::new(Arc::clone(&replica), verify).with_seed(seed);
+        let catalog = SharedCatalog::new();
+        let machine = reconciler::machine(Arc::clone(&replica)).with_catalog(Arc::clone(&catalog));
         let inbound = Arc::new(Inbound::default());
         let serving = serving_runtime(lifecycle.end_node(), config.node.poll_time())?;
         let mut http = None;
         // HTTP is there while the log is read, which can take minutes: probes would end a node that is silent.
-        let HomeLog { consensus, process: raft, thread } =
+        let SystemLog { consensus, process: raft, thread } =
             open_log(config, machine, &inbound, &http_state, serving.handle(), || {
                 http = serving.block_on(open_http(config, &http_state))?;
                 Ok(())
@@ -126,15 +128,27 @@ impl Node {
         let peer = if is_listening { config.listen.peer.as_str() } else { "none" };
         let started = serving.block_on(async {
             let id = DatabaseId {
-                name: HOME_DATABASE,
-                group: GroupId::FIRST,
+                name: SYSTEM,
+                group: GroupId::SYSTEM,
                 uuid: consensus.status().cluster_id.into(),
             };
             let database = Database::new(id, consensus, replica, planner.clone(), config);
             let memory = Arc::clone(&http_state.starting.memory);
-            let node_context =
-                NodeContext::new(config, lifecycle, procedures, planner, memory, raft.clone(), database)?;
-            serve(config, node_context, raft, &inbound, &http_state).await
+            let node_context = NodeContext::new(
+                config,
+                lifecycle,
+                procedures,
+                planner,
+                memory,
+                raft.clone(),
+                OpenDatabases::new(database, catalog),
+            )?;
+            let served = serve(config, Arc::clone(&node_context), raft, seed, &inbound, &http_state).await;
+            if served.is_err() {
+                node_context.lifecycle.begin_to_drain();
+                node_context.shutdown().await;
+            }
+            served
         });
         let (node_context, backend, bolt) = match started {
             Ok(started) => started,
@@ -150,7 +164,11 @@ impl Node {
         // Without listeners the node is embedded in another program, which knows what it has opened.
         if let (Some(bolt), Some(http)) = (addresses.bolt, addresses.http) {
             tracing::info!(node = config.node.id, %bolt, peer, %http, "the node runs");
-            tell_authentication(&node_context);
+            if !node_context.security.requires_logon() {
+                tracing::info!(
+                    "authentication is off: everybody who reaches the node may do everything (security.authentication)"
+                );
+            }
         }
         let threads = NodeThreads { raft: thread, serving };
         Ok(Node { node_context, backend, addresses, threads: Mutex::new(Some(threads)) })
@@ -240,19 +258,6 @@ impl Drop for Node {
     }
 }
 
-/// Says in the log if clients need no password.
-fn tell_authentication(node_context: &NodeContext) {
-    let requires_logon = node_context
-        .home()
-        .replica
-        .with_published(|published| node_context.security.requires_logon(published.view.accounts()));
-    if !requires_logon {
-        tracing::info!(
-            "authentication is off: everybody who reaches the node may do everything (security.authentication)"
-        );
-    }
-}
-
 type Started = (Arc<NodeContext>, Arc<SessionFactory>, Option<SocketAddr>);
 
 /// Opens the listener for HTTP, and serves how the node starts. Returns the address, or None if the node does
@@ -269,23 +274,22 @@ async fn serve(
     config: &Config,
     node_context: Arc<NodeContext>,
     raft: Option<RaftProcess>,
+    seed: Option<View>,
     inbound: &Inbound,
     http_state: &HttpState,
 ) -> io::Result<Started> {
-    let bolt = bind("listen.bolt", &config.listen.bolt).await?;
-    let address = bolt.as_ref().and_then(|listener| listener.local_addr().ok());
     // A program that embeds the database keeps its own limit.
-    let files_max = if bolt.is_some() { files::raise_limit() } else { u64::MAX };
+    let files_max = if config.listen.bolt.is_empty() { u64::MAX } else { files::raise_limit() };
     let memory = Arc::clone(&http_state.starting.memory);
     tokio::spawn(keep_measuring(Arc::downgrade(&memory)));
-    let shared_config = Arc::new(config.clone());
+
     // Twice the time that opening a connection to a peer may take.
     let connect_timeout = Duration::from_millis(2 * config.raft.election_timeout_ms_max);
     let forwarder = Forwarder::new(raft, connect_timeout);
 
     let counted = Arc::clone(&node_context);
     tokio::spawn(keep_counting(Arc::clone(&memory), move || counted.entity_count()));
-    node_context.keep_replicas(Arc::new(DatabaseHost::new(&node_context, Arc::clone(&shared_config))));
+
     let backend = Arc::new(SessionFactory { node_context: Arc::clone(&node_context), forwarder });
     let statements = Arc::new(StatementMetrics::default());
     let slow_ms = config.log.slow_query_ms;
@@ -307,18 +311,21 @@ async fn serve(
     if let Some(tokens) = &node_context.security.tokens {
         tokio::spawn(Arc::clone(tokens).follow());
     }
+    // This node may come to lead one database while it still loads the next.
+    tokio::spawn(listen::members(inbound.open(), Arc::clone(&bolt_listener)));
+    load_databases(&node_context, Arc::new(config.clone()), seed, &http_state.starting).await?;
+    let bolt = bind("listen.bolt", &config.listen.bolt).await?;
+    let address = bolt.as_ref().and_then(|listener| listener.local_addr().ok());
     if let Some(listener) = bolt {
-        tokio::spawn(listen::clients(listener, Arc::clone(&bolt_listener)));
+        tokio::spawn(listen::clients(listener, bolt_listener));
     }
-    tokio::spawn(listen::members(inbound.open(), bolt_listener));
     let console = config.console.clone();
     http_state.open(Handlers { node_context: Arc::clone(&node_context), statements, encryption, console });
     if address.is_some() && node_context.security.needs_first_user() {
         let file = config.security.initial_password_file.clone();
         tokio::spawn(ensure_first_user(Arc::clone(&node_context), file));
     }
-    tokio::spawn(end_with(Arc::clone(node_context.home()), Arc::clone(&node_context)));
-    tokio::spawn(follow_list(Arc::clone(&node_context), shared_config));
+
     Ok((node_context, backend, address))
 }
 
@@ -333,15 +340,15 @@ async fn bind(setting: &str, address: &str) -> io::Result<Option<TcpListener>> {
     })
 }
 
-/// The log of the first database.
-struct HomeLog {
+/// The log of `system`.
+struct SystemLog {
     consensus: Consensus,
     /// What the logs of all databases share. None if nothing is kept on disk.
     process: Option<RaftProcess>,
     thread: Option<RaftThread>,
 }
 
-/// Opens the log of the first database. Calls `locked` as soon as the data directory is known to belong to this
+/// Opens the log of `system`. Calls `locked` as soon as the data directory is known to belong to this
 /// node, before the log is read.
 fn open_log(
     config: &Config,
@@ -350,7 +357,7 @@ fn open_log(
     http_state: &HttpState,
     serving: &Handle,
     locked: impl FnOnce() -> io::Result<()>,
-) -> io::Result<HomeLog> {
+) -> io::Result<SystemLog> {
     let starting = &http_state.starting;
     let mut raft_config =
         config.raft_config().map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
@@ -358,7 +365,7 @@ fn open_log(
     if raft_config.directory.is_none() {
         locked()?;
         let in_memory = InMemoryLog::new(config.node.id, config.advertised(), random_uuid(), machine);
-        return Ok(HomeLog { consensus: Consensus::InMemory(in_memory), process: None, thread: None });
+        return Ok(SystemLog { consensus: Consensus::InMemory(in_memory), process: None, thread: None });
     }
     let in_directory = |error| about_directory(&config.node.data_directory, error);
     let OpeningLog { thread, process, member } =
@@ -367,7 +374,7 @@ fn open_log(
     starting.follow(process.start_progress());
     locked()?;
     let member = wait_for_member(&member, starting).map_err(in_directory)?;
-    Ok(HomeLog { consensus: Consensus::Raft(member), process: Some(process), thread: Some(thread) })
+    Ok(SystemLog { consensus: Consensus::Raft(member), process: Some(process), thread: Some(thread) })
 }
 
 /// The thread of consensus while it opens the log, and the channels on which it hands over what is ready.
@@ -396,7 +403,7 @@ fn begin_to_open(
                 Ok(process) => process,
                 Err(error) => return drop(process_sender.send(Err(error))),
             };
-            let opening = process.open_first_group(Box::new(machine));
+            let opening = process.open_system_group(Box::new(machine));
             drop(process_sender.send(Ok(process)));
             let opened = opening.await;
             let has_failed = opened.is_err();
@@ -416,18 +423,14 @@ fn wait_for_member(
     member: &Receiver<io::Result<Member<Tokio>>>,
     starting: &Starting,
 ) -> io::Result<Member<Tokio>> {
-    let mut lines = 0;
     let opened = loop {
         match member.recv_timeout(START_POLL_INTERVAL) {
             Ok(opened) => break opened,
             Err(RecvTimeoutError::Disconnected) => return Err(raft_thread_ended()),
-            Err(RecvTimeoutError::Timeout) => starting.tell(&mut lines),
+            Err(RecvTimeoutError::Timeout) => starting.tell(),
         }
     };
-    match starting.end() {
-        Some(why) => Err(io::Error::new(io::ErrorKind::OutOfMemory, why)),
-        None => opened,
-    }
+    starting.check().and(opened)
 }
 
 fn raft_thread_ended() -> io::Error {

@@ -4,6 +4,8 @@
 //! If the graph does not fit into the memory of the machine, the start is given up with an explanation before
 //! the system kills the process without one.
 
+use std::io;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -29,13 +31,22 @@ pub struct Starting {
     /// None until the data directory is open.
     progress: OnceLock<Arc<StartProgress>>,
     began: Instant,
+    /// The number of lines that the log has got.
+    lines: AtomicU32,
     /// Why the start was given up.
     refusal: Arc<OnceLock<String>>,
 }
 
 impl Starting {
     pub fn new(memory: Arc<MemoryManager>, node: Arc<Lifecycle>) -> Self {
-        Self { memory, node, progress: OnceLock::new(), began: Instant::now(), refusal: Arc::default() }
+        Self {
+            memory,
+            node,
+            progress: OnceLock::new(),
+            began: Instant::now(),
+            lines: AtomicU32::new(0),
+            refusal: Arc::default(),
+        }
     }
 
     /// Begins to follow how the log and the snapshot are read. Ends the start if they do not fit into memory.
@@ -69,20 +80,23 @@ impl Starting {
         describe(self.state())
     }
 
-    /// Writes a line to the log if one is due.
-    pub fn tell(&self, lines: &mut u32) {
-        if self.began.elapsed() >= LINE_EVERY * (*lines + 1) {
-            *lines += 1;
-            tracing::info!("the node starts: {}", self.describe());
-        }
+    /// Fails if the start was given up.
+    pub fn check(&self) -> io::Result<()> {
+        self.refusal.get().map_or(Ok(()), |why| Err(io::Error::new(io::ErrorKind::OutOfMemory, why.as_str())))
     }
 
-    /// Notes that everything was read. Returns why the start was given up, if it was.
-    pub fn end(&self) -> Option<&str> {
-        if let Some(progress) = self.progress.get() {
-            progress.guard(None);
+    /// Notes that everything was read. Fails if the start was given up.
+    pub fn end(&self) -> io::Result<()> {
+        self.progress.get().inspect(|progress| progress.guard(None));
+        self.check()
+    }
+
+    /// Writes a line to the log if one is due.
+    pub fn tell(&self) {
+        if self.began.elapsed() >= LINE_EVERY * (self.lines.load(Ordering::Relaxed) + 1) {
+            self.lines.fetch_add(1, Ordering::Relaxed);
+            tracing::info!("the node starts: {}", self.describe());
         }
-        self.refusal.get().map(String::as_str)
     }
 }
 
@@ -127,7 +141,7 @@ fn too_large(state: StartState, room: &MemoryLimit, used_bytes: u64, began_with_
     };
     format!(
         "the graph does not fit into memory. {} has {} MiB, of which {} MiB are left; this process used {} MiB when the start \
-         was given up ({}). Give it {needed}, and start the node again. Nothing on disk was changed",
+         was given up ({}). Give it {needed}, and start the node again. No data were lost",
         room.name,
         room.bytes / MIB,
         room.left_bytes / MIB,

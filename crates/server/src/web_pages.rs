@@ -27,7 +27,7 @@ impl WebPages {
 
     /// Returns true if the page was served by a member of this cluster, or by another program on the same host.
     fn is_own(&self, origin: &str, host: &str) -> bool {
-        let status = self.node_context.home().raft.status();
+        let status = self.node_context.system().raft.status();
         let addresses = || status.members.iter().map(|member| &member.address).chain([&status.address]);
         // Somebody can let a name of his own point to the address of this node. Pages under that name would
         // otherwise be pages of the same host.
@@ -41,8 +41,7 @@ impl WebPages {
     }
 
     fn requires_logon(&self) -> bool {
-        let (home, security) = (self.node_context.home(), &self.node_context.security);
-        home.replica.with_published(|published| security.requires_logon(published.view.accounts()))
+        self.node_context.security.requires_logon()
     }
 }
 

@@ -58,7 +58,7 @@ impl Frontend for ByHand {
 
 fn start() -> Node {
     let config = Config::from_json(SETTINGS).expect("the settings are complete");
-    Node::start(&config, Arc::new(ByHand), Arc::default()).expect("a node in memory starts")
+    Node::start(&config, Arc::new(ByHand), common::procedures()).expect("a node in memory starts")
 }
 
 /// Runs a statement. Returns its records as bytes with the last summary, or the code of its failure.
@@ -132,7 +132,7 @@ fn statements_bookmarks_and_levels() {
             Some(Value::String(bookmark)) => Arc::clone(bookmark),
             other => panic!("{other:?}"),
         };
-        assert_eq!(bookmark.as_ref(), "samyama:neo4j:2");
+        assert_eq!(bookmark.as_ref(), "samyama:neo4j/1:2");
         let after = TransactionOptions { bookmarks: vec![bookmark], ..TransactionOptions::default() };
         let (records, _) = ask(&mut client, "COUNT", Some(&after)).await.expect("it runs");
         assert_eq!(count(&records), 1);

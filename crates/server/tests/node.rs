@@ -25,7 +25,7 @@ impl Frontend for NoFrontend {
 
 fn start() -> Node {
     let config = Config::from_json(SETTINGS).expect("the settings are complete");
-    Node::start(&config, Arc::new(NoFrontend), Arc::default()).expect("a node in memory starts")
+    Node::start(&config, Arc::new(NoFrontend), common::procedures()).expect("a node in memory starts")
 }
 
 fn get(address: SocketAddr, path: &str) -> (u16, String) {
@@ -51,14 +51,14 @@ fn a_node_says_how_it_is() {
     let status: serde_json::Value = serde_json::from_str(&body).expect("it is JSON");
     assert_eq!(code, 200);
     assert_eq!(status["role"], "leader");
-    assert_eq!(status["applied_index"], 1, "the leader's first entry");
+    assert_eq!(status["databases"][0]["applied_index"], 1, "the leader's first entry");
     assert_eq!(status["members"][0]["id"], 1);
     let (_, metrics) = get(http, "/metrics");
     for line in metrics.lines().filter(|line| !line.starts_with('#')) {
         let (name, value) = line.rsplit_once(' ').expect("a name and a value");
         assert!(name.starts_with("samyama_") && value.parse::<f64>().is_ok(), "{line}");
     }
-    assert!(metrics.contains("\nsamyama_raft_applied_index 1\n"), "{metrics}");
+    assert!(metrics.contains("\nsamyama_raft_applied_index{database=\"neo4j\"} 1\n"), "{metrics}");
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn a_wrong_configuration_names_the_key() {
     let config = Config::from_json(
         &SETTINGS.replace("\"bolt\": \"127.0.0.1:0\"", &format!("\"bolt\": \"{address}\"")),
     );
-    let error = Node::start(&config.expect("complete"), Arc::new(NoFrontend), Arc::default())
+    let error = Node::start(&config.expect("complete"), Arc::new(NoFrontend), common::procedures())
         .err()
         .expect("the port is taken");
     assert!(error.to_string().contains("listen.bolt"), "{error}");

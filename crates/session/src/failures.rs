@@ -9,7 +9,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use samyama_api::Failure;
 use samyama_base::panics::{Fatal, PanicId};
-use samyama_exec::{ErrorKind, ExecError, Forbidden};
+use samyama_exec::{ErrorKind, ExecError};
 use samyama_graph::{Map, Value};
 use samyama_raft::{LogIndex, ReadError};
 use samyama_replica::limits::ANSWERS_ROWS_BYTES_MAX;
@@ -31,10 +31,10 @@ pub const DATABASE_UNAVAILABLE: &str = "Neo.TransientError.Database.DatabaseUnav
 pub const ABANDONED: &str = "Neo.TransientError.Transaction.Outdated";
 
 /// The code for what the user has no privilege for.
-pub const FORBIDDEN: &str = Forbidden::CODE;
+pub const FORBIDDEN: &str = "Neo.ClientError.Security.Forbidden";
 /// The code for a user who has to choose a new password first.
 pub const CREDENTIALS_EXPIRED: &str = "Neo.ClientError.Security.CredentialsExpired";
-pub const FORBIDDEN_STATUS: &str = Forbidden::GQL_STATUS;
+pub const FORBIDDEN_STATUS: &str = "42NFF";
 /// The code for a client that has not logged on, or not with the right password.
 pub const UNAUTHORIZED: &str = "Neo.ClientError.Security.Unauthorized";
 
@@ -66,13 +66,6 @@ pub fn alias_after_command(alias: &str) -> Failure {
         "The alias `{alias}` cannot be used in a transaction that has run an administration command. Commit that first."
     );
     Failure::new("Neo.ClientError.Statement.AccessMode", "42NA5", message)
-}
-
-/// Returns the failure for a statement that would change the graph or its schema in the database `system`.
-pub fn write_to_system() -> Failure {
-    let message = "Nodes, relationships, indexes and constraints cannot be changed in the database `system`. \
-                   Choose another database, for example with `USE neo4j`.";
-    Failure::new("Neo.ClientError.Statement.SemanticError", "42N17", message)
 }
 
 /// Returns the failure for a statement that names several graphs, but is not on a composite database.
@@ -407,15 +400,6 @@ pub fn credentials_expired() -> Failure {
     )
 }
 
-/// Returns the failure for a change of users that not all members could read in the log.
-pub fn members_too_old() -> Failure {
-    Failure::new(
-        UNAVAILABLE,
-        NO_ROOM,
-        "Nothing was done: a member of the cluster has an earlier version, which knows no users and roles. Upgrade it first.",
-    )
-}
-
 pub fn invalid(message: impl Into<String>) -> Failure {
     Failure::new("Neo.ClientError.Request.Invalid", "08N06", message)
 }
@@ -441,10 +425,13 @@ pub fn parameter_missing(names: &[Arc<str>]) -> Failure {
     failure
 }
 
-pub fn forbidden(Forbidden(message): Forbidden) -> Failure {
-    Failure::new(FORBIDDEN, FORBIDDEN_STATUS, message)
+pub fn not_initialised() -> Failure {
+    Failure::new(
+        DATABASE_UNAVAILABLE,
+        "08N09",
+        "This node knows no databases yet: a majority of the members has to run first.",
+    )
 }
-
 #[cfg(test)]
 mod tests {
     use samyama_replica::writer::Refusal;

@@ -10,6 +10,7 @@
 
 pub mod admit;
 pub mod compile;
+pub mod controller;
 pub mod database;
 pub mod failures;
 pub mod forward;

@@ -71,3 +71,6 @@ pub const THREAD_PLANS_QUESTIONS: u32 = 100_000;
 
 /// The longest text, with the types of its parameters, whose plan a thread keeps for itself.
 pub const THREAD_PLAN_KEY_BYTES_MAX: usize = 4 * 1024;
+
+/// The least length of a new password. Neo4j has the same by default.
+pub const PASSWORD_CHARACTERS_MIN: usize = 8;

@@ -4,11 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use samyama_bolt::limits::QUERY_BYTES_MAX;
-use samyama_exec::{
-    ClusterMember, ClusterMembers, CompiledText, ExecError, Parameters, QueryCompiler, Resources, WaitLimits,
-};
-use samyama_graph::{InitialMember, Map};
-use samyama_raft::{MemberStatus, NodeAddress};
+use samyama_exec::{CompiledText, ExecError, QueryCompiler, Resources, WaitLimits};
+use samyama_graph::Map;
 
 use crate::compile::plan_cache::Prepared;
 use crate::database::Database;
@@ -31,7 +28,7 @@ impl SessionState {
         Resources {
             database_uuid: Arc::clone(&state.database.uuid),
             compiler: Some(Arc::<Self>::clone(&state)),
-            cluster: Some(Arc::<Self>::clone(&state)),
+
             session: Some(Arc::<Self>::clone(&state)),
             ..state.node_context.resources.clone()
         }
@@ -80,23 +77,11 @@ impl QueryCompiler for SessionState {
                 None if wait_limits.may_wait => self.compile_now(procedure, text, parameters, wait_limits)?,
                 None => return Err(ExecError::budget_spent()),
             };
-        let parameters = Parameters { named: Arc::clone(parameters), literals: prepared.literals.to_vec() };
+        let parameters = prepared.bind(parameters);
         Ok(CompiledText {
             plan: Arc::clone(&prepared.plan),
             fields: Arc::clone(&prepared.fields),
             parameters,
         })
-    }
-}
-
-impl ClusterMembers for SessionState {
-    fn members(&self) -> Vec<ClusterMember> {
-        let member = |status: MemberStatus| {
-            let NodeAddress { peer, bolt, http } = status.address;
-            let address =
-                InitialMember { node: status.id, peer: peer.into(), bolt: bolt.into(), http: http.into() };
-            ClusterMember { address, votes: status.voter }
-        };
-        self.node_context.home().raft.status().members.into_iter().map(member).collect()
     }
 }

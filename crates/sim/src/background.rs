@@ -1,4 +1,4 @@
-//! The other groups of each node, in runs in which the checked database does not belong to the first group. All groups share
+//! The other groups of each node, in runs in which the checked database does not belong to the system group. All groups share
 //! the log, the network and the heartbeats of their nodes. The other ones do little: each leader writes now and then, and the
 //! state is a chain of checksums, which must be the same on all nodes and in all their lives.
 
@@ -36,7 +36,7 @@ struct Chain {
     last: u32,
 }
 
-/// Opens the first group of a node, and `further` more.
+/// Opens the system group of a node, and `further` more.
 pub async fn open(
     life: &Arc<Life>,
     links: &Links,
@@ -50,7 +50,7 @@ pub async fn open(
     };
     let others: Vec<_> = (FURTHER_FROM..FURTHER_FROM + further).map(of_group).collect();
     let mut members = Vec::new();
-    for (group, environment) in [(GroupId::FIRST, first)].into_iter().chain(others) {
+    for (group, environment) in [(GroupId::SYSTEM, first)].into_iter().chain(others) {
         let chain = Chain { group, life: Arc::clone(life), links: Arc::clone(links), last: 0 };
         members.push(Member::open(config.clone(), group, Box::new(chain), environment).await?);
     }

@@ -258,7 +258,7 @@ impl Cluster {
             MemberEnvironment::own::<Simulated>(disks(&life.drive, Some(life)), wire, &config, incarnation)?
                 .with_snapshot_chunks(self.setup.snapshot_chunk_bytes);
         let groups = Groups::default();
-        let (environment, background) = if self.setup.group == GroupId::FIRST {
+        let (environment, background) = if self.setup.group == GroupId::SYSTEM {
             (environment, Vec::new())
         } else {
             let other = environment.of_group(Some(life.drive.folder(OTHER_SNAPSHOTS, Some(life))), true);
@@ -523,7 +523,7 @@ fn durable_log(drive: &Arc<Drive>, config: &NodeConfig, group: GroupId) -> io::R
     }
     let log = recover(&disks, config)?.group(group)?;
     let snapshots = match group {
-        GroupId::FIRST => disks.snapshots.list()?,
+        GroupId::SYSTEM => disks.snapshots.list()?,
         _ => drive.folder(OTHER_SNAPSHOTS, None).list()?,
     };
     let newest = snapshots.iter().filter(|name| !name.contains('.')).max();

@@ -158,7 +158,7 @@ impl Setup {
     pub fn draw_moves(world: &World) -> Setup {
         let drawn = std::iter::repeat_with(|| Setup::draw(world, None)).find(|setup| setup.nodes > 1);
         let (drawn, spares) = (drawn.unwrap_or_else(|| Setup::plain(3)), world.between(0, 2));
-        Setup { nodes: drawn.nodes + spares, spares, has_moves: true, group: GroupId::FIRST, ..drawn }
+        Setup { nodes: drawn.nodes + spares, spares, has_moves: true, group: GroupId::SYSTEM, ..drawn }
     }
 
     /// Returns a setup without random choices and without faults, for schedules that are written by hand.
@@ -167,7 +167,7 @@ impl Setup {
             nodes,
             spares: 0,
             has_moves: false,
-            group: GroupId::FIRST,
+            group: GroupId::SYSTEM,
             further_groups: 0,
             has_pauses: false,
             election_timeout_ms: (150, 300),

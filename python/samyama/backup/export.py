@@ -12,11 +12,10 @@ from contextlib import contextmanager
 from typing import Any
 
 from samyama._session import Session, Transaction
-from samyama._summary import Summary
 from samyama.backup.file import Contents, Head, new_head
 from samyama.backup.values import encode
 
-__all__ = ["Export", "export_graph", "require_graph"]
+__all__ = ["Export", "export_graph"]
 
 
 class Export:
@@ -27,7 +26,6 @@ class Export:
         count = transaction.run("MATCH (n) RETURN count(n) AS nodes")
         nodes = count.single(strict=True)["nodes"]
         summary = count.consume()
-        require_graph(summary)
         self._require_everything()
         relationships = transaction.run("MATCH ()-[r]->() RETURN count(r) AS n")
         self.head: Head = new_head(program, summary.index, summary.term)
@@ -82,14 +80,6 @@ class Export:
         self._require_everything()
 
 
-def require_graph(summary: Summary) -> None:
-    """Raises: ValueError: the statement was sent to ``system``, where the first database answers for the graph."""
-    if summary.database == "system":
-        raise ValueError(
-            "`system` has no graph: a backup holds no users, roles or privileges. Name another database"
-        )
-
-
 def _properties(properties: dict[str, Any]) -> dict[str, Any]:
     return {key: encode(value) for key, value in properties.items()}
 
@@ -101,7 +91,7 @@ def export_graph(session: Session, program: str) -> Iterator[Export]:
     The transaction sets no time limit: the view that it holds needs more memory only as the graph
     changes. The node's ``limits.query_timeout_ms`` applies to it as to any other.
 
-    Raises: ValueError: the database is ``system``, or the user may not see all of it.
+    Raises: ValueError: the user may not see all of the database.
     """
     with session.begin_transaction() as transaction:
         yield Export(transaction, program)

@@ -15,7 +15,6 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, TypeVar
 
 from samyama._session import Session, Transaction
-from samyama.backup.export import require_graph
 from samyama.backup.file import Contents
 from samyama.backup.values import decode
 from samyama.export.literals import quote_name
@@ -43,7 +42,7 @@ def load_graph(
 
     Raises:
         NotEmpty: there are nodes, indexes or constraints already.
-        ValueError: the database is ``system``, its name has come to stand for another one, or a record cannot be
+        ValueError: the name of the database has come to stand for another one, or a record cannot be
             loaded although the file is undamaged.
         SamyamaError: the database refuses a record, for example because it violates a constraint.
     """
@@ -56,10 +55,7 @@ def load_graph(
 
 
 def _require_no_nodes(runner: Session | Transaction) -> None:
-    count = runner.run("MATCH (n) RETURN count(n) AS n")
-    nodes = count.single(strict=True)[0]
-    require_graph(count.consume())
-    if nodes:
+    if nodes := runner.run("MATCH (n) RETURN count(n) AS n").single(strict=True)[0]:
         raise NotEmpty(f"there are {nodes} nodes in it")
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import statistics
 import time
-from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -38,13 +37,13 @@ def measure_databases(
     cluster: Cluster, databases: int, written: int, duration_ms: int, rounds: int
 ) -> Iterator[str]:
     """Create the databases, and yield a line for each figure. One node is dead afterwards."""
-    yield f"idle, the home database alone: {_idle(cluster, duration_ms)}"
+    yield f"idle, neo4j alone: {_idle(cluster, duration_ms)}"
     names = [f"db{number}" for number in range(databases)]
     with BoltConnection(cluster.leader().bolt, timeout_s=TIMEOUT_S) as connection:
         for name in names:
             connection.run(f"CREATE DATABASE {name} WAIT")
     _leaders(cluster, databases)
-    wait_until("all databases to be idle", lambda: _are_idle(cluster, databases), TIMEOUT_S)
+    wait_until("all databases to be idle", lambda: _are_idle(cluster, databases + 1), TIMEOUT_S)
     yield f"idle, {databases} databases more: {_idle(cluster, duration_ms)}"
     for depth in DEPTHS:
         pairs = []
@@ -69,14 +68,15 @@ def measure_databases(
 
 
 def _leaders(cluster: Cluster, databases: int) -> dict[str, Node]:
-    """Wait until the leaders are spread evenly, and return the leader of each database."""
+    """Wait until each new database is led by its preferred leader, and return these."""
 
     def spread() -> dict[str, Node] | None:
-        found = cluster.database_leaders()
-        led = Counter(found.values())
-        counts = [led[node.id] for node in cluster]
-        is_spread = len(found) == databases and max(counts) - min(counts) <= 1
-        return {name: cluster.node(id) for name, id in found.items()} if is_spread else None
+        listed = cluster.nodes[0].status().listed
+        wanted = {one.name: one.preferred_leader for one in listed if one.preferred_leader}
+        is_spread = (
+            len(wanted) == databases and wanted.items() <= cluster.database_leaders().items()
+        )
+        return {name: cluster.node(id) for name, id in wanted.items()} if is_spread else None
 
     return wait_until("the leaders to be spread", spread, TIMEOUT_S)
 
@@ -124,7 +124,9 @@ def _rate(leaders: dict[str, Node], names: list[str], depth: int, duration_ms: i
 
 def _failover(cluster: Cluster, leaders: dict[str, Node]) -> list[float]:
     """Kill a node. Return for each database that it led when a write through another node was acknowledged."""
-    victim, other = cluster.leader(), cluster.followers()[0]
+    # The worst case is a node that leads `system`, too.
+    victim = max(leaders.values(), key=lambda node: node.status("system").role == "leader")
+    other = next(node for node in cluster if node is not victim)
     names = [name for name, node in leaders.items() if node is victim]
     with ExitStack() as stack, ThreadPoolExecutor(len(names)) as threads:
         clients = {

@@ -5,9 +5,7 @@ from __future__ import annotations
 import os
 import platform
 import re
-import shutil
 import statistics
-import subprocess
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -77,14 +75,19 @@ def machine() -> dict[str, str]:
     }
 
 
-def measure(directory: Path, duration_ms: int, told: Callable[[Measured], None]) -> Suite:
-    """Measure all figures, with data in ``directory``. ``told`` is called with each figure when it is known."""
+def measure(
+    directory: Path, duration_ms: int, told: Callable[[Measured], None], store_report: str | None
+) -> Suite:
+    """Measure all figures, with data in ``directory``. ``told`` is called with each figure when it is known.
+
+    The figures of the graph store alone are taken from ``store_report``, and are left out without it.
+    """
     found, before = machine(), sync_floor(directory)
     measured = []
     for one in (
         *_writes(directory, duration_ms),
         *_reads(directory, duration_ms),
-        *_engine(),
+        *(_store(store_report) if store_report is not None else ()),
         *_embedded(),
     ):
         told(one)
@@ -210,32 +213,8 @@ def _must_succeed(load: Load) -> None:
         raise RuntimeError(f"{load.statement}: {report.errors}")
 
 
-def _engine() -> Iterator[Measured]:
-    """Measure the graph store alone, with an example program of its crate.
-
-    Yields nothing if there is no checkout of the sources or no cargo.
-    """
-    # `make bench` installs the package into a folder below `target`, so the depth varies.
-    example = "crates/graph/examples/load.rs"
-    checkout = next(
-        (up for up in Path(__file__).resolve().parents if (up / example).exists()), None
-    )
-    if checkout is None or shutil.which("cargo") is None:
-        return
-    command = [
-        "cargo",
-        "run",
-        "--release",
-        "--quiet",
-        "-p",
-        "samyama-graph",
-        "--example",
-        "load",
-        "--",
-        "1000000",
-        "10",
-    ]
-    text = subprocess.run(command, cwd=checkout, capture_output=True, text=True, check=True).stdout
+def _store(text: str) -> Iterator[Measured]:
+    """Read the figures of the graph store from the output of ``crates/graph/examples/load.rs``."""
     relationship = re.search(r"relationships: .* ([\d.]+) bytes each", text)
     count = re.search(r"3-hop count: ([\d.]+) us", text)
     array = re.search(r"plain array: ([\d.]+) us", text)

@@ -138,7 +138,14 @@ def _parameter(text: str) -> tuple[str, Generator]:
     type=click.Path(dir_okay=False, path_type=Path),
     help="Write everything there, too.",
 )
-def suite(seconds: float, directory: Path | None, json_file: Path | None) -> None:
+@click.option(
+    "--store-report",
+    type=click.Path(dir_okay=False, exists=True, path_type=Path),
+    help="Judge this output of the graph store's own benchmark, too; `make bench` makes it.",
+)
+def suite(
+    seconds: float, directory: Path | None, json_file: Path | None, store_report: Path | None
+) -> None:
     """Start real processes and measure the figures of a release. Exit code 1: a figure missed its floor.
 
     \b
@@ -154,7 +161,8 @@ def suite(seconds: float, directory: Path | None, json_file: Path | None) -> Non
         click.echo(f"{one.name}: {one.value:.6g}", err=True)
 
     with tempfile.TemporaryDirectory(prefix="samyama-bench-", dir=directory) as place:
-        done = measure(Path(place), round(seconds * 1000), told)
+        store = store_report.read_text("utf-8") if store_report else None
+        done = measure(Path(place), round(seconds * 1000), told, store)
     console = Console() if sys.stdout.isatty() else Console(width=170)
     print_suite(console, done)
     if json_file is not None:

@@ -17,12 +17,13 @@ from samyama.cli import copies, creation
 from samyama.cli import members as members_commands
 from samyama.cli.addresses import HTTP_DEFAULT, cluster_options
 from samyama.cluster.client import (
-    NodeUnreachable,
+    DEFAULT_DATABASE,
+    SYSTEM_DATABASE,
     Refused,
     transfer_leadership,
 )
-from samyama.cluster.databases import HOME, by_database
-from samyama.cluster.diagnosis import Finding, diagnose, is_well, summary_of
+from samyama.cluster.databases import DatabaseSurvey, by_database
+from samyama.cluster.diagnosis import Finding, diagnose, is_well
 from samyama.cluster.survey import NodeAnswer, Survey, take_survey
 from samyama.cluster.verification import Verdict, verify
 from samyama.exits import Exit
@@ -51,22 +52,28 @@ def command() -> None:
 
 @command.command()
 @cluster_options
+@click.option("--database", "name", metavar="NAME", help="The database whose copies are listed.")
 @_json_flag
-def status(addresses: tuple[str, ...], as_json: bool) -> None:
+def status(addresses: tuple[str, ...], name: str | None, as_json: bool) -> None:
     """Show the status of every member and every database, and what is wrong.
 
-    Exit code 0: the cluster is healthy. 1: it is not. 3: no node answers.
+    The first table lists the copies of one database: by default neo4j, or system if neo4j is stopped
+    or dropped. Exit code 0: the cluster is healthy. 1: it is not. 3: no node answers. 4: there is no
+    such database.
 
     \b
     Example: samyama cluster status 10.0.0.1:7474
     """
     survey = _survey(addresses)
-    findings = diagnose(survey)
+    database, findings = _database(survey, name), diagnose(survey)
     if as_json:
-        _print_json({**_as_data(survey), "findings": findings, "healthy": is_well(findings)})
+        _print_json(
+            {**_as_data(survey, database), "findings": findings, "healthy": is_well(findings)}
+        )
     else:
         console = _console()
-        _print_status(console, survey)
+        _print_copies(console, survey, database)
+        _print_databases(console, survey)
         _print_findings(console, findings)
     sys.exit(Exit.DONE if is_well(findings) else Exit.NO)
 
@@ -109,9 +116,15 @@ def members(addresses: tuple[str, ...], as_json: bool) -> None:
 @command.command("transfer-leader")
 @click.argument("target", required=False, metavar="[ID]")
 @cluster_options
+@click.option("--database", "name", metavar="NAME", help="Only this database; it may be system.")
 @_json_flag
-def transfer_leader(target: str | None, addresses: tuple[str, ...], as_json: bool) -> None:
+def transfer_leader(
+    target: str | None, addresses: tuple[str, ...], name: str | None, as_json: bool
+) -> None:
     """Transfer leadership to member ID, or to the most advanced follower.
+
+    By default this moves system and the oldest database, which is neo4j in a new cluster. The other
+    databases have preferred leaders, to which leadership returns by itself.
 
     Open transactions on the leader fail with a retryable error, and drivers run them again. Exit
     code 0: another node leads. 3: no node answers. 4: the request was refused.
@@ -127,22 +140,28 @@ def transfer_leader(target: str | None, addresses: tuple[str, ...], as_json: boo
             f"a member's id is a number, an address is HOST:PORT; {target} is neither"
         )
     survey = _survey(addresses)
-    http = survey.leader_http
-    if http is None:
-        click.echo("samyama cluster: nobody leads now", err=True)
-        sys.exit(Exit.REFUSED)
-    try:
-        leader = transfer_leadership(http, int(target) if target is not None else None)
-    except Refused as error:
-        click.echo(f"samyama cluster: {error}", err=True)
-        sys.exit(Exit.REFUSED)
-    except NodeUnreachable as error:
-        click.echo(f"samyama cluster: {error}", err=True)
-        sys.exit(Exit.UNREACHABLE)
+    leader = int(target) if target is not None else None
+    chosen = [_database(survey, name)] if name else _transferable(survey, leader)
+    with members_commands.failures():
+        for one in chosen:
+            if one.leader is None:
+                raise Refused(f"nobody leads {one.name} now")
+            leader = transfer_leadership(survey.addresses[one.leader], leader, database=one.name)
+            if not as_json:
+                click.echo(f"node {leader} leads {one.name}")
+            if one.preferred_leader not in (None, leader):
+                click.echo(
+                    f"it will return to its preferred leader, node {one.preferred_leader}", err=True
+                )
     if as_json:
-        _print_json({"leader": leader})
-    else:
-        click.echo(f"node {leader} leads")
+        _print_json({"leader": leader, "databases": [one.name for one in chosen]})
+
+
+def _transferable(survey: Survey, target: int | None) -> list[DatabaseSurvey]:
+    """Return the running databases whose leadership can go to the target and stays there, and then ``system``."""
+    *others, system = by_database(survey)
+    free = (one for one in others if not one.is_stopped and one.preferred_leader is None)
+    return [*(one for one in free if len(one.voters) > 1 and target in (None, *one.voters)), system]
 
 
 @command.command()
@@ -162,8 +181,9 @@ def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> Non
         survey = take_survey(addresses or (HTTP_DEFAULT,))
         findings = diagnose(survey)
         are_led = all(one.is_stopped or one.leader is not None for one in by_database(survey))
-        if survey.leader is not None and (are_led if leader_only else is_well(findings)):
-            click.echo(f"node {survey.leader.id} leads in term {survey.leader.term}")
+        is_placed = survey.leader is not None and not survey.leader.is_placement_pending
+        if is_placed and (are_led if leader_only else is_well(findings)):
+            click.echo(_leadership(_database(survey, None)))
             return
         if time.monotonic() > deadline:
             break
@@ -191,10 +211,8 @@ def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) 
     """
     survey, deadline = _survey(addresses), time.monotonic() + timeout_s
     https = {answer.id: answer.http for answer in survey.answers}
-    databases = by_database(survey)
     results: dict[str, dict[str, Any]] = {}
-    for database in databases:
-        prefix = f"{database.name}: " if len(databases) > 1 else ""
+    for database in by_database(survey):
         if database.is_stopped:
             results[database.name] = {"equal": not database.quarantined, "stopped": True}
             lines = ["not compared, because it is stopped"]
@@ -209,10 +227,10 @@ def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) 
         results[database.name]["quarantined"] = database.quarantined
         lines += [f"QUARANTINED on node {id}: {why}" for id, why in database.quarantined.items()]
         for line in [] if as_json else lines:
-            click.echo(prefix + line)
+            click.echo(f"{database.name}: {line}")
     is_equal = all(result["equal"] for result in results.values())
     if as_json:
-        _print_json({**results[HOME], "equal": is_equal, "databases": results})
+        _print_json({"equal": is_equal, "databases": results})
     sys.exit(Exit.DONE if is_equal else Exit.NO)
 
 
@@ -240,6 +258,18 @@ def _survey(addresses: Sequence[str]) -> Survey:
     return survey
 
 
+def _database(survey: Survey, name: str | None) -> DatabaseSurvey:
+    """Return the named database, or exit. Without a name, return the default one if it runs, or else ``system``."""
+    databases = {one.name: one for one in by_database(survey)}
+    if name is None:
+        default = databases.get(DEFAULT_DATABASE)
+        return default if default and not default.is_stopped else databases[SYSTEM_DATABASE]
+    if name.lower() not in databases:
+        click.echo(f"samyama cluster: {name} is not among {', '.join(databases)}", err=True)
+        sys.exit(Exit.REFUSED)
+    return databases[name.lower()]
+
+
 def _say_nobody(survey: Survey) -> None:
     for answer in survey.answers:
         click.echo(f"samyama cluster: {answer.error}", err=True)
@@ -257,12 +287,12 @@ def _print_json(data: Any) -> None:
     click.echo(msgspec.json.format(msgspec.json.encode(data), indent=2).decode())
 
 
-def _as_data(survey: Survey) -> dict[str, Any]:
-    newest, leader = survey.newest, survey.leader
+def _as_data(survey: Survey, database: DatabaseSurvey) -> dict[str, Any]:
     return {
-        "cluster_id": newest.cluster_id if newest else None,
-        "leader": leader.id if leader else None,
-        "term": newest.term if newest else None,
+        "cluster_id": survey.newest.cluster_id if survey.newest else None,
+        "database": database.name,
+        "leader": database.leader,
+        "term": database.newest.term if database.newest else None,
         "nodes": survey.answers,
     }
 
@@ -276,40 +306,39 @@ def _table(columns: Sequence[str], right: set[str]) -> Table:
     return table
 
 
-def _print_status(console: Console, survey: Survey) -> None:
-    newest, leader = survey.newest, survey.leader
-    assert newest is not None, "somebody answered"
-    leads = f"node {leader.id} leads in term {leader.term}" if leader else "nobody leads"
-    console.print(Text(f"{leads}; {summary_of(newest)}"))
+def _leadership(database: DatabaseSurvey) -> str:
+    if database.leader is None:
+        return f"nobody leads {database.name}"
+    return f"node {database.leader} leads {database.name} in term {database.copies[database.leader].term}"
+
+
+def _print_copies(console: Console, survey: Survey, database: DatabaseSurvey) -> None:
+    """Show the leader and the size of one database, and its copy on each node."""
+    heading = _leadership(database)
+    if (newest := database.newest) is not None:
+        nodes = f"{newest.nodes:,} node{'s' * (newest.nodes != 1)}"
+        relationships = f"{newest.relationships:,} relationship{'s' * (newest.relationships != 1)}"
+        heading += f"; {nodes}, {relationships} at log index {newest.applied_index:,}"
+    console.print(Text(heading))
     table = _table(
         ["id", "role", "http", "term", "applied", "behind", "for"],
         right={"id", "term", "applied", "behind", "for"},
     )
-    lags = {member.id: member for member in leader.members} if leader else {}
+    lags = {m.id: (m.lag_entries, m.lag_ms) for m in database.members if m.id != database.leader}
     for answer in survey.answers:
-        lag = lags.get(answer.id or 0)
-        is_follower = leader is not None and answer.id != leader.id and lag is not None
-        behind = (
-            f"{lag.lag_entries:,}" if is_follower and lag and lag.lag_entries is not None else ""
-        )
-        ms = lag.lag_ms if is_follower and lag else None
-        table.add_row(*_cells(answer), behind, "" if ms is None else _duration(ms))
+        entries, ms = lags.get(answer.id or 0, (None, None))
+        behind = "" if entries is None else f"{entries:,}"
+        table.add_row(*_cells(answer, database), behind, "" if ms is None else _duration(ms))
     console.print(table)
-    _print_databases(console, survey)
 
 
 def _print_databases(console: Console, survey: Survey) -> None:
-    """Show who leads which database, and where its copies are. ``neo4j`` is in the table above."""
-    databases = by_database(survey)[1:]
-    if not databases:
-        return
+    """Show who leads which database, and where its copies are."""
     columns = ["database", "leader", "on", "applied", "nodes", "relationships"]
     table = _table(columns, right=set(columns[3:]))
-    for database in databases:
+    for database in by_database(survey):
         leader = "nobody" if database.leader is None else f"node {database.leader}"
-        newest = max(
-            database.copies.values(), key=lambda c: (c.term, c.applied_index), default=None
-        )
+        newest = database.newest
         numbers = (newest.applied_index, newest.nodes, newest.relationships) if newest else ()
         on = ", ".join(map(str, sorted(database.copies)))
         state = "stopped" if database.is_stopped else leader
@@ -318,16 +347,20 @@ def _print_databases(console: Console, survey: Survey) -> None:
     console.print(table)
 
 
-def _cells(answer: NodeAnswer) -> list[Text | str]:
+def _cells(answer: NodeAnswer, database: DatabaseSurvey) -> list[Text | str]:
     id = "?" if answer.id is None else str(answer.id)
     status = answer.status
     if status is None:
         return [id, Text("no answer", "red"), answer.http, "", ""]
-    if status.fatal is not None:
-        role = Text("failed", "bold red")
+    copy = database.copies.get(status.id)
+    if status.fatal is not None or status.id in database.quarantined:
+        role = Text("failed" if status.fatal else "quarantined", "bold red")
+    elif copy is None:
+        role = Text("not served")
     else:
-        role = Text(status.role, "bold green" if status.role == "leader" else "")
-    return [id, role, answer.http, str(status.term), f"{status.applied_index:,}"]
+        role = Text(copy.role, "bold green" if copy.role == "leader" else "")
+    numbers = (str(copy.term), f"{copy.applied_index:,}") if copy else ("", "")
+    return [id, role, answer.http, *numbers]
 
 
 def _duration(ms: int) -> str:

@@ -8,6 +8,7 @@ import time
 import click
 
 from samyama.cli.addresses import HTTP_DEFAULT, cluster_options
+from samyama.cli.members import failures
 from samyama.cluster.client import NodeUnreachable, Refused, fetch_status, rebuild_copy
 from samyama.cluster.databases import obstacles_to_stop
 from samyama.cluster.survey import Survey, take_survey
@@ -32,11 +33,6 @@ def _find(node: str, addresses: tuple[str, ...]) -> tuple[Survey, int]:
     return survey, id
 
 
-def _exit_for(error: NodeUnreachable | Refused) -> SystemExit:
-    click.echo(f"samyama cluster: {error}", err=True)
-    return SystemExit(Exit.REFUSED if isinstance(error, Refused) else Exit.UNREACHABLE)
-
-
 @click.command("can-stop")
 @click.argument("node")
 @cluster_options
@@ -59,10 +55,8 @@ def can_stop(node: str, addresses: tuple[str, ...], wait_s: float, allow_downtim
     """
     deadline = time.monotonic() + wait_s
     while True:
-        try:
+        with failures():
             survey, id = _find(node, addresses)
-        except (NodeUnreachable, Refused) as error:
-            raise _exit_for(error) from None
         obstacles = obstacles_to_stop(survey, id)
         if all(one.is_permanent for one in obstacles) or time.monotonic() > deadline:
             break
@@ -92,9 +86,9 @@ def rebuild(database: str, node: str, addresses: tuple[str, ...], timeout_s: flo
     Example: samyama cluster rebuild films 2 10.0.0.1:7474
     """
     name, deadline = database.lower(), time.monotonic() + timeout_s
-    try:
+    with failures():
         survey, id = _find(node, addresses)
-        http = next((a.http for a in survey.answers if a.id == id and a.status is not None), None)
+        http = survey.addresses.get(id)
         if http is None:
             raise NodeUnreachable(f"node {id} does not answer")
         rebuild_copy(http, name)
@@ -108,8 +102,6 @@ def rebuild(database: str, node: str, addresses: tuple[str, ...], timeout_s: flo
                 )
                 sys.exit(Exit.NO)
             time.sleep(_PAUSE_S)
-    except (NodeUnreachable, Refused) as error:
-        raise _exit_for(error) from None
     click.echo(f"the copy of {name} on node {id} is no longer quarantined")
 
 

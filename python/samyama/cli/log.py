@@ -26,20 +26,12 @@ from samyama.inspect.render import (
 )
 from samyama.salvage import Refused, SalvagedDatabase, salvage
 
-__all__ = ["command", "noting"]
+__all__ = ["DATABASE", "command", "noting"]
 
 DIRECTORY = click.Path(exists=True, file_okay=False, path_type=Path)
 
 
-DATABASE = click.option("--database", help="A database by its name; else neo4j, or all of them.")
-
-
-def _group(directory: Path, database: str) -> int:
-    """Return the Raft group that keeps a database. Raises: BadParameter."""
-    try:
-        return group_of(directory, database)
-    except (Damage, ValueError) as problem:
-        raise click.BadParameter(str(problem), param_hint="'--database'") from None
+DATABASE = click.option("--database", help="The name or an alias of a database (default: neo4j).")
 
 
 @contextmanager
@@ -79,6 +71,7 @@ def command() -> None:
 @click.option("--from", "first", type=int, help="First log index of the entries shown.")
 @click.option("--to", "last", type=int, help="Last log index of the entries shown.")
 @DATABASE
+@click.option("--all", "of_all", is_flag=True, help="The records of all databases.")
 @click.option("--effects", is_flag=True, help="Below each entry what its transactions did.")
 @click.option("--json", "as_json", is_flag=True, help="One JSON object a record, a line each.")
 def show(
@@ -86,22 +79,30 @@ def show(
     first: int | None,
     last: int | None,
     database: str | None,
+    of_all: bool,
     effects: bool,
     as_json: bool,
 ) -> None:
-    """Show every record: votes, entries, truncations, purges, commit marks.
+    """Show the records of a database: votes, entries, truncations, purges, commit marks.
 
-    A bar before a record's number marks the end of a flush. Exit code 0: all records were read. 1:
+    If no database is named, and the log is damaged or has no neo4j, all records are shown. A bar
+    before a record's number marks the end of a flush. Exit code 0: all records were read. 1:
     there is damage, which is printed last.
 
     \b
     Example: samyama log show data --from 100 --to 120 --effects
     """
-    selection = Selection(first, last, None if database is None else _group(directory, database))
     with noting() as note:
         log = read_log(
             log_directory(directory), progress=lambda done, total: note("log", done, total)
         )
+    try:
+        group = None if of_all else group_of(log.directory.resolve().parent, database, log)
+    except (Damage, ValueError) as problem:
+        if database is not None:
+            raise click.BadParameter(str(problem), param_hint="'--database'") from None
+        group = None
+    selection = Selection(first, last, group)
     if as_json:
         for document in record_documents(log, selection):
             click.echo(msgspec.json.encode(document))
@@ -131,7 +132,10 @@ def verify_command(directory: Path, as_json: bool) -> None:
         log = verdict.log
         document = {
             "identity": plain(verdict.identity),
-            "state": plain(log.state) if log else None,
+            "groups": [
+                {"group": number, "database": verdict.names.get(number), "state": plain(one.state)}
+                for number, one in sorted(log.groups.items() if log else ())
+            ],
             "records": sum(len(segment.records) for segment in log.segments) if log else 0,
             "tear": plain(log.tear) if log else None,
             "snapshots": {
@@ -155,7 +159,7 @@ def verify_command(directory: Path, as_json: bool) -> None:
 @DATABASE
 @click.option("--json", "as_json", is_flag=True, help="One JSON object.")
 def graph(directory: Path, at: int | None, database: str | None, as_json: bool) -> None:
-    """Rebuild the graph from snapshot and log, and show its counts and the fingerprint that nodes show in /status.
+    """Rebuild a database from snapshot and log, and show its counts and the fingerprint that nodes show in /status.
 
     The directories of two nodes hold the same graph if the fingerprints at the same index are
     equal. Exit code 1: there is damage, or the index is not there.
@@ -165,9 +169,8 @@ def graph(directory: Path, at: int | None, database: str | None, as_json: bool) 
     """
     try:
         with noting() as note:
-            log_directory(directory)
-            group = 0 if database is None else group_of(directory, database)
-            found = replay(directory, at, note, group)
+            log = read_log(log_directory(directory))
+            found = replay(directory, at, note, group_of(directory, database, log), log)
     except (Damage, ValueError) as problem:
         click.echo(str(problem), err=True)
         sys.exit(Exit.NO)
@@ -248,8 +251,10 @@ def _describe_salvaged(database: SalvagedDatabase) -> str:
         parts.append("this node had no copy")
     else:
         parts.append("nothing is lost")
-    if database.group == 0 and (database.lost_entries or database.may_lose_more):
+    if database.name == "system" and (database.lost_entries or database.may_lose_more):
         parts.append("so may be changes of users, privileges and databases")
+    if database.is_renamed:
+        parts.append("`system` did not list it, so it has got this name")
     if database.unconfirmed_entries and database.kept_index is not None:
         parts.append(f"the last {database.unconfirmed_entries} are not known to be committed")
     return f"{name}{' (stopped)' * database.is_stopped}: {'; '.join(parts)}"

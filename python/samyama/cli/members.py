@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any, TypeVar
 
@@ -20,12 +20,11 @@ from samyama.cluster.change import (
     Tell,
     add_member,
     remove_member,
-    replace_member,
 )
-from samyama.cluster.client import NodeStatus, NodeUnreachable, NotNow, Refused
+from samyama.cluster.client import NodeUnreachable, NotNow, Refused
 from samyama.exits import Exit
 
-__all__ = ["add", "remove", "replace"]
+__all__ = ["add", "failures", "remove", "replace"]
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -48,16 +47,16 @@ def add(new: str, addresses: tuple[str, ...], timeout_s: float) -> None:
     """Add the node at NEW (its HTTP address) to the cluster at HOST:PORT.
 
     The node must be running, started with --join. It becomes a learner, receives a snapshot and the
-    log, and votes once it has caught up. If the command is interrupted, run it again: it continues.
-    Exit code 0: the node votes. 1: not done in time. 3: no node answers. 4: the request was
-    refused.
+    log of each of its databases, and votes once it has caught up. If the command is interrupted, run
+    it again: it continues. Exit code 0: the node votes, and every running database is where it
+    should be. 1: not done in time. 3: no node answers. 4: the request was refused.
 
     \b
     Example: samyama cluster add 10.0.0.4:7474 10.0.0.1:7474
     """
-    with _failures(), _progress() as tell:
-        members = Members(addresses or (HTTP_DEFAULT,), timeout_s)
-        node = add_member(members, new, tell)
+    with failures(), _progress() as tell:
+        members = Members(addresses or (HTTP_DEFAULT,), timeout_s, tell)
+        node = add_member(members, new)
     _say(members, f"node {node.id} is a member and votes")
 
 
@@ -68,16 +67,15 @@ def add(new: str, addresses: tuple[str, ...], timeout_s: float) -> None:
 def replace(old: int, new: str, addresses: tuple[str, ...], timeout_s: float) -> None:
     """Replace member OLD by the node at NEW (its HTTP address).
 
-    This works like `add`, but member OLD is removed in the same step in which the new one gets its
-    vote, so a lost node is never counted beside its replacement. OLD may be lost, wiped or healthy.
-    The exit codes are those of `add`.
+    This works like `add`. When the new node votes, the databases leave member OLD, and it is
+    removed. OLD may be lost, wiped or healthy. The exit codes are those of `add`.
 
     \b
     Example: samyama cluster replace 3 10.0.0.4:7474 10.0.0.1:7474
     """
-    with _failures(), _progress() as tell:
-        members = Members(addresses or (HTTP_DEFAULT,), timeout_s)
-        node = replace_member(members, old, new, tell)
+    with failures(), _progress() as tell:
+        members = Members(addresses or (HTTP_DEFAULT,), timeout_s, tell)
+        node = add_member(members, new, instead_of=old)
     _say(members, f"node {node.id} is a member and votes; node {old} is none any more")
 
 
@@ -87,7 +85,7 @@ def replace(old: int, new: str, addresses: tuple[str, ...], timeout_s: float) ->
 def remove(id: int, addresses: tuple[str, ...], timeout_s: float) -> None:
     """Remove member ID from the cluster at HOST:PORT for ever: an id is used only once.
 
-    If the member leads, it hands leadership over first. Stop its process afterwards: it serves no
+    Its databases move to the other members first. Stop its process afterwards: it serves no
     clients any more. The request is refused if the remaining members that answer would not be a
     majority. Exit code 0: it is no longer a member. 1: not done in time. 3: no node answers. 4: the
     request was refused.
@@ -95,14 +93,15 @@ def remove(id: int, addresses: tuple[str, ...], timeout_s: float) -> None:
     \b
     Example: samyama cluster remove 3 10.0.0.1:7474
     """
-    with _failures():
-        members = Members(addresses or (HTTP_DEFAULT,), timeout_s)
+    with failures(), _progress() as tell:
+        members = Members(addresses or (HTTP_DEFAULT,), timeout_s, tell)
         remove_member(members, id)
     _say(members, f"node {id} is no member any more: stop it if it runs")
 
 
 @contextmanager
-def _failures() -> Iterator[None]:
+def failures() -> Iterator[None]:
+    """Turn a failed request to the cluster into a message and an exit code."""
     try:
         yield
     except NodeUnreachable as error:
@@ -127,7 +126,7 @@ def _progress() -> Iterator[Tell]:
         return
     columns = (TextColumn("{task.description}"), BarColumn(), TimeElapsedColumn())
     with Bar(*columns, console=console, transient=True) as bar:
-        task = bar.add_task("waiting for the node", total=None)
+        task = bar.add_task("waiting for the cluster", total=None)
 
         def tell(progress: Progress) -> None:
             done, total, what = _measure(progress)
@@ -137,13 +136,18 @@ def _progress() -> Iterator[Tell]:
 
 
 def _lines() -> Tell:
-    last: list[object] = [None]
+    printed: set[object] = set()
 
     def tell(progress: Progress) -> None:
         done, total, what = _measure(progress)
-        mark = (progress.snapshot_bytes is not None, done * 10 // max(total, 1))
-        if mark != last[0]:
-            last[0] = mark
+        mark = (
+            progress.database,
+            progress.id,
+            progress.snapshot_bytes is not None,
+            done * 10 // max(total, 1),
+        )
+        if mark not in printed:
+            printed.add(mark)
             click.echo(what, err=True)
 
     return tell
@@ -151,36 +155,29 @@ def _lines() -> Tell:
 
 def _measure(progress: Progress) -> tuple[int, int, str]:
     """
-    >>> _measure(Progress(id=4, applied=None, last=9, snapshot_bytes=(1 << 20, 4 << 20)))
-    (1048576, 4194304, 'node 4: 1.0 of 4.0 MiB of the snapshot')
-    >>> _measure(Progress(id=4, applied=7, last=9, snapshot_bytes=None))
-    (7, 9, 'node 4: 7 of 9 log entries')
+    >>> _measure(Progress(database="films", id=4, applied=0, last=9, snapshot_bytes=(1 << 20, 4 << 20)))
+    (1048576, 4194304, 'films on node 4: 1.0 of 4.0 MiB of the snapshot')
+    >>> _measure(Progress(database="films", id=4, applied=7, last=9, snapshot_bytes=None))
+    (7, 9, 'films on node 4: 7 of 9 log entries')
     """
     if progress.snapshot_bytes is not None:
         done, total = progress.snapshot_bytes
         text = f"{done / (1 << 20):.1f} of {total / (1 << 20):.1f} MiB of the snapshot"
-        return done, total, f"node {progress.id}: {text}"
-    done = progress.applied or 0
-    return (
-        done,
-        progress.last,
-        f"node {progress.id}: {done:,} of {progress.last:,} log entries",
-    )
+    else:
+        done, total = progress.applied, progress.last
+        text = f"{done:,} of {total:,} log entries"
+    return done, total, f"{progress.database} on node {progress.id}: {text}"
 
 
 def _say(members: Members, what: str) -> None:
     click.echo(what)
     try:
-        _, leader = members.leader()
+        _, leader = members.survey()
     except (NotNow, NodeUnreachable):
         return
-    _warn_of_even(leader, [member.id for member in leader.members if member.voter])
-
-
-def _warn_of_even(leader: NodeStatus, voters: Sequence[int]) -> None:
+    voters = [str(member.id) for member in leader.members if member.voter]
     count = len(voters)
-    names = ", ".join(map(str, voters))
-    click.echo(f"voters: {names}; leader: {leader.id}")
+    click.echo(f"voters: {', '.join(voters)}")
     if count % 2 == 0:
         spare = (count - 1) // 2
         click.echo(

@@ -41,7 +41,7 @@ __all__ = ["command"]
     help="How rows are printed (default: table on a terminal, else plain).",
 )
 @credentials_options
-@click.option("--database", default="neo4j", show_default=True, help="The database to begin with.")
+@click.option("--database", help="The database to begin with (default: the user's home database).")
 @click.option(
     "--param",
     "parameters",
@@ -61,7 +61,7 @@ def command(
     commands: tuple[str, ...],
     files: tuple[Path, ...],
     format_: str | None,
-    database: str,
+    database: str | None,
     parameters: tuple[str, ...],
     summary: bool | None,
 ) -> None:

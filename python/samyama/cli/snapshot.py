@@ -8,9 +8,9 @@ from pathlib import Path
 import click
 import msgspec
 
-from samyama.cli.log import noting
+from samyama.cli.log import DATABASE, noting
 from samyama.exits import Exit
-from samyama.inspect import Damage, open_snapshot
+from samyama.inspect import Damage, group_of, open_snapshot, snapshot_files, snapshots_of
 from samyama.inspect.render import plain, snapshot_lines, state_document
 
 __all__ = ["command"]
@@ -22,20 +22,23 @@ def command() -> None:
 
 
 @command.command()
-@click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path))
+@click.argument("path", type=click.Path(exists=True, path_type=Path))
+@DATABASE
 @click.option(
     "--head", "head_only", is_flag=True, help="Do not read the graph, only what stands before it."
 )
 @click.option("--json", "as_json", is_flag=True, help="One JSON object.")
-def show(file: Path, head_only: bool, as_json: bool) -> None:
-    """Show what is in FILE (snapshots/snap-... of a data directory), and check it by computing its fingerprint again.
+def show(path: Path, database: str | None, head_only: bool, as_json: bool) -> None:
+    """Show what is in a snapshot, and check it by computing its fingerprint again.
 
+    PATH is a snapshot file, or a data directory, which stands for the newest snapshot of a database.
     Exit code 0: the file is undamaged. 1: it is damaged; what and where is printed.
 
     \b
-    Example: samyama snapshot show data/snapshots/snap-0000000000000bb8-0000000000000001
+    Example: samyama snapshot show data --database films
     """
     try:
+        file = _newest(path, database) if path.is_dir() else path
         with open_snapshot(file) as snapshot, noting() as note:
             content = None
             if not head_only:
@@ -56,3 +59,13 @@ def show(file: Path, head_only: bool, as_json: bool) -> None:
         return
     for line in snapshot_lines(snapshot, content):
         click.echo(line)
+
+
+def _newest(directory: Path, database: str | None) -> Path:
+    try:
+        files = snapshot_files(snapshots_of(directory, group_of(directory, database)))
+    except (ValueError, OSError) as problem:
+        raise click.UsageError(str(problem)) from None
+    if not files:
+        raise click.UsageError(f"{directory} has no snapshot of this database")
+    return files[0]

@@ -1,15 +1,16 @@
 """Adds, removes and replaces members of a running cluster, one safe step after the other.
 
 A new node is already running and waits to be added (``samyama server --join``). It becomes a
-learner, catches up by snapshot and log, and only then gets a vote. Each step is sent to the current
-leader and can be repeated safely. So if the leader changes, an answer is lost, or the command is
+learner, catches up by snapshot and log, and only then gets a vote. A change is complete when every
+running database is on the nodes on which it should be. Each step is sent to the current leader of
+``system`` and can be repeated safely. So if the leader changes, an answer is lost, or the command is
 interrupted, running the same command again continues where the last one ended.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Iterator, Sequence
 from typing import TypeVar
 
 import msgspec
@@ -23,9 +24,10 @@ from samyama.cluster.client import (
     fetch_status,
     take_step,
 )
-from samyama.cluster.survey import take_survey
+from samyama.cluster.databases import by_database
+from samyama.cluster.survey import Survey, take_survey
 
-__all__ = ["ChangeFailed", "Members", "Progress", "add_member", "remove_member", "replace_member"]
+__all__ = ["ChangeFailed", "Members", "Progress", "add_member", "remove_member"]
 
 _PAUSE_S = 0.1
 #: A learner that lacks fewer entries than this counts as caught up here. The leader decides whether
@@ -38,10 +40,11 @@ class ChangeFailed(Exception):
 
 
 class Progress(msgspec.Struct, frozen=True, kw_only=True):
-    """How far a new node has caught up. ``snapshot_bytes``: received and total, while it receives a snapshot."""
+    """How far a new copy has caught up. ``snapshot_bytes``: received and total, while it receives a snapshot."""
 
+    database: str
     id: int
-    applied: int | None
+    applied: int
     last: int
     snapshot_bytes: tuple[int, int] | None
 
@@ -51,71 +54,77 @@ T = TypeVar("T")
 
 
 class Members:
-    """The members of one cluster, as the current leader reports them.
+    """The members of one cluster, as the current leader of ``system`` reports them.
 
     Args:
         addresses: HTTP addresses; that of one member is enough.
-        timeout_s: Limit for each step, and for the time in which a node that catches up makes no
-            progress.
+        timeout_s: Limit for each step. It begins anew whenever a new copy makes progress.
+        tell: Is called with that progress.
     """
 
-    def __init__(self, addresses: Sequence[str], timeout_s: float = 60.0) -> None:
+    def __init__(
+        self, addresses: Sequence[str], timeout_s: float = 60.0, tell: Tell = lambda _: None
+    ) -> None:
         self._addresses = list(addresses)
-        self.timeout_s = timeout_s
+        self._timeout_s = timeout_s
+        self._tell = tell
 
-    def leader(self) -> tuple[str, NodeStatus]:
-        """Return the leader's HTTP address and its status.
+    def survey(self) -> tuple[Survey, NodeStatus]:
+        """Return the answers of all members, and that of the leader.
 
         Raises: NodeUnreachable: no node answers. NotNow: there is no leader.
         """
         survey = take_survey(self._addresses)
         if not survey.statuses:
             raise NodeUnreachable("; ".join(str(answer.error) for answer in survey.answers))
-        known = [answer.http for answer in survey.answers if answer.status is not None]
-        self._addresses += [address for address in known if address not in self._addresses]
-        leader, http = survey.leader, survey.leader_http
-        if leader is None or http is None:
+        self._addresses += [one for one in survey.addresses.values() if one not in self._addresses]
+        if survey.leader is None:
             raise NotNow("nobody leads now: a majority of the voters has to answer")
-        return http, leader
+        return survey, survey.leader
 
     def step(self, name: str, body: dict[str, object]) -> None:
         """Ask the leader to take a step, again and again as long as it may still succeed.
 
         Raises: Refused: the leader will not take it. ChangeFailed: it was not taken in time.
         """
+        self.retry(lambda survey, leader: take_step(survey.addresses[leader.id], name, body))
 
-        def take() -> None:
-            http, _ = self.leader()
-            take_step(http, name, body)
-
-        self._insist(
-            take,
-            lambda error: (
-                f"not done within {self.timeout_s:g} s: {error}. Ask again with the same command"
-            ),
-        )
-
-    def find(self, id: int) -> Follower | None:
-        """Return the member with this id as the leader reports it, or None.
+    def has(self, id: int) -> bool:
+        """Return whether a node is a member.
 
         Raises: ChangeFailed: no leader answered in time.
         """
-        _, status = self._insist(self.leader, str)
-        return next((member for member in status.members if member.id == id), None)
+        return self.retry(lambda _, leader: any(member.id == id for member in leader.members))
 
-    def _insist(self, work: Callable[[], T], say: Callable[[Exception], str]) -> T:
-        """Call ``work`` as long as it may still succeed and there is time. ``say`` words the last error."""
-        deadline = time.monotonic() + self.timeout_s
+    def retry(
+        self,
+        work: Callable[[Survey, NodeStatus], T],
+        advice: str = "Ask again with the same command",
+    ) -> T:
+        """Call ``work`` with a new survey and its leader, until it no longer raises NotNow or NodeUnreachable.
+
+        Raises: ChangeFailed: the time is up. The message ends with ``advice``.
+        """
+        best: dict[tuple[str, int], tuple[int, int]] = {}
+        progressed_at = time.monotonic()
         while True:
             try:
-                return work()
+                survey, leader = self.survey()
+                for copy in _catching_up(survey):
+                    reached = (copy.applied, copy.snapshot_bytes[0] if copy.snapshot_bytes else -1)
+                    if reached > best.get((copy.database, copy.id), (-1, -1)):
+                        best[copy.database, copy.id], progressed_at = reached, time.monotonic()
+                        self._tell(copy)
+                return work(survey, leader)
             except (NotNow, NodeUnreachable) as error:
-                if time.monotonic() > deadline:
-                    raise ChangeFailed(say(error)) from None
+                if time.monotonic() - progressed_at > self._timeout_s:
+                    raise ChangeFailed(
+                        f"not done within {self._timeout_s:g} s: {error}. {advice}"
+                    ) from None
                 time.sleep(_PAUSE_S)
 
 
-def add_member(members: Members, new: str, tell: Tell, instead_of: int | None = None) -> NodeStatus:
+def add_member(members: Members, new: str, instead_of: int | None = None) -> NodeStatus:
     """Make the node that waits at HTTP address ``new`` a voter. It replaces member ``instead_of``, if that is given.
 
     Returns: the status of the new node.
@@ -125,7 +134,7 @@ def add_member(members: Members, new: str, tell: Tell, instead_of: int | None = 
         ChangeFailed: the node does not catch up, or no majority answers.
     """
     node = fetch_status(new)
-    _, leader = members.leader()
+    _, leader = members.survey()
     _check_new(node, leader, new)
     ids = [member.id for member in leader.members]
     # If the new node is a member and the old one is not, an earlier command has already done this.
@@ -141,14 +150,10 @@ def add_member(members: Members, new: str, tell: Tell, instead_of: int | None = 
     if not any(member.id == node.id and member.voter for member in leader.members):
         body = {"id": node.id, "peer": node.peer, "bolt": node.bolt, "http": node.http}
         members.step("add", body)
-        _wait_until_caught_up(members, node.id, tell)
+        _wait_until_caught_up(members, node.id)
     members.step("promote", {"id": node.id, "instead_of": instead_of})
+    _wait_until_placed(members, node.id, "votes")
     return node
-
-
-def replace_member(members: Members, old: int, new: str, tell: Tell) -> NodeStatus:
-    """Replace member ``old`` by the node that waits at ``new``, in one step after that node has caught up."""
-    return add_member(members, new, tell, instead_of=old)
 
 
 def remove_member(members: Members, id: int) -> None:
@@ -158,14 +163,15 @@ def remove_member(members: Members, id: int) -> None:
         Refused: there is no such member, or the remaining ones would not be a majority.
         ChangeFailed: the member was not removed in time.
     """
-    was_there = members.find(id) is not None
+    was_there = members.has(id)
     try:
         members.step("remove", {"id": id})
     except Refused:
         # If the member was there and is gone now, an earlier request succeeded and its answer was
         # lost.
-        if not was_there or members.find(id) is not None:
+        if not was_there or members.has(id):
             raise
+    _wait_until_placed(members, id, "is removed")
 
 
 def _check_new(node: NodeStatus, leader: NodeStatus, address: str) -> None:
@@ -191,32 +197,65 @@ def _check_new(node: NodeStatus, leader: NodeStatus, address: str) -> None:
         )
 
 
-def _wait_until_caught_up(members: Members, id: int, tell: Tell) -> None:
-    best: tuple[int, int] = (-1, -1)
-    stands_since = time.monotonic()
-    while True:
-        try:
-            _, status = members.leader()
-        except (NotNow, NodeUnreachable):
-            status = None
-        member = next((m for m in status.members if m.id == id), None) if status else None
-        if status is not None and member is None:
-            raise ChangeFailed(f"node {id} is no member any more: it was removed meanwhile")
-        if status is not None and member is not None:
-            sent = member.snapshot_bytes
-            tell(
-                Progress(
-                    id=id, applied=member.matched, last=status.last_log_index, snapshot_bytes=sent
+def _catching_up(survey: Survey) -> Iterator[Progress]:
+    """Yield the wanted copies without a vote that lack much of their leader's log, or that are not served yet."""
+    for database in by_database(survey):
+        if database.is_stopped or database.leader is None:
+            continue
+        last = database.copies[database.leader].last_log_index
+        members = {member.id: member for member in database.members}
+        for id in database.primaries + database.secondaries:
+            if id in database.voters or id in database.quarantined:
+                continue
+            member = members.get(id, Follower(id=id))
+            is_opening = id in survey.addresses and id not in database.copies
+            if is_opening or not member.matched or last - member.matched > _NEARLY:
+                yield Progress(
+                    database=database.name,
+                    id=id,
+                    applied=member.matched or 0,
+                    last=last,
+                    snapshot_bytes=member.snapshot_bytes,
                 )
-            )
-            if member.matched and status.last_log_index - member.matched <= _NEARLY:
-                return
-            now = (member.matched or 0, sent[0] if sent else -1)
-            if now > best:
-                best, stands_since = now, time.monotonic()
-        if time.monotonic() - stands_since > members.timeout_s:
-            raise ChangeFailed(
-                f"node {id} is a learner and has not come further for {members.timeout_s:g} s: see its log, and whether"
-                " all members reach its peer port; then ask again, or `samyama cluster remove` it"
-            )
-        time.sleep(_PAUSE_S)
+
+
+def _check_caught_up(survey: Survey, leader: NodeStatus, nodes: Container[int]) -> None:
+    if leader.is_placement_pending:
+        raise NotNow("the databases have not been placed on the present members yet")
+    for copy in _catching_up(survey):
+        if copy.id in nodes:
+            raise NotNow(f"the copy of {copy.database} on node {copy.id} does not catch up")
+
+
+def _wait_until_caught_up(members: Members, id: int) -> None:
+    def check(survey: Survey, leader: NodeStatus) -> None:
+        if all(member.id != id for member in leader.members):
+            raise ChangeFailed(f"node {id} is no member any more: it was removed meanwhile")
+        _check_caught_up(survey, leader, [id])
+
+    members.retry(
+        check,
+        f"Node {id} is a learner: see its log, and whether all members reach its peer port; then ask again, or"
+        " `samyama cluster remove` it",
+    )
+
+
+def _wait_until_placed(members: Members, id: int, state: str) -> None:
+    """Wait for the databases after a change of node ``id``. Those that this node should have need a leader."""
+
+    def check(survey: Survey, leader: NodeStatus) -> None:
+        _check_caught_up(survey, leader, survey.addresses)
+        for one in by_database(survey):
+            if one.is_stopped:
+                continue
+            is_wanted = id in one.primaries + one.secondaries
+            if one.leader is None and is_wanted:
+                raise NotNow(f"the database {one.name} has no leader")
+            if one.is_moving or is_wanted != any(member.id == id for member in one.members):
+                raise NotNow(f"the database {one.name} is still being moved")
+            if is_wanted and id in survey.addresses and id not in one.copies:
+                raise NotNow(f"node {id} does not serve the database {one.name}")
+
+    members.retry(
+        check, f"Node {id} {state}, and the cluster goes on by itself: see `samyama cluster status`"
+    )

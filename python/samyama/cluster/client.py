@@ -9,6 +9,7 @@ from __future__ import annotations
 import base64
 import http.client
 from collections.abc import Iterable
+from typing import Any
 from urllib.parse import quote
 
 import msgspec
@@ -17,6 +18,8 @@ from samyama import _credentials
 from samyama._authority import client_context
 
 __all__ = [
+    "DEFAULT_DATABASE",
+    "SYSTEM_DATABASE",
     "DatabaseStatus",
     "Fingerprints",
     "Follower",
@@ -33,6 +36,11 @@ __all__ = [
     "take_step",
     "transfer_leadership",
 ]
+
+#: The database of clients that name none. It may be stopped or dropped like any other.
+DEFAULT_DATABASE = "neo4j"
+#: The database with the users and the list of databases. Its members are the members of the cluster.
+SYSTEM_DATABASE = "system"
 
 
 class NodeUnreachable(Exception):
@@ -71,26 +79,40 @@ class Follower(msgspec.Struct, frozen=True, kw_only=True):
     snapshot_bytes: tuple[int, int] | None = None
 
 
-class DatabaseStatus(msgspec.Struct, frozen=True, kw_only=True):
-    """One database on one node. The last three fields describe its graph at ``applied_index``."""
+class _ReplicaStatus(msgspec.Struct, frozen=True, kw_only=True):
+    """The state of one replica. Indexes are log indexes, and ``applied <= committed <= last_log``."""
 
-    name: str
-    #: The Raft group that keeps the database.
-    group: int
     role: str
-    term: int
-    leader: int | None
-    last_log_index: int
+    term: int = 0
+    leader: int | None = None
+    last_log_index: int = 0
     committed_index: int = 0
+    applied_index: int = 0
+    snapshot_index: int = 0
+    #: Entries up to this index are no longer in the log, because a snapshot holds their effects.
+    purged_index: int = 0
+    #: These four describe the graph at ``applied_index``.
+    transaction_number: int = 0
+    nodes: int = 0
+    relationships: int = 0
+    fingerprint: str = ""
     #: Milliseconds since a majority last acknowledged the leader; None if the node does not lead.
     quorum_acked_ms_ago: int | None = None
     members: list[Follower] = []
     #: The change of members that is going on, if any.
     change: str | None = None
-    applied_index: int
-    nodes: int
-    relationships: int
-    fingerprint: str
+
+
+def _replica_fields(status: _ReplicaStatus) -> dict[str, Any]:
+    return {key: getattr(status, key) for key in _ReplicaStatus.__struct_fields__}
+
+
+class DatabaseStatus(_ReplicaStatus, frozen=True, kw_only=True):
+    """One database on one node."""
+
+    name: str
+    #: The Raft group that keeps the database.
+    group: int
 
 
 class ListedDatabase(msgspec.Struct, frozen=True, kw_only=True):
@@ -102,6 +124,8 @@ class ListedDatabase(msgspec.Struct, frozen=True, kw_only=True):
     #: The nodes that should vote, and those that should have a copy without a vote.
     primaries: list[int]
     secondaries: list[int]
+    #: The node to which leadership returns by itself, if there is one.
+    preferred_leader: int | None = None
     #: ``starting``, ``online``, ``stopped`` or ``quarantined``; None if the node has no copy.
     state: str | None
     #: Why the copy is quarantined.
@@ -110,27 +134,11 @@ class ListedDatabase(msgspec.Struct, frozen=True, kw_only=True):
     is_empty: bool = False
 
 
-class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
-    """The answer of ``/status``. Indexes are log indexes, and ``applied <= committed <= last_log``."""
+class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
+    """The answer of ``/status``. Role, term, members, indexes and graph are those of ``system``."""
 
     id: int
     cluster_id: str = ""
-    role: str
-    term: int
-    leader: int | None
-    last_log_index: int
-    committed_index: int
-    applied_index: int
-    snapshot_index: int = 0
-    #: Entries up to this index are no longer in the log, because a snapshot holds their effects.
-    purged_index: int = 0
-    transaction_number: int = 0
-    #: These three describe the graph at ``applied_index``.
-    nodes: int = 0
-    relationships: int = 0
-    fingerprint: str = ""
-    #: Milliseconds since a majority last acknowledged the leader; None if the node does not lead.
-    quorum_acked_ms_ago: int | None = None
     #: Why the node accepts no writes at present, for example a full disk. It still serves reads.
     shortage: str | None = None
     #: Whether the node is so near its limit of memory that it refuses writes that make a graph grow.
@@ -139,14 +147,15 @@ class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
     sync_pending_ms: int = 0
     #: Why the node has failed and must be stopped.
     fatal: str | None = None
-    #: Why the node's copy of ``neo4j`` is quarantined.
+    #: Why the node's copy of ``system`` is quarantined.
     quarantined: str | None = None
     draining: bool = False
-    members: list[Follower] = []
-    #: The databases besides ``neo4j`` that the node serves. The fields above are about ``neo4j``.
+    #: The databases besides ``system`` that the node serves.
     databases: list[DatabaseStatus] = []
-    #: All databases of the cluster besides ``neo4j`` and composite ones, also those that the node does not have.
+    #: All databases of the cluster besides ``system`` and composite ones, also those that the node does not have.
     listed: list[ListedDatabase] = []
+    #: True until ``listed`` has been computed for the present members.
+    is_placement_pending: bool = False
     #: ``member``, ``waiting`` (to be added) or ``removed``.
     membership_state: str = "member"
     #: The addresses at which the node is reached as a member.
@@ -155,15 +164,24 @@ class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
     http: str = ""
     #: The lowest id that a new node may have.
     next_id: int = 1
-    #: The change of members that is going on, if any.
-    change: str | None = None
     version: str = ""
 
     @property
-    def home(self) -> DatabaseStatus:
-        """The node's copy of ``neo4j``, in the form that the other databases have."""
-        shared = set(DatabaseStatus.__struct_fields__) & set(self.__struct_fields__)
-        return DatabaseStatus(name="neo4j", group=0, **{key: getattr(self, key) for key in shared})
+    def system(self) -> DatabaseStatus:
+        """The node's copy of ``system``, in the form that the other databases have."""
+        return DatabaseStatus(name=SYSTEM_DATABASE, group=0, **_replica_fields(self))
+
+    def about(self, database: str) -> NodeStatus:
+        """Return this status with the fields that describe ``system`` replaced by those of a database.
+
+        If the node does not serve that database, the role is ``none`` and the numbers are 0.
+        """
+        if database == SYSTEM_DATABASE:
+            return self
+        served = (one for one in self.databases if one.name == database)
+        fields = _replica_fields(next(served, _ReplicaStatus(role="none")))
+        why = next((one.quarantined for one in self.listed if one.name == database), None)
+        return msgspec.structs.replace(self, quarantined=why, **fields)
 
     @property
     def own_member(self) -> Follower | None:
@@ -276,7 +294,7 @@ def fetch_status(address: str, timeout_s: float = 2.0) -> NodeStatus:
 
 
 def fetch_fingerprints(
-    address: str, database: str = "neo4j", timeout_s: float = 2.0
+    address: str, database: str = DEFAULT_DATABASE, timeout_s: float = 2.0
 ) -> Fingerprints:
     """Return the fingerprints of a database's graph after the newest entries.
 
@@ -291,8 +309,10 @@ def fetch_fingerprints(
         raise NodeUnreachable(f"{address}: answered {code} without fingerprints: {error}") from None
 
 
-def transfer_leadership(address: str, to: int | None, timeout_s: float = 10.0) -> int:
-    """Ask the leader at ``address`` to hand over to member ``to``, or to the most advanced one.
+def transfer_leadership(
+    address: str, to: int | None, timeout_s: float = 10.0, database: str = DEFAULT_DATABASE
+) -> int:
+    """Ask a database's leader at ``address`` to hand over to member ``to``, or to the most advanced one.
 
     Returns: the id of the new leader.
 
@@ -301,7 +321,7 @@ def transfer_leadership(address: str, to: int | None, timeout_s: float = 10.0) -
         NodeUnreachable: the node does not answer.
     """
     path = "/leadership/transfer" if to is None else f"/leadership/transfer/{to}"
-    code, body = _request("POST", address, path, timeout_s)
+    code, body = _request("POST", address, f"{path}?database={database}", timeout_s)
     try:
         answer = _ANSWER.decode(body)
     except msgspec.DecodeError:
@@ -312,7 +332,7 @@ def transfer_leadership(address: str, to: int | None, timeout_s: float = 10.0) -
 
 
 def take_step(address: str, step: str, body: dict[str, object], timeout_s: float = 30.0) -> None:
-    """Ask the leader at ``address`` for one step of a change of members: ``add``, ``promote`` or ``remove``.
+    """Ask the leader of ``system`` for one step of a change of members: ``add``, ``promote`` or ``remove``.
 
     Raises:
         Refused: the step will not be taken, and nothing was changed.

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import msgspec
 
-from samyama.cluster.client import DatabaseStatus, Follower, ListedDatabase
+from samyama.cluster.client import SYSTEM_DATABASE, DatabaseStatus, Follower, ListedDatabase
 from samyama.cluster.survey import Survey
 
 __all__ = [
-    "HOME",
     "DatabaseSurvey",
     "Obstacle",
     "by_database",
@@ -17,8 +16,6 @@ __all__ = [
     "obstacles_to_stop",
 ]
 
-#: The database that every node has. Its members are the members of the cluster.
-HOME = "neo4j"
 #: A follower that lags more than this is reported.
 LAG_ENTRIES_MAX = 1_000
 LAG_MS_MAX = 5_000
@@ -34,6 +31,8 @@ class DatabaseSurvey(msgspec.Struct, frozen=True, kw_only=True):
     #: The nodes that should vote, and those that should have a copy without a vote.
     primaries: list[int]
     secondaries: list[int]
+    #: The node to which leadership returns by itself, if there is one.
+    preferred_leader: int | None = None
     #: The copies that their nodes serve.
     copies: dict[int, DatabaseStatus]
     #: Why copies are quarantined.
@@ -46,11 +45,16 @@ class DatabaseSurvey(msgspec.Struct, frozen=True, kw_only=True):
         return max(leading)[1] if leading else None
 
     @property
+    def newest(self) -> DatabaseStatus | None:
+        """The best-informed copy: that of the leader, or else the one with the newest log."""
+        if self.leader is not None:
+            return self.copies[self.leader]
+        return max(self.copies.values(), key=lambda c: (c.term, c.last_log_index), default=None)
+
+    @property
     def members(self) -> list[Follower]:
         """The members as the best-informed copy knows them, or the wanted ones if no copy is served."""
-        if self.leader is not None:
-            return self.copies[self.leader].members
-        newest = max(self.copies.values(), key=lambda c: (c.term, c.last_log_index), default=None)
+        newest = self.newest
         wanted = [*self.primaries, *self.secondaries]
         assumed = [Follower(id=id, voter=id in self.primaries) for id in wanted]
         return newest.members if newest is not None and newest.members else assumed
@@ -68,17 +72,17 @@ class DatabaseSurvey(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def by_database(survey: Survey) -> list[DatabaseSurvey]:
-    """Return every database that has a log, also stopped ones: first ``neo4j``, then the others by name."""
+    """Return every database that has a log, also stopped ones: by name, and ``system`` last."""
     newest = survey.newest
     if newest is None:
         return []
     members = [status for status in survey.statuses if status.membership_state != "removed"]
-    home = DatabaseSurvey(
-        name=HOME,
+    system = DatabaseSurvey(
+        name=SYSTEM_DATABASE,
         is_stopped=False,
         primaries=[member.id for member in newest.members if member.voter],
         secondaries=[member.id for member in newest.members if not member.voter],
-        copies={status.id: status.home for status in members},
+        copies={status.id: status.system for status in members},
         quarantined={s.id: s.quarantined for s in members if s.quarantined is not None},
     )
 
@@ -89,6 +93,7 @@ def by_database(survey: Survey) -> list[DatabaseSurvey]:
             is_stopped=listed.is_stopped,
             primaries=listed.primaries,
             secondaries=listed.secondaries,
+            preferred_leader=listed.preferred_leader,
             copies={s.id: one for s in members for one in s.databases if one.group == listed.group},
             quarantined={
                 s.id: one.quarantined
@@ -98,7 +103,7 @@ def by_database(survey: Survey) -> list[DatabaseSurvey]:
             },
         )
 
-    return [home, *map(surveyed, newest.listed)]
+    return [*map(surveyed, newest.listed), system]
 
 
 def is_lagging(member: Follower) -> bool:

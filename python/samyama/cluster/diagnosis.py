@@ -8,9 +8,8 @@ from typing import Literal
 
 import msgspec
 
-from samyama.cluster.client import Follower, NodeStatus
+from samyama.cluster.client import SYSTEM_DATABASE, Follower
 from samyama.cluster.databases import (
-    HOME,
     SILENCE_MS_MAX,
     DatabaseSurvey,
     by_database,
@@ -43,10 +42,8 @@ def diagnose(survey: Survey) -> list[Finding]:
         return [_several_clusters(survey)]
     found = [
         *_silence(survey),
-        *_leadership(survey),
         *_failures(survey),
         *_standings(survey),
-        *_lags(survey),
         *_databases(survey),
         *_versions(survey),
     ]
@@ -112,43 +109,6 @@ def _silence(survey: Survey) -> Iterator[Finding]:
     )
 
 
-def _leadership(survey: Survey) -> Iterator[Finding]:
-    leader = survey.leader
-    voters = _voters(survey)
-    if leader is None:
-        answering = [status for status in survey.statuses if status.id in {v.id for v in voters}]
-        if len(answering) * 2 > len(voters):
-            yield Finding(
-                severity="critical",
-                text="nobody leads although a majority answers: nothing is written",
-                advice="an election is over within a second; if this stays, the nodes do not reach each other's peer"
-                " ports (listen.peer), or their disks or CPUs are too slow",
-            )
-        return
-    for status in survey.statuses:
-        if status.role == "leader" and status.id != leader.id:
-            yield Finding(
-                severity="warning",
-                text=f"node {status.id} still believes that it leads, in term {status.term}; node {leader.id} does, in"
-                f" term {leader.term}",
-                advice=f"node {status.id} is cut off from the others and acknowledges nothing: check its peer network",
-            )
-        elif status.id != leader.id and status.leader != leader.id and status.fatal is None:
-            sees = "knows no leader" if status.leader is None else f"follows node {status.leader}"
-            yield Finding(
-                severity="warning",
-                text=f"node {status.id} {sees}; node {leader.id} leads",
-                advice=f"check the network between the peer ports of {status.id} and {leader.id}",
-            )
-    silence_ms = leader.quorum_acked_ms_ago
-    if len(voters) > 1 and silence_ms is not None and silence_ms > SILENCE_MS_MAX:
-        yield Finding(
-            severity="critical",
-            text=f"no majority has acknowledged leader {leader.id} for {silence_ms} ms: nothing is written",
-            advice="the leader is in a minority: bring nodes back, or mend the network between the peer ports",
-        )
-
-
 def _failures(survey: Survey) -> Iterator[Finding]:
     for status in survey.statuses:
         if status.fatal is not None:
@@ -158,8 +118,8 @@ def _failures(survey: Survey) -> Iterator[Finding]:
                 advice="it must be started again; its log says what to mend first (space on the disk, the disk itself)",
             )
             continue
+        leads = any(copy.role == "leader" for copy in (status.system, *status.databases))
         if status.shortage is not None:
-            leads = status.role == "leader"
             yield Finding(
                 severity="critical" if leads else "warning",
                 text=f"node {status.id}"
@@ -174,7 +134,6 @@ def _failures(survey: Survey) -> Iterator[Finding]:
                 advice="delete what is not needed, or raise limits.memory_bytes_max on all nodes",
             )
         if status.sync_pending_ms > SYNC_PENDING_MS_MAX:
-            leads = "leader" in (status.role, *(database.role for database in status.databases))
             yield Finding(
                 severity="critical" if leads else "warning",
                 text=f"the disk of node {status.id}{', which leads,' * leads} has not finished a sync of the log for"
@@ -214,43 +173,25 @@ def _standings(survey: Survey) -> Iterator[Finding]:
         )
 
 
-def _lags(survey: Survey) -> Iterator[Finding]:
-    leader = survey.leader
-    if leader is None:
-        return
-    answering = {status.id for status in survey.statuses}
-    for member in leader.members:
-        entries, ms = member.lag_entries or 0, member.lag_ms or 0
-        if member.id not in answering:
-            continue
-        if is_lagging(member):
-            yield Finding(
-                severity="warning",
-                text=f"node {member.id} is {entries} entries and {ms / 1000:.1f} s behind",
-                advice="if the number shrinks it catches up; if not, its disk, its CPU or its network is too slow",
-            )
-        elif is_silent(member):
-            yield Finding(
-                severity="warning",
-                text=f"node {member.id} runs, but does not answer its leader, node {leader.id}",
-                advice=f"check the network between the peer ports of {member.id} and {leader.id}",
-            )
-
-
 def _databases(survey: Survey) -> Iterator[Finding]:
-    answering = {status.id for status in survey.statuses}
+    answering = {status.id for status in survey.statuses if status.fatal is None}
+    if survey.leader is not None and survey.leader.is_placement_pending:
+        yield Finding(
+            severity="warning",
+            text="the databases have not been placed on the present members yet",
+            advice=f"this takes less than a second; if it stays, see the log of node {survey.leader.id}",
+        )
     for database in by_database(survey):
         yield from _contents(database)
-        # The leader and the members of the first database are those of the cluster, which are judged above.
-        if database.name != HOME and not database.is_stopped:
-            yield from _database_leadership(database, answering)
+        if not database.is_stopped:
+            yield from _leadership(database, answering)
             yield from _copies(database, answering)
 
 
 def _contents(database: DatabaseSurvey) -> Iterator[Finding]:
     name = database.name
     for node, why in database.quarantined.items():
-        way_out = f"rebuild {name} {node}" if name != HOME else f"replace {node} NEW"
+        way_out = f"rebuild {name} {node}" if name != SYSTEM_DATABASE else f"replace {node} NEW"
         yield Finding(
             severity="critical",
             text=f"the copy of {name} on node {node} is quarantined, because {why}",
@@ -270,7 +211,7 @@ def _contents(database: DatabaseSurvey) -> Iterator[Finding]:
             )
 
 
-def _database_leadership(database: DatabaseSurvey, answering: set[int]) -> Iterator[Finding]:
+def _leadership(database: DatabaseSurvey, answering: set[int]) -> Iterator[Finding]:
     name, leader, voters = database.name, database.leader, database.voters
     serving = [node for node in voters if node in database.copies]
     leading = database.copies[leader] if leader is not None else None
@@ -283,7 +224,7 @@ def _database_leadership(database: DatabaseSurvey, answering: set[int]) -> Itera
             advice=f"start node {' and '.join(down)} again"
             if down
             else "an election is over within a second, and a large database takes a while to open; if this stays,"
-            " see the logs of its nodes",
+            " see the logs of its nodes, and whether they reach each other's peer ports (listen.peer)",
         )
         return
     for node, copy in database.copies.items():
@@ -318,7 +259,7 @@ def _copies(database: DatabaseSurvey, answering: set[int]) -> Iterator[Finding]:
             text=f"database {name}: node {node} {what}",
             advice="it catches up by itself; if this stays, see its log, and check its peer network",
         )
-    if database.is_moving:
+    if database.is_moving and name != SYSTEM_DATABASE:
         have, want = (
             ", ".join(map(str, sorted(ids))) for ids in (database.voters, database.primaries)
         )
@@ -343,10 +284,3 @@ def _versions(survey: Survey) -> Iterator[Finding]:
 def is_well(findings: list[Finding]) -> bool:
     """Return True if no finding needs attention now."""
     return all(finding.severity == "note" for finding in findings)
-
-
-def summary_of(status: NodeStatus) -> str:
-    """Return the size of the graph and its log index in one line."""
-    nodes = f"{status.nodes:,} node{'s' * (status.nodes != 1)}"
-    relationships = f"{status.relationships:,} relationship{'s' * (status.relationships != 1)}"
-    return f"{nodes}, {relationships} at log index {status.applied_index:,}"

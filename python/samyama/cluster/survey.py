@@ -38,7 +38,7 @@ class Survey(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def leader(self) -> NodeStatus | None:
-        """The status of the leader; if several nodes claim to lead, of the one with the highest term."""
+        """The status of the leader of ``system``; if several nodes claim to lead, of the one with the highest term."""
         leading = [status for status in self.statuses if status.role == "leader"]
         return max(leading, key=lambda status: status.term, default=None)
 
@@ -50,10 +50,9 @@ class Survey(msgspec.Struct, frozen=True, kw_only=True):
         )
 
     @property
-    def leader_http(self) -> str | None:
-        """The HTTP address at which the leader answered."""
-        leader = self.leader
-        return next((a.http for a in self.answers if leader and a.status is leader), None)
+    def addresses(self) -> dict[int, str]:
+        """The HTTP addresses at which nodes answered, by their ids."""
+        return {a.status.id: a.http for a in self.answers if a.status is not None}
 
 
 def take_survey(addresses: Sequence[str], timeout_s: float = 2.0) -> Survey:

@@ -54,7 +54,7 @@ def compare(nodes: Sequence[Fingerprints]) -> tuple[int, dict[int, str]] | None:
     return index, {id: table[index] for id, table in tables.items()}
 
 
-def verify(addresses: Sequence[str], timeout_s: float = 10.0, database: str = "neo4j") -> Verdict:
+def verify(addresses: Sequence[str], timeout_s: float, database: str) -> Verdict:
     """Ask all these nodes until their graphs of a database can be compared, or the time is up."""
     deadline = time.monotonic() + timeout_s
     while True:

@@ -653,7 +653,12 @@ class ShowAccounts(Show):
 
 
 @dataclass(slots=True)
-class DefineUser(Command):
+class Administration(Command):
+    """A command that changes the database ``system``. Its fields are the arguments of its procedure."""
+
+
+@dataclass(slots=True)
+class DefineUser(Administration):
     """``CREATE USER`` and ``ALTER USER``. What is None stays as it is."""
 
     #: ``create``, ``create_missing``, ``replace``, ``alter`` or ``alter_existing``.
@@ -669,15 +674,15 @@ class DefineUser(Command):
 
 
 @dataclass(slots=True)
-class SetOwnPassword(Command):
+class SetOwnPassword(Administration):
     """``ALTER CURRENT USER SET PASSWORD FROM old TO new``."""
 
-    old: Expr
-    new: Expr
+    old_password: Expr
+    password: Expr
 
 
 @dataclass(slots=True)
-class DefineRole(Command):
+class DefineRole(Administration):
     """``CREATE ROLE``."""
 
     #: ``create``, ``create_missing`` or ``replace``.
@@ -687,7 +692,7 @@ class DefineRole(Command):
 
 
 @dataclass(slots=True)
-class DropAccount(Command):
+class DropAccount(Administration):
     """``DROP USER`` and ``DROP ROLE``. ``kind`` is ``user`` or ``role``."""
 
     kind: str
@@ -696,7 +701,7 @@ class DropAccount(Command):
 
 
 @dataclass(slots=True)
-class RenameAccount(Command):
+class RenameAccount(Administration):
     """``RENAME USER`` and ``RENAME ROLE``. ``kind`` is ``user`` or ``role``."""
 
     kind: str
@@ -706,7 +711,7 @@ class RenameAccount(Command):
 
 
 @dataclass(slots=True)
-class AssignRoles(Command):
+class AssignRoles(Administration):
     """``GRANT ROLE`` and ``REVOKE ROLE``."""
 
     roles: list[Expr]
@@ -716,17 +721,24 @@ class AssignRoles(Command):
 
 @dataclass(slots=True)
 class PrivilegeRow(Node):
-    """One row of SHOW PRIVILEGES, without its role. ``user`` stands in the segment if that names a user."""
+    """One privilege, without its role. ``*`` stands for all names."""
 
     action: str
+    #: ``property`` or ``label``, whose name is ``part``; or ``graph``, ``database`` or ``all_data``.
     resource: str
-    graph: Expr
+    part: str
+    #: ``*`` or ``HOME``, unless there is a ``database``.
+    graph: str
+    database: Expr | None
+    #: ``NODE``, ``RELATIONSHIP``, ``PROCEDURE``, ``FUNCTION``, ``SETTING``, ``USER`` or ``database``.
     segment: str
-    user: Expr | None = None
+    #: The label, type or pattern of names in the segment, unless there is a ``user``.
+    pattern: str
+    user: Expr | None
 
 
 @dataclass(slots=True)
-class ChangePrivileges(Command):
+class ChangePrivileges(Administration):
     """``GRANT``, ``DENY`` and ``REVOKE`` of privileges."""
 
     #: ``grant``, ``deny``, ``revoke``, ``revoke_grant`` or ``revoke_deny``.
@@ -736,7 +748,7 @@ class ChangePrivileges(Command):
 
 
 @dataclass(slots=True)
-class DefineDatabase(Command):
+class DefineDatabase(Administration):
     """``CREATE DATABASE``, ``CREATE COMPOSITE DATABASE`` and ``ALTER DATABASE``. What is None stays as it is."""
 
     #: ``create``, ``create_missing``, ``replace``, ``alter`` or ``alter_existing``.
@@ -753,7 +765,7 @@ class DefineDatabase(Command):
 
 
 @dataclass(slots=True)
-class DropDatabase(Command):
+class DropDatabase(Administration):
     """``DROP DATABASE`` and ``DROP COMPOSITE DATABASE``."""
 
     name: Expr
@@ -764,7 +776,7 @@ class DropDatabase(Command):
 
 
 @dataclass(slots=True)
-class RunDatabase(Command):
+class RunDatabase(Administration):
     """``START DATABASE`` and ``STOP DATABASE``."""
 
     name: Expr
@@ -773,7 +785,7 @@ class RunDatabase(Command):
 
 
 @dataclass(slots=True)
-class DefineAlias(Command):
+class DefineAlias(Administration):
     """``CREATE ALIAS`` and ``ALTER ALIAS``."""
 
     mode: str
@@ -783,7 +795,7 @@ class DefineAlias(Command):
 
 
 @dataclass(slots=True)
-class DropAlias(Command):
+class DropAlias(Administration):
     """``DROP ALIAS``."""
 
     name: Expr

@@ -888,6 +888,7 @@ class CreateIndex(Operator_, tag="CreateIndex", frozen=True):
     if_not_exists: bool
     #: Further labels or types of a full-text index.
     others: list[str] = []
+    #: The settings that ``admin.indexOptions`` has made of the OPTIONS.
     options: Expression | None = None
     #: Gives the name when the statement runs, if ``name`` is a parameter.
     name_from: Expression | None = None
@@ -933,140 +934,6 @@ class DropConstraint(Operator_, tag="DropConstraint", frozen=True):
     described: Described | None = None
 
 
-class Administer(Operator_, tag="Administer", frozen=True):
-    """Changes users, roles, privileges, databases or aliases. It returns no rows."""
-
-    command: AccountCommand
-
-
-class DefineUser(Node_, tag="DefineUser", frozen=True):
-    """Creates or alters a user. What is None gets its default value, or stays as it is.
-
-    The operator does not read ``password``. The session hashes its value, and passes the hash in a
-    parameter. ``must_change_password`` is true by default for a new password.
-    """
-
-    mode: Lit["create", "create_missing", "replace", "alter", "alter_existing"]
-    name: Expression
-    password: Expression | None = None
-    #: The password is a hash already.
-    is_encrypted: bool = False
-    must_change_password: bool | None = None
-    is_suspended: bool | None = None
-    home_database: Expression | None = None
-    removes_home_database: bool = False
-
-
-class SetOwnPassword(Node_, tag="SetOwnPassword", frozen=True):
-    """Changes the password of the user who runs the statement."""
-
-    old: Expression
-    new: Expression
-
-
-class DefineRole(Node_, tag="DefineRole", frozen=True):
-    """Creates a role, without privileges or with those of another role."""
-
-    mode: Lit["create", "create_missing", "replace"]
-    name: Expression
-    copy_of: Expression | None = None
-
-
-class DropAccount(Node_, tag="DropAccount", frozen=True):
-    """Removes a user or a role."""
-
-    kind: Lit["user", "role"]
-    name: Expression
-    if_exists: bool
-
-
-class RenameAccount(Node_, tag="RenameAccount", frozen=True):
-    """Gives a user or a role another name."""
-
-    kind: Lit["user", "role"]
-    name: Expression
-    to: Expression
-    if_exists: bool
-
-
-class AssignRoles(Node_, tag="AssignRoles", frozen=True):
-    """Gives each of the roles to each of the users, or takes it away."""
-
-    roles: list[Expression]
-    users: list[Expression]
-    revoke: bool
-
-
-class PrivilegeRow(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A privilege as SHOW PRIVILEGES shows it. With ``user``, the segment is ``USER(name)``."""
-
-    action: str
-    resource: str
-    graph: Expression
-    segment: str
-    user: Expression | None = None
-
-
-class ChangePrivileges(Node_, tag="ChangePrivileges", frozen=True):
-    """Adds privileges to roles, or removes them."""
-
-    change: Lit["grant", "deny", "revoke", "revoke_grant", "revoke_deny"]
-    rows: list[PrivilegeRow]
-    roles: list[Expression]
-
-
-class DefineDatabase(Node_, tag="DefineDatabase", frozen=True):
-    """Creates or alters a database. What is None gets its default value, or stays as it is."""
-
-    mode: Lit["create", "create_missing", "replace", "alter", "alter_existing"]
-    name: Expression
-    is_composite: bool
-    primaries: Expression | None = None
-    secondaries: Expression | None = None
-    is_read_only: bool | None = None
-    #: How long the session waits afterwards until the database can be used. None: not at all.
-    wait_seconds: Expression | None = None
-    #: The id of the seed with which the new database begins.
-    seed: Expression | None = None
-
-
-class DropDatabase(Node_, tag="DropDatabase", frozen=True):
-    """Removes a database with all its data."""
-
-    name: Expression
-    if_exists: bool
-    is_composite: bool
-    #: Removes its aliases too. Otherwise there must be none.
-    drops_aliases: bool
-    wait_seconds: Expression | None = None
-
-
-class RunDatabase(Node_, tag="RunDatabase", frozen=True):
-    """Starts or stops a database."""
-
-    name: Expression
-    is_stopped: bool
-    wait_seconds: Expression | None = None
-
-
-class DefineAlias(Node_, tag="DefineAlias", frozen=True):
-    """Creates or alters an alias for a database."""
-
-    mode: Lit["create", "create_missing", "replace", "alter", "alter_existing"]
-    name: Expression
-    #: None leaves the database as it is.
-    target: Expression | None
-    #: None leaves the properties as they are, and gives a new alias none.
-    properties: Expression | None = None
-
-
-class DropAlias(Node_, tag="DropAlias", frozen=True):
-    """Removes an alias. The database stays."""
-
-    name: Expression
-    if_exists: bool
-
-
 class ProduceResults(Operator_, tag="ProduceResults", frozen=True):
     """The top of every plan: the slots of the result's columns, in order.
 
@@ -1103,20 +970,6 @@ Expression = (
     | Subplan
 )
 
-AccountCommand = (
-    DefineUser
-    | SetOwnPassword
-    | DefineRole
-    | DropAccount
-    | RenameAccount
-    | AssignRoles
-    | ChangePrivileges
-    | DefineDatabase
-    | DropDatabase
-    | RunDatabase
-    | DefineAlias
-    | DropAlias
-)
 
 Operator = (
     Argument
@@ -1160,7 +1013,6 @@ Operator = (
     | DropIndex
     | CreateConstraint
     | DropConstraint
-    | Administer
     | ProduceResults
 )
 
@@ -1242,6 +1094,21 @@ class Chunks(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     threads: Lit["one", "if_large", "at_once"]
 
 
+class Administration(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """What the session has to do around a command. All expressions are literals or parameters."""
+
+    #: The session hashes it, unless it is encrypted, and passes the hash in the parameter ``\0password``.
+    password: Expression | None = None
+    is_encrypted: bool = False
+    #: The session checks it, and passes the stored hash in ``\0old_password``, or null if it is wrong.
+    old_password: Expression | None = None
+    #: Where the text contains passwords: the first character of each, with its quote, and the character behind it.
+    secrets: list[tuple[int, int]] = []
+    #: The database that the command is about, and how long the session waits until the members have followed it.
+    database: Expression | None = None
+    wait_seconds: Expression | None = None
+
+
 class Plan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A compiled statement."""
 
@@ -1266,9 +1133,12 @@ class Plan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     #: procedure, function or user that it is about (or an empty text). Privileges to read and change
     #: nodes and relationships are not listed, because the graph itself checks them.
     requires: list[tuple[str, str]] = []
-    #: Where the text of the statement contains passwords: the first character of each, with its
-    #: quote, and the character behind it.
-    secrets: list[tuple[int, int]] = []
+    #: None unless the statement is a command that changes the database ``system``.
+    administration: Administration | None = None
+    #: The statement has a pattern or LOAD CSV, and so cannot run on ``system``.
+    uses_graph: bool = False
+    #: The statement shows what ``system`` has, whatever its own database is.
+    reads_system: bool = False
     #: The plans that run before this one, for ``CALL { } IN TRANSACTIONS``.
     batched: Batched | None = None
     #: The database that the statement names with USE.

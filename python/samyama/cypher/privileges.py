@@ -15,7 +15,6 @@ __all__ = [
     "COMMANDS",
     "OWN_FUNCTIONS",
     "PRIVILEGES",
-    "SHOWN",
     "Privilege",
     "find",
 ]
@@ -181,27 +180,6 @@ COMMANDS: Mapping[str, tuple[str, ...]] = {
     "ALTER ALIAS": ("alter_alias",),
     "DROP ALIAS": ("drop_alias",),
     "LOAD CSV": ("load",),
-}
-
-#: The actions that a SHOW command requires, by its key in ``procedures.shown.SHOWN``. Everybody may use the others.
-SHOWN: Mapping[str, tuple[str, ...]] = {
-    "INDEX": ("show_index",),
-    "CONSTRAINT": ("show_constraint",),
-    "TRANSACTION": ("show_transaction",),
-    "TERMINATED": ("terminate_transaction",),
-    "SETTING": ("show_setting",),
-    "SERVER": ("show_server",),
-    "ALIAS": ("show_alias",),
-    "USER": ("show_user",),
-    "USER WITH AUTH": ("show_user",),
-    "ROLE": ("show_role",),
-    "ROLE WITH USER": ("show_role", "show_user"),
-    "PRIVILEGE": ("show_privilege",),
-    "PRIVILEGE COMMAND": ("show_privilege",),
-    "ROLE PRIVILEGE": ("show_privilege",),
-    "ROLE PRIVILEGE COMMAND": ("show_privilege",),
-    "USER PRIVILEGE": ("show_privilege", "show_user"),
-    "USER PRIVILEGE COMMAND": ("show_privilege", "show_user"),
 }
 
 #: A call of a function whose name begins like this requires ``execute_function``. All other functions

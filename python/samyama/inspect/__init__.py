@@ -11,14 +11,13 @@ Its modules, from bytes to the whole directory:
 
 - ``cursor``, ``checksum`` and ``damage``: reading bytes, CRC32C, and the exception for everything
   wrong.
-- ``values``, ``schema``, ``accounts``, ``databases`` and ``effects``: property values, indexes and
-  constraints, users and roles, the list of databases, and changes to a graph.
+- ``values``, ``schema`` and ``effects``: property values, indexes and constraints, and changes to a graph.
 - ``records`` and ``log``: the records of the Raft log, and all its segments together.
 - ``entry``, ``parts`` and ``keys``: what log entries contain, and which forward and idempotency keys
   are remembered.
 - ``graph`` and ``fingerprint``: a graph in memory that effects change, and its fingerprint.
 - ``snapshot`` and ``identity``: the other files of the directory.
-- ``directory``: checks a whole directory, or rebuilds its graph from snapshot and log.
+- ``directory``: checks a whole directory, or rebuilds the graph of a database from snapshot and log.
 - ``render``: the output of the commands.
 
 Example::
@@ -28,12 +27,12 @@ Example::
     for record in read_log(directory / "log").records:
         print(record.sequence, record.kind.name)
     graph = replay(directory).graph
-    print(f"{graph.fingerprint:032x}")     # equals the fingerprint in /status at the same index
+    print(f"{graph.fingerprint:032x}")     # equals that of `neo4j` in /status at the same index
 """
 
 from samyama.inspect.checksum import crc32c
 from samyama.inspect.damage import Damage
-from samyama.inspect.directory import Replay, Verdict, group_of, replay, verify
+from samyama.inspect.directory import Replay, Verdict, group_of, replay, snapshots_of, verify
 from samyama.inspect.entry import Header, Proposal, Transaction, read_body, read_proposal
 from samyama.inspect.graph import Graph
 from samyama.inspect.identity import Identity, read_identity, read_peers
@@ -77,5 +76,6 @@ __all__ = [
     "read_proposal",
     "replay",
     "snapshot_files",
+    "snapshots_of",
     "verify",
 ]

@@ -45,12 +45,6 @@ class Cursor:
         self.at += 1
         return self._data[self.at - 1]
 
-    def flag(self) -> bool:
-        """Read a byte that is 0 or 1."""
-        if (byte := self.u8()) > 1:
-            raise self.damage(f"{byte} where 0 or 1 is expected")
-        return byte == 1
-
     def u32(self) -> int:
         return int.from_bytes(self.take(4), "little")
 

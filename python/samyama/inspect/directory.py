@@ -1,9 +1,10 @@
-"""Checks a whole data directory, and rebuilds the graph that it holds."""
+"""Checks a whole data directory, and rebuilds the graphs that it holds."""
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -15,10 +16,10 @@ from samyama.inspect.identity import Identity, read_identity, read_peers, read_r
 from samyama.inspect.keys import KeyTable
 from samyama.inspect.log import Log, read_log
 from samyama.inspect.parts import Collector, Standing
-from samyama.inspect.records import Entry, EntryKind
+from samyama.inspect.records import SYSTEM, Entry, EntryKind
 from samyama.inspect.snapshot import Content, open_snapshot, snapshot_files
 
-__all__ = ["Replay", "Verdict", "group_of", "replay", "snapshots_of", "verify"]
+__all__ = ["Replay", "Verdict", "group_of", "groups_in", "replay", "snapshots_of", "verify"]
 
 #: Called with the name of what is being read, the bytes read so far, and the total.
 Progress = Callable[[str, int, int], None]
@@ -26,7 +27,7 @@ Progress = Callable[[str, int, int], None]
 
 @dataclass(slots=True)
 class Replay:
-    """The graph that a directory holds, up to a log index."""
+    """The graph of a database, up to a log index."""
 
     graph: Graph
     #: The last entry that was applied; None if there is none.
@@ -89,33 +90,44 @@ class Verdict:
     identity: Identity | None = None
     peers: dict[int, int] = field(default_factory=dict)
     log: Log | None = None
+    #: The database of each Raft group. Empty if the graph of ``system`` cannot be read.
+    names: dict[int, str] = field(default_factory=dict)
     snapshots: dict[Path, Content] = field(default_factory=dict)
     unfinished: list[Path] = field(default_factory=list)
 
 
 def snapshots_of(directory: Path, group: int) -> Path:
     """Return the directory with the snapshots of a Raft group."""
-    own = directory / "groups" / str(group) if group else directory
+    own = directory if group == SYSTEM else directory / "groups" / str(group)
     return own / "snapshots"
 
 
-def group_of(directory: Path, database: str) -> int:
-    """Return the Raft group that keeps a database. ``database`` may be an alias.
+def groups_in(system: Graph) -> dict[str, int]:
+    """Return the Raft group of each database that has one, from the graph of ``system`` (``docs/format/system.md``)."""
+    listed = system.labelled("Database").values()
+    return {"system": SYSTEM} | {one["name"]: one["group"] for one in listed if "group" in one}
+
+
+def group_of(directory: Path, database: str | None = None, log: Log | None = None) -> int:
+    """Return the Raft group that keeps a database.
+
+    Args:
+        database: A name or an alias. None means ``neo4j``.
+        log: The log of the directory, if it was read already.
 
     Raises:
-        Damage: the list of databases cannot be read.
-        ValueError: there is no such database.
+        Damage: the graph of ``system`` cannot be read.
+        ValueError: there is no such database, or it is composite.
     """
-    graph = replay(directory).graph
-    name = database.lower()
-    alias = graph.aliases.get(name)
-    name = name if alias is None or alias.target is None else alias.target
-    if name in ("neo4j", "system"):
-        return 0
-    if (found := graph.databases.get(name)) is None:
-        names = ", ".join(["neo4j", *graph.databases])
-        raise ValueError(f"there is no database {database}; there are {names}")
-    return found.group
+    name = (database or "neo4j").lower()
+    if name == "system":
+        return SYSTEM
+    system = replay(directory, group=SYSTEM, log=log).graph
+    aliases = {one["name"]: one["database"] for one in system.labelled("Alias").values()}
+    groups = groups_in(system)
+    if (group := groups.get(aliases.get(name, name))) is None:
+        raise ValueError(f"there is no database {name}; there are {', '.join(sorted(groups))}")
+    return group
 
 
 def verify(directory: Path, progress: Progress | None = None) -> Verdict:
@@ -130,6 +142,9 @@ def verify(directory: Path, progress: Progress | None = None) -> Verdict:
     _verify_log(verdict, progress)
     _verify_snapshots(verdict, progress)
     _verify_cover(verdict)
+    with suppress(Damage, OSError):
+        system = replay(directory, group=SYSTEM, log=verdict.log).graph
+        verdict.names = {group: name for name, group in groups_in(system).items()}
     return verdict
 
 
@@ -191,7 +206,7 @@ def _verify_snapshots(verdict: Verdict, progress: Progress | None) -> None:
 
 
 def _groups(verdict: Verdict) -> list[int]:
-    return sorted({0, *verdict.log.groups}) if verdict.log else [0]
+    return sorted({SYSTEM, *verdict.log.groups}) if verdict.log else [SYSTEM]
 
 
 def _verify_snapshot(verdict: Verdict, file: Path, progress: Progress | None) -> Content:
@@ -221,23 +236,30 @@ def _verify_cover(verdict: Verdict) -> None:
 
 
 def replay(
-    directory: Path, at: int | None = None, progress: Progress | None = None, group: int = 0
+    directory: Path,
+    at: int | None = None,
+    progress: Progress | None = None,
+    group: int | None = None,
+    log: Log | None = None,
 ) -> Replay:
     """Rebuild the graph after log entry ``at`` from the newest snapshot and the log.
 
     Args:
         at: A log index, not before the snapshot's. None means the end of the log, whether committed
             or not.
-        group: The Raft group that keeps the database; see :func:`group_of`.
+        group: The Raft group that keeps the database; see :func:`group_of`. None means that of ``neo4j``.
+        log: The log of the directory, if it was read already.
 
     Raises:
         Damage: a file that is needed is damaged.
-        ValueError: the log does not have ``at``, or the snapshot is newer.
+        ValueError: the log does not have ``at``, the snapshot is newer, or there is no ``neo4j``.
     """
     directory = Path(directory)
-    log = read_log(directory / "log")
+    log = log or read_log(directory / "log")
     if log.damage is not None:
         raise log.damage
+    if group is None:
+        group = group_of(directory, log=log)
     files = snapshot_files(snapshots_of(directory, group))
     result = Replay.of_snapshot(files[0], progress) if files else Replay(Graph(), None)
     if at is not None and result.index is not None and at < result.index:

@@ -6,9 +6,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from samyama.inspect.accounts import SetRole, SetUser, read_role, read_user
 from samyama.inspect.cursor import Cursor
-from samyama.inspect.databases import Database, SetAlias, SetDatabase, read_alias, read_database
 from samyama.inspect.schema import Constraint, Index, read_constraint, read_index
 from samyama.inspect.values import Value, read_value, show_value
 
@@ -28,12 +26,8 @@ __all__ = [
     "Names",
     "Properties",
     "RemoveLabel",
-    "SetAlias",
-    "SetDatabase",
     "SetNodeProperty",
     "SetRelationshipProperty",
-    "SetRole",
-    "SetUser",
     "read_effect",
     "read_properties",
     "show_effect",
@@ -127,10 +121,6 @@ Effect = (
     | DropIndex
     | CreateConstraint
     | DropConstraint
-    | SetUser
-    | SetRole
-    | SetDatabase
-    | SetAlias
 )
 
 
@@ -174,14 +164,6 @@ def read_effect(cursor: Cursor) -> Effect:
             return CreateConstraint(*read_constraint(cursor))
         case 13:
             return DropConstraint(cursor.text())
-        case 14:
-            return read_user(cursor)
-        case 15:
-            return read_role(cursor)
-        case 16:
-            return read_database(cursor)
-        case 17:
-            return read_alias(cursor)
     raise cursor.damage(f"unknown effect tag {tag}")
 
 
@@ -234,15 +216,3 @@ def show_effect(effect: Effect, names: Names) -> str:
             return f"create {constraint.kind} constraint `{constraint.name}`"
         case DropConstraint(name=name):
             return f"drop constraint `{name}`"
-        case SetUser(name=name, user=user):
-            return f"{'drop' if user is None else 'set'} user `{name}`"
-        case SetRole(name=name, role=role):
-            return f"{'drop' if role is None else 'set'} role `{name}`"
-        case SetDatabase(name=name, database=Database(group=group)):
-            return f"set database `{name}`, Raft group {group}"
-        case SetDatabase(name=name):
-            return f"drop database `{name}`"
-        case SetAlias(name=name, target=str() as target):
-            return f"set alias `{name}` for `{target}`"
-        case SetAlias(name=name):
-            return f"drop alias `{name}`"

@@ -42,12 +42,6 @@ class Fact(IntEnum):
     token = 6
     index = 7
     constraint = 8
-    user = 10
-    role = 11
-    database = 12
-    alias = 13
-    #: The highest Raft group that any database has had.
-    last_group = 14
 
 
 def hash_fact(fact: Fact, words: Iterable[int]) -> int:

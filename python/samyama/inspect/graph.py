@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from typing import Any
 
-from samyama.inspect.accounts import FIRST_ROLES, Role, SetRole, SetUser, User
-from samyama.inspect.databases import Database, SetAlias, SetDatabase, last_group_fact
 from samyama.inspect.effects import (
     AddLabel,
     CreateConstraint,
@@ -57,12 +56,8 @@ class Graph:
     tokens: tuple[list[str], list[str], list[str]] = field(default_factory=lambda: ([], [], []))
     indexes: dict[str, Index] = field(default_factory=dict)
     constraints: dict[str, Constraint] = field(default_factory=dict)
-    users: dict[str, User] = field(default_factory=dict)
-    roles: dict[str, Role] = field(default_factory=FIRST_ROLES.copy)
-    databases: dict[str, Database] = field(default_factory=dict)
-    aliases: dict[str, SetAlias] = field(default_factory=dict)
-    #: The highest Raft group that any database has had.
-    last_group: int = 0
+    #: No node has ever had this id or a higher one.
+    next_node: int = 0
     transaction_number: int = 0
     #: The same number that nodes show in ``/status``.
     fingerprint: int = 0
@@ -116,43 +111,20 @@ class Graph:
                 self._add(-constraint.fact)
                 for index in [i for i in self.indexes.values() if i.owner == name]:
                     self._add(-self.indexes.pop(index.name).fact)
-            case SetUser(name=name, user=user):
-                if (before := self.users.pop(name, None)) is not None:
-                    self._add(-before.fact(name))
-                if user is not None:
-                    self.users[name] = user
-                    self._add(user.fact(name))
-            case SetRole(name=name, role=role):
-                if (old := self.roles.pop(name, None)) is not None:
-                    self._add(-old.fact(name))
-                if role is not None:
-                    self.roles[name] = role
-                    self._add(role.fact(name))
-            case SetDatabase():
-                self._set_database(effect)
-            case SetAlias(name=name, target=target):
-                if (alias := self.aliases.pop(name, None)) is not None:
-                    self._add(-alias.fact)
-                if target is not None:
-                    self.aliases[name] = effect
-                    self._add(effect.fact)
 
     def finish_transaction(self, number: int) -> None:
         due = self.transaction_number + 1
         self._demand(number == due, f"transaction {number} stands where {due} is due")
         self.transaction_number = number
 
-    def _set_database(self, effect: SetDatabase) -> None:
-        name, database = effect.name, effect.database
-        if (before := self.databases.pop(name, None)) is not None:
-            self._add(-before.fact(name))
-        if database is None:
-            return
-        self.databases[name] = database
-        self._add(database.fact(name))
-        if database.group > self.last_group:
-            self._add(last_group_fact(database.group) - last_group_fact(self.last_group))
-            self.last_group = database.group
+    def labelled(self, label: str) -> dict[int, dict[str, Any]]:
+        """Return the properties of the nodes that have a label, by the ids of the nodes."""
+        labels, _, keys = self.tokens
+        return {
+            id: {keys[key]: value for key, value in node.properties.items()}
+            for id, node in self.nodes.items()
+            if any(labels[one] == label for one in node.labels)
+        }
 
     def _demand(self, holds: bool, otherwise: str) -> None:
         if not holds:
@@ -181,6 +153,7 @@ class Graph:
     def _create_node(self, effect: CreateNode) -> None:
         self._demand(effect.id not in self.nodes, f"node {effect.id} exists already")
         self.nodes[effect.id] = Node(set(effect.labels), dict(effect.properties))
+        self.next_node = max(self.next_node, effect.id + 1)
         self._add(node_facts(effect.id, effect.labels, effect.properties))
 
     def _create_relationship(self, effect: CreateRelationship) -> None:

@@ -12,7 +12,7 @@ from samyama.inspect.damage import Damage
 
 __all__ = ["Identity", "read_identity", "read_peers", "read_replicas"]
 
-IDENTITY_BYTES = 47
+IDENTITY_BYTES, IDENTITY_VERSION = 47, 3
 _TOMBSTONE_BYTES = 40
 _PHASES = ("initial_member", "member", "removed", "quarantined")
 
@@ -52,8 +52,12 @@ def read_identity(directory: Path) -> Identity:
     """Read the identity of a node's data directory. Raises: Damage; FileNotFoundError."""
     cursor = _checked(directory / "IDENTITY", b"SAMYNODE")
     version = int.from_bytes(cursor.take(2), "little")
-    if version != 2:
-        raise Damage(cursor.file, 8, f"format version {version}; this program reads 2")
+    if version != IDENTITY_VERSION:
+        what = (
+            f"format version {version}; this program reads {IDENTITY_VERSION}: take a backup with the version"
+            " of Samyama that wrote it, and restore that into a new directory"
+        )
+        raise Damage(cursor.file, 8, what)
     if cursor.left != IDENTITY_BYTES - 14:
         raise cursor.damage("it has another length than an identity")
     return Identity(

@@ -19,6 +19,7 @@ from samyama.inspect.damage import Damage
 from samyama.inspect.records import (
     BLOCK_BYTES,
     HEAD_BYTES,
+    SYSTEM,
     Checkpoint,
     Entry,
     Head,
@@ -82,7 +83,7 @@ class Segment:
 class Log:
     """The content of a log directory. If a record or a header is damaged, this holds everything before it.
 
-    All Raft groups of a node share its log. Group 0 keeps the first database, the users and the list of databases.
+    All Raft groups of a node share its log.
     """
 
     directory: Path
@@ -96,21 +97,6 @@ class Log:
         """Yield all records in order."""
         for segment in self.segments:
             yield from segment.records
-
-    @property
-    def first(self) -> GroupLog:
-        """The log of group 0."""
-        return self.groups.get(0, GroupLog(Checkpoint()))
-
-    @property
-    def state(self) -> Checkpoint:
-        """The state of group 0."""
-        return self.first.state
-
-    @property
-    def entries(self) -> list[Entry]:
-        """The entries of group 0."""
-        return self.first.entries
 
 
 def read_log(
@@ -204,9 +190,11 @@ class _LogReader:
             self.gaps[number] = self._describe_gap(segment)
             # A group whose state does not follow was deleted in the meantime.
             self.before_gap, log.groups = log.groups, {}
-            log.groups[0] = _bridge(self.before_gap.pop(0, None), segment.began_with, number)
+            log.groups[SYSTEM] = _bridge(
+                self.before_gap.pop(SYSTEM, None), segment.began_with, number
+            )
             self.sequence = number
-        elif segment.began_with != log.state:
+        elif segment.began_with != log.groups[SYSTEM].state:
             raise Damage(file, 0, "its header disagrees with the segments before it")
         log.segments.append(segment)
         self._read_records(segment, data)
@@ -321,8 +309,7 @@ class _LogReader:
             try:
                 _check_group(group)
             except ValueError as problem:
-                of = f"Raft group {number}: " if number else ""
-                raise Damage(newest.file, newest.end, f"{of}{problem}") from None
+                raise Damage(newest.file, newest.end, f"Raft group {number}: {problem}") from None
 
 
 def _after(id: LogId | None) -> int:

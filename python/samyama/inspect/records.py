@@ -13,6 +13,7 @@ __all__ = [
     "BLOCK_BYTES",
     "Checkpoint",
     "HEAD_BYTES",
+    "SYSTEM",
     "Entry",
     "EntryKind",
     "Head",
@@ -32,6 +33,8 @@ __all__ = [
 HEAD_BYTES, ALIGN_BYTES, BLOCK_BYTES = 32, 8, 512
 PADDING = 0xA5
 VERSION = 1
+#: The Raft group of the database ``system``.
+SYSTEM = 0
 
 
 class Kind(IntEnum):

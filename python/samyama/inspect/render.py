@@ -8,10 +8,11 @@ from datetime import UTC, datetime
 from typing import Any
 
 import msgspec
+from msgspec.structs import replace
 
 from samyama.inspect.damage import Damage
 from samyama.inspect.directory import Verdict
-from samyama.inspect.effects import CreateToken, Names, show_effect
+from samyama.inspect.effects import CreateNode, Effect, Names, SetNodeProperty, show_effect
 from samyama.inspect.entry import (
     Membership,
     Proposal,
@@ -22,7 +23,17 @@ from samyama.inspect.entry import (
 from samyama.inspect.keys import Kept, Keyed
 from samyama.inspect.log import GroupLog, Log
 from samyama.inspect.parts import Collector, Standing
-from samyama.inspect.records import Entry, EntryKind, LogId, Record, State, Value, Vote
+from samyama.inspect.records import (
+    SYSTEM,
+    Entry,
+    EntryKind,
+    Kind,
+    LogId,
+    Record,
+    State,
+    Value,
+    Vote,
+)
 from samyama.inspect.snapshot import Content, Snapshot, SnapshotState
 
 __all__ = [
@@ -76,7 +87,24 @@ class _PayloadReader:
         if entry.kind is EntryKind.blank or not entry.payload:
             return None
         proposal = read_proposal(entry.payload, self._file, offset)
-        return proposal, parts.take(proposal, self._file, offset)
+        taken = parts.take(proposal, self._file, offset)
+        if record.group == SYSTEM and not isinstance(taken, Standing):
+            taken = tuple(replace(one, effects=tuple(map(_redact, one.effects))) for one in taken)
+        return proposal, taken
+
+
+def _redact(effect: Effect) -> Effect:
+    """Hide password hashes. They are recognised by their form, because the log may no longer have the names of keys."""
+
+    def hide(value: Any) -> Any:
+        return "(hidden)" if isinstance(value, str) and value.startswith("$argon2") else value
+
+    match effect:
+        case CreateNode(properties=properties):
+            return replace(effect, properties=tuple((key, hide(one)) for key, one in properties))
+        case SetNodeProperty(value=value):
+            return replace(effect, value=hide(value))
+    return effect
 
 
 class Selection(msgspec.Struct, frozen=True):
@@ -136,12 +164,9 @@ def _payload_document(payload: Payload | None) -> Any:
     return document | {"transactions": plain(transactions)}
 
 
-def log_lines(
-    log: Log, selection: Selection, *, effects: bool, names: Names | None = None
-) -> Iterator[str]:
-    """Yield a line per record, and with ``effects`` also one per effect. ``names`` are those of group 0."""
+def log_lines(log: Log, selection: Selection, *, effects: bool) -> Iterator[str]:
+    """Yield a line per record, and with ``effects`` also one per effect."""
     known: defaultdict[int, Names] = defaultdict(Names)
-    known[0] = names or Names()
     reader = _PayloadReader(log)
     for segment in log.segments:
         yield f"{segment.file.name}  {segment.bytes} bytes, {len(segment.records)} records"
@@ -160,7 +185,7 @@ def log_lines(
 
 
 def _of_group(record: Record) -> str:
-    return f"group {record.group}: " if record.group else ""
+    return "" if record.kind is Kind.seal else f"group {record.group}: "
 
 
 def _place(record: Record, batch: int | None) -> str:
@@ -202,8 +227,7 @@ def _entry_lines(
     # Names are also learnt from entries that are not shown.
     for transaction in transactions:
         for effect in transaction.effects:
-            if isinstance(effect, CreateToken):
-                names.note(effect)
+            names.note(effect)
     if not inside:
         return
     yield f"{_place(record, batch)} entry      {_of_group(record)}{entry.id} {_summary(entry, payload)}"
@@ -324,14 +348,14 @@ def verdict_lines(verdict: Verdict) -> Iterator[str]:
     if verdict.peers:
         yield f"has met nodes {', '.join(map(str, sorted(verdict.peers)))}"
     if verdict.log is not None:
-        yield from _log_summary(verdict.log)
+        yield from _log_summary(verdict.log, verdict.names)
     for file, content in verdict.snapshots.items():
         yield (
-            f"{file.name}: {content.nodes} nodes, {content.relationships} relationships, "
+            f"{file.relative_to(verdict.directory)}: {content.nodes} nodes, {content.relationships} relationships, "
             f"fingerprint {content.fingerprint:032x}"
         )
     for file in verdict.unfinished:
-        yield f"{file.name}: begun and not finished; the next start removes it"
+        yield f"{file.relative_to(verdict.directory)}: begun and not finished; the next start removes it"
     for damage in verdict.damages:
         yield f"DAMAGED {damage}"
     if not verdict.damages:
@@ -349,15 +373,13 @@ def _group_summary(group: GroupLog) -> Iterator[str]:
         yield f"last vote: {_show_mark(state.vote)}"
 
 
-def _log_summary(log: Log) -> Iterator[str]:
+def _log_summary(log: Log, names: dict[int, str]) -> Iterator[str]:
     records = sum(len(segment.records) for segment in log.segments)
     size = sum(segment.bytes for segment in log.segments)
     yield f"log: {len(log.segments)} segments, {records} records, {size} bytes"
     for number, group in sorted(log.groups.items()):
-        if number:
-            yield f"  Raft group {number}:"
-        indent = "    " if number else "  "
-        yield from (f"{indent}{line}" for line in _group_summary(group))
+        yield f"  Raft group {number}: {names.get(number, '')}".rstrip()
+        yield from (f"    {line}" for line in _group_summary(group))
     if log.tear is not None:
         yield (
             f"  torn: {log.tear.bytes} bytes at {log.tear.file}, offset {log.tear.offset}: a write that was not "

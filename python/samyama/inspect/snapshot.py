@@ -24,11 +24,6 @@ from samyama.inspect.effects import (
     CreateRelationship,
     CreateToken,
     Effect,
-    SetAlias,
-    SetDatabase,
-    SetRole,
-    SetUser,
-    read_effect,
     read_properties,
 )
 from samyama.inspect.entry import Epoch, Header, Membership, read_membership
@@ -122,7 +117,7 @@ class Content(msgspec.Struct, frozen=True):
 
 
 def snapshot_files(directory: Path) -> list[Path]:
-    """Return the complete snapshots in the directory ``snapshots/`` of a node, the newest first."""
+    """Return the complete snapshots in the directory ``snapshots/`` of a Raft group, the newest first."""
     if not directory.is_dir():
         return []
     return sorted((f for f in directory.iterdir() if _NAME.fullmatch(f.name)), reverse=True)
@@ -312,11 +307,6 @@ class Snapshot:
                             yield CreateIndex(read_index(cursor))
                         else:
                             yield CreateConstraint(*read_constraint(cursor))
-                    case 7:  # ACCOUNTS
-                        effect = read_effect(cursor)
-                        if not isinstance(effect, SetUser | SetRole | SetDatabase | SetAlias):
-                            raise cursor.damage("another effect among the users and databases")
-                        yield effect
                     case _:
                         raise cursor.damage(f"a section of the unknown kind {section.kind}")
             if progress is not None:
@@ -371,7 +361,7 @@ class Snapshot:
 
     def load(self, progress: Progress | None = None) -> Graph:
         """Read the whole graph into memory. Raises: Damage."""
-        graph = Graph()
+        graph = Graph(next_node=self.header.next_node)
         for item in self.items(progress):
             if isinstance(item, Deleted):
                 continue

@@ -96,8 +96,9 @@ ALERTS = (
         "critical",
         10,
         "max by (job, database) (samyama_raft_is_leader) == 0",
-        "Nobody leads a database of {{ $labels.job }}: no writes.",
-        "The nodes that answer have no leader among them for longer than an election takes.",
+        "Nobody leads {{ $labels.database }} in {{ $labels.job }}: no writes.",
+        "The nodes that answer have no leader among them for longer than an election takes. If the database is `system`,"
+        " users, databases and members cannot be changed.",
         (
             _STATUS,
             "Can the nodes reach each other's peer ports (7688 by default)?",
@@ -114,7 +115,7 @@ ALERTS = (
         "warning",
         10,
         "samyama_raft_leader_known == 0",
-        "Node {{ $labels.instance }} knows no leader.",
+        "Node {{ $labels.instance }} knows no leader of {{ $labels.database }}.",
         "The node is cut off from the leader: it acknowledges no writes and answers no linearizable reads. Its stale reads"
         " work.",
         (_STATUS, "The network between this node and the others, peer port (7688 by default)."),
@@ -125,7 +126,7 @@ ALERTS = (
         "warning",
         30,
         "sum by (job, database) (samyama_raft_is_leader) > 1",
-        "{{ $value }} nodes of {{ $labels.job }} believe that they lead the same database.",
+        "{{ $value }} nodes of {{ $labels.job }} believe that they lead {{ $labels.database }}.",
         "One of them has the highest term and a majority; the other is cut off from it and has not noticed. It"
         " acknowledges nothing, so nothing is lost and nothing is answered wrongly.",
         (
@@ -139,7 +140,7 @@ ALERTS = (
         "warning",
         0,
         "sum by (job, database) (increase(samyama_raft_elections_started_total[10m])) > 3",
-        "{{ $value }} elections in {{ $labels.job }} within ten minutes.",
+        "{{ $value }} elections for {{ $labels.database }} in {{ $labels.job }} within ten minutes.",
         "Leadership moves, or somebody keeps trying to get it. Each election costs a few hundred milliseconds of writes.",
         (
             "`samyama_log_fsync_seconds`: a disk that flushes slowly delays heartbeats' answers.",
@@ -156,7 +157,7 @@ ALERTS = (
         "warning",
         0,
         "increase(samyama_raft_heartbeat_timeouts_total[10m]) > 3",
-        "Node {{ $labels.instance }} gave up on its leader {{ $value }} times within ten minutes.",
+        "Node {{ $labels.instance }} gave up on the leader of {{ $labels.database }} {{ $value }} times within ten minutes.",
         "This node does not hear from the leader in time although there is one: its network, its CPU or its disk, rather"
         " than the leader's if the others are quiet.",
         (
@@ -170,7 +171,7 @@ ALERTS = (
         "warning",
         30,
         "samyama_raft_replication_lag_ms > 5000",
-        "Follower {{ $labels.follower }} is {{ $value }} ms behind.",
+        "Follower {{ $labels.follower }} is {{ $value }} ms behind in {{ $labels.database }}.",
         "The follower does not keep up, or is down. While it lags, the cluster survives one failure less, and its stale"
         " reads are old.",
         (
@@ -184,7 +185,7 @@ ALERTS = (
         "critical",
         10,
         "samyama_raft_quorum_acked_ms > 1000",
-        "No quorum has acknowledged leader {{ $labels.instance }} for {{ $value }} ms.",
+        "No quorum has acknowledged leader {{ $labels.instance }} of {{ $labels.database }} for {{ $value }} ms.",
         "The leader is in a minority: it acknowledges nothing. If the others have a majority, they have elected another.",
         (_STATUS, "The network between the nodes."),
         ("Restore the network; bring nodes back.",),
@@ -221,13 +222,13 @@ ALERTS = (
         "SamyamaSlowCommits",
         "warning",
         300,
-        "histogram_quantile(0.99, sum by (job, instance, le) (rate(samyama_commit_seconds_bucket[5m]))) > 0.5",
-        "Commits take {{ $value }} s on {{ $labels.instance }} (99th percentile).",
+        "histogram_quantile(0.99, sum by (job, instance, database, le) (rate(samyama_commit_seconds_bucket[5m]))) > 0.5",
+        "Commits to {{ $labels.database }} take {{ $value }} s on {{ $labels.instance }} (99th percentile).",
         "From proposal to applied on the leader: its disk, the network, the disks of the fastest majority, applying.",
         (
             "`samyama_log_fsync_seconds` of all nodes; replication lags.",
             "`samyama_writer_bytes_in_flight`: large transactions fill the way.",
-            "`/log/INDEX` of the leader shows where the time of one entry went.",
+            "`/log/INDEX?database=NAME` of the leader shows where the time of one entry went.",
         ),
         ("Remove the slowest station; split very large transactions.",),
     ),
@@ -236,7 +237,7 @@ ALERTS = (
         "warning",
         0,
         "increase(samyama_writer_unknown_outcomes_total[10m]) > 0",
-        "The outcome of {{ $value }} entries of {{ $labels.instance }} had to be found out.",
+        "The outcome of {{ $value }} entries of {{ $labels.database }} on {{ $labels.instance }} had to be found out.",
         "Leadership was lost while entries were on their way, or no majority confirmed them within"
         " `limits.commit_timeout_ms`. The node looked up what became of them. Where that took too long, clients were told `Neo.DatabaseError.Transaction.TransactionCommitFailed`, which no driver retries.",
         (
@@ -314,7 +315,7 @@ ALERTS = (
         "warning",
         600,
         "samyama_log_bytes > 1073741824 + samyama_raft_snapshot_bytes",
-        "The log of {{ $labels.instance }} is {{ $value }} bytes long.",
+        "The log of {{ $labels.database }} on {{ $labels.instance }} is {{ $value }} bytes long.",
         "Snapshots that would let the log be shortened are not built, or a follower is so far behind that what it needs is"
         " kept. A long log makes the next start slow.",
         (
@@ -345,7 +346,7 @@ ALERTS = (
         "SamyamaLogFull",
         "critical",
         5,
-        "samyama_log_has_room == 0",
+        "min by (job, instance) (samyama_log_has_room) == 0",
         "The disk of {{ $labels.instance }} is full: it takes no writes.",
         "There is no room for the next piece of the log. Reads are served; what was acknowledged is safe. A leader hands"
         " over to a node that has room.",
@@ -364,13 +365,14 @@ ALERTS = (
         "critical",
         5,
         "samyama_database_is_quarantined == 1",
-        "A copy of a database on {{ $labels.instance }} is quarantined.",
+        "The copy of {{ $labels.database }} on {{ $labels.instance }} is quarantined.",
         "Its graph differs from that of a majority, or its files cannot be read. The node does not serve this database and"
-        " keeps its files. Its other databases go on. Without the label `database`, the copy is that of `neo4j`.",
+        " keeps its files. Its other databases go on.",
         ("`samyama cluster status` names the database and the reason.", _LOG),
         (
             "Copy the node's data directory, and report it: graphs must never differ.",
             "`samyama cluster rebuild DATABASE NODE` gets a new copy ([quarantine](../databases.md#a-quarantined-copy)).",
+            "If the database is `system`, [replace the node](../members.md) instead.",
         ),
     ),
     Alert(

@@ -28,21 +28,21 @@ class Panel(NamedTuple):
 
 
 _OF = '{job="$job"}'
-#: The second label is empty for the database ``neo4j``, and for what belongs to the whole node.
+#: The second label is empty for what belongs to the whole node.
 _NODE = "{{instance}} {{database}}"
 
 
 def _quantiles(metric: str) -> tuple[Query, ...]:
     return tuple(
         Query(
-            f"histogram_quantile({quantile}, sum by (instance, le) (rate({metric}_bucket{_OF}[$__rate_interval])))",
+            f"histogram_quantile({quantile}, sum by (instance, database, le) (rate({metric}_bucket{_OF}[$__rate_interval])))",
             f"{_NODE} p{round(quantile * 100)}",
         )
         for quantile in (0.5, 0.99)
     )
 
 
-def _rate(metric: str, legend: str = _NODE, by: str = "instance") -> Query:
+def _rate(metric: str, legend: str = _NODE, by: str = "instance, database") -> Query:
     return Query(f"sum by ({by}) (rate({metric}{_OF}[$__rate_interval]))", legend)
 
 
@@ -118,8 +118,8 @@ PANELS = (
         "none",
         (
             Query(
-                f"sum by (instance) (rate(samyama_writer_transactions_total{_OF}[$__rate_interval]))"
-                f" / sum by (instance) (rate(samyama_writer_entries_total{_OF}[$__rate_interval]))",
+                f"sum by (instance, database) (rate(samyama_writer_transactions_total{_OF}[$__rate_interval]))"
+                f" / sum by (instance, database) (rate(samyama_writer_entries_total{_OF}[$__rate_interval]))",
                 _NODE,
             ),
         ),

@@ -7,6 +7,11 @@ from typing import Literal, NamedTuple
 __all__ = ["HELP", "METRICS", "PREFIX", "Metric"]
 
 PREFIX = "samyama_"
+#: How the names of the metrics with the label ``database`` begin.
+_PER_DATABASE = (
+    *("raft_", "database_", "writer_", "commit_", "keys_", "graph_", "plan_"),
+    *("log_fsyncs_", "log_bytes", "log_has_room"),
+)
 
 
 class Metric(NamedTuple):
@@ -23,6 +28,12 @@ class Metric(NamedTuple):
     help: str
     labels: tuple[tuple[str, str], ...] = ()
     note: str = ""
+
+    @property
+    def all_labels(self) -> tuple[tuple[str, str], ...]:
+        """``labels``, and ``database`` if each database has a series of its own."""
+        is_per_database = self.name.startswith(_PER_DATABASE)
+        return (*self.labels, ("database", "its name")) if is_per_database else self.labels
 
 
 def _counter(group: str, name: str, unit: str, help: str, **labels: str) -> Metric:

@@ -14,6 +14,8 @@ HEAD = """# Metrics and alerts
 Prometheus text at `http://NODE:7474/metrics`, made anew for each request. All counters exist from the start, at 0. This page
 is generated from `python/samyama/observability/`; a test holds it against a live node.
 
+A metric with the label `database` has a series for each database of the node, also for `system`.
+
 ```yaml
 # prometheus.yml: one job for each cluster, its name beginning with samyama
 rule_files: [samyama-alerts.yml]
@@ -54,7 +56,7 @@ def render() -> str:
 
 
 def _row(metric: Metric) -> str:
-    labels = "; ".join(f"`{name}`: {values}" for name, values in metric.labels)
+    labels = "; ".join(f"`{name}`: {values}" for name, values in metric.all_labels)
     note = f" ({metric.note})" if metric.note else ""
     return f"| `{PREFIX}{metric.name}` | {metric.kind} | {metric.unit} | {labels} | {metric.help}{note} |\n"
 
@@ -66,6 +68,6 @@ def _readable(summary: str) -> str:
     'Node *instance* does not answer.'
     """
     text = summary
-    for name in ("instance", "job", "follower"):
+    for name in ("instance", "job", "follower", "database"):
         text = text.replace("{{ $labels." + name + " }}", f"*{name}*")
     return text.replace("{{ $value }}", "*n*")

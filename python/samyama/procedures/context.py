@@ -5,11 +5,19 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
-__all__ = ["Context", "ProcedureError"]
+__all__ = ["Context", "ProcedureError", "StatusError"]
 
 
 class ProcedureError(Exception):
     """Fails the calling statement with this message, and with the code ``ProcedureCallFailed``."""
+
+
+class StatusError(Exception):
+    """Fails the calling statement with exactly this message. ``status`` is a code of Neo4j and a GQL status."""
+
+    def __init__(self, status: tuple[str, str], message: str) -> None:
+        super().__init__(message)
+        self.status = status
 
 
 class Context:

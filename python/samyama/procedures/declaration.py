@@ -65,7 +65,13 @@ class PythonProcedure:
 
 
 def procedure(
-    name: str, *, mode: Mode = "READ", privileges: Sequence[str] = (), commits: bool = False
+    name: str,
+    *,
+    mode: Mode = "READ",
+    privileges: Sequence[str] = (),
+    commits: bool = False,
+    is_internal: bool = False,
+    is_deterministic: bool = False,
 ) -> Callable[[Function], PythonProcedure]:
     """Declares a function as a procedure.
 
@@ -79,6 +85,8 @@ def procedure(
         mode: What the queries of the procedure may change.
         privileges: The actions that a caller needs besides ``execute``, such as ``show_index``.
         commits: Whether the procedure writes with :meth:`Context.commit`, and not in the transaction of its caller.
+        is_internal: Whether only commands and other procedures can call it, and CALL cannot.
+        is_deterministic: Whether its rows depend only on its arguments and the graph.
 
     Raises:
         TypeError: A type hint is missing, or Cypher has no such type.
@@ -113,11 +121,19 @@ def procedure(
         if not (isinstance(row_type, type) and issubclass(row_type, Row)):
             raise TypeError(f"{name} must return None, or an Iterator of a subclass of Row")
         columns = tuple(
-            _field(field.name, field.type) for field in msgspec.structs.fields(row_type)
+            _field(field.encode_name, field.type) for field in msgspec.structs.fields(row_type)
         )
         description = " ".join(inspect.cleandoc(function.__doc__ or "").split("\n\n")[0].split())
         declaration = Procedure(
-            name, tuple(arguments), columns, description, mode, tuple(privileges), commits=commits
+            name,
+            tuple(arguments),
+            columns,
+            description,
+            mode,
+            tuple(privileges),
+            is_deterministic,
+            commits,
+            is_internal,
         )
         return PythonProcedure(declaration, function, row_type, for_null)
 

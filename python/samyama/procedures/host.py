@@ -13,7 +13,7 @@ import importlib
 import pkgutil
 import traceback
 from collections.abc import Callable
-from functools import partial
+from functools import cache, partial
 from itertools import islice
 from queue import Empty, SimpleQueue
 from typing import Any
@@ -22,11 +22,13 @@ import msgspec
 
 from samyama import _core
 from samyama.cypher.compile import do_nothing
-from samyama.procedures.context import Context, ProcedureError
+from samyama.procedures.context import Context, ProcedureError, StatusError
 from samyama.procedures.declaration import PythonProcedure
 
 __all__ = ["Call", "library"]
 
+#: Every procedure in a module of these packages is built in.
+PACKAGES = ("samyama.procedures.library", "samyama.admin")
 BATCH_ROWS = 128
 
 atexit.register(_core.close_interpreter)
@@ -35,13 +37,13 @@ atexit.register(_core.close_interpreter)
 Request = tuple[str, str, object]
 
 
+@cache
 def library() -> list[tuple[bytes, Callable[[], Call]]]:
-    """Returns each procedure of the package ``library``: its encoded declaration, and the function that starts a
-    call.
-    """
-    package = importlib.import_module("samyama.procedures.library")
+    """Returns each built-in procedure: its encoded declaration, and the function that starts a call."""
     names = (
-        module.name for module in pkgutil.iter_modules(package.__path__, f"{package.__name__}.")
+        module.name
+        for package in PACKAGES
+        for module in pkgutil.iter_modules(importlib.import_module(package).__path__, f"{package}.")
     )
     return [
         (msgspec.msgpack.encode(found.declaration), partial(Call, found))
@@ -112,6 +114,10 @@ class Call:
             while len(batch := list(islice(rows, BATCH_ROWS))) == BATCH_ROWS:
                 self._request("rows", "", batch)
             self._requests.put(("last rows", "", batch))
+        except _Interrupted:
+            pass  # Nobody waits for an answer. Keeping its frames would delay the cleanup of the generator.
+        except StatusError as error:
+            self._requests.put(("refuse", str(error), error.status))
         except ProcedureError as error:
             self._requests.put(("fail", str(error), None))
         except BaseException as error:

@@ -5,6 +5,7 @@ of a cluster can only be salvaged as a node of its own.
 
 - ``scan``: finds every readable record, and which entries of each Raft group follow each other.
 - ``write``: writes the files of the new directory.
+- ``system``: lists databases again that ``system`` has lost.
 - ``directory``: decides what each database keeps, and says what it loses.
 """
 

@@ -30,12 +30,14 @@ from samyama.inspect import (
     read_log,
     snapshot_files,
 )
-from samyama.inspect.directory import Progress, snapshots_of
+from samyama.inspect.directory import Progress, groups_in, snapshots_of
 from samyama.inspect.entry import Member, read_membership
 from samyama.inspect.identity import read_replicas
 from samyama.inspect.log import segment_files
+from samyama.inspect.records import SYSTEM
 from samyama.salvage import write
 from samyama.salvage.scan import GroupRecords, scan_log
+from samyama.salvage.system import initial_entries, listing_effects
 
 __all__ = ["Refused", "Salvage", "SalvagedDatabase", "salvage"]
 
@@ -47,9 +49,11 @@ class Refused(Exception):
 class SalvagedDatabase(msgspec.Struct, frozen=True, kw_only=True):
     """What one database keeps and loses. Indexes are log indexes."""
 
-    #: None if the entry that has created the database is lost. Its data are then not salvaged.
+    #: None if both its name and its data are lost.
     name: str | None
     group: int
+    #: Whether ``system`` did not list it, so that it has got a new name.
+    is_renamed: bool = False
     is_stopped: bool = False
     #: The last entry that it keeps. None if the new directory has nothing of it.
     kept_index: int | None
@@ -92,6 +96,12 @@ class _Kept:
     def last(self) -> LogId | None:
         return self.entries[-1].id if self.entries else self.base
 
+    def next_id(self, node: int) -> LogId:
+        """Return the id of an entry that ``node`` appends in a new term."""
+        assert self.last is not None, "a group without entries is not saved"
+        term = max(self.records.term, self.last.leader.term) + 1
+        return LogId(Leader(term, node), self.last.index + 1)
+
 
 def salvage(
     source: Path, target: Path, *, standalone: bool = False, progress: Progress | None = None
@@ -99,7 +109,7 @@ def salvage(
     """Copy what can be saved of the data directory ``source`` into the new directory ``target``.
 
     Each database keeps its newest snapshot that is whole, and its entries up to the first one that cannot be read.
-    ``target`` appears only when it is complete.
+    That does not depend on what is left of ``system``. ``target`` appears only when it is complete.
 
     Args:
         standalone: Allows to salvage a member of a cluster, damaged or not. The result is a new cluster of one node.
@@ -118,7 +128,7 @@ def salvage(
         damage = read_log(source / "log", owner=identity.owner).damage
         damages = [] if damage is None else [str(damage)]
         scanned = scan_log(source / "log", identity.owner, damage is not None, partial(note, "log"))
-        groups = {0, *scanned, *(int(one.name) for one in source.glob("groups/[0-9]*"))}
+        groups = {SYSTEM, *scanned, *(int(one.name) for one in source.glob("groups/[0-9]*"))}
         kept = {}
         for group in sorted(groups):
             records = scanned.get(group, GroupRecords(is_last_certain=damage is None))
@@ -126,19 +136,15 @@ def salvage(
         try:
             read_replicas(source)
         except Damage as replicas:
-            # The new directory has no such file. A node then writes it from what its log contains.
             damages.append(str(replicas))
         if not damages and not is_member:
             raise Refused(f"{source}: nothing is damaged that a node needs; start the node on it")
-        if kept[0].last is None:
-            raise Refused(
-                f"{source}: nothing is left of the list of databases and the users; restore a backup"
-            )
-        databases = list(_report(kept, _first_graph(kept[0], source)))
+        if all(one.last is None for one in kept.values()):
+            raise Refused(f"{source}: nothing is left of any database; restore a backup")
+        databases, last_group = _repair(kept, source, identity.node, is_member)
         if is_member:
             identity = Identity(secrets.token_bytes(16), identity.node, identity.incarnation, True)
-        saved = {one.group: kept[one.group] for one in databases if one.kept_index is not None}
-        _build(target, identity, saved, is_member)
+        _build(target, identity, kept, last_group)
     return Salvage(
         damages=damages, databases=databases, node=identity.node, is_new_cluster=is_member
     )
@@ -198,29 +204,59 @@ def _keep(
     return kept
 
 
-def _first_graph(kept: _Kept, source: Path) -> Graph:
-    """Return the graph of group 0, which has the list of databases."""
+def _repair(
+    kept: dict[int, _Kept], source: Path, node: int, is_member: bool
+) -> tuple[list[SalvagedDatabase], int]:
+    """Append the entries with which the node opens all that is kept. Return the report, and the highest group ever."""
+    sole_voter = write.sole_voter(_own_member(kept, node))
+    system = kept[SYSTEM]
+    graph = _graph(system, source)
+    if is_system_lost := not graph.labelled("Cluster"):
+        kept[SYSTEM] = _Kept(system.records, None, None, [], system.index_max)
+        system = _Kept(system.records, None, None, initial_entries(), -1)
+        graph = _graph(system, source)
+    databases = list(_report(kept, graph))
+    kept[SYSTEM] = system
+    for group, one in kept.items():
+        if one.last is not None and (is_member or (is_system_lost and group == SYSTEM)):
+            one.entries.append(Entry(one.next_id(node), EntryKind.membership, sole_voter))
+    (cluster,) = graph.labelled("Cluster").values()
+    last_group = max(cluster["lastGroup"], *kept)
+    names = {one.group: one.name for one in databases if one.name and one.is_renamed}
+    id, effects = system.next_id(node), listing_effects(graph, names, last_group, node)
+    payload = write.proposal(id, graph.transaction_number + 1, effects)
+    system.entries.append(Entry(id, EntryKind.proposal, payload))
+    return databases, last_group
+
+
+def _graph(kept: _Kept, source: Path) -> Graph:
     replay = Replay(Graph(), None) if kept.snapshot is None else Replay.of_snapshot(kept.snapshot)
     for entry in kept.entries:
         replay.apply(entry, source / "log")
     return replay.graph
 
 
-def _report(kept: dict[int, _Kept], graph: Graph) -> Iterator[SalvagedDatabase]:
+def _report(kept: dict[int, _Kept], system: Graph) -> Iterator[SalvagedDatabase]:
+    names = {group: name for name, group in groups_in(system).items()}
     listed = {
-        one.group: (name, one) for name, one in graph.databases.items() if not one.is_composite
+        one["name"]: one
+        for one in (system.labelled("Database") | system.labelled("Alias")).values()
     }
-    for group in sorted({*kept, *listed}):
-        name, listing = listed.get(group, (None if group else "neo4j", None))
+    for group in sorted({*kept, *names}):
         one = kept.get(group, _Kept(GroupRecords(), None, None, [], -1))
-        last = None if name is None or one.last is None else one.last.index
+        name, last = names.get(group), None if one.last is None else one.last.index
         if name is None and one.index_max < 0:
             continue  # It was dropped.
+        if is_renamed := name is None and last is not None:
+            name = f"salvaged{group}"
+            while name in listed:
+                name += "x"
         committed = -1 if one.records.committed is None else one.records.committed.index
         yield SalvagedDatabase(
             name=name,
             group=group,
-            is_stopped=listing is not None and listing.is_stopped,
+            is_renamed=is_renamed,
+            is_stopped=listed.get(name, {}).get("stopped", False),
             kept_index=last,
             lost_entries=max(0, one.index_max - (-1 if last is None else last)),
             may_lose_more=not one.records.is_last_certain,
@@ -228,32 +264,31 @@ def _report(kept: dict[int, _Kept], graph: Graph) -> Iterator[SalvagedDatabase]:
         )
 
 
-def _own_member(first: _Kept, node: int) -> Member:
+def _own_member(kept: dict[int, _Kept], node: int) -> Member:
     """Return the node as the only member of a new cluster, with the addresses that it had last."""
-    memberships = [
-        read_membership(e.payload) for e in first.entries if e.kind is EntryKind.membership
-    ]
-    known = [*([] if first.head is None else [first.head.membership]), *memberships]
+    known = []
+    # `system` has the newest addresses, so it comes last.
+    for _, one in sorted(kept.items(), reverse=True):
+        known += [] if one.head is None else [one.head.membership]
+        known += [read_membership(e.payload) for e in one.entries if e.kind is EntryKind.membership]
     own = [member for membership in known for member in membership.members if member.id == node]
     return msgspec.structs.replace(own[-1], incarnation=0) if own else Member(node, 0, "", "", "")
 
 
-def _build(target: Path, identity: Identity, saved: dict[int, _Kept], is_new_cluster: bool) -> None:
+def _build(target: Path, identity: Identity, groups: dict[int, _Kept], last_group: int) -> None:
     records = []
-    sole_voter = write.sole_voter(_own_member(saved[0], identity.node))
+    saved = {group: kept for group, kept in groups.items() if kept.last is not None}
     target.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix=f".{target.name}-", dir=target.parent) as parent:
         directory = Path(parent, "data")
         directory.mkdir()
         for group, kept in saved.items():
-            assert kept.last is not None, "a group without entries is not saved"
-            leader = Leader(max(kept.records.term, kept.last.leader.term) + 1, identity.node)
-            alone = Entry(LogId(leader, kept.last.index + 1), EntryKind.membership, sole_voter)
-            entries = [*kept.entries, alone] if is_new_cluster else kept.entries
-            records.append(write.group_records(group, leader, kept.base, entries))
+            vote = kept.next_id(identity.node).leader
+            records.append(write.group_records(group, vote, kept.base, kept.entries))
             if kept.snapshot is not None:
                 write.copy_snapshot(kept.snapshot, snapshots_of(directory, group), identity.cluster)
         write.write_log(directory / "log", identity.owner, chain.from_iterable(records))
+        write.write_replicas(directory, last_group, saved.keys() - {SYSTEM})
         write.write_identity(directory, identity)
         for one in (*directory.rglob("*"), directory):
             if one.is_dir():

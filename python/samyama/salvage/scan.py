@@ -10,7 +10,7 @@ from pathlib import Path
 
 from samyama.inspect import Damage, Entry, Kind, LogId, Record, Vote, crc32c
 from samyama.inspect.log import HEADER_BYTES, read_header, segment_files
-from samyama.inspect.records import ALIGN_BYTES, Checkpoint, State, read_head, read_record
+from samyama.inspect.records import ALIGN_BYTES, SYSTEM, Checkpoint, State, read_head, read_record
 
 __all__ = ["GroupRecords", "scan_log"]
 
@@ -100,7 +100,7 @@ def scan_log(
 @dataclass(slots=True)
 class _Scan:
     owner: bytes
-    groups: dict[int, GroupRecords] = field(default_factory=lambda: {0: GroupRecords()})
+    groups: dict[int, GroupRecords] = field(default_factory=lambda: {SYSTEM: GroupRecords()})
     is_end_readable: bool = True
     #: The number that the next record should have.
     due: int = 0
@@ -110,13 +110,13 @@ class _Scan:
             group.is_last_certain = False
 
     def read_segment(self, file: Path, number: int) -> None:
-        data, end, is_whole, seen = file.read_bytes(), 0, True, {0}
+        data, end, is_whole, seen = file.read_bytes(), 0, True, {SYSTEM}
         if number != self.due:
             self.skip_records()
         self.due = number
         # The records can be read without the header.
         with suppress(Damage):
-            self.groups[0].note_state(read_header(file, number, data, self.owner).began_with)
+            self.groups[SYSTEM].note_state(read_header(file, number, data, self.owner).began_with)
             end = HEADER_BYTES
         for record in _records(data, crc32c(self.owner + number.to_bytes(8, "little")), number):
             if record.sequence < self.due:

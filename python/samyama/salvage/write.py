@@ -11,15 +11,18 @@ from typing import BinaryIO
 
 from samyama.inspect import Entry, Identity, Kind, Leader, LogId, crc32c
 from samyama.inspect.entry import Member
+from samyama.inspect.identity import IDENTITY_VERSION
 from samyama.inspect.log import HEADER_BYTES
 from samyama.inspect.records import ALIGN_BYTES, HEAD_BYTES, PADDING, VERSION
 
 __all__ = [
     "copy_snapshot",
     "group_records",
+    "proposal",
     "sole_voter",
     "write_identity",
     "write_log",
+    "write_replicas",
 ]
 
 #: A record before it has its place in a segment: its Raft group, its kind and its payload.
@@ -41,9 +44,23 @@ def _sync(file: BinaryIO) -> None:
 
 def write_identity(directory: Path, identity: Identity) -> None:
     """Write the file ``IDENTITY``."""
-    fields = (2, identity.cluster, identity.node, identity.incarnation, identity.initial_member)
+    fields = (
+        IDENTITY_VERSION,
+        identity.cluster,
+        identity.node,
+        identity.incarnation,
+        identity.initial_member,
+    )
     with (directory / "IDENTITY").open("xb") as file:
         file.write(_with_checksum(b"SAMYNODE" + struct.pack("<H16sQQ?", *fields)))
+        _sync(file)
+
+
+def write_replicas(directory: Path, last_group: int, groups: Iterable[int]) -> None:
+    """Write the file ``REPLICAS`` of a node that is a member of ``groups``."""
+    records = b"".join(struct.pack("<IB?", group, 1, False) for group in sorted(groups))
+    with (directory / "REPLICAS").open("xb") as file:
+        file.write(_with_checksum(b"SAMYREPL" + struct.pack("<HI", 1, last_group) + records))
         _sync(file)
 
 
@@ -65,6 +82,13 @@ def sole_voter(member: Member) -> bytes:
     voters = struct.pack("<BIIQ", 2, 1, 1, member.id)
     members = struct.pack("<IQQ", 1, member.id, member.incarnation)
     return voters + members + b"".join(struct.pack("<I", len(one)) + one for one in addresses)
+
+
+def proposal(id: LogId, number: int, effects: list[bytes]) -> bytes:
+    """Return the payload of the entry ``id``, with one transaction."""
+    body = struct.pack("<3I", len(effects), sum(map(len, effects)), 0) + b"".join(effects)
+    fields = (2, id.leader.term, id.leader.node, id.index - 1, number, 1, len(body), 0, 1)
+    return _with_checksum(b"SMYE" + struct.pack("<B3x4Q4I", *fields) + body)
 
 
 def group_records(

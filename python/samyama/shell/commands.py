@@ -159,11 +159,11 @@ def _history(shell: Shell, text: str) -> None:
 
 def _status(shell: Shell, _: str) -> None:
     shell.print_line(f"connected to {shell.connection.where()}")
-    shell.print_line(f"database {shell.database}, parameters {len(shell.parameters)}")
+    shell.print_line(f"database {shell.database_name()}, parameters {len(shell.parameters)}")
     is_open = shell.transaction is not None
     shell.print_line(f"transaction {'open' if is_open else 'none'}")
     if not is_open and shell.connection.leader is not None:
-        shell.print_line(f"leader {shell.connection.leader() or 'unknown'}")
+        shell.print_line(f"leader {shell.connection.leader(shell.database) or 'unknown'}")
         shell.print_query("SHOW SERVERS YIELD name, address, state, health")
 
 
@@ -186,7 +186,7 @@ def _graph(shell: Shell, _: str) -> None:
         raise CommandError("a transaction is open; :commit or :rollback ends it")
     if not shell.last_read:
         raise CommandError("run a query first; :graph shows the last one that changed nothing")
-    place = urlencode({"query": shell.last_read, "database": shell.database})
+    place = urlencode({"query": shell.last_read, "database": shell.database_name()})
     address = f"{shell.connection.console()}#{place}"
     shell.print_line(address)
     has_desktop = sys.platform != "linux" or {"DISPLAY", "WAYLAND_DISPLAY"} & os.environ.keys()

@@ -26,7 +26,7 @@ class Connection:
     session: Callable[[str | None], Session]
     close: Callable[[], None]
     reconnect: Callable[[], None] | None = None
-    leader: Callable[[], str | None] | None = None
+    leader: Callable[[str | None], str | None] | None = None
     console: Callable[[], str] | None = None
 
 

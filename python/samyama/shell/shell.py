@@ -14,7 +14,7 @@ from rich.console import Console
 from rich.text import Text
 
 from samyama._results import Result
-from samyama._session import Session, Transaction
+from samyama._session import Query, Session, Transaction
 from samyama._summary import Summary
 from samyama.errors import OutcomeUnknown, SamyamaError, TransientError
 from samyama.exits import Exit
@@ -58,7 +58,7 @@ class Shell:
         out: Receives the rows.
         messages: Receives everything else.
         format: ``table``, ``plain``, ``csv`` or ``json``.
-        database: The name of the database.
+        database: The name of the database. None is the user's home database.
         summaries: Print after each statement what it did.
         pages: Show results that are longer than the screen in a pager.
     """
@@ -70,7 +70,7 @@ class Shell:
         messages: IO[str],
         *,
         format: str,
-        database: str = "neo4j",
+        database: str | None = None,
         summaries: bool = True,
         pages: bool = False,
     ) -> None:
@@ -174,6 +174,7 @@ class Shell:
 
     def begin(self) -> None:
         """Open a transaction."""
+        self.database_name()  # It cannot be asked for while a transaction is open.
         self.transaction = self.session().begin_transaction()
 
     def commit(self) -> str:
@@ -209,6 +210,25 @@ class Shell:
         except SamyamaError:
             self.database, self._session = before, None
             raise
+
+    def database_name(self) -> str:
+        """Return the name of the current database. Only the server knows that of the home database."""
+        if self.database is None:
+            query = Query("RETURN 1", metadata={"samyama.read": "stale"})
+            self.database = self.session().run(query).consume().database
+        return self.database or ""
+
+    def choose_database(self) -> None:
+        """Choose the home database if none is chosen yet, or ``system`` if the home database cannot be used."""
+        try:
+            self.database_name()
+        except SamyamaError as error:
+            self.say(error.message, "yellow")
+            if not error.code.endswith("CredentialsExpired"):
+                self.database, self._session = "system", None
+                self.say("SHOW DATABASES lists the databases, and :use DATABASE goes to one.")
+        except ConnectionError as error:
+            self._lost(error)
 
     # ---------------------------------------------------------------------------------------------- completion
 

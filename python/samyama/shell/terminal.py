@@ -35,6 +35,8 @@ def run_terminal(shell: Shell) -> None:
     entry = ""
     while True:
         try:
+            if not splitter.pending:
+                shell.choose_database()
             line = input(_prompt(shell, splitter))
         except EOFError:
             print()
@@ -65,7 +67,7 @@ def run_terminal(shell: Shell) -> None:
 
 def _prompt(shell: Shell, splitter: Splitter) -> str:
     sign = "#" if shell.transaction is not None else ">"
-    prompt = f"{shell.database}{sign} "
+    prompt = f"{shell.database or ''}{sign} "
     return prompt if not splitter.pending else " " * (len(prompt) - 2) + "| "
 
 

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from samyama.cluster.change import Members, add_member, remove_member
-from samyama.cluster.client import DatabaseStatus, NodeStatus
+from samyama.cluster.client import DEFAULT_DATABASE, SYSTEM_DATABASE, DatabaseStatus, NodeStatus
 from samyama.testing.guard import Guard
 from samyama.testing.links import Links
 from samyama.testing.node import Node, wait_until
@@ -37,6 +37,8 @@ class Cluster:
 
     Use it as a context manager: it starts all nodes, waits until they are ready, and ends all their
     processes when it is closed. If the test's own process is killed, a guard process ends them.
+
+    Each database elects its own leader. Methods that take a ``database`` are about ``neo4j`` by default.
 
     If ``SAMYAMA_TESTING_KEEP`` is set in the environment, the directory is kept when an exception
     leaves the block.
@@ -203,7 +205,7 @@ class Cluster:
         return node
 
     def join(self, *, instead_of: int | None = None, timeout_s: float = 60.0) -> Node:
-        """Start the next spare node and make it a member.
+        """Start the next spare node and make it a member that has its copies of the databases.
 
         Args:
             instead_of: The id of the member that it replaces, if any.
@@ -217,7 +219,7 @@ class Cluster:
         """
         node = self.start_spare(timeout_s)
         members = [member.http_url for member in self.nodes if member.alive and not member.paused]
-        add_member(Members(members, timeout_s), node.http_url, lambda _: None, instead_of)
+        add_member(Members(members, timeout_s), node.http_url, instead_of)
         self.note_members()
         return node
 
@@ -251,10 +253,9 @@ class Cluster:
         by_id = {node.id: node for node in self.all_nodes}
 
         def named() -> set[int] | None:
+            statuses = (node.try_status(SYSTEM_DATABASE) for node in self.all_nodes)
             leading = [
-                s
-                for s in self._statuses_of_all()
-                if s.role == "leader" and s.membership_state == "member"
+                s for s in statuses if s and (s.role, s.membership_state) == ("leader", "member")
             ]
             leader = max(leading, key=lambda status: status.term, default=None)
             return None if leader is None else {member.id for member in leader.members}
@@ -262,9 +263,6 @@ class Cluster:
         ids = wait_until("a leader that names the members", named)
         self.nodes = [by_id[id] for id in sorted(ids)]
         self.spares = [node for node in self.spares if node.id not in ids]
-
-    def _statuses_of_all(self) -> list[NodeStatus]:
-        return [s for node in self.all_nodes if (s := node.try_status()) is not None]
 
     def write_config(self, node: Node) -> None:
         """Write the file ``samyama.toml`` of one node.
@@ -357,20 +355,24 @@ class Cluster:
             **{"resolver": resolve, **options},
         )
 
-    def statuses(self) -> dict[int, NodeStatus]:
+    def statuses(self, database: str = DEFAULT_DATABASE) -> dict[int, NodeStatus]:
         """Return the status of every node that answers, by id.
+
+        Args:
+            database: The name of a database, or ``system`` for the Raft group of the cluster itself.
 
         Examples:
             >>> wait_until("all nodes to answer", lambda: sorted(cluster.statuses()) == [1, 2, 3])
             True
         """
-        return {node.id: status for node in self.nodes if (status := node.try_status()) is not None}
+        return {node.id: status for node in self.nodes if (status := node.try_status(database))}
 
-    def leader(self, timeout_s: float = 60.0) -> Node:
+    def leader(self, timeout_s: float = 60.0, *, database: str = DEFAULT_DATABASE) -> Node:
         """Return the leader that a majority follows.
 
         Args:
             timeout_s: The longest wait, in seconds.
+            database: The name of a database, or ``system`` for the Raft group of the cluster itself.
 
         Raises:
             Timeout: No such leader was elected in time.
@@ -379,14 +381,21 @@ class Cluster:
             >>> cluster.leader()
             <Node ... bolt=127.0.0.1:...>
         """
-        return wait_until("a leader", self._find_leader, timeout_s)
+        return self.wait_for_leader(timeout_s=timeout_s, database=database)
 
-    def wait_for_leader(self, other_than: int | None = None, timeout_s: float = 60.0) -> Node:
+    def wait_for_leader(
+        self,
+        other_than: int | None = None,
+        timeout_s: float = 60.0,
+        *,
+        database: str = DEFAULT_DATABASE,
+    ) -> Node:
         """Wait for a leader that a majority follows.
 
         Args:
             other_than: The id of a node that does not count, such as the former leader.
             timeout_s: The longest wait, in seconds.
+            database: The name of a database, or ``system`` for the Raft group of the cluster itself.
 
         Returns:
             The leader.
@@ -402,25 +411,28 @@ class Cluster:
         """
 
         def found() -> Node | None:
-            leader = self._find_leader()
+            leader = self._find_leader(database)
             return leader if leader is not None and leader.id != other_than else None
 
-        return wait_until("a new leader" if other_than else "a leader", found, timeout_s)
+        return wait_until(f"a {'new ' * bool(other_than)}leader of {database}", found, timeout_s)
 
-    def _find_leader(self) -> Node | None:
+    def _find_leader(self, database: str) -> Node | None:
         """Return the node that leads and that a majority (including itself) follows.
 
         A node that has lost leadership may still report that it leads, but no majority follows it.
         """
-        statuses = self.statuses().values()
+        statuses = self.statuses(database).values()
         for status in sorted(statuses, key=lambda s: s.term, reverse=True):
             if status.role == "leader":
-                following = [s for s in statuses if (s.term, s.leader) == (status.term, status.id)]
-                return self.node(status.id) if len(following) >= self.voters_needed() else None
+                voters = {member.id for member in status.members if member.voter}
+                following = {
+                    s.id for s in statuses if (s.term, s.leader) == (status.term, status.id)
+                }
+                return self.node(status.id) if 2 * len(following & voters) > len(voters) else None
         return None
 
     def database_leaders(self) -> dict[str, int]:
-        """Return the id of the node that leads each database, except the home database and those without a leader.
+        """Return the id of the node that leads each database, except ``system`` and those without a leader.
 
         Examples:
             >>> with cluster.driver() as driver:
@@ -441,21 +453,27 @@ class Cluster:
         """Return the number of nodes that make a majority."""
         return len(self.nodes) // 2 + 1
 
-    def followers(self) -> list[Node]:
+    def followers(self, database: str = DEFAULT_DATABASE) -> list[Node]:
         """Return the running nodes that do not lead.
+
+        Args:
+            database: The name of a database, or ``system`` for the Raft group of the cluster itself.
 
         Examples:
             >>> len(cluster.followers())
             2
         """
-        leader = self.leader()
+        leader = self.leader(database=database)
         return [node for node in self.nodes if node.alive and node.id != leader.id]
 
-    def wait_equal(self, timeout_s: float = 60.0) -> dict[int, NodeStatus]:
+    def wait_equal(
+        self, timeout_s: float = 60.0, *, database: str = DEFAULT_DATABASE
+    ) -> dict[int, NodeStatus]:
         """Wait until all running nodes have applied the same log index and have the same graph, for each database.
 
         Args:
             timeout_s: The longest wait, in seconds.
+            database: The database that the returned statuses describe. All databases are compared.
 
         Returns:
             The status of each running node, by id.
@@ -470,20 +488,11 @@ class Cluster:
         """
 
         def equal() -> dict[int, NodeStatus] | None:
-            statuses = self.statuses()
+            statuses = list(self.statuses(SYSTEM_DATABASE).values())
             running = [node for node in self.nodes if node.alive and not node.paused]
-            if (
-                len(statuses) < len(running)
-                or len({s.applied_index for s in statuses.values()}) != 1
-            ):
+            if len(statuses) < len(running) or not _have_equal_databases(statuses):
                 return None
-            if any(s.applied_index != s.last_log_index for s in statuses.values()):
-                return None
-            fingerprints = {s.id: s.fingerprint for s in statuses.values()}
-            assert len(set(fingerprints.values())) == 1, (
-                f"graphs differ at the same index: {fingerprints}"
-            )
-            return statuses if _have_equal_databases(list(statuses.values())) else None
+            return {status.id: status.about(database) for status in statuses}
 
         return wait_until("all nodes to be equal", equal, timeout_s)
 
@@ -549,13 +558,17 @@ class Cluster:
 
 
 def _have_equal_databases(statuses: Sequence[NodeStatus]) -> bool:
-    """Return whether the copies of each database have applied the same index.
+    """Return whether all wanted copies of each running database are served, and have applied the same index.
 
     Raises: AssertionError: the graphs at the same index differ.
     """
     copies: dict[str, list[DatabaseStatus]] = {}
     for status in statuses:
-        for database in status.databases:
+        served = {database.group for database in status.databases}
+        wanted = (one for one in status.listed if status.id in one.primaries + one.secondaries)
+        if not all(one.group in served or one.is_stopped or one.quarantined for one in wanted):
+            return False
+        for database in (status.system, *status.databases):
             copies.setdefault(database.name, []).append(database)
     for name, all_ in copies.items():
         if len({index for one in all_ for index in (one.applied_index, one.last_log_index)}) != 1:

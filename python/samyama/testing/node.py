@@ -11,7 +11,13 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TypeVar
 
-from samyama.cluster.client import NodeStatus, NodeUnreachable, fetch_status, fetch_text
+from samyama.cluster.client import (
+    DEFAULT_DATABASE,
+    NodeStatus,
+    NodeUnreachable,
+    fetch_status,
+    fetch_text,
+)
 from samyama.testing.guard import Guard
 
 __all__ = ["Node", "StartFailed", "Timeout", "wait_until"]
@@ -171,7 +177,7 @@ class Node:
         self.paused = False
 
     def wait_ready(self, timeout_s: float = 30.0) -> None:
-        """Wait until ``/health/ready`` says that the node knows a leader and has applied all committed entries.
+        """Wait until ``/health/ready`` says that the node can serve all its running databases.
 
         Args:
             timeout_s: The longest wait, in seconds.
@@ -259,33 +265,48 @@ class Node:
         self.start()
         self.wait_ready(timeout_s)
 
-    def status(self) -> NodeStatus:
-        """Return the answer of ``/status``.
+    def status(self, database: str = DEFAULT_DATABASE) -> NodeStatus:
+        """Return the answer of ``/status``, with the role, term, members, indexes and graph of one database.
+
+        If the node does not serve that database, the role is ``none`` and the numbers are 0.
+
+        Args:
+            database: The name of a database, or ``system`` for the Raft group of the cluster itself.
 
         Raises:
             NodeUnreachable: The node does not answer.
         """
-        return fetch_status(self.http_url)
+        return fetch_status(self.http_url).about(database)
 
-    def try_status(self) -> NodeStatus | None:
-        """Return the answer of ``/status``, or None if the node does not answer."""
+    def try_status(self, database: str = DEFAULT_DATABASE) -> NodeStatus | None:
+        """Return what :meth:`status` does, or None if the node does not answer.
+
+        Args:
+            database: The name of a database, or ``system`` for the Raft group of the cluster itself.
+        """
+        if not self.alive or self.paused:
+            return None
         try:
-            return fetch_status(self.http_url, 1.0) if self.alive and not self.paused else None
+            return fetch_status(self.http_url, 1.0).about(database)
         except NodeUnreachable:
             return None
 
-    def metrics(self) -> dict[str, float]:
+    def metrics(self, database: str = DEFAULT_DATABASE) -> dict[str, float]:
         """Return the numbers of ``/metrics`` by their names, which include the labels as they are printed.
+
+        Args:
+            database: The database whose numbers are named without the label ``database``.
 
         Raises:
             NodeUnreachable: The node does not answer.
         """
         _, text = fetch_text(self.http_url, "/metrics")
+        label = f'database="{database}"'
         table: dict[str, float] = {}
         for line in text.splitlines():
             if line and not line.startswith("#"):
                 name, _, value = line.rpartition(" ")
-                table[name] = float(value)
+                table[name.replace(f",{label}", "").removesuffix(f"{{{label}}}")] = float(value)
         return table
 
     def panics(self) -> list[str]:

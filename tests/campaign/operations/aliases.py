@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.campaign.check import check_rows
-from tests.campaign.drawing import draw_write
+from tests.campaign.drawing import draw_use, draw_write
 from tests.campaign.model import CONTENT
 from tests.campaign.registry import operation
 from tests.campaign.run import Finding, Run, Skip
@@ -43,7 +43,7 @@ def move_alias_during_a_write(run: Run) -> None:
     """The write takes effect once, in the database for which the alias stood when the node admitted it."""
     database, target = run.pick(run.model.writable()), run.pick(run.model.databases)
     name, is_explicit = f"alias{run.model.number()}", run.random.random() < 0.7
-    write = draw_write(run, database, (f"USE {name} ", {}))
+    write = draw_write(run, database, draw_use(run, name))
 
     def point_to(to: str) -> None:
         run.administer("CREATE OR REPLACE ALIAS $name FOR DATABASE $to", name=name, to=to)
@@ -52,8 +52,8 @@ def move_alias_during_a_write(run: Run) -> None:
     def action(connection: BoltConnection) -> None:
         point_to(database.name)
         if is_explicit:
-            connection.begin()
-        connection.send((RUN, write.query, write.parameters, {}))
+            connection.begin(**write.extra)
+        connection.send((RUN, write.query, write.parameters, {} if is_explicit else write.extra))
         connection.summary()
         point_to(target)
         connection.send((PULL, {"n": -1}))

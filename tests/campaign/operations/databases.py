@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from tests.campaign.check import check_everything
 from tests.campaign.drawing import draw_batch, draw_write, new_batch
-from tests.campaign.model import Database
+from tests.campaign.model import DEFAULT, Database
 from tests.campaign.registry import operation
 from tests.campaign.run import Run
 
@@ -35,7 +35,10 @@ def _wait(run: Run) -> str:
 
 @operation()
 def create_database(run: Run) -> None:
-    database = Database(f"db{run.model.number()}")
+    """The default name is used again once it is free. No write to the database that had it may be under way."""
+    database = Database(f"db{run.model.number()}" if run.model.resolve(DEFAULT) else DEFAULT)
+    if database.name == DEFAULT:
+        run.recover()
     if run.pick([False, True]):
         run.administer("CREATE DATABASE $name IF NOT EXISTS" + _wait(run), name=database.name)
     else:
@@ -49,7 +52,7 @@ def create_database(run: Run) -> None:
 @operation(0.3)
 def replace_database(run: Run) -> None:
     """The name now stands for an empty database. No write to the old one may be under way."""
-    name = run.pick(d.name for d in run.model.created() if d.name not in run.model.aliases.values())
+    name = run.pick(name for name in run.model.databases if name not in run.model.aliases.values())
     run.recover()
     run.administer("CREATE OR REPLACE DATABASE $name WAIT", name=name)
     run.model.databases[name] = Database(name)
@@ -57,7 +60,7 @@ def replace_database(run: Run) -> None:
 
 @operation(0.5)
 def drop_database(run: Run) -> None:
-    _drop(run, run.pick(run.model.created()).name, _wait(run))
+    _drop(run, run.pick(run.model.databases), _wait(run))
 
 
 def _drop(run: Run, name: str, wait: str) -> None:
@@ -69,7 +72,7 @@ def _drop(run: Run, name: str, wait: str) -> None:
 @operation(0.5)
 def drop_database_during_a_write(run: Run) -> None:
     """An alias gets the name of the dropped database. The model expects that the write is not in its target."""
-    database = run.pick(one for one in run.model.created() if one in run.model.writable())
+    database = run.pick(run.model.writable())
     name, write = database.name, new_batch(run, database, draw_batch(run, database), ("", {}))
     target = run.pick(other for other in run.model.databases if other != name)
 
@@ -89,7 +92,7 @@ def drop_database_during_a_write(run: Run) -> None:
 @operation()
 def stop_database_during_a_write(run: Run) -> None:
     """The transaction is committed after the database has been started again."""
-    database = run.pick(one for one in run.model.created() if one in run.model.writable())
+    database = run.pick(run.model.writable())
     write = new_batch(run, database, draw_batch(run, database), ("", {}))
 
     def action(connection: BoltConnection) -> str:
@@ -112,7 +115,7 @@ def stop_database_during_a_write(run: Run) -> None:
 @operation(5)
 def change_topology(run: Run) -> None:
     """The next steps meet copies that are still moving, or the move is completed first."""
-    database, topology = _pick(run, run.model.created()), _draw_topology(run)
+    database, topology = _pick(run, run.model.databases.values()), _draw_topology(run)
     query = "ALTER DATABASE $name SET TOPOLOGY $primaries PRIMARIES $secondaries SECONDARIES"
     run.administer(query + _wait(run), name=database.name, **topology)
     database.topology = (topology["primaries"], topology["secondaries"])
@@ -122,21 +125,21 @@ def change_topology(run: Run) -> None:
 
 @operation(1.5)
 def stop_database(run: Run) -> None:
-    database = _pick(run, (one for one in run.model.created() if not one.is_stopped))
+    database = _pick(run, run.model.started())
     run.administer("STOP DATABASE $name" + _wait(run), name=database.name)
     database.is_stopped = True
 
 
 @operation(1.5)
 def start_database(run: Run) -> None:
-    database = run.pick(one for one in run.model.created() if one.is_stopped)
+    database = run.pick(run.model.stopped())
     run.administer("START DATABASE $name" + _wait(run), name=database.name)
     database.is_stopped = False
 
 
 @operation()
 def change_access(run: Run) -> None:
-    database = run.pick(run.model.created())
+    database = run.pick(run.model.databases.values())
     if database.is_read_only:
         run.administer("ALTER DATABASE $name SET ACCESS READ WRITE", name=database.name)
     else:
@@ -146,7 +149,9 @@ def change_access(run: Run) -> None:
 
 @operation()
 def write_where_it_is_refused(run: Run) -> None:
-    database = run.pick(one for one in run.model.created() if one not in run.model.writable())
+    database = run.pick(
+        one for one in run.model.databases.values() if one not in run.model.writable()
+    )
     run.recover()
     write = draw_write(run, database)
     error = "DatabaseUnavailable" if database.is_stopped else "WriteOnReadOnlyAccessDatabase"
@@ -155,7 +160,8 @@ def write_where_it_is_refused(run: Run) -> None:
 
 
 @operation()
-def delete_in_system(run: Run) -> None:
-    """The model expects that no database loses a node."""
+def use_the_graph_of_system(run: Run) -> None:
+    """Its nodes are the users and the databases. Not even an administrator may read or change them directly."""
     run.recover()
-    run.expect_failure("SemanticError", run.statement("MATCH (n) DETACH DELETE n", db="system"))
+    for query in ("MATCH (n) RETURN n", "MATCH (n) DETACH DELETE n", "CREATE (:User {name: 'x'})"):
+        run.expect_failure("SemanticError", run.statement(query, db="system"))

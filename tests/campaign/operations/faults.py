@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from unittest.mock import patch
 
 from tests.campaign.registry import operation
 from tests.campaign.run import Finding, Run, Skip
@@ -32,14 +33,16 @@ def last_for_a_while(run: Run, undo: Callable[[], None]) -> None:
 
 
 def disturb(run: Run, fault: Fault) -> None:
-    """Begin one of the faults of ``samyama.testing``."""
+    """Begin one of the faults of ``samyama.testing``. Its leader and followers are those of a drawn database."""
     if len(run.cluster.nodes) == 1 and "follower" in fault.name:
         raise Skip
     if run.has_fault:
         run.recover()
-    run.trace(fault.name)
-    run.cluster.leader(run.timeout_s)
-    fault.begin(run.cluster, run.random)
+    database = run.pick_group()
+    leader = run.cluster.leader(run.timeout_s, database=database)
+    run.trace(f"{fault.name}, while node {leader.id} leads {database}")
+    with patch.object(run.cluster, "leader", return_value=leader):
+        fault.begin(run.cluster, run.random)
     run.may_be_down |= {node.id for node in getattr(fault, "nodes", ()) if not node.alive}
     last_for_a_while(run, fault.end)
 

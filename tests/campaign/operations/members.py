@@ -28,7 +28,7 @@ def _options(run: Run) -> list[object]:
 
 def _has_stopped(run: Run) -> bool:
     """A stopped database cannot leave a node, so the removal of that node is refused."""
-    return any(database.is_stopped for database in run.model.created())
+    return bool(run.model.stopped())
 
 
 def _note_members(run: Run) -> None:
@@ -72,8 +72,8 @@ def remove_member(run: Run) -> None:
 @operation()
 def transfer_leader(run: Run) -> None:
     """It is refused if the member leads already, or an election comes in between."""
-    node = run.pick(run.cluster)
-    run.command("cluster transfer-leader", node.id, *_addresses(run), may_refuse=True)
+    node, which = run.pick(run.cluster), run.pick([[], ["--database", run.pick_group()]])
+    run.command("cluster transfer-leader", node.id, *which, *_addresses(run), may_refuse=True)
 
 
 @operation()
@@ -92,7 +92,7 @@ def restart_if_it_can_stop(run: Run) -> None:
 @operation(0.3)
 def rebuild_a_healthy_copy(run: Run) -> None:
     """Only a quarantined copy may be given up, and nothing in the campaign is a reason for a quarantine."""
-    name, node = run.pick(run.model.databases), run.pick(run.cluster)
+    name, node = run.pick(["system", *run.model.databases]), run.pick(run.cluster)
     if run.command("cluster rebuild", name, node.id, *_addresses(run), may_refuse=True):
         raise Finding("no error", f"the copy of {name} on node {node.id} was rebuilt")
 

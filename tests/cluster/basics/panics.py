@@ -56,10 +56,10 @@ class Place(Numbers):
         self.acknowledged.add(number)
         return ANSWERED
 
-    def read(self, node: Node, query: str) -> str:
+    def run(self, node: Node, query: str, mode: str = "r") -> str:
         try:
             with BoltConnection(node.bolt, timeout_s=30) as connection:
-                connection.run(query, mode="r")
+                connection.run(query, mode=mode)
         except BoltFailure as failure:
             return failure.code
         except (ConnectionLost, OSError):
@@ -138,12 +138,16 @@ def _new_text(place: Place, node: Node) -> str:
     return place.write(node, f"CREATE (:N {{i: $i, new{next(place.numbers)}: 1}})")
 
 
+def _command(place: Place, node: Node) -> str:
+    return place.run(node, "CREATE OR REPLACE ROLE struck", "w")
+
+
 def _read(place: Place, node: Node) -> str:
-    return place.read(node, "MATCH (n:N) RETURN count(n)")
+    return place.run(node, "MATCH (n:N) RETURN count(n)")
 
 
 def _long_read(place: Place, node: Node) -> str:
-    return place.read(node, "UNWIND range(1, 1000000) AS x RETURN sum(x)")
+    return place.run(node, "UNWIND range(1, 1000000) AS x RETURN sum(x)")
 
 
 def _page(_: Place, node: Node) -> str:
@@ -188,8 +192,9 @@ CASES = (
     PanicCase("peer_answer", "answering another member", False, _wait, True),
     PanicCase("peer_connection", "a connection to another member", False, _wait),
     PanicCase("snapshot_build", "building a snapshot", False, _wait),
-    PanicCase("apply", "applying, on the leader", True, _write),
-    PanicCase("apply", "applying, on a follower", True, _wait, True),
+    PanicCase("apply", "applying, on the leader", False, _write),
+    PanicCase("apply", "applying, on a follower", False, _wait, True),
+    PanicCase("apply", "applying to `system`", True, _command),
     PanicCase("log", "the log's writer", True, _write),
     PanicCase("watcher", "watching over consensus", True, _wait),
     PanicCase("consensus", "the core of consensus", True, _write),
@@ -238,6 +243,8 @@ def measure(place: Place, case: PanicCase) -> Measured:
     if not case.ends:
         assert node.alive, node.log_tail()
         assert node.metrics()["samyama_panics_total"] > 0
+        if case.place == "apply":
+            node.wait_ready(60)  # The copy is quarantined until it has been opened again.
         assert fetch_text(node.http, "/health/ready")[0] == 200
     place.check_all()
     return Measured(told, took_ms)

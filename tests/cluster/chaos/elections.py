@@ -2,7 +2,8 @@
 
     python -m tests.cluster.chaos.elections --count 20
 
-The leader is paused, so its connections stay open and only the election timeout can tell that it is gone.
+The leader is paused, so its connections stay open and only the election timeout can tell that it is gone. With
+``--idle`` the database is left unused before, until its timers have stopped.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from typing import NamedTuple
 
 import click
 
-from samyama.testing import Cluster
+from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection
 
 NEWEST_LEADER = (
@@ -32,11 +33,22 @@ class Replacement(NamedTuple):
     written_ms: float
 
 
-def silence_leader(cluster: Cluster) -> Replacement:
-    """Pause the leader until a write through a follower is acknowledged."""
+def silence_leader(cluster: Cluster, stable_s: float, *, is_idle: bool = False) -> Replacement:
+    """Pause the leader until a write through a follower is acknowledged.
+
+    Elections that follow each other closely back off (decision 0363), so the leader first writes for ``stable_s``.
+    """
     leader, follower = cluster.leader(), cluster.followers()[0]
     with BoltConnection(follower.bolt, timeout_s=30) as connection:
-        connection.run("CREATE ()")
+        stable_at = time.monotonic() + stable_s
+        while time.monotonic() < stable_at:
+            connection.run("CREATE ()")
+            time.sleep(0.05)
+        if is_idle:
+            wait_until(
+                "the database to be idle",
+                lambda: all(node.metrics()["samyama_raft_is_idle"] for node in cluster),
+            )
         began_ms = time.time() * 1000
         leader.pause()
         connection.run("CREATE ()")
@@ -59,15 +71,18 @@ def _spread(times_ms: Sequence[float]) -> str:
 @click.option(
     "--timeout-ms", default=150, show_default=True, help="The shortest; the longest is twice that."
 )
-def main(nodes: int, count: int, timeout_ms: int) -> None:
+@click.option("--idle", "is_idle", is_flag=True, help="Wait until the database is idle.")
+def main(nodes: int, count: int, timeout_ms: int, is_idle: bool) -> None:
     """Ends with 1 if a write had to wait for a second."""
     raft = {
         "election_timeout_ms_min": timeout_ms,
         "election_timeout_ms_max": 2 * timeout_ms,
         "heartbeat_interval_ms": timeout_ms // 3,
     }
+    stable_s = 10 * timeout_ms / 1000
     with Cluster(nodes, settings={"raft": raft}) as cluster:
-        elected_ms, written_ms = zip(*(silence_leader(cluster) for _ in range(count)), strict=True)
+        replacements = [silence_leader(cluster, stable_s, is_idle=is_idle) for _ in range(count)]
+    elected_ms, written_ms = zip(*replacements, strict=True)
     click.echo(
         f"{count} silent leaders: another one leads after {_spread(elected_ms)}; "
         f"the next write after {_spread(written_ms)}"

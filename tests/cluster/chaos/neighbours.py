@@ -90,11 +90,13 @@ def _at(ordered: list[float], part: float) -> float:
 
 
 def _term(cluster: Cluster) -> int:
-    return max(status.term for status in cluster.statuses().values())
+    """Return the sum of the terms of both Raft groups, which grows with each election."""
+    return sum(max(s.term for s in cluster.statuses(name).values()) for name in ("system", "neo4j"))
 
 
 def _elections(cluster: Cluster) -> float:
-    return sum(node.metrics()["samyama_raft_elections_started_total"] for node in cluster)
+    tables = (node.metrics(name) for node in cluster for name in ("system", "neo4j"))
+    return sum(table["samyama_raft_elections_started_total"] for table in tables)
 
 
 def _cpu_s(node: Node) -> float:
@@ -185,7 +187,7 @@ def main(nodes: int, path: Path | None) -> None:
         console.print(
             f"{each.name}: small writes p50 {each.quiet_p50_ms:.1f} -> {each.p50_ms:.1f} ms, "
             f"p99 {each.quiet_p99_ms:.1f} -> {each.p99_ms:.1f} ms, worst {each.worst_ms:.0f} ms "
-            f"({each.writes} writes); term {each.term_before} -> {each.term_after}, elections started "
+            f"({each.writes} writes); sum of terms {each.term_before} -> {each.term_after}, elections started "
             f"{each.elections:.0f}. {each.evidence}",
             highlight=False,
         )

@@ -25,6 +25,8 @@ def create(cluster: Cluster, each: int) -> dict[str, int]:
 
     def found() -> dict[str, int] | None:
         leaders = cluster.database_leaders()
+        # The oldest database has no preferred leader.
+        leaders.pop("neo4j", None)
         return leaders if list(Counter(leaders.values()).values()) == [each] * 3 else None
 
     return wait_until(f"every node to lead {each} databases", found, 120)

@@ -15,12 +15,9 @@ pytestmark = pytest.mark.cluster
 def terms(cluster: Cluster) -> dict[str, int]:
     """Return the highest term of each database."""
     found = {}
-    for status in cluster.statuses().values():
-        for name, term in (
-            ("neo4j", status.term),
-            *((one.name, one.term) for one in status.databases),
-        ):
-            found[name] = max(term, found.get(name, 0))
+    for status in cluster.statuses("system").values():
+        for one in (status.system, *status.databases):
+            found[one.name] = max(one.term, found.get(one.name, 0))
     return found
 
 

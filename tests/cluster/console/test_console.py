@@ -44,7 +44,7 @@ def console(cluster: Cluster) -> Iterator[Console]:
         assert console.faults == []
 
 
-def test_a_newcomer_changes_the_first_password_and_draws_a_graph() -> None:
+def test_a_newcomer_changes_the_first_password_draws_a_graph_and_does_without_neo4j() -> None:
     with Cluster(1, settings={"security": {"authentication": "on"}}) as cluster:
         node = cluster.nodes[0]
         told = wait_until(
@@ -65,6 +65,18 @@ def test_a_newcomer_changes_the_first_password_and_draws_a_graph() -> None:
             page.get_by_role("button", name="Begin a graph of your own").click()
             page.get_by_role("button", name="Run", exact=True).click()
             expect(page.get_by_text("2 nodes, 1 relationship")).to_be_visible()
+            for loss, chosen in (
+                ("DENY ACCESS ON DATABASE neo4j TO PUBLIC; CREATE DATABASE shop WAIT", "shop"),
+                ("DROP DATABASE neo4j; STOP DATABASE shop", "system"),
+            ):
+                page.get_by_label("Database", exact=True).select_option("system")
+                console.run(f"{loss}; RETURN 'done'")
+                expect(page.get_by_role("cell")).to_have_text(["done"])
+                page.get_by_role("button", name="Sign out neo4j").click()
+                console.sign_in("neo4j", "a password to remember")
+                expect(page.get_by_label("Database", exact=True)).to_have_value(chosen)
+            page.get_by_role("link", name="Cluster").click()
+            expect(page.get_by_label("Node 1", exact=True)).to_contain_text("leads system")
             assert console.faults == []
 
 

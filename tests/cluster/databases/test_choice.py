@@ -18,7 +18,7 @@ pytestmark = pytest.mark.cluster
 
 DELETE = "MATCH (n) DETACH DELETE n"
 TWO_DATABASES = "more than one database"
-SYSTEM = "cannot be changed in the database `system`"
+SYSTEM = "cannot be read or changed in the database `system`"
 #: The Bolt message that asks for a routing table.
 ROUTE = 0x66
 

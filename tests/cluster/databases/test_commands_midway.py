@@ -144,6 +144,13 @@ def test_nothing_is_committed_after_a_database_has_become_read_only(
 ) -> None:
     keyed = {"db": "one", "tx_metadata": {"samyama.idempotency_key": "first"}}
     admin.run("CREATE ()", **keyed)
+    # WAIT does not wait for the transfer to the preferred leader, which would end the open transaction.
+    (listed,) = (one for one in cluster.leader().status().listed if one.name == "one")
+    wait_until(
+        "the preferred leader",
+        lambda: cluster.database_leaders().get("one") == listed.preferred_leader,
+        TIMEOUT_S,
+    )
     client.begin(db="one")
     client.run("CREATE (:Open)")
     with BoltConnection(cluster.leader().bolt, timeout_s=TIMEOUT_S) as batches:

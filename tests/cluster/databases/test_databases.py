@@ -31,6 +31,8 @@ def wait_until_spread(cluster: Cluster, names: list[str], most: int) -> dict[str
 
     def spread() -> dict[str, int] | None:
         found = cluster.database_leaders()
+        # The oldest database has no preferred leader.
+        found.pop("neo4j", None)
         is_spread = set(found) == set(names) and max(Counter(found.values()).values()) <= most
         return found if is_spread else None
 
@@ -97,7 +99,7 @@ def test_an_idle_leader_that_hangs_is_replaced_and_finds_its_way_back() -> None:
                 if name.startswith("samyama_raft_is_idle")
             )
 
-        wait_until("all databases to be idle on all nodes", lambda: idle() == 9)
+        wait_until("all databases to be idle on all nodes", lambda: idle() == 12)
         name = next(name for name, id in led.items() if id != cluster.leader().id)
         hanging = cluster.node(led[name])
         hanging.pause()
@@ -131,7 +133,7 @@ def test_a_slow_node_gives_its_databases_away_until_it_has_recovered() -> None:
             time.sleep(0.5)
             slow.resume()
             leaders = cluster.database_leaders()
-            return len(leaders) == len(NAMES) and slow.id not in leaders.values()
+            return set(leaders) == {*NAMES, "neo4j"} and slow.id not in leaders.values()
 
         wait_until("the slow node to lead nothing", leads_nothing_after_a_pause, 180)
         wait_until_spread(cluster, NAMES, most=2)
@@ -209,7 +211,7 @@ def test_a_database_on_one_node_is_found_from_all() -> None:
         assert sales(driver, "small") == [("small", 0)]
         rows = driver.execute_query("SHOW DATABASE small YIELD address, role, writer").records
         assert [(row["role"], row["writer"]) for row in rows] == [("primary", True)]
-        # Our own commands find it, too, whichever node leads the first database.
+        # Our own commands find it, too, whichever node leads the default database.
         other = next(node for node in cluster if node.bolt != rows[0]["address"])
         with suppress(Refused):
             transfer_leadership(cluster.leader().http, other.id)
@@ -217,7 +219,11 @@ def test_a_database_on_one_node_is_found_from_all() -> None:
         assert "Sale" in dumped.stdout, dumped.stderr
         driver.execute_query("ALTER DATABASE small SET TOPOLOGY 1 PRIMARY 1 SECONDARY")
         wait_until(
-            "a second copy", lambda: sum(len(s.databases) for s in cluster.statuses().values()) == 2
+            "a second copy",
+            lambda: (
+                sum(one.name == "small" for s in cluster.statuses().values() for one in s.databases)
+                == 2
+            ),
         )
         cluster.wait_equal()
 

@@ -150,7 +150,7 @@ def test_a_graph_that_does_not_fit_is_refused_and_the_node_goes_on(tmp_path: Pat
             cwd=tmp_path,
         )
         assert (done.returncode, "does not fit" in done.stderr) == (4, True), done.stderr
-        assert node.status().databases == []
+        assert [one.name for one in node.status().databases] == ["neo4j"]
 
 
 def test_an_imported_directory_grows_into_a_cluster(seed: Seed) -> None:
@@ -165,5 +165,5 @@ def test_a_seed_never_replaces_a_database(seed: Seed, tmp_path: Path) -> None:
     with samyama.open(tmp_path / "db") as database:
         database.execute("CREATE ()")
     (tmp_path / "db" / "SEED").write_bytes(b"".join(seed.pieces()))
-    with pytest.raises(OSError, match="cannot replace"):
+    with pytest.raises(OSError, match="only a new node"):
         samyama.open(tmp_path / "db")

@@ -51,8 +51,8 @@ def wait_healthy(cluster: Cluster) -> None:
 
 
 def copies(node: Node) -> set[str]:
-    """Return the groups that have a directory on a node."""
-    return {path.name for path in (node.directory / "data/groups").glob("*")}
+    """Return the groups that have a directory on a node, except that of ``neo4j``."""
+    return {path.name for path in (node.directory / "data/groups").glob("*")} - {"1"}
 
 
 def shown(cluster: Cluster, name: str) -> dict[str, str]:
@@ -301,7 +301,7 @@ def test_a_leader_replaces_its_snapshot_when_a_peer_finds_it_damaged() -> None:
         for _ in range(35):
             run(cluster, "CREATE ()", "neo4j")
         wait_until("a snapshot", lambda: node.status().snapshot_index >= 25, TIMEOUT_S)
-        for file in (node.directory / "data/snapshots").glob("snap-*[0-9a-f]"):
+        for file in (node.directory / "data/groups/1/snapshots").glob("snap-*[0-9a-f]"):
             with file.open("r+b") as damaged:
                 damaged.seek(-12, 2)
                 damaged.write(b"damage")

@@ -43,7 +43,7 @@ _ADDRESSES: dict[str, tuple[dict[str, str], str]] = {
     "composite": ({"db": "whole"}, "USE whole.part "),
 }
 _DELIVERIES = ["auto-commit", "pipelined", "transaction"]
-_NODES = ["leader", "default-leader", "follower"]
+_NODES = ["leader", "system-leader", "follower"]
 
 #: One USE at the beginning does not cover these statements, or cannot stand there.
 _WITHOUT_USE = re.compile(r"^(EXPLAIN|PROFILE|CYPHER)\b|\b(UNION|NEXT|USE)\b", re.IGNORECASE)
@@ -62,7 +62,7 @@ class AccessPath:
         address: How the database is named: by its name, by an alias, as the user's home database, with USE, or as
             the part of a composite database.
         delivery: One auto-commit statement after the other, all in one write, or each in an explicit transaction.
-        node: To which node the client connects: the leader of the database, the leader of the default database,
+        node: To which node the client connects: the leader of the database, the leader of ``system``,
             or a follower of both.
     """
 

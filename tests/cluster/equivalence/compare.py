@@ -15,7 +15,7 @@ from tests.language.features.scripts import SETTINGS
 
 import samyama
 from samyama.errors import SamyamaError
-from samyama.testing import Cluster, Node, wait_until
+from samyama.testing import Cluster, Node
 from samyama.testing.bolt import BoltConnection, ConnectionLost
 
 __all__ = ["Comparison", "Difference"]
@@ -159,8 +159,8 @@ class Comparison(ExitStack):
 
 
 def _node(cluster: Cluster, path: AccessPath) -> Node:
-    leader = cluster.node(
-        wait_until("a leader", lambda: cluster.database_leaders().get(SUBJECT), 60)
-    )
-    leaders = {"leader": leader, "default-leader": cluster.leader(60)}
+    leaders = {
+        "leader": cluster.leader(database=SUBJECT),
+        "system-leader": cluster.leader(database="system"),
+    }
     return leaders.get(path.node) or next(n for n in cluster if n not in leaders.values())

@@ -14,8 +14,8 @@ pytestmark = pytest.mark.cluster
 SCRIPTS = {script.name: script for script in [generated_script(1), *feature_scripts()]}
 SLICE = {
     "seed-1": [
-        "use/pipelined/default-leader",
-        "home/pipelined/default-leader",
+        "use/pipelined/system-leader",
+        "home/pipelined/system-leader",
         "composite/auto-commit/follower",
         "composite/transaction/leader",
     ],

@@ -148,7 +148,7 @@ def _kill(node: Node, chosen: random.Random) -> Kill:
 
 
 def _wait_for_the_moment(node: Node, aim: str) -> None:
-    log, snapshots = node.directory / "data/log", node.directory / "data/snapshots"
+    log, snapshots = node.directory / "data/log", node.directory / "data/groups/1/snapshots"
     if aim == "a snapshot":
         wait_until("a snapshot to be written", lambda: any(snapshots.glob("*.tmp")), 20, 0.0002)
     elif aim == "a purge":
@@ -182,8 +182,8 @@ def _what_was_under_way(node: Node) -> tuple[str, int]:
         return "a snapshot", torn_bytes
     if newest.sealed or not newest.records:
         return "a rotation", torn_bytes
-    purged = log.state.purged
-    oldest = [record.value for record in log.segments[0].records]
+    purged = log.groups[1].state.purged
+    oldest = [record.value for record in log.segments[0].records if record.group == 1]
     indexes = [value.id.index for value in oldest if hasattr(value, "id")]
     superfluous = (
         purged is not None and len(log.segments) > 1 and max(indexes, default=-1) <= purged.index
@@ -195,7 +195,7 @@ def _what_was_under_way(node: Node) -> tuple[str, int]:
 
 def _purge_is_due(node: Node, purged: int) -> bool:
     """A snapshot is finished, and the log still has entries that need not be kept beside it."""
-    names = _names(node.directory / "data/snapshots")
+    names = _names(node.directory / "data/groups/1/snapshots")
     newest = max((int(name.split("-")[1], 16) for name in names), default=0)
     return newest - SETTINGS["raft"]["snapshot_log_entries"] > purged
 

@@ -106,7 +106,7 @@ def campaign(nodes: int, relationships: int, *, seconds: float, every: int) -> S
         with BoltConnection(node.bolt, timeout_s=60) as connection:
             found = connection.run("MATCH (w:W) RETURN count(w)").value
         assert found == len(told), f"{len(told)} acknowledged, {found} there"
-        newest = snapshot_files(node.directory / "data/snapshots")[0]
+        newest = snapshot_files(node.directory / "data/groups/1/snapshots")[0]
         with open_snapshot(newest) as snapshot:
             snapshot.scan()
         size = newest.stat().st_size
@@ -151,7 +151,7 @@ def _run_in_the_end(connection: BoltConnection, query: str, parameters: dict[str
 
 
 def _is_building(node: Node) -> bool:
-    return any((node.directory / "data/snapshots").glob("*.tmp"))
+    return any((node.directory / "data/groups/1/snapshots").glob("*.tmp"))
 
 
 def _settle(node: Node) -> None:

@@ -41,7 +41,7 @@ def make(file: Path) -> None:
                 connection.run(
                     statement, tx_metadata={KEY: f"no {number}"} if number % 5 == 0 else {}
                 )
-            wait_until("a snapshot", lambda: any((data / "snapshots").glob("snap-*")), 20)
+            wait_until("a snapshot", lambda: any(data.glob("groups/1/snapshots/snap-*")), 20)
             for number, statement in enumerate(LATER, 1):
                 connection.run(
                     statement, tx_metadata={KEY: f"later {number}"} if number == 2 else {}

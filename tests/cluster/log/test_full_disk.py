@@ -158,7 +158,9 @@ def test_dropping_a_database_makes_room_on_a_full_disk(size: int) -> None:
             # An initial member deletes nothing before it has recorded that it must never begin the group again.
             wait_until(
                 "the nodes to record that the database has begun",
-                lambda: all(read_replicas(disk.directory) == {1: "member"} for disk in disks),
+                lambda: all(
+                    read_replicas(disk.directory) == {1: "member", 2: "member"} for disk in disks
+                ),
             )
 
             def is_full() -> bool:

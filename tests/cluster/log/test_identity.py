@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import re
 import shutil
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+import samyama
 from samyama.exits import Exit
-from samyama.inspect import Damage, crc32c, read_identity, verify
+from samyama.inspect import Damage, read_identity, verify
+from samyama.salvage import salvage
 from samyama.testing import Cluster, Node, StartFailed, wait_until
 
 pytestmark = pytest.mark.cluster
@@ -156,19 +160,22 @@ def test_a_damaged_identity_is_named(tmp_path: Path) -> None:
         cluster.start()
 
 
-def test_a_directory_of_an_earlier_format_is_refused_by_its_version(tmp_path: Path) -> None:
-    with Cluster(1, directory=tmp_path) as cluster:
+def test_a_directory_of_an_earlier_format_is_refused_untouched(tmp_path: Path) -> None:
+    """``format_2.zip`` is a directory that a node has written when Raft group 0 still kept ``neo4j``."""
+    with closing(Cluster(1, directory=tmp_path)) as cluster:
         node = cluster.nodes[0]
-        node.stop()
-        file = node.directory / "data/IDENTITY"
-        whole = file.read_bytes()
-        # Version 1 ended with the incarnation.
-        body = whole[:8] + (1).to_bytes(2, "little") + whole[10:42]
-        file.write_bytes(body + crc32c(body).to_bytes(4, "little"))
-        said = refusal(node)
-        assert "is of format version 1, and this program reads 2" in said
-        assert "take a backup" in said, "the way out"
-        with pytest.raises(Damage, match="format version 1; this program reads 2"):
-            read_identity(node.directory / "data")
-        file.write_bytes(whole)
-        cluster.start()
+        data = node.directory / "data"
+        shutil.unpack_archive(Path(__file__).with_name("format_2.zip"), data)
+        (data / "LOCK").touch()
+
+        def content() -> dict[Path, bytes | None]:
+            return {one: one.read_bytes() if one.is_file() else None for one in data.rglob("*")}
+
+        before = content()
+        way_out = r"format version 2.* this program reads 3.*take a backup.*restore"
+        assert re.search(way_out, refusal(node))
+        with pytest.raises(OSError, match=way_out):
+            samyama.open(data)
+        with pytest.raises(Damage, match=way_out):
+            salvage(data, tmp_path / "salvaged")
+        assert content() == before

@@ -29,7 +29,9 @@ def from_the_log_alone(log: Log, at: int) -> Replay:
     result = Replay(Graph(), None)
     # Of those at one index the last: it was written over the others.
     entries = {
-        each.value.id.index: each.value for each in log.records if isinstance(each.value, Entry)
+        each.value.id.index: each.value
+        for each in log.records
+        if each.group == 1 and isinstance(each.value, Entry)
     }
     for index in sorted(index for index in entries if index <= at):
         result.apply(entries[index], log.directory)
@@ -52,7 +54,7 @@ def test_what_is_kept_of_keys_is_what_the_log_comes_to() -> None:
         cluster.wait_equal()
         wait_until(
             "snapshots",
-            lambda: all(snapshot_files(data(node) / "snapshots") for node in cluster),
+            lambda: all(snapshot_files(data(node) / "groups/1/snapshots") for node in cluster),
             20,
         )
         statuses = cluster.statuses()
@@ -66,7 +68,7 @@ def test_what_is_kept_of_keys_is_what_the_log_comes_to() -> None:
             log = read_log(data(node) / "log")
             lines = list(log_lines(log, Selection(), effects=False))
             assert any("part 2 of 4 of transaction" in line for line in lines)
-            with open_snapshot(snapshot_files(data(node) / "snapshots")[0]) as snapshot:
+            with open_snapshot(snapshot_files(data(node) / "groups/1/snapshots")[0]) as snapshot:
                 assert snapshot.head.last is not None
                 alone = from_the_log_alone(log, snapshot.head.last.index)
                 assert snapshot.state.keys == alone.keys, "the engine remembers other keys"
@@ -89,7 +91,7 @@ def write_large(node: Node) -> None:
 
 def newest_parts(node: Node) -> int:
     """How many parts wait in the newest snapshot for their last."""
-    files = snapshot_files(data(node) / "snapshots")
+    files = snapshot_files(data(node) / "groups/1/snapshots")
     if not files:
         return 0
     with open_snapshot(files[0]) as snapshot:

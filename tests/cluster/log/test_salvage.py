@@ -14,8 +14,17 @@ from click.testing import CliRunner, Result
 import samyama
 from samyama.cli.log import command
 from samyama.exits import Exit
-from samyama.inspect import Entry, read_identity, read_log, snapshot_files, verify
-from samyama.testing import Cluster
+from samyama.inspect import (
+    Entry,
+    group_of,
+    read_identity,
+    read_log,
+    replay,
+    snapshot_files,
+    snapshots_of,
+    verify,
+)
+from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection
 
 pytestmark = pytest.mark.cluster
@@ -24,8 +33,10 @@ SETTINGS = {
     "storage": {"segment_bytes": 16 << 10},
     "raft": {"snapshot_log_entries": 45, "snapshot_log_percent": 0},
 }
-#: The number of writes to each database. Only `busy` has snapshots, and `archive` is stopped after its writes.
+#: The number of writes to each database. `busy` has two snapshots, and `archive` is stopped after its writes.
 WRITES = {"archive": 10, "busy": 100, "films": 36, "neo4j": 20}
+#: The same if nothing is left of `system`.
+RENAMED = {"neo4j": 20, "salvaged2": 10, "salvaged3": 100, "salvaged4": 36}
 
 
 def fill(cluster: Cluster) -> Path:
@@ -36,13 +47,21 @@ def fill(cluster: Cluster) -> Path:
             for i in range(count):
                 parameters = {"i": i, "text": f"<{name} {i}>" + "x" * 1_000}
                 connection.run("CREATE (:N {i: $i, text: $text})", parameters, db=name)
-            with BoltConnection(cluster.nodes[0].bolt, timeout_s=60) as reader:
+                if i in (49, 99):
+                    # A snapshot is due every 45 entries, and is written in the background.
+                    wait_until(
+                        "a snapshot",
+                        lambda i=i: (
+                            cluster.nodes[-1].status(database="busy").snapshot_index > i - 45
+                        ),
+                    )
+            with BoltConnection(cluster.nodes[-1].bolt, timeout_s=60) as reader:
                 assert reader.run("MATCH (n:N) RETURN count(n)", db=name, mode="r").value == count
             if name == "archive":
                 connection.run("STOP DATABASE archive WAIT")
     for node in cluster:
         node.kill()
-    return cluster.nodes[0].directory / "data"
+    return cluster.nodes[-1].directory / "data"
 
 
 @pytest.fixture(scope="module")
@@ -56,13 +75,13 @@ def source(written: Path, tmp_path: Path) -> Path:
     return Path(shutil.copytree(written, tmp_path / "source"))
 
 
-def place(source: Path, write: str) -> tuple[Path, int]:
-    """Return the segment and the offset of a write."""
+def place(source: Path, text: str) -> tuple[Path, int]:
+    """Return the segment and the offset of the first entry that contains a text."""
     return next(
         (segment.file, record.offset)
         for segment in read_log(source / "log").segments
         for record in segment.records
-        if isinstance(record.value, Entry) and f"<{write}>".encode() in record.value.payload
+        if isinstance(record.value, Entry) and text.encode() in record.value.payload
     )
 
 
@@ -86,32 +105,38 @@ def salvaged(source: Path, *options: str) -> tuple[dict[str, Any], dict[str, int
     result, target = run(source, "--json", *options), source.with_name("salvaged")
     assert result.exit_code == 0, result.output
     assert not verify(target).damages
-    found = {}
+    report, found = {one["name"]: one for one in json.loads(result.stdout)["databases"]}, {}
     with samyama.open(target) as database:
-        database.execute_query("START DATABASE archive WAIT")
-        for name in WRITES:
+        for name in sorted(report.keys() - {"system"}):
+            if report[name]["kept_index"] is None:
+                database.execute_query(f"DROP DATABASE {name}", database_="system")
+                continue
+            if report[name]["is_stopped"]:
+                database.execute_query(f"START DATABASE {name} WAIT", database_="system")
             records = database.execute_query(
                 "MATCH (n:N) RETURN n.i ORDER BY n.i", database_=name
             ).records
             assert [record[0] for record in records] == list(range(len(records)))
             found[name] = len(records)
             database.execute_query("CREATE (:Later)", database_=name)
-        database.execute_query("CREATE DATABASE later WAIT")
-    return {one["name"]: one for one in json.loads(result.stdout)["databases"]}, found
+        database.execute_query("CREATE DATABASE later WAIT", database_="system")
+        assert not database.execute_query("MATCH (n) RETURN n", database_="later").records
+        database.execute_query("GRANT ACCESS ON DATABASE later TO reader", database_="system")
+    return report, found
 
 
 @pytest.mark.parametrize(("name", "offset"), [("films", 100), ("archive", 3)])
 def test_a_damaged_record_costs_only_its_database_the_writes_from_there_on(
     source: Path, name: str, offset: int
 ) -> None:
-    file, record = place(source, f"{name} 6")
+    file, record = place(source, f"<{name} 6>")
     flip(file, record + offset)
     with pytest.raises(OSError, match="samyama log salvage"):
         samyama.open(source)
     report, found = salvaged(source)
     assert found == WRITES | {name: 6}
     lost = {name: one["lost_entries"] for name, one in report.items()}
-    assert lost == dict.fromkeys(WRITES, 0) | {name: WRITES[name] - 6}
+    assert lost == dict.fromkeys([*WRITES, "system"], 0) | {name: WRITES[name] - 6}
     assert report["archive"]["is_stopped"]
     assert not any(one["may_lose_more"] for one in report.values())
 
@@ -122,7 +147,7 @@ def test_a_damaged_record_costs_only_its_database_the_writes_from_there_on(
 def test_a_lost_segment_is_reported_exactly(
     source: Path, destroy: Callable[[Path], object]
 ) -> None:
-    destroy(place(source, "films 20")[0])
+    destroy(place(source, "<films 20>")[0])
     report, found = salvaged(source)
     assert 0 < found["films"] <= 20
     for name, count in WRITES.items():
@@ -133,19 +158,54 @@ def test_an_overwritten_newest_segment_may_have_had_writes_of_every_database(sou
     newest = max((source / "log").glob("*.wal"))
     newest.write_bytes(bytes(newest.stat().st_size))
     output = run(source).output
-    assert output.count("later entries MAY BE LOST") == len(WRITES), output
+    assert output.count("later entries MAY BE LOST") == len(WRITES) + 1, output
     assert "archive (stopped): saved up to" in output
     assert "users, privileges" in output
 
 
 def test_a_damaged_snapshot_is_replaced_by_the_one_before_and_the_log(source: Path) -> None:
-    newest = snapshot_files(next(source.glob("groups/*/snapshots/snap-*")).parent)[0]
+    newest, older, *_ = snapshot_files(snapshots_of(source, group_of(source, "busy")))
     flip(newest, 2_000)
     report, found = salvaged(source)
     # The log may have been purged beyond the older snapshot.
-    assert found["busy"] > 40
+    assert report["busy"]["kept_index"] >= int(older.name.split("-")[1], 16)
     assert found == {name: count - report[name]["lost_entries"] for name, count in WRITES.items()}
     assert found | {"busy": WRITES["busy"]} == WRITES
+
+
+def damage_system(source: Path, text: str) -> None:
+    """Damage the first entry of `system` that contains a text, its repetitions, and all snapshots of `system`."""
+    for snapshot in snapshot_files(source / "snapshots"):
+        flip(snapshot, 20)
+    records = [
+        (segment.file, record.offset, record.value)
+        for segment in read_log(source / "log").segments
+        for record in segment.records
+        if record.group == 0
+        and isinstance(record.value, Entry)
+        and text.encode() in record.value.payload
+    ]
+    for file, offset, entry in records:
+        if entry == records[0][2]:
+            flip(file, offset + 100)
+
+
+def test_the_loss_of_system_costs_names_but_no_data(source: Path) -> None:
+    damage_system(source, "lastGroup")
+    report, found = salvaged(source)
+    assert found == RENAMED
+    assert [name for name, one in report.items() if one["lost_entries"]] == ["system"]
+
+
+def test_a_replaced_neo4j_is_saved_although_system_lists_the_one_before(tmp_path: Path) -> None:
+    source = tmp_path / "source"
+    with samyama.open(source) as database:
+        database.execute_query("CREATE ROLE clerk")
+        database.execute_query("CREATE OR REPLACE DATABASE neo4j WAIT")
+        database.execute_query("CREATE (:N {i: 0})")
+    assert (group_of(source), len(replay(source).graph.nodes)) == (2, 1)
+    damage_system(source, "clerk")
+    assert salvaged(source)[1] == {"salvaged2": 1}
 
 
 def test_a_damaged_list_of_replicas_costs_nothing(source: Path) -> None:
@@ -166,7 +226,10 @@ def test_a_member_of_a_cluster_is_only_salvaged_as_a_new_cluster(tmp_path: Path)
     # If the others are lost, this is also how the newest writes and stopped databases are read from a whole directory.
     assert salvaged(source, "--standalone")[1] == WRITES
     shutil.rmtree(tmp_path / "salvaged")
-    file, record = place(source, "films 6")
+    without_system = Path(shutil.copytree(source, tmp_path / "other/source"))
+    damage_system(without_system, "lastGroup")
+    assert salvaged(without_system, "--standalone")[1] == RENAMED
+    file, record = place(source, "<films 6>")
     flip(file, record + 100)
     refused = run(source)
     assert refused.exit_code == Exit.REFUSED

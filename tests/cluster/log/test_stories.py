@@ -21,6 +21,7 @@ from click.testing import CliRunner
 from tests import markdown
 from tests.markdown import Block
 
+import samyama
 from samyama.cli.root import main
 
 STORIES = Path(__file__).with_name("stories")
@@ -84,3 +85,15 @@ def test_story(story: Path, tmp_path: Path, update: bool) -> None:
         return [Block("console", played(block.text, directory))]
 
     markdown.compare(story, markdown.with_results(story, [], replay), update)
+
+
+def test_the_log_of_system_is_shown_without_passwords_also_if_there_is_no_neo4j(
+    tmp_path: Path,
+) -> None:
+    with samyama.open(tmp_path / "data") as database:
+        database.execute_query("CREATE USER alice SET PASSWORD 'the first one'")
+        database.execute_query("ALTER USER alice SET PASSWORD 'the second one'")
+        database.execute_query("DROP DATABASE neo4j")
+    for options in (["--effects"], ["--json", "--database", "system"]):
+        shown = "".join(said(tmp_path, ["log", "show", "data", *options]))
+        assert ("alice" in shown, shown.count("(hidden)"), "argon2" in shown) == (True, 2, False)

@@ -32,7 +32,7 @@ def ask(node: Node, query: str) -> object:
 
 def wait_until_removed(node: Node) -> None:
     def knows() -> bool:
-        status = node.try_status()
+        status = node.try_status("system")
         return status is not None and status.membership_state == "removed"
 
     wait_until(f"node {node.id} to know that it was removed", knows)
@@ -66,6 +66,8 @@ def test_one_node_grows_to_three_and_five_and_shrinks_back() -> None:
             assert added.returncode == 0, added.stderr
             assert f"node {node.id} is a member and votes" in added.stdout
             assert ("survive" in added.stderr) == (count % 2 == 0), "an even number is remarked on"
+            assert [member.voter for member in first.status().members] == [True] * count
+            assert node.status().nodes >= 300, "the data are there when the command ends"
             cluster.note_members()
             write(node, 1000 * count, 20)
         assert [node.id for node in cluster] == [1, 2, 3, 4, 5]
@@ -124,8 +126,8 @@ def test_a_wiped_disk_is_refused_under_its_old_id_and_welcome_under_a_new_one() 
         wait_until(
             "it to be refused", lambda: "was here before with another disk" in lost.log_text()
         )
-        status = wait_until("its status", lost.try_status)
-        assert status.applied_index == 0, "it was given nothing"
+        status = wait_until("its status", lambda: lost.try_status("system"))
+        assert (status.applied_index, status.databases) == (0, []), "it was given nothing"
         lost.kill()
         leader = cluster.leader()
         used = samyama_command(
@@ -149,7 +151,7 @@ def test_a_wiped_disk_is_refused_under_its_old_id_and_welcome_under_a_new_one() 
 
 def test_what_would_lose_the_majority_or_makes_no_sense_is_refused() -> None:
     with Cluster(3, spares=1) as cluster, Cluster(1) as other:
-        leader = cluster.leader()
+        leader = cluster.leader(database="system")
         for arguments, why in (
             (("remove", "9"), "there is no node 9; members are 1, 2 and 3"),
             (("add", other.nodes[0].http), "belongs to cluster"),
@@ -160,12 +162,12 @@ def test_what_would_lose_the_majority_or_makes_no_sense_is_refused() -> None:
             assert why in refused.stderr
         nobody = cluster_command("add", "127.0.0.1:1", leader.http)
         assert nobody.returncode == 3
-        down, up = cluster.followers()
+        down, up = cluster.followers("system")
         down.kill()
         refused = cluster_command("remove", str(up.id), leader.http)
         assert refused.returncode == 4
         assert f"node {down.id} does not answer: bring it back first" in refused.stderr
-        assert {member.id for member in leader.status().members} == {1, 2, 3}
+        assert {member.id for member in leader.status("system").members} == {1, 2, 3}
         # A page in a browser cannot do it.
         code, _ = fetch_text(leader.http, "/members/remove")
         assert code == 404
@@ -174,13 +176,13 @@ def test_what_would_lose_the_majority_or_makes_no_sense_is_refused() -> None:
 def test_a_leader_that_is_cut_off_changes_nothing_and_the_majority_does() -> None:
     with Cluster(3, spares=1, links=True) as cluster:
         write(cluster.leader(), 0, 50)
-        old = cluster.leader()
+        old = cluster.leader(database="system")
         new = cluster.start_spare()
         cluster.partition([old.id], [node.id for node in cluster if node is not old] + [new.id])
         with ThreadPoolExecutor(1) as thread:
             body: dict[str, object] = {"id": old.id % 3 + 1}
             told = thread.submit(take_step, old.http, "remove", body)
-            leader = cluster.wait_for_leader(other_than=old.id)
+            leader = cluster.wait_for_leader(other_than=old.id, database="system")
             added = cluster_command("add", new.http, leader.http)
             assert added.returncode == 0, added.stderr
             write(leader, 1000, 50)
@@ -226,13 +228,14 @@ def test_an_addition_goes_on_when_the_leader_dies_in_the_middle() -> None:
         for source, target in cluster.links.wires:
             if new.id in (source, target):
                 cluster.links.delay(source, target, 10)
-        leader = cluster.leader()
+        leader = cluster.leader(database="system")
         with ThreadPoolExecutor(1) as thread:
             adding = thread.submit(
                 cluster_command, "add", new.http, *(node.http for node in cluster)
             )
             wait_until(
-                "it to be a learner", lambda: any(m.id == new.id for m in leader.status().members)
+                "it to be a learner",
+                lambda: any(m.id == new.id for m in leader.status("system").members),
             )
             leader.kill()
             added = adding.result()

@@ -22,9 +22,9 @@ def wait_until_known(cluster: Cluster) -> None:
     present = {(node.id, node.bolt, node.peer, node.http) for node in cluster}
 
     def known() -> bool:
-        statuses = cluster.statuses()
-        lists = [{(m.id, m.bolt, m.peer, m.http) for m in s.members} for s in statuses.values()]
-        return len(lists) == len(cluster.nodes) and all(one == present for one in lists)
+        statuses = [*cluster.statuses().values(), *cluster.statuses("system").values()]
+        lists = [{(m.id, m.bolt, m.peer, m.http) for m in s.members} for s in statuses]
+        return len(lists) == 2 * len(cluster.nodes) and all(one == present for one in lists)
 
     wait_until("all nodes to know all addresses", known)
 

@@ -36,7 +36,7 @@ def test_the_table_and_a_live_node_agree() -> None:
         f"samyama_{metric.name}".removesuffix("_total"): (
             metric.kind,
             metric.help,
-            {name for name, _ in metric.labels},
+            {name for name, _ in metric.all_labels},
         )
         for metric in METRICS
     }
@@ -44,7 +44,8 @@ def test_the_table_and_a_live_node_agree() -> None:
     assert set(elsewhere) == set(table)
     for metric in METRICS:
         if metric.kind == "counter" and not metric.labels:
-            assert re.search(rf"^samyama_{metric.name} ", of_follower, re.MULTILINE), (
+            labels = '{database="neo4j"}' if metric.all_labels else ""
+            assert f"\nsamyama_{metric.name}{labels} " in of_follower, (
                 f"{metric.name} has to be there from the start"
             )
 

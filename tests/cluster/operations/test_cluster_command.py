@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from tests.cluster.steady import STEADY
-from tests.command import cluster_command
+from tests.command import cluster_command, samyama_command
 
 from samyama.testing import Cluster
 
@@ -28,7 +28,7 @@ def test_a_cluster_from_well_to_lost_and_back() -> None:
         well = cluster_command("status", first.http)
         leader = cluster.leader()
         assert well.returncode == 0, well.stdout + well.stderr
-        assert well.stdout.startswith(f"node {leader.id} leads in term ")
+        assert well.stdout.startswith(f"node {leader.id} leads neo4j in term ")
         assert "10 nodes, 5 relationships at log index" in well.stdout
         assert max(map(len, well.stdout.splitlines())) <= 80
         assert well.stdout.count("follower") == 2
@@ -77,14 +77,18 @@ def test_leadership_goes_where_it_is_sent() -> None:
     with Cluster(3, settings=STEADY) as cluster:
         leader, target = cluster.leader(), cluster.followers()[0]
         asked = cluster.nodes[0].http
+        both = f"node {target.id} leads neo4j\nnode {target.id} leads system\n"
         sent = cluster_command("transfer-leader", str(target.id), asked)
-        assert (sent.returncode, sent.stdout) == (0, f"node {target.id} leads\n"), sent.stderr
-        assert cluster.leader().id == target.id
+        assert (sent.returncode, sent.stdout) == (0, both), sent.stderr
+        assert cluster.leader() is cluster.leader(database="system") is target
         again = cluster_command("transfer-leader", str(target.id), asked)
-        assert again.stdout == f"node {target.id} leads\n", "it does already"
+        assert again.stdout == both, "it does already"
         anybody = data("transfer-leader", asked)
         assert anybody["leader"] != target.id
-        assert cluster.leader().id == anybody["leader"]
+        assert cluster.leader().id == cluster.leader(database="system").id == anybody["leader"]
+        data("transfer-leader", "--database", "system", str(target.id), asked)
+        assert data("status", asked)["leader"] == anybody["leader"]
+        assert cluster.leader(database="system") is target
         stranger = cluster_command("transfer-leader", "9", asked)
         assert (stranger.returncode, "no voting member" in stranger.stderr) == (4, True)
         assert cluster_command("transfer-leader", "two", asked).returncode == 2
@@ -96,6 +100,19 @@ def test_a_single_node_has_nobody_to_hand_over_to() -> None:
         refused = cluster_command("transfer-leader", cluster.nodes[0].http)
         assert refused.returncode == 4
         assert "nobody to hand over to" in refused.stderr
+
+
+def test_the_commands_need_no_neo4j() -> None:
+    with Cluster(1) as cluster:
+        (node,) = cluster
+        for loss in ("STOP", "DROP"):
+            done = samyama_command(
+                "shell", node.neo4j_uri, "--database", "system", "-c", f"{loss} DATABASE neo4j WAIT"
+            )
+            assert done.returncode == 0, done.stderr
+            status = data("status", node.http)
+            assert (status["database"], status["healthy"]) == ("system", True)
+        assert data("verify", node.http)["equal"] is True
 
 
 def test_graphs_are_compared_while_writes_go_on() -> None:
@@ -111,9 +128,9 @@ def test_graphs_are_compared_while_writes_go_on() -> None:
         writer = threading.Thread(target=write)
         writer.start()
         try:
-            first = data("verify", cluster.nodes[0].http)
+            first = data("verify", cluster.nodes[0].http)["databases"]["neo4j"]
             before = written[0]
-            second = data("verify", cluster.nodes[1].http)
+            second = data("verify", cluster.nodes[1].http)["databases"]["neo4j"]
             assert written[0] > before
         finally:
             stop.set()
@@ -124,7 +141,8 @@ def test_graphs_are_compared_while_writes_go_on() -> None:
             assert set(verdict["fingerprints"]) == {"1", "2", "3"}
         assert second["index"] > first["index"]
         said = cluster_command("verify", cluster.nodes[0].http).stdout
-        assert said.startswith("nodes 1, 2, 3 have the same graph at log index ")
+        for name in ("neo4j", "system"):
+            assert f"{name}: nodes 1, 2, 3 have the same graph at log index " in said
 
         cluster.followers()[0].kill()
         partial = cluster_command("verify", "--timeout", "0.2", cluster.leader().http)

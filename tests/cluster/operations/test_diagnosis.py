@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from samyama.cluster.client import Fingerprints, Follower, NodeStatus
+from samyama.cluster.client import Fingerprints, Follower, ListedDatabase, NodeStatus
 from samyama.cluster.diagnosis import diagnose, is_well
 from samyama.cluster.survey import NodeAnswer, Survey
 from samyama.cluster.verification import Verdict, compare
@@ -68,7 +68,7 @@ def test_a_follower_that_is_cut_off_is_reported_although_nothing_is_written() ->
 
     assert said(with_silence(50)) == []
     assert said(with_silence(2_000)) == [
-        "warning: node 3 runs, but does not answer its leader, node 1"
+        "warning: database system: node 3 does not answer its leader, node 1"
     ]
 
 
@@ -81,33 +81,39 @@ def test_silence_is_weighed_against_the_majority() -> None:
     ]
     gone = survey(node(3, role="follower", leader=None), silent=(1, 2))
     assert said(gone) == [
-        "critical: nodes 1 (h1:7474) and 2 (h2:7474) do not answer: 1 of 3 are left, and a write needs 2"
+        "critical: nodes 1 (h1:7474) and 2 (h2:7474) do not answer: 1 of 3 are left, and a write needs 2",
+        "critical: database system has no leader with a majority: nothing is written to it;"
+        " 1 of its 3 primaries serve it",
     ]
     assert "1 more make a majority" in diagnose(gone)[0].advice
 
 
 def test_a_majority_without_a_leader_is_an_election_or_trouble() -> None:
     found = survey(*(node(i, role="candidate", leader=None) for i in (1, 2, 3)))
-    assert said(found) == ["critical: nobody leads although a majority answers: nothing is written"]
+    assert said(found) == [
+        "critical: database system has no leader with a majority: nothing is written to it;"
+        " 3 of its 3 primaries serve it"
+    ]
 
 
 def test_one_that_believes_it_leads_and_one_that_follows_another() -> None:
     old = node(2, role="leader", term=3, leader=2)
     assert said(survey(node(1), old, node(3))) == [
-        "warning: node 2 still believes that it leads, in term 3; node 1 does, in term 4"
+        "warning: database system has two leaders: node 2 in term 3, and node 1"
     ]
     assert said(survey(node(1), node(2), node(3, leader=2))) == [
-        "warning: node 3 follows node 2; node 1 leads"
+        "warning: database system: node 3 does not follow its leader, node 1"
     ]
     assert said(survey(node(1), node(2), node(3, leader=None))) == [
-        "warning: node 3 knows no leader; node 1 leads"
+        "warning: database system: node 3 does not follow its leader, node 1"
     ]
 
 
 def test_a_leader_without_acknowledgements_is_in_a_minority() -> None:
     found = survey(node(1, quorum_acked_ms_ago=3000), node(2), node(3))
     assert said(found) == [
-        "critical: no majority has acknowledged leader 1 for 3000 ms: nothing is written"
+        "critical: database system has no leader with a majority: nothing is written to it;"
+        " 3 of its 3 primaries serve it"
     ]
     assert diagnose(survey(node(1, of=1, quorum_acked_ms_ago=9000))) == [], "alone it asks nobody"
 
@@ -116,7 +122,7 @@ def test_lag_is_told_in_entries_and_time_unless_the_node_is_silent() -> None:
     lagging = [member(1), member(2, lag_entries=5000, lag_ms=7000), member(3, lag_entries=9)]
     leader = node(1, members=lagging)
     assert said(survey(leader, node(2), node(3))) == [
-        "warning: node 2 is 5000 entries and 7.0 s behind"
+        "warning: database system: node 2 is 5000 entries and 7.0 s behind"
     ]
     assert len(said(survey(leader, node(3), silent=(2,)))) == 1, "its silence says it all"
 
@@ -136,10 +142,26 @@ def test_different_graphs_at_one_index_come_first() -> None:
         node(1), node(2, fingerprint="g"), node(3, applied_index=9, fingerprint="h", version="2")
     )
     assert said(found) == [
-        "critical: nodes 1, 2 have different graphs of neo4j at log index 10",
+        "critical: nodes 1, 2 have different graphs of system at log index 10",
         "note: the nodes run different versions: 1 on 2, 2 on 1",
     ]
     assert not is_well(diagnose(found))
+
+
+def test_a_healthy_system_database_does_not_hide_the_state_of_the_data() -> None:
+    listed = ListedDatabase(
+        name="neo4j", group=1, is_stopped=False, primaries=[1, 2, 3], secondaries=[], state="online"
+    )
+
+    def with_data(id: int, **other: Any) -> NodeStatus:
+        copy = msgspec.structs.replace(node(id, **other).system, name="neo4j", group=1)
+        return node(id, listed=[listed], databases=[copy])
+
+    assert said(survey(with_data(1), with_data(2, fingerprint="g"), node(3))) == [
+        "critical: nodes 1, 2 have different graphs of neo4j at log index 10",
+        "warning: database neo4j: node 3 does not serve it yet",
+    ]
+    assert not is_well(diagnose(survey(node(1, of=1, is_placement_pending=True))))
 
 
 def test_nodes_of_two_clusters_are_not_judged_together() -> None:

@@ -18,34 +18,39 @@ def lines(node: Node, text: str) -> list[str]:
     return [line for line in node.log_text().splitlines() if text in line]
 
 
+def of_neo4j(node: Node, text: str) -> list[str]:
+    return [line for line in lines(node, text) if "{database=neo4j}" in line]
+
+
 def test_members_and_leaders_are_told_in_words() -> None:
     with Cluster(3, settings=STEADY) as cluster:
         leader = cluster.leader()
         followers = cluster.followers()
         for follower in followers:
             wait_until(
-                "the line", lambda f=follower: bool(lines(f, f"node {leader.id} leads in term"))
+                "the line", lambda f=follower: bool(of_neo4j(f, f"node {leader.id} leads in term"))
             )
-        led = lines(leader, "this node leads in term")
+        led = of_neo4j(leader, "this node leads in term")
         assert led[-1].endswith(f" {leader.status().term}")
         assert len({line.split()[-1] for line in led}) == len(led), "a term is told once"
         for node in cluster:
-            (members,) = lines(node, "members: ")
+            (members,) = of_neo4j(node, "members: ")
+            assert len(lines(node, "members: ")) == 2, "those of system are told once, too"
             assert re.search(r"members: (node \d \(peer 127\.0\.0\.1:\d+\)(, )?){3}$", members)
             (runs,) = lines(node, "the node runs")
             assert f"bolt={node.bolt}" in runs
             # With these timeouts, the first election can take so long that a node rightly warns of it.
-            starting, _, running = node.log_text().partition(" leads in term ")
+            starting, _, running = node.log_text().partition(of_neo4j(node, " leads in term ")[0])
             early = [line for line in starting.splitlines() if " WARN " in line]
             assert all("nobody leads" in line for line in early)
             assert " WARN " not in running, "it is well"
 
         for follower in followers:
             follower.kill()
-        wait_until("the line", lambda: bool(lines(leader, "nobody leads")))
+        wait_until("the line", lambda: bool(of_neo4j(leader, "nobody leads")))
         followers[0].start()
-        wait_until("the next leader", lambda: len(lines(leader, " leads in term")) > len(led))
-        assert len(lines(leader, "nobody leads")) == 1
+        wait_until("the next leader", lambda: len(of_neo4j(leader, " leads in term")) > len(led))
+        assert len(of_neo4j(leader, "nobody leads")) == 1
 
 
 def test_a_thousand_refusals_are_a_line() -> None:

@@ -35,7 +35,7 @@ __all__ = [
 HIGHEST_TERM = 2**64 - 1
 MAGIC = b"SAMYPEER"
 TIMEOUT_S = 5.0
-PROTOCOL_WITH_PROOF = 3
+PROTOCOL_WITH_PROOF = 4
 CHALLENGE = 3
 #: Each node gets random bytes on so many connections at least.
 NOISY_CONNECTIONS_MIN = 50
@@ -160,7 +160,7 @@ class PeerClient:
         self._read_answer(self.read(1))
 
     def hello(self, secret: bytes | None, incarnation: int = 1, channel: int = 0) -> None:
-        """Say the hello of version 3, with a proof made with this secret, or without one. Raises: Refused."""
+        """Say the hello of version 4, with a proof made with this secret, or without one. Raises: Refused."""
         version, nonce = PROTOCOL_WITH_PROOF, os.urandom(32)
         self.socket.sendall(sealed(version, nonce + bytes([secret is not None]) + bytes(8)))
         challenge = self.read(34)

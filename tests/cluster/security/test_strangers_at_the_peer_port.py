@@ -135,16 +135,16 @@ def test_one_packet_does_not_end_a_cluster_without_a_secret(size: int) -> None:
         leader = cluster.leader()
         for node in cluster:
             with PeerClient(target_of(node), 99) as peer:
-                peer.hello_without_proof()
+                peer.hello(None)
                 assert peer.ask(vote(HIGHEST_TERM, 99))[0] == 0
             member = next((other for other in cluster if other is not node), None)
             if member is None:
                 continue
             # The stranger asks a member for its incarnation, and then takes its place.
             with PeerClient(target_of(member), 99) as peer:
-                peer.hello_without_proof()
+                peer.hello(None)
             with PeerClient(target_of(node), member.id) as impostor:
-                impostor.hello_without_proof(peer.incarnation_told)
+                impostor.hello(None, peer.incarnation_told)
                 assert impostor.ask(vote(HIGHEST_TERM, member.id))[0] == 0
         assert cluster.leader().status().term < 100
         with BoltConnection(leader.bolt, timeout_s=10) as connection:

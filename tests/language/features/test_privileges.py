@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import re
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 import samyama
 from samyama.cypher.compile import compile_plan
-from samyama.cypher.privileges import COMMANDS, PRIVILEGES, SHOWN, Privilege
+from samyama.cypher.privileges import COMMANDS, PRIVILEGES, Privilege
 from samyama.cypher.procedures import shown
 from samyama.procedures import built_in
 
@@ -69,9 +71,9 @@ def test_every_privilege_is_shown_as_the_command_that_makes_it() -> None:
 def test_requirements_name_what_exists() -> None:
     """Each action can be granted, and each command and procedure of the tables exists."""
     granted = {one.action for one in PRIVILEGES} | {"show_connection"}
-    for table in (COMMANDS, {one.name: one.privileges for one in built_in().all()}, SHOWN):
+    of_show = {thing: one.requires for thing, one in shown.SHOWN.items()}
+    for table in (COMMANDS, {one.name: one.privileges for one in built_in().all()}, of_show):
         assert {action for actions in table.values() for action in actions} <= granted
-    assert set(SHOWN) <= set(shown.SHOWN)
 
 
 @pytest.mark.parametrize(
@@ -79,7 +81,7 @@ def test_requirements_name_what_exists() -> None:
     [
         ("MATCH (n) SET n.x = 1", []),
         ("CALL db.labels()", [("execute", "db.labels")]),
-        ("CALL samyama.show.users(false)", [("execute", "samyama.show.users"), ("show_user", "")]),
+        ("CALL samyama.settings()", [("execute", "samyama.settings"), ("show_setting", "")]),
         ("RETURN apoc.coll.MAX([1])", [("execute_function", "apoc.coll.max")]),
         ("RETURN COUNT { CALL db.labels() YIELD label RETURN label }", [("execute", "db.labels")]),
         (
@@ -98,3 +100,10 @@ def test_requirements_name_what_exists() -> None:
 )
 def test_plans_say_what_a_user_must_be_allowed(text: str, requires: list[tuple[str, str]]) -> None:
     assert compile_plan(text, registry=built_in()).requires == requires
+
+
+def test_the_engine_knows_every_action_that_can_be_denied() -> None:
+    """The engine skips a privilege whose action it does not know."""
+    source = (Path(__file__).parents[3] / "crates/graph/src/security/actions.rs").read_text("utf-8")
+    known = set(re.findall(r"^    (\w+),$", source, re.MULTILINE))
+    assert {one.action.title().replace("_", "") for one in PRIVILEGES} <= known

@@ -129,7 +129,6 @@ def operators() -> list[p.Operator]:
         p.LoadCsv(a, 0, ONE, False),
         p.RunOnGraph(a, ONE, False, ["RETURN ", 0], ["x"], ["@@y"], [ONE], [0], True),
         p.CountStore(a, 0, "relationships", types=["T"], start_label="A"),
-        *(p.Administer(command) for command in account_commands()),
         p.CreateIndex(
             name=None, kind="range", entity="node", label="A", keys=["k"], if_not_exists=True
         ),
@@ -160,25 +159,6 @@ def operators() -> list[p.Operator]:
         p.DropConstraint(
             name="", if_exists=False, described=p.Described("relationship", "T", ["k"], "exists")
         ),
-    ]
-
-
-def account_commands() -> list[p.AccountCommand]:
-    """Every command about users, roles and privileges."""
-    row = p.PrivilegeRow("impersonate", "database", ONE, "USER", ONE)
-    return [
-        p.DefineUser("alter_existing", ONE, ONE, True, False, True, ONE, True),
-        p.SetOwnPassword(ONE, ONE),
-        p.DefineRole("create_missing", ONE, ONE),
-        p.DropAccount("user", ONE, if_exists=True),
-        p.RenameAccount("role", ONE, ONE, if_exists=False),
-        p.AssignRoles([ONE], [ONE], revoke=True),
-        p.ChangePrivileges("revoke_deny", [row], [ONE]),
-        p.DefineDatabase("alter_existing", ONE, False, ONE, ONE, True, ONE),
-        p.DropDatabase(ONE, True, False, True, ONE),
-        p.RunDatabase(ONE, True, ONE),
-        p.DefineAlias("replace", ONE, ONE),
-        p.DropAlias(ONE, True),
     ]
 
 
@@ -215,7 +195,9 @@ def plan() -> p.Plan:
         cacheable=False,
         fits_other_literals=False,
         requires=[("create_user", ""), ("execute", "db.labels")],
-        secrets=[(1, 2)],
+        administration=p.Administration(ONE, True, ONE, [(1, 2)], ONE, ONE),
+        uses_graph=True,
+        reads_system=True,
         batched=batched,
         database="films",
         graphs=[p.UsedGraph("graph.byName(g)", True)],

@@ -45,6 +45,12 @@ def test_a_directory_goes_into_a_file_and_back(source: Path, tmp_path: Path) -> 
     assert [path.name for path in tmp_path.iterdir() if path.name.endswith(".part")] == []
 
 
+def test_a_backup_of_an_earlier_directory_format_restores(source: Path, tmp_path: Path) -> None:
+    """Commit 678a650 has written the file, from the same graph as ``source``."""
+    ok("restore", str(Path(__file__).with_name("678a650.backup")), "--into", str(tmp_path / "copy"))
+    assert picture_of(tmp_path / "copy") == picture_of(source)
+
+
 @pytest.mark.cluster
 def test_a_cluster_is_backed_up_while_it_is_written_and_restored_into_another(
     tmp_path: Path,
@@ -145,7 +151,7 @@ def test_a_backup_that_would_lack_something_is_refused(tmp_path: Path) -> None:
             driver.execute_query(f"CREATE USER ada SET PASSWORD '{password}' CHANGE NOT REQUIRED")
             driver.execute_query("GRANT ROLE admin TO ada")
         refused = as_ada("backup", uri, "--database", "System", "--to", str(file))
-        assert (refused.returncode, "no users" in refused.stderr) == (4, True)
+        assert (refused.returncode, "in the database `system`" in refused.stderr) == (4, True)
         with cluster.driver(auth=("ada", password)) as driver:
             for hidden in ("TRAVERSE ON GRAPH * NODES Secret", "READ {a} ON GRAPH *"):
                 driver.execute_query(f"DENY {hidden} TO admin")
@@ -158,7 +164,7 @@ def test_a_backup_that_would_lack_something_is_refused(tmp_path: Path) -> None:
             assert ("2 nodes" in done.stdout, "Users" in done.stderr) == (True, True)
             driver.execute_query("MATCH (n) DETACH DELETE n")
         refused = as_ada("restore", str(file), "--into", uri, "--database", "system")
-        assert (refused.returncode, "no users" in refused.stderr) == (4, True)
+        assert (refused.returncode, "in the database `system`" in refused.stderr) == (4, True)
 
 
 @pytest.mark.cluster

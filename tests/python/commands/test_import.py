@@ -146,7 +146,7 @@ def test_relationships_find_nodes_by_any_key_across_formats() -> None:
     ]
     assert ask("CREATE (n:Thing)-[r:NEW]->(n) RETURN id(n), id(r)") == [[3, 3]]
     assert ask("MATCH (n:Thing) RETURN count(n)") == [[2]]
-    with open_snapshot(next(Path("db/snapshots").iterdir())) as snapshot:
+    with open_snapshot(next(Path("db/groups/1/snapshots").iterdir())) as snapshot:
         assert snapshot.scan(lambda *_: None).fingerprint == snapshot.header.fingerprint
 
 

@@ -14,7 +14,7 @@ import pytest
 import samyama
 from samyama.config.schema import Limits, Settings
 from samyama.errors import SamyamaError, TransientError
-from samyama.procedures import built_in, library
+from samyama.procedures import built_in, host, library
 
 Hooks = dict[str, Callable[[], object]]
 TIMEOUT_S = 60
@@ -26,8 +26,10 @@ def db(monkeypatch: pytest.MonkeyPatch) -> Iterator[samyama.Database]:
     monkeypatch.setattr(
         library, "__path__", [*library.__path__, str(Path(__file__).parent / "procedure_library")]
     )
+    host.library.cache_clear()
     with samyama.open() as database:
         yield database
+    host.library.cache_clear()
 
 
 @pytest.fixture

@@ -90,7 +90,7 @@ def test_summaries_say_what_was_done_and_where_it_stands_in_the_log(db: samyama.
     assert "nodes-deleted" not in counters
     assert (summary.query_type, summary.database, summary.leader) == ("w", "neo4j", 1)
     assert summary.index is not None
-    assert summary.bookmark == f"samyama:neo4j:{summary.index}"
+    assert summary.bookmark == f"samyama:neo4j/1:{summary.index}"
     read = db.execute("MATCH (n) RETURN n").consume()
     assert (read.read_level, read.index) == ("linearizable", summary.index)
     assert not read.counters.contains_updates

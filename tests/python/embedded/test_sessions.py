@@ -35,7 +35,7 @@ def test_a_transaction_commits_at_the_end_of_its_block_and_rolls_back_on_an_exce
     assert count(db) == 1
     with pytest.raises(RuntimeError, match="has ended"):
         transaction.run("CREATE ()")
-    assert db.begin().commit().startswith("samyama:neo4j:")
+    assert db.begin().commit().startswith("samyama:neo4j/1:")
 
 
 def test_a_failed_statement_ends_its_transaction(db: samyama.Database) -> None:

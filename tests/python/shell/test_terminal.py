@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -10,7 +11,7 @@ from pathlib import Path
 import pytest
 from tests.python.shell.terminal import Terminal
 
-from samyama.testing import Cluster
+from samyama.testing import Cluster, wait_until
 
 LONG = (
     "UNWIND range(1, 10000) AS a UNWIND range(1, 10000) AS b UNWIND range(1, 10000) AS c"
@@ -209,3 +210,29 @@ def test_a_cluster_is_followed_to_its_new_leader(tmp_path: Path) -> None:
         terminal.expect("neo4j> ")
         terminal.type(":status\n")
         terminal.expect(f"leader {new.bolt}")
+
+
+@pytest.mark.cluster
+def test_a_user_without_a_home_database_changes_the_password_and_begins_in_system(
+    tmp_path: Path,
+) -> None:
+    with Cluster(1, settings={"security": {"authentication": "on"}}) as cluster:
+        (node,) = cluster
+        told = wait_until("it", lambda: re.search(r"with the password (\S+)", node.log_text()))
+        with cluster.driver(node, auth=("neo4j", told[1])) as driver:
+            for command in (
+                "ALTER CURRENT USER SET PASSWORD FROM $old TO 'of the admin'",
+                "CREATE USER ada SET PASSWORD 'only at first'",
+                "DROP DATABASE neo4j",
+            ):
+                driver.execute_query(command, old=told[1], database_="system")
+        (tmp_path / "password").write_text("only at first")
+        login = ("--user", "ada", "--password-file", str(tmp_path / "password"))
+        with open_shell(tmp_path, node.neo4j_uri, *login) as terminal:
+            terminal.expect("> ")
+            terminal.type(
+                "ALTER CURRENT USER SET PASSWORD FROM 'only at first' TO 'from now on';\n"
+            )
+            terminal.expect("system> ")
+            terminal.type("SHOW DATABASES YIELD name;\n")
+            terminal.expect("│ 'system' │")

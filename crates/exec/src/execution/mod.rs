@@ -171,7 +171,10 @@ impl<'a> Execution<'a> {
     pub fn finish(self) -> Finished {
         let profile = (self.plan.mode() == PlanMode::Profile)
             .then(|| profile::describe(self.plan, self.rows, self.runner.has_columns(), &self.context));
-        let statement = self.context.statement;
+        let mut statement = self.context.statement;
+        if self.plan.administration().is_some() {
+            statement.counters = Counters { system_updates: self.rows, ..Counters::default() };
+        }
         Finished {
             effects: statement.effects,
             reads: statement.reads.unwrap_or_default(),

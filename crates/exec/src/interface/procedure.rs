@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::RwLock;
-use samyama_graph::{Graph, Map, NodeId, RelationshipId, Value};
+use samyama_graph::{Action, Graph, Map, NodeId, RelationshipId, Value};
 use serde::{Deserialize, Serialize};
 
 use super::resources::{CompiledText, InnerOutcome};
@@ -60,11 +60,13 @@ pub struct Declaration {
     pub description: String,
     pub mode: ProcedureMode,
     /// The actions that a caller needs besides `execute`, such as `show_index`.
-    pub privileges: Vec<String>,
+    pub privileges: Vec<Action>,
     /// Whether the rows depend only on the arguments and the graph. Only then can the caller use the column runtime.
     pub is_deterministic: bool,
     /// Whether it writes in transactions of its own ([`ProcedureContext::commit`]), and not in that of its caller.
     pub commits: bool,
+    /// Whether only the plans of commands and built-in procedures can call it. CALL and SHOW PROCEDURES do not know it.
+    pub is_internal: bool,
 }
 
 pub trait Procedure: Send + Sync {

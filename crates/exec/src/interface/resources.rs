@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
-use samyama_graph::{InitialMember, Map, Value};
+use samyama_graph::{Map, Value};
 
 use super::WaitLimits;
 use super::procedure::ProcedureRegistry;
@@ -28,7 +28,7 @@ pub struct Resources {
     pub spill: Option<Arc<dyn SpillSpace>>,
     pub files: Option<Arc<dyn FileSource>>,
     pub compiler: Option<Arc<dyn QueryCompiler>>,
-    pub cluster: Option<Arc<dyn ClusterMembers>>,
+
     /// None unless the database is a composite one.
     pub constituents: Option<Arc<dyn Constituents>>,
     /// None unless the statement calls a procedure that commits transactions of its own.
@@ -63,16 +63,6 @@ pub trait QueryCompiler: Send + Sync {
         parameters: &Arc<Map>,
         wait_limits: &WaitLimits,
     ) -> Result<CompiledText, ExecError>;
-}
-
-/// Lists the members of the cluster, for the commands that place databases on them.
-pub trait ClusterMembers: Send + Sync {
-    fn members(&self) -> Vec<ClusterMember>;
-}
-
-pub struct ClusterMember {
-    pub address: InitialMember,
-    pub votes: bool,
 }
 
 /// The graphs of a composite database.

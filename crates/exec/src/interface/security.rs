@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use samyama_graph::{Accounts, Graph, Requirement, Rights, View};
+use samyama_graph::{Graph, Requirement, Rights, View};
 
-use crate::{ErrorKind, ExecError, Plan};
+use crate::{ExecError, Plan};
 
 /// A user whom a token names. The database may know a user of the same name, or not.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -21,20 +21,6 @@ impl ExternalUser {
         roles.dedup();
         Self { name, roles }
     }
-
-    /// Returns all roles of the user: those in the database, and those of the token that exist. Returns None if
-    /// the user may not log on, because the database has suspended the user, or because nothing gives a role.
-    pub fn all_roles(&self, accounts: &Accounts) -> Option<Vec<Arc<str>>> {
-        let account = accounts.user(&self.name);
-        if account.is_some_and(|account| account.is_suspended) {
-            return None;
-        }
-        let mut roles = account.map(|account| account.roles.clone()).unwrap_or_default();
-        roles.extend(self.roles.iter().filter(|role| accounts.role(role).is_some()).cloned());
-        roles.sort_unstable();
-        roles.dedup();
-        (account.is_some() || !roles.is_empty()).then_some(roles)
-    }
 }
 
 /// The user of a statement, and what the user may do. The default may do everything.
@@ -48,6 +34,8 @@ pub struct SecurityContext {
     pub external: Option<Arc<ExternalUser>>,
     /// Whether the user may do nothing but choose a new password.
     pub must_change_password: bool,
+    /// Whether the database is `system`, whose graph only administration commands may use. `rights` then hide all of it.
+    pub is_on_system: bool,
 }
 
 impl SecurityContext {
@@ -68,8 +56,17 @@ impl SecurityContext {
     /// Checks that the user may run a plan.
     ///
     /// # Errors
-    /// Says which privilege is missing.
-    pub fn check(&self, plan: &Plan) -> Result<(), Forbidden> {
+    /// A privilege is missing, or the plan would use the graph of `system`.
+    pub fn check(&self, plan: &Plan) -> Result<(), ExecError> {
+        if self.is_on_system && plan.uses_graph() {
+            let message = "Nodes, relationships, indexes and constraints cannot be read or changed in the database `system`. \
+                           Choose another database, for example with `USE neo4j`.";
+            return Err(ExecError::database_error(
+                "Neo.ClientError.Statement.SemanticError",
+                "42N17",
+                message,
+            ));
+        }
         if self.rights.is_none() {
             return Ok(());
         }
@@ -84,10 +81,10 @@ impl SecurityContext {
     ///
     /// # Errors
     /// Says which privilege is missing.
-    pub fn demand(&self, requirement: &Requirement) -> Result<(), Forbidden> {
+    pub fn demand(&self, requirement: &Requirement) -> Result<(), ExecError> {
         match &self.rights {
             Some(rights) if !rights.allow(requirement) => {
-                let Requirement { action, name } = requirement;
+                let (action, name) = (requirement.action.to_string(), &requirement.name);
                 let what =
                     if name.is_empty() { format!("`{action}`") } else { format!("`{action}` on `{name}`") };
                 // Programs look for these words of Neo4j.
@@ -96,25 +93,9 @@ impl SecurityContext {
                 } else {
                     format!("Permission denied: user `{}` has no privilege {what}.", rights.user)
                 };
-                Err(Forbidden(message))
+                Err(ExecError::forbidden(message))
             }
             _ => Ok(()),
         }
-    }
-}
-
-/// A privilege is missing. The message says which.
-#[derive(Clone, Debug)]
-pub struct Forbidden(pub String);
-
-impl Forbidden {
-    pub const CODE: &str = "Neo.ClientError.Security.Forbidden";
-    pub const GQL_STATUS: &str = "42NFF";
-}
-
-impl From<Forbidden> for ExecError {
-    fn from(Forbidden(message): Forbidden) -> Self {
-        let (code, gql_status) = (Forbidden::CODE, Forbidden::GQL_STATUS);
-        ExecError { kind: ErrorKind::Query, code, gql_status, error_type: "", detail: "", message }
     }
 }

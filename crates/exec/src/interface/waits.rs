@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use samyama_graph::Map;
+use samyama_graph::{Map, Value};
 
 use super::WaitLimits;
 use super::resources::CompiledText;
@@ -35,6 +35,8 @@ pub struct CompletedWaits {
     slept_ms: AtomicU64,
     pub(crate) downloads: Downloads,
     plans: Mutex<BTreeMap<PlanKey, CompiledText>>,
+    /// The last call of a Python procedure whose rows depend only on its arguments, with these rows.
+    pub pure_call: Mutex<Option<(String, Vec<Vec<Value>>)>>,
 }
 
 impl CompletedWaits {

@@ -13,7 +13,6 @@
 //!
 //! Sorts and groupings that outgrow their memory use the disk (`sorter.rs`).
 
-mod accounts;
 mod aggregation;
 mod apply;
 mod build;

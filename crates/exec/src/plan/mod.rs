@@ -11,12 +11,11 @@
 //!
 //! This module does not optimise or run plans.
 
-mod accounts;
+mod administration;
 mod describe;
 mod expression;
 mod literal;
 mod operator;
-mod passwords;
 mod read;
 mod rows;
 mod schema;
@@ -27,15 +26,14 @@ mod write;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-use samyama_graph::Requirement;
+use samyama_graph::{Action, Requirement};
 use serde::Deserialize;
 
 use crate::limits::{PLAN_BYTES_MAX, PLAN_DEPTH_MAX, SHOWN_OPERATORS_MAX};
 use crate::stack::with_room;
 use crate::{ExecError, Parameters};
 
-pub(crate) use accounts::number;
-pub use accounts::*;
+pub use administration::Administration;
 pub use describe::More;
 pub(crate) use describe::runtime_name;
 pub use expression::{
@@ -43,8 +41,6 @@ pub use expression::{
     UnaryOperator,
 };
 pub use operator::{Info, Operator};
-pub(crate) use passwords::text;
-pub use passwords::{CURRENT_PASSWORD, password_parameter};
 pub use read::*;
 pub use rows::*;
 pub use schema::*;
@@ -183,9 +179,13 @@ struct Document {
     #[serde(default = "yes")]
     fits_other_literals: bool,
     #[serde(default)]
-    requires: Vec<(Arc<str>, Arc<str>)>,
+    requires: Vec<(Action, Arc<str>)>,
     #[serde(default)]
-    secrets: Vec<(usize, usize)>,
+    administration: Option<Box<Administration>>,
+    #[serde(default)]
+    uses_graph: bool,
+    #[serde(default)]
+    reads_system: bool,
     #[serde(default)]
     batched: Option<Box<BatchedDocument>>,
     #[serde(default)]
@@ -288,8 +288,9 @@ pub struct Plan {
     cacheable: bool,
     fits_other_literals: bool,
     requirements: Vec<Requirement>,
-    /// Where the text of the statement contains passwords, in characters.
-    secrets: Vec<(usize, usize)>,
+    administration: Option<Box<Administration>>,
+    uses_graph: bool,
+    reads_system: bool,
     batched: Option<Batched>,
     database: Option<Arc<str>>,
     graphs: Vec<UsedGraph>,
@@ -346,7 +347,9 @@ impl Plan {
                 .into_iter()
                 .map(|(action, name)| Requirement { action, name })
                 .collect(),
-            secrets: document.secrets,
+            administration: document.administration,
+            uses_graph: document.uses_graph,
+            reads_system: document.reads_system,
             batched: document.batched.map(|batched| Self::batched_from(*batched)).transpose()?,
             database: document.database,
             graphs: document.graphs,
@@ -372,6 +375,21 @@ impl Plan {
     /// Returns the plans that run before this one, if the query runs in several transactions.
     pub fn batched(&self) -> Option<&Batched> {
         self.batched.as_ref()
+    }
+
+    /// Returns None unless the statement is a command that changes the database `system`.
+    pub fn administration(&self) -> Option<&Administration> {
+        self.administration.as_deref()
+    }
+
+    /// Returns whether the statement has a pattern or LOAD CSV, or changes the graph or the schema of its database.
+    pub fn uses_graph(&self) -> bool {
+        self.uses_graph || self.kind != PlanKind::Read && self.administration.is_none()
+    }
+
+    /// Returns whether the statement shows users, roles, privileges, databases or aliases.
+    pub fn reads_system(&self) -> bool {
+        self.reads_system
     }
 
     /// Returns None if the plan runs row by row.

@@ -6,7 +6,6 @@ use serde::Deserialize;
 use smallvec::{SmallVec, smallvec};
 
 use super::Expression;
-use super::accounts::*;
 use super::read::*;
 use super::rows::*;
 use super::schema::*;
@@ -48,7 +47,7 @@ operators! {
     Argument, AllNodesScan, NodeByLabelScan, NodeByIdSeek, NodeIndexSeek, RelationshipIndexSeek, RelationshipScan, Expand, VarLengthExpand,
     BoundRelationships, ShortestPath, Repeat, SelectPaths, Filter, Projection, Aggregation, Distinct, Sort, Skip, Limit, Unwind, Union,
     Apply, SemiApply, OptionalApply, CartesianProduct, HashJoin, Eager, Create, Merge, Set, Delete, Foreach,
-    ProcedureCall, LoadCsv, RunOnGraph, CountStore, CreateIndex, DropIndex, CreateConstraint, DropConstraint, Administer,
+    ProcedureCall, LoadCsv, RunOnGraph, CountStore, CreateIndex, DropIndex, CreateConstraint, DropConstraint,
     ProduceResults,
 }
 
@@ -61,8 +60,7 @@ impl Operator {
             | O::CreateIndex(_)
             | O::DropIndex(_)
             | O::CreateConstraint(_)
-            | O::DropConstraint(_)
-            | O::Administer(_) => smallvec![],
+            | O::DropConstraint(_) => smallvec![],
             O::AllNodesScan(o) => smallvec![&o.input],
             O::NodeByLabelScan(o) => smallvec![&o.input],
             O::NodeByIdSeek(o) => smallvec![&o.input],
@@ -138,7 +136,6 @@ impl Operator {
                 | O::DropIndex(_)
                 | O::CreateConstraint(_)
                 | O::DropConstraint(_)
-                | O::Administer(_)
         )
     }
 
@@ -165,7 +162,6 @@ impl Operator {
             O::CreateIndex(o) => o.options.iter().chain(&o.name_from).for_each(visit),
             O::CreateConstraint(o) => o.name_from.iter().for_each(visit),
             O::DropIndex(o) | O::DropConstraint(o) => o.name_from.iter().for_each(visit),
-            O::Administer(o) => o.command.expressions().into_iter().for_each(visit),
             O::VarLengthExpand(o) => o.predicate.iter().for_each(visit),
             O::ShortestPath(o) => o.predicate.iter().chain(&o.some).chain(&o.longest).for_each(visit),
             O::SelectPaths(o) => [&o.length, &o.count].into_iter().for_each(visit),

@@ -1,4 +1,4 @@
-//! Operators that change indexes and constraints. Such an operator is the only one below ProduceResults.
+//! Operators that change indexes and constraints.
 
 use std::sync::Arc;
 

@@ -120,8 +120,7 @@ impl Operator {
             | O::CreateIndex(_)
             | O::DropIndex(_)
             | O::CreateConstraint(_)
-            | O::DropConstraint(_)
-            | O::Administer(_) => SlotSet::NONE,
+            | O::DropConstraint(_) => SlotSet::NONE,
         }
     }
 

@@ -66,10 +66,6 @@ impl Between<'_> {
             | Effect::DropIndex { .. }
             | Effect::CreateConstraint { .. }
             | Effect::DropConstraint { .. } => reads.schema,
-            Effect::SetUser { .. }
-            | Effect::SetRole { .. }
-            | Effect::SetDatabase { .. }
-            | Effect::SetAlias { .. } => reads.accounts,
         }
     }
 

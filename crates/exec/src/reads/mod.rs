@@ -51,8 +51,6 @@ pub enum Read {
     Schema,
     /// Which names of property keys exist, also those that no entity uses.
     PropertyKeys,
-    /// The users, roles, databases and aliases.
-    Accounts,
     /// Anything in the graph. Used when the reads cannot be described in more detail.
     Everything,
 }
@@ -108,7 +106,6 @@ struct Reads {
     by_type: Vec<Lookups>,
     schema: bool,
     property_keys: bool,
-    accounts: bool,
     everything: bool,
 }
 
@@ -172,7 +169,6 @@ impl Reads {
                 add_lookup(&mut self.by_type, type_name, lookup);
             }
             Read::Schema => self.schema = true,
-            Read::Accounts => self.accounts = true,
             Read::Everything => self.add_everything(),
         }
         self.keep_bounds();
@@ -223,7 +219,6 @@ impl Reads {
         self.all_nodes |= other.all_nodes;
         self.all_labels |= other.all_labels;
         self.schema |= other.schema;
-        self.accounts |= other.accounts;
         other.labels.iter().for_each(|name| add_new(&mut self.labels, name.clone()));
         other.types.iter().for_each(|name| add_new(&mut self.types, name.clone()));
         other.by_label.iter().for_each(|lookups| add_lookups(&mut self.by_label, lookups));

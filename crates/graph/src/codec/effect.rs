@@ -2,8 +2,6 @@
 
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
 
-use super::accounts::{put_role, put_user, take_role, take_user};
-use super::databases::{put_alias, put_database, take_alias, take_database};
 use super::value::{decode_value, encode_value};
 use crate::schema::Similarity;
 use crate::{
@@ -58,22 +56,6 @@ pub fn encode_effect(effect: &Effect, out: &mut Vec<u8>) {
             out.push(13);
             out.put_text(name);
         }
-        Effect::SetUser { name, user } => {
-            out.push(14);
-            put_user(out, name, user.as_deref());
-        }
-        Effect::SetRole { name, role } => {
-            out.push(15);
-            put_role(out, name, role.as_deref());
-        }
-        Effect::SetDatabase { name, database } => {
-            out.push(16);
-            put_database(out, name, database.as_deref());
-        }
-        Effect::SetAlias { name, target } => {
-            out.push(17);
-            put_alias(out, name, target.as_ref());
-        }
     }
 }
 
@@ -125,10 +107,6 @@ pub fn decode_effect(bytes: &mut &[u8]) -> Result<Effect, FormatError> {
             Effect::CreateConstraint { constraint, index }
         }
         13 => Effect::DropConstraint { name: bytes.take_text()?.into() },
-        14 => take_user(bytes)?,
-        15 => take_role(bytes)?,
-        16 => take_database(bytes)?,
-        17 => take_alias(bytes)?,
         tag => return malformed(format!("unknown effect tag {tag}")),
     })
 }

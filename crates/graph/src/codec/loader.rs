@@ -4,7 +4,7 @@
 use samyama_bytes::{FormatError, ReadBytes, malformed};
 
 use super::effect::*;
-use super::snapshot::{ACCOUNTS, NODES, RELATIONSHIPS, SCHEMA, TOKENS};
+use super::snapshot::{NODES, RELATIONSHIPS, SCHEMA, TOKENS};
 use crate::{
     ApplyError, Effect, Graph, KeyId, LabelId, NodeId, RelationshipEnds, RelationshipId, TokenKind, TypeId,
     Value,
@@ -36,8 +36,6 @@ enum LoadedRecord {
     DeletedRelationship(RelationshipId),
     /// An effect that creates an index or a constraint.
     Schema(Box<Effect>),
-    /// An effect on users, roles, databases or aliases.
-    Account(Box<Effect>),
 }
 
 impl LoadedRecords {
@@ -49,7 +47,6 @@ impl LoadedRecords {
                 NODES => all.take_node(bytes)?,
                 RELATIONSHIPS => all.take_relationship(bytes)?,
                 SCHEMA => LoadedRecord::Schema(Box::new(take_schema(bytes)?)),
-                ACCOUNTS => LoadedRecord::Account(Box::new(take_account(bytes)?)),
                 _ => return malformed(format!("unknown section kind {kind}")),
             };
             all.records.push(record);
@@ -90,16 +87,6 @@ fn take_schema(bytes: &mut &[u8]) -> Result<Effect, FormatError> {
     Ok(Effect::CreateConstraint { constraint, index })
 }
 
-fn take_account(bytes: &mut &[u8]) -> Result<Effect, FormatError> {
-    match decode_effect(bytes)? {
-        effect @ (Effect::SetUser { .. }
-        | Effect::SetRole { .. }
-        | Effect::SetDatabase { .. }
-        | Effect::SetAlias { .. }) => Ok(effect),
-        other => malformed(format!("{other:?} among the users and databases")),
-    }
-}
-
 /// A graph that is being loaded. It has no adjacency and no indexes yet.
 #[derive(Default)]
 pub(super) struct Loader {
@@ -131,7 +118,6 @@ impl Loader {
                 }
                 LoadedRecord::DeletedRelationship(id) => graph.mark_deleted_relationship(id)?,
                 LoadedRecord::Schema(effect) => self.schema.push(*effect),
-                LoadedRecord::Account(effect) => graph.change(&effect)?,
             }
         }
         Ok(())

@@ -1,9 +1,7 @@
 //! Encodes and decodes effects, values and whole graphs. The formats are described in
 //! `docs/format/effects.md` and `docs/format/snapshot_content.md`.
 
-mod accounts;
 mod builder;
-mod databases;
 mod effect;
 mod loader;
 mod snapshot;

@@ -1,5 +1,5 @@
 //! Writes and reads a whole graph as a stream of sections:
-//! `magic | version | header section | token, node, relationship, schema, account sections | end section`. Each
+//! `magic | version | header section | token, node, relationship, schema sections | end section`. Each
 //! section has a CRC32C checksum. A section is closed once it has passed 1 MiB.
 //!
 //! Loading creates everything again with the functions that apply effects, so a snapshot is checked by the same
@@ -32,8 +32,6 @@ pub(super) const NODES: u8 = 3;
 pub(super) const RELATIONSHIPS: u8 = 4;
 pub(super) const SCHEMA: u8 = 5;
 pub(super) const END: u8 = 6;
-/// Only written if a user or role was changed, so that earlier versions can read the other snapshots.
-pub(super) const ACCOUNTS: u8 = 7;
 
 /// Writes the graph. The view is immutable, so the database can accept writes in the meantime.
 ///
@@ -80,26 +78,10 @@ pub fn write_snapshot(view: &View, out: &mut dyn Write) -> io::Result<()> {
         sections.buffer.push(1);
         put_constraint(&mut sections.buffer, constraint, None);
     }
-    write_accounts(graph, &mut sections)?;
+
     sections.begin(END)?;
     sections.flush()?;
     sections.out.flush()
-}
-
-/// Writes the effects that lead from the first users and roles to those of the graph, and from no databases to
-/// those that it lists.
-fn write_accounts(graph: &Graph, sections: &mut Sections<'_>) -> io::Result<()> {
-    let mut effects = graph.accounts.changes();
-    effects.extend(graph.databases().changes());
-    if effects.is_empty() {
-        return Ok(());
-    }
-    sections.begin(ACCOUNTS)?;
-    for effect in effects {
-        encode_effect(&effect, &mut sections.buffer);
-        sections.flush_if_full()?;
-    }
-    Ok(())
 }
 
 fn write_nodes(graph: &Graph, sections: &mut Sections<'_>) -> io::Result<()> {

@@ -121,7 +121,7 @@ impl Graph {
     }
 
     /// Returns the same graph for a reader who may see everything.
-    pub(crate) fn unrestricted(&self) -> Graph {
+    pub fn unrestricted(&self) -> Graph {
         Graph { filter: None, ..self.clone() }
     }
 

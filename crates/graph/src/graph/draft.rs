@@ -17,9 +17,8 @@ use crate::fingerprint::{Fact, FactHasher};
 use crate::limits::{KEYS_MAX, LABELS_MAX, TYPES_MAX};
 use crate::store::id_set::IdSet;
 use crate::{
-    Accounts, ApplyError, ConstraintDefinition, ConstraintKind, Databases, Effect, EntityKind, Graph,
-    IndexDefinition, IndexKind, KeyId, LabelId, NodeId, RelationshipEnds, RelationshipId, Rights, TokenKind,
-    Value,
+    ApplyError, ConstraintDefinition, ConstraintKind, Effect, EntityKind, Graph, IndexDefinition, IndexKind,
+    KeyId, LabelId, NodeId, RelationshipEnds, RelationshipId, Rights, TokenKind, Value,
 };
 
 /// An immutable graph. Cloning a view copies one pointer.
@@ -38,15 +37,14 @@ impl View {
         View(Arc::new(graph))
     }
 
-    /// Returns the graph without its nodes and relationships. It stands in for this graph while a newer one is loaded: users
-    /// can log on, queries can be planned, and the fingerprint and the transaction number stay the same.
+    /// Returns the graph without its nodes and relationships. It stands in for this graph while a newer one is loaded:
+    /// queries can be planned, and the fingerprint and the transaction number stay the same.
     pub fn outline(&self) -> View {
         let mut graph = Graph {
             tokens: self.tokens.clone(),
             by_label: self.by_label.iter().map(|_| IdSet::default()).collect(),
             by_type: self.by_type.iter().map(|_| IdSet::default()).collect(),
-            accounts: Arc::clone(&self.accounts),
-            databases: self.databases.clone(),
+
             is_outline: true,
             ..Graph::default()
         };
@@ -188,22 +186,6 @@ impl Graph {
                 self.create_constraint(constraint, index.as_ref())
             }
             Effect::DropConstraint { name } => self.drop_constraint(name),
-            Effect::SetUser { name, user } => {
-                self.change_accounts(|accounts| accounts.set_user(name, user.as_ref()));
-                Ok(())
-            }
-            Effect::SetRole { name, role } => {
-                self.change_accounts(|accounts| accounts.set_role(name, role.as_ref()));
-                Ok(())
-            }
-            Effect::SetDatabase { name, database } => {
-                self.change_databases(|databases| databases.set(name, database.as_ref()));
-                Ok(())
-            }
-            Effect::SetAlias { name, target } => {
-                self.change_databases(|databases| databases.set_alias(name, target.as_ref()));
-                Ok(())
-            }
         }
     }
 
@@ -211,20 +193,6 @@ impl Graph {
     pub(crate) fn note(&mut self, hash: u128, is_there: bool) {
         let change = if is_there { u128::wrapping_add } else { u128::wrapping_sub };
         self.fingerprint = change(self.fingerprint, hash);
-    }
-
-    fn change_accounts(&mut self, change: impl FnOnce(&mut Accounts)) {
-        let before = self.accounts.fingerprint();
-        change(Arc::make_mut(&mut self.accounts));
-        let after = self.accounts.fingerprint();
-        self.fingerprint = self.fingerprint.wrapping_sub(before).wrapping_add(after);
-    }
-
-    fn change_databases(&mut self, change: impl FnOnce(&mut Databases)) {
-        let before = self.databases().fingerprint();
-        change(Arc::make_mut(self.databases.get_or_insert_default()));
-        let after = self.databases().fingerprint();
-        self.fingerprint = self.fingerprint.wrapping_sub(before).wrapping_add(after);
     }
 
     fn create_token(&mut self, kind: TokenKind, id: u32, name: &Arc<str>) -> Result<(), ApplyError> {

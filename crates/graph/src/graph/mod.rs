@@ -26,7 +26,6 @@ use std::sync::Arc;
 use imbl::Vector;
 
 use self::access_filter::AccessFilter;
-use crate::databases::{Databases, NO_DATABASES};
 use crate::index::schema_catalog::SchemaCatalog;
 use crate::index::{FieldStatistics, Index, Occurrence};
 use crate::store::adjacency::{Adjacency, AdjacencyChunks};
@@ -38,8 +37,8 @@ use crate::store::record::{Adjacent, NodeRecord, RelationshipEnds, RelationshipR
 use crate::store::relationships::Relationships;
 use crate::tokens::Tokens;
 use crate::{
-    Accounts, ConstraintDefinition, Direction, EntityKind, IndexDefinition, IndexId, IndexRange, KeyId,
-    LabelId, NodeId, RelationshipId, TokenKind, TypeId, Value,
+    ConstraintDefinition, Direction, EntityKind, IndexDefinition, IndexId, IndexRange, KeyId, LabelId,
+    NodeId, RelationshipId, TokenKind, TypeId, Value,
 };
 
 /// A whole graph. [`Graph::verify`] checks that its fields agree with each other.
@@ -77,10 +76,7 @@ pub struct Graph {
     pub(crate) rules: u32,
     /// A fingerprint of the indexes and constraints alone.
     pub(crate) schema_fingerprint: u128,
-    /// The users and roles.
-    pub(crate) accounts: Arc<Accounts>,
-    /// The databases of the cluster. None if there are none, as in every graph but that of the system database.
-    pub(crate) databases: Option<Arc<Databases>>,
+
     /// The next free node id.
     pub(crate) next_node: u64,
     /// The next free relationship id.
@@ -376,16 +372,6 @@ impl Graph {
     /// one.
     pub fn schema_fingerprint(&self) -> u128 {
         self.schema_fingerprint
-    }
-
-    /// Returns the users and roles.
-    pub fn accounts(&self) -> &Arc<Accounts> {
-        &self.accounts
-    }
-
-    /// Returns the databases of the cluster.
-    pub fn databases(&self) -> &Databases {
-        self.databases.as_deref().unwrap_or(&NO_DATABASES)
     }
 
     pub fn next_index_id(&self) -> IndexId {

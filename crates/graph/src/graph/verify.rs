@@ -39,22 +39,7 @@ impl Graph {
             ));
         }
         fingerprint = fingerprint.wrapping_add(schema);
-        let accounts = self.accounts.recomputed_fingerprint();
-        if accounts != self.accounts.fingerprint() {
-            return Err(format!(
-                "fingerprint of users and roles {:032x}, recomputed {accounts:032x}",
-                self.accounts.fingerprint()
-            ));
-        }
-        fingerprint = fingerprint.wrapping_add(accounts);
-        let databases = self.databases().recomputed_fingerprint();
-        if databases != self.databases().fingerprint() {
-            return Err(format!(
-                "fingerprint of the databases {:032x}, recomputed {databases:032x}",
-                self.databases().fingerprint()
-            ));
-        }
-        fingerprint = fingerprint.wrapping_add(databases);
+
         if fingerprint != self.fingerprint {
             return Err(format!("fingerprint {:032x}, recomputed {fingerprint:032x}", self.fingerprint));
         }

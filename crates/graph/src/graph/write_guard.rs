@@ -98,11 +98,7 @@ impl WriteGuard {
             Effect::CreateIndex(_)
             | Effect::DropIndex { .. }
             | Effect::CreateConstraint { .. }
-            | Effect::DropConstraint { .. }
-            | Effect::SetUser { .. }
-            | Effect::SetRole { .. }
-            | Effect::SetDatabase { .. }
-            | Effect::SetAlias { .. } => Ok(()),
+            | Effect::DropConstraint { .. } => Ok(()),
         }
     }
 

@@ -1,78 +1,149 @@
-//! Which actions contain which others. The names are those in the column `action` of Neo4j's SHOW PRIVILEGES.
+//! What a privilege can allow, and which actions contain which others.
 
-/// Each wider action with the actions that it contains. These can contain others again: `graph_actions`
-/// contains `match`, and therefore `traverse`.
-const CONTAINED: &[(&str, &[&str])] = &[
-    // Graphs.
-    ("match", &["traverse", "read"]),
-    ("write", &["create_element", "delete_element", "set_label", "remove_label", "set_property"]),
-    ("merge", &["match", "create_element", "set_property"]),
-    ("graph_actions", &["match", "write"]),
-    // Databases.
-    ("index", &["create_index", "drop_index", "show_index"]),
-    ("constraint", &["create_constraint", "drop_constraint", "show_constraint"]),
-    ("token", &["create_label", "create_reltype", "create_propertykey"]),
-    ("database_actions", &["access", "index", "constraint", "token"]),
-    (
-        "transaction_management",
-        &["show_transaction", "terminate_transaction", "show_connection", "terminate_connection"],
-    ),
-    // The whole system.
-    ("set_auth", &["set_passwords"]),
-    ("alter_user", &["set_auth", "set_user_status", "set_user_home_database"]),
-    ("user_management", &["show_user", "create_user", "rename_user", "drop_user", "alter_user"]),
-    (
-        "role_management",
-        &["show_role", "create_role", "rename_role", "drop_role", "assign_role", "remove_role"],
-    ),
-    ("privilege_management", &["show_privilege", "assign_privilege", "remove_privilege"]),
-    ("composite_database_management", &["create_composite_database", "drop_composite_database"]),
-    ("alter_database", &["set_database_access"]),
-    (
-        "database_management",
-        &["create_database", "drop_database", "alter_database", "composite_database_management"],
-    ),
-    ("alias_management", &["create_alias", "drop_alias", "alter_alias", "show_alias"]),
-    ("server_management", &["show_server"]),
-    ("load", &["load_url", "load_cidr"]),
-    (
-        "dbms_actions",
-        &[
-            "user_management",
-            "role_management",
-            "privilege_management",
-            "database_management",
-            "alias_management",
-            "server_management",
-            "impersonate",
-            "show_setting",
-            "execute",
-            "execute_boosted",
-            "execute_admin",
-            "load",
-        ],
-    ),
-    ("admin", &["dbms_actions", "transaction_management", "start_database", "stop_database"]),
-];
+use std::fmt;
 
-/// Returns whether `wide` is `action`, or contains it.
-pub(super) fn contains(wide: &str, action: &str) -> bool {
-    if wide == action {
-        return true;
+use serde::{Deserialize, Serialize};
+
+/// An action. It is stored and shown in snake case, as in the column `action` of Neo4j's SHOW PRIVILEGES.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Action {
+    Traverse,
+    Read,
+    Match,
+    CreateElement,
+    DeleteElement,
+    SetLabel,
+    RemoveLabel,
+    SetProperty,
+    Write,
+    Merge,
+    GraphActions,
+    CreateIndex,
+    DropIndex,
+    ShowIndex,
+    Index,
+    CreateConstraint,
+    DropConstraint,
+    ShowConstraint,
+    Constraint,
+    CreateLabel,
+    CreateReltype,
+    CreatePropertykey,
+    Token,
+    Access,
+    DatabaseActions,
+    ShowTransaction,
+    TerminateTransaction,
+    ShowConnection,
+    TransactionManagement,
+    SetPasswords,
+    SetAuth,
+    SetUserStatus,
+    SetUserHomeDatabase,
+    AlterUser,
+    ShowUser,
+    CreateUser,
+    RenameUser,
+    DropUser,
+    UserManagement,
+    ShowRole,
+    CreateRole,
+    RenameRole,
+    DropRole,
+    AssignRole,
+    RemoveRole,
+    RoleManagement,
+    ShowPrivilege,
+    AssignPrivilege,
+    RemovePrivilege,
+    PrivilegeManagement,
+    CreateCompositeDatabase,
+    DropCompositeDatabase,
+    CompositeDatabaseManagement,
+    SetDatabaseAccess,
+    AlterDatabase,
+    CreateDatabase,
+    DropDatabase,
+    DatabaseManagement,
+    CreateAlias,
+    DropAlias,
+    AlterAlias,
+    ShowAlias,
+    AliasManagement,
+    ShowServer,
+    ServerManagement,
+    Impersonate,
+    ShowSetting,
+    Execute,
+    ExecuteBoosted,
+    ExecuteAdmin,
+    Load,
+    ExecuteFunction,
+    DbmsActions,
+    StartDatabase,
+    StopDatabase,
+}
+
+impl Action {
+    /// Returns whether this action is `other`, or contains it. `GraphActions` contains `Match`, and therefore `Traverse`.
+    pub fn contains(self, other: Action) -> bool {
+        use Action::*;
+        let parts: &[Action] = match self {
+            Match => &[Traverse, Read],
+            Write => &[CreateElement, DeleteElement, SetLabel, RemoveLabel, SetProperty],
+            Merge => &[Match, CreateElement, SetProperty],
+            GraphActions => &[Match, Write],
+            Index => &[CreateIndex, DropIndex, ShowIndex],
+            Constraint => &[CreateConstraint, DropConstraint, ShowConstraint],
+            Token => &[CreateLabel, CreateReltype, CreatePropertykey],
+            DatabaseActions => &[Access, Index, Constraint, Token],
+            TransactionManagement => &[ShowTransaction, TerminateTransaction, ShowConnection],
+            SetAuth => &[SetPasswords],
+            AlterUser => &[SetAuth, SetUserStatus, SetUserHomeDatabase],
+            UserManagement => &[ShowUser, CreateUser, RenameUser, DropUser, AlterUser],
+            RoleManagement => &[ShowRole, CreateRole, RenameRole, DropRole, AssignRole, RemoveRole],
+            PrivilegeManagement => &[ShowPrivilege, AssignPrivilege, RemovePrivilege],
+            CompositeDatabaseManagement => &[CreateCompositeDatabase, DropCompositeDatabase],
+            AlterDatabase => &[SetDatabaseAccess],
+            DatabaseManagement => &[CreateDatabase, DropDatabase, AlterDatabase, CompositeDatabaseManagement],
+            AliasManagement => &[CreateAlias, DropAlias, AlterAlias, ShowAlias],
+            ServerManagement => &[ShowServer],
+            DbmsActions => &[
+                UserManagement,
+                RoleManagement,
+                PrivilegeManagement,
+                DatabaseManagement,
+                AliasManagement,
+                ServerManagement,
+                Impersonate,
+                ShowSetting,
+                Execute,
+                ExecuteBoosted,
+                ExecuteAdmin,
+                Load,
+                ExecuteFunction,
+            ],
+            _ => &[],
+        };
+        self == other || parts.iter().any(|part| part.contains(other))
     }
-    let found = CONTAINED.iter().find(|(name, _)| *name == wide);
-    found.is_some_and(|(_, narrower)| narrower.iter().any(|one| contains(one, action)))
+}
+
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::Action::*;
 
     #[test]
     fn wide_actions_contain_what_their_parts_contain() {
-        assert!(contains("graph_actions", "traverse") && contains("admin", "set_passwords"));
-        assert!(!contains("traverse", "match") && !contains("write", "read"));
-        assert!(!contains("dbms_actions", "terminate_transaction"));
-        assert!(!contains("database_actions", "start_database"));
+        assert!(GraphActions.contains(Traverse) && DbmsActions.contains(SetPasswords));
+        assert!(!Traverse.contains(Match) && !Write.contains(Read));
+        assert!(!DbmsActions.contains(TerminateTransaction) && !DatabaseActions.contains(StartDatabase));
     }
 }

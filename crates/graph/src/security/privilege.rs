@@ -1,36 +1,57 @@
-//! Privileges as they are stored, and what a statement requires.
+//! Privileges, and what a statement requires.
 
 use std::sync::Arc;
 
-/// One privilege of a role. The texts are those of Neo4j's SHOW PRIVILEGES, and the language front end
-/// (`python/samyama/cypher`) decides which there are.
+use super::actions::Action;
+
+/// One privilege on one database.
 ///
-/// Example: `GRANT READ {name} ON GRAPH * NODES Person` is
-/// `{ is_denied: false, action: "read", resource: "property(name)", graph: "*", segment: "NODE(Person)" }`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+/// Example: `GRANT READ {name} ON GRAPH films NODES Person` has the action `Read`, the segment `Nodes(Some("Person"))` and the
+/// resource `Property("name")`.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Privilege {
     /// Whether it was made by DENY. A denied privilege wins over every granted one.
     pub is_denied: bool,
-    /// What may be done: `traverse`, `read`, `create_element`, `create_index`, `access`, `execute`, ... Some
-    /// actions contain others: `write` contains `create_element`.
-    pub action: Arc<str>,
-    /// On what of the segment: `graph`, `database`, `all_properties`, `property(name)`, `all_labels`,
-    /// `label(Person)`.
-    pub resource: Arc<str>,
-    /// The name of the database, `*` for all databases, or `HOME` for the user's home database.
-    pub graph: Arc<str>,
-    /// `NODE(*)`, `NODE(Person)`, `RELATIONSHIP(*)`, `RELATIONSHIP(KNOWS)`, `database`,
-    /// `PROCEDURE(db.labels)`, `FUNCTION(*)`, ...
-    pub segment: Arc<str>,
+    pub action: Action,
+    pub segment: Segment,
+    pub resource: Resource,
+}
+
+/// The objects that a privilege is about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Segment {
+    /// Everything to which the action can apply.
+    All,
+    /// The nodes with a label, or all nodes.
+    Nodes(Option<Arc<str>>),
+    /// The relationships of a type, or all relationships.
+    Relationships(Option<Arc<str>>),
+    /// The procedures, functions or settings whose names match a pattern with `*` and `?`, in upper or lower case.
+    Glob(Arc<str>),
+    /// The user with exactly this name.
+    User(Arc<str>),
+}
+
+/// The part of a node or relationship that a privilege is about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Resource {
+    All,
+    Property(Arc<str>),
+    Label(Arc<str>),
 }
 
 /// Something that a statement does for which a user needs a privilege, apart from reading and changing nodes
 /// and relationships. The planner lists the requirements of a plan, and the server checks them before the plan
 /// runs.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Requirement {
-    /// An action as in [`Privilege::action`], one that contains no others.
-    pub action: Arc<str>,
+    pub action: Action,
     /// The name of the procedure, function or user that the action is about. Empty if the action needs none.
     pub name: Arc<str>,
+}
+
+impl From<Action> for Requirement {
+    fn from(action: Action) -> Self {
+        Self { action, name: Arc::default() }
+    }
 }

@@ -1,16 +1,16 @@
 //! The privileges on nodes, relationships and properties, with the names resolved to the ids of one graph.
 
-use super::actions::contains;
-use super::privilege::Privilege;
-use super::rights::{Rights, inside};
+use super::actions::Action;
+use super::privilege::{Privilege, Resource, Segment};
+use super::rights::Rights;
 use super::scope::{PropertyScope, Scope};
 use crate::tokens::Tokens;
-use crate::{KeyId, LabelId, Requirement, TokenKind, TypeId};
+use crate::{KeyId, LabelId, TokenKind, TypeId};
 
 /// What one user may see and change in a graph.
 #[derive(Debug)]
 pub(crate) struct ResolvedPrivileges {
-    /// The names for which the resolved privileges was made. Another graph needs another lens, because a name that a
+    /// The names for which the privileges were resolved. Another graph needs this again, because a name that a
     /// privilege mentions can be new there.
     tokens: Tokens,
     pub(crate) nodes: Scope<LabelId>,
@@ -35,14 +35,6 @@ pub(crate) struct Changes {
     pub(crate) new_names: Vec<TokenKind>,
 }
 
-/// The entities that a privilege is about. None stands for all labels or types.
-#[derive(Clone, Copy)]
-enum Segment {
-    Nodes(Option<LabelId>),
-    Relationships(Option<TypeId>),
-    Both,
-}
-
 impl ResolvedPrivileges {
     pub(crate) fn new(rights: &Rights, tokens: &Tokens) -> Self {
         let mut resolved = ResolvedPrivileges {
@@ -57,16 +49,61 @@ impl ResolvedPrivileges {
             resolved.add(privilege);
         }
         let kinds = [TokenKind::Label, TokenKind::RelationshipType, TokenKind::PropertyKey];
-        let may_create = |kind: &TokenKind| {
-            rights.allow(&Requirement { action: action_for_new(*kind).into(), name: "".into() })
-        };
+        let may_create = |kind: &TokenKind| rights.allow(&action_for_new(*kind).into());
         resolved.changes.new_names = kinds.into_iter().filter(may_create).collect();
         resolved
     }
 
-    /// Returns whether the resolved privileges was made for exactly these names.
+    /// Returns whether the privileges were resolved for exactly these names.
     pub(crate) fn fits(&self, tokens: &Tokens) -> bool {
         self.tokens.is_same(tokens)
+    }
+
+    /// A name that the graph does not have applies to nothing yet.
+    fn add(&mut self, privilege: &Privilege) {
+        let Self { tokens, changes, .. } = self;
+        let (key, label) = match &privilege.resource {
+            Resource::All => (Some(None), Some(None)),
+            Resource::Property(name) => (tokens.keys.id(name).map(|id| Some(KeyId(id))), None),
+            Resource::Label(name) => (None, tokens.labels.id(name).map(|id| Some(LabelId(id as u16)))),
+        };
+        match &privilege.segment {
+            Segment::Nodes(name) => {
+                let id = name.as_ref().and_then(|name| tokens.labels.id(name)).map(|id| LabelId(id as u16));
+                if name.is_some() == id.is_some() {
+                    let entities = [&mut self.nodes, &mut changes.create_nodes, &mut changes.delete_nodes];
+                    add_to(
+                        entities,
+                        [&mut self.node_properties, &mut changes.set_node_properties],
+                        privilege,
+                        id,
+                        key,
+                    );
+                }
+                for (action, scope) in [
+                    (Action::SetLabel, &mut changes.set_labels),
+                    (Action::RemoveLabel, &mut changes.remove_labels),
+                ] {
+                    if let Some(label) = label.filter(|_| privilege.action.contains(action)) {
+                        scope.add(privilege.is_denied, label);
+                    }
+                }
+            }
+            Segment::Relationships(name) => {
+                let id = name.as_ref().and_then(|name| tokens.types.id(name)).map(|id| TypeId(id as u16));
+                if name.is_some() == id.is_some() {
+                    let entities = [
+                        &mut self.relationships,
+                        &mut changes.create_relationships,
+                        &mut changes.delete_relationships,
+                    ];
+                    let properties =
+                        [&mut self.relationship_properties, &mut changes.set_relationship_properties];
+                    add_to(entities, properties, privilege, id, key);
+                }
+            }
+            Segment::All | Segment::Glob(_) | Segment::User(_) => {}
+        }
     }
 
     /// Returns whether the user may not see everything.
@@ -76,99 +113,39 @@ impl ResolvedPrivileges {
             && self.node_properties.is_unlimited()
             && self.relationship_properties.is_unlimited())
     }
-
-    fn add(&mut self, privilege: &Privilege) {
-        let (is_denied, resource) = (privilege.is_denied, privilege.resource.as_ref());
-        // A name that the graph does not have applies to nothing yet.
-        let Some(segment) = self.segment(&privilege.segment) else { return };
-        let property = inside(resource, "property");
-        let key = property.map(|name| self.tokens.keys.id(name).map(KeyId));
-        let is_about = |action| contains(&privilege.action, action);
-        // DENY MATCH {name} denies reading the property, but not finding the entity.
-        if is_about("traverse") && !(is_denied && property.is_some()) {
-            segment.add_to(&mut self.nodes, &mut self.relationships, is_denied);
-        }
-        let changes = &mut self.changes;
-        if is_about("create_element") {
-            segment.add_to(&mut changes.create_nodes, &mut changes.create_relationships, is_denied);
-        }
-        if is_about("delete_element") {
-            segment.add_to(&mut changes.delete_nodes, &mut changes.delete_relationships, is_denied);
-        }
-        let label = inside(resource, "label").map(|name| self.tokens.labels.id(name));
-        let label = label.map(|id| id.map(|id| LabelId(id as u16)));
-        if !matches!(segment, Segment::Relationships(_)) && label != Some(None) {
-            for (action, scope) in
-                [("set_label", &mut changes.set_labels), ("remove_label", &mut changes.remove_labels)]
-            {
-                if is_about(action) {
-                    scope.add(is_denied, label.flatten());
-                }
-            }
-        }
-        if key == Some(None) {
-            return;
-        }
-        let key = key.flatten();
-        if is_about("read") {
-            let (nodes, relationships) = (&mut self.node_properties, &mut self.relationship_properties);
-            segment.add_key_to(nodes, relationships, is_denied, key);
-        }
-        if is_about("set_property") {
-            let nodes = &mut changes.set_node_properties;
-            segment.add_key_to(nodes, &mut changes.set_relationship_properties, is_denied, key);
-        }
-    }
-
-    /// Returns None if the graph does not have the label or the type.
-    fn segment(&self, text: &str) -> Option<Segment> {
-        match (inside(text, "NODE"), inside(text, "RELATIONSHIP")) {
-            (Some("*"), _) => Some(Segment::Nodes(None)),
-            (_, Some("*")) => Some(Segment::Relationships(None)),
-            (Some(name), _) => self.tokens.labels.id(name).map(|id| Segment::Nodes(Some(LabelId(id as u16)))),
-            (_, Some(name)) => {
-                self.tokens.types.id(name).map(|id| Segment::Relationships(Some(TypeId(id as u16))))
-            }
-            (None, None) => Some(Segment::Both),
-        }
-    }
-}
-
-impl Segment {
-    fn add_to(self, nodes: &mut Scope<LabelId>, relationships: &mut Scope<TypeId>, is_denied: bool) {
-        match self {
-            Segment::Nodes(label) => nodes.add(is_denied, label),
-            Segment::Relationships(type_id) => relationships.add(is_denied, type_id),
-            Segment::Both => {
-                nodes.add(is_denied, None);
-                relationships.add(is_denied, None);
-            }
-        }
-    }
-
-    fn add_key_to(
-        self,
-        nodes: &mut PropertyScope<LabelId>,
-        relationships: &mut PropertyScope<TypeId>,
-        is_denied: bool,
-        key: Option<KeyId>,
-    ) {
-        match self {
-            Segment::Nodes(label) => nodes.add(is_denied, label, key),
-            Segment::Relationships(type_id) => relationships.add(is_denied, type_id, key),
-            Segment::Both => {
-                nodes.add(is_denied, None, key);
-                relationships.add(is_denied, None, key);
-            }
-        }
-    }
 }
 
 /// Returns the action that creates a new name of this kind.
-fn action_for_new(kind: TokenKind) -> &'static str {
+fn action_for_new(kind: TokenKind) -> Action {
     match kind {
-        TokenKind::Label => "create_label",
-        TokenKind::RelationshipType => "create_reltype",
-        TokenKind::PropertyKey => "create_propertykey",
+        TokenKind::Label => Action::CreateLabel,
+        TokenKind::RelationshipType => Action::CreateReltype,
+        TokenKind::PropertyKey => Action::CreatePropertykey,
+    }
+}
+
+/// Adds a privilege on one label or type, or on all, to the scopes of the actions that it contains. `key` is None if it is about
+/// no property of the graph, and `Some(None)` if it is about all.
+fn add_to<T: Copy + Ord>(
+    [traverse, create, delete]: [&mut Scope<T>; 3],
+    [read, set]: [&mut PropertyScope<T>; 2],
+    privilege: &Privilege,
+    name: Option<T>,
+    key: Option<Option<KeyId>>,
+) {
+    let Privilege { is_denied, action, .. } = *privilege;
+    // DENY MATCH {name} denies reading the property, but not finding the entity.
+    if action.contains(Action::Traverse) && (!is_denied || privilege.resource == Resource::All) {
+        traverse.add(is_denied, name);
+    }
+    for (wanted, scope) in [(Action::CreateElement, create), (Action::DeleteElement, delete)] {
+        if action.contains(wanted) {
+            scope.add(is_denied, name);
+        }
+    }
+    for (wanted, scope) in [(Action::Read, read), (Action::SetProperty, set)] {
+        if let Some(key) = key.filter(|_| action.contains(wanted)) {
+            scope.add(is_denied, name, key);
+        }
     }
 }

@@ -3,9 +3,7 @@
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use super::accounts::Accounts;
-use super::actions::contains;
-use super::privilege::{Privilege, Requirement};
+use super::privilege::{Privilege, Requirement, Segment};
 use super::resolved::ResolvedPrivileges;
 use crate::tokens::Tokens;
 
@@ -26,36 +24,8 @@ pub struct Rights {
 }
 
 impl Rights {
-    /// Works out the rights of a user on `database`. `is_home` tells whether that is the user's home database.
-    /// Returns None if there is no such user.
-    pub fn of(accounts: &Accounts, user: &str, database: &str, is_home: bool) -> Option<Self> {
-        Some(Self::with_roles(accounts, (user, accounts.user(user)?.roles.clone()), database, is_home))
-    }
-
-    /// Works out the rights of somebody with these roles, and `PUBLIC`. There may be no such user in the graph.
-    pub fn with_roles(
-        accounts: &Accounts,
-        (user, mut roles): (&str, Vec<Arc<str>>),
-        database: &str,
-        is_home: bool,
-    ) -> Self {
-        roles.push(Accounts::PUBLIC.into());
-        roles.sort_unstable();
-        let mut privileges: Vec<_> = roles
-            .iter()
-            .filter_map(|name| accounts.role(name))
-            .flat_map(|role| &role.privileges)
-            .filter(|privilege| match privilege.graph.as_ref() {
-                "*" => true,
-                "HOME" => is_home,
-                name => name.eq_ignore_ascii_case(database),
-            })
-            .cloned()
-            .collect();
-        privileges.sort_unstable();
-        privileges.dedup();
-        let resolved = Mutex::new(None);
-        Self { user: user.into(), database: database.into(), roles, privileges, resolved }
+    pub fn new(user: &str, database: &str, roles: Vec<Arc<str>>, privileges: Vec<Privilege>) -> Self {
+        Self { user: user.into(), database: database.into(), roles, privileges, resolved: Mutex::default() }
     }
 
     pub(crate) fn privileges(&self) -> &[Privilege] {
@@ -89,44 +59,9 @@ impl fmt::Display for Rights {
     }
 }
 
-/// Returns whether a privilege covers the requirement, whether it grants or denies it.
-fn is_about(privilege: &Privilege, requirement: &Requirement) -> bool {
-    // Privileges to run procedures and functions have the same action, and differ in their segments.
-    let (action, kind) = match requirement.action.as_ref() {
-        "execute_function" => ("execute", Some("FUNCTION")),
-        "execute" => ("execute", Some("PROCEDURE")),
-        action => (action, None),
-    };
-    if !contains(&privilege.action, action) {
-        return false;
-    }
-    let name = &requirement.name;
-    if action.starts_with("load") {
-        return match inside(&privilege.resource, "url") {
-            Some(pattern) => fits(pattern, name),
-            // The address behind a URL is not known here. A privilege for some addresses therefore grants
-            // nothing, and denies everything.
-            None => privilege.is_denied || !privilege.resource.starts_with("cidr("),
-        };
-    }
-    let Some((segment, _)) = privilege.segment.split_once('(') else { return true };
-    let is_kind = kind.is_none_or(|kind| kind == segment);
-    // Users whose names differ in case are different users, and only `*` alone stands for all of them.
-    let covers = |named: &str| match action {
-        "impersonate" => named == "*" || named == &**name,
-        _ => fits(named, name),
-    };
-    is_kind && inside(&privilege.segment, segment).is_some_and(covers)
-}
-
-/// Returns what stands between the parentheses of `kind(...)`. Returns None for another kind.
-pub(crate) fn inside<'a>(text: &'a str, kind: &str) -> Option<&'a str> {
-    text.strip_prefix(kind)?.strip_prefix('(')?.strip_suffix(')')
-}
-
 /// Returns whether a name matches a pattern in which `*` stands for any characters and `?` for one. Upper and
 /// lower case are the same, because they are the same in the names of procedures.
-fn fits(pattern: &str, name: &str) -> bool {
+fn matches_glob(pattern: &str, name: &str) -> bool {
     let lower = |text: &str| text.to_lowercase().chars().collect::<Vec<_>>();
     let (pattern, name) = (lower(pattern), lower(name));
     // `ends[n]` tells whether the pattern so far matches the first n characters of the name.
@@ -146,67 +81,45 @@ fn fits(pattern: &str, name: &str) -> bool {
     ends[name.len()]
 }
 
+/// Returns whether a privilege covers the requirement, whether it grants or denies it.
+fn is_about(privilege: &Privilege, requirement: &Requirement) -> bool {
+    privilege.action.contains(requirement.action)
+        && match &privilege.segment {
+            Segment::All => true,
+            Segment::Glob(pattern) => matches_glob(pattern, &requirement.name),
+            Segment::User(user) => *user == requirement.name,
+            Segment::Nodes(_) | Segment::Relationships(_) => false,
+        }
+}
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Role, User};
-
-    fn rights(rows: &[(bool, &str, &str, &str)]) -> Rights {
-        let privileges = rows.iter().map(|(is_denied, action, resource, segment)| Privilege {
-            is_denied: *is_denied,
-            action: (*action).into(),
-            resource: (*resource).into(),
-            graph: "*".into(),
-            segment: (*segment).into(),
-        });
-        let mut accounts = Accounts::default();
-        let user = User { roles: vec!["r".into()], ..User::default() };
-        accounts.set_role(&Accounts::PUBLIC.into(), Some(&Arc::default()));
-        accounts.set_role(&"r".into(), Some(&Arc::new(Role { privileges: privileges.collect() })));
-        accounts.set_user(&"alice".into(), Some(&Arc::new(user)));
-        Rights::of(&accounts, "alice", "neo4j", true).expect("the user exists")
-    }
-
-    fn may(rights: &Rights, action: &str, name: &str) -> bool {
-        rights.allow(&Requirement { action: action.into(), name: name.into() })
-    }
+    use crate::Action::*;
+    use crate::Resource;
 
     #[test]
     fn a_requirement_needs_a_grant_that_nothing_denies() {
-        let some = rights(&[
-            (false, "execute", "database", "PROCEDURE(db.*)"),
-            (true, "execute", "database", "PROCEDURE(db.index.fulltext.query?odes)"),
-            (false, "user_management", "database", "database"),
-            (true, "set_passwords", "database", "database"),
-            (false, "impersonate", "database", "USER(bob)"),
-            (false, "load", "url(https://example.org/*)", "database"),
-        ]);
-        assert!(may(&some, "execute", "db.labels") && !may(&some, "execute", "apoc.cypher.run"));
-        assert!(!may(&some, "execute", "db.index.fulltext.queryNodes"));
-        assert!(may(&some, "execute", "db.index.fulltext.queryRelationships"));
-        assert!(!may(&some, "execute_function", "db.labels"), "a procedure is not a function");
-        assert!(may(&some, "create_user", "") && !may(&some, "set_passwords", "bob"));
-        assert!(may(&some, "impersonate", "bob") && !may(&some, "impersonate", "carol"));
-        assert!(may(&some, "load", "https://example.org/a.csv") && !may(&some, "load", "file:///a.csv"));
-        assert!(!may(&some, "create_index", ""));
-        assert_eq!(some.to_string(), "user 'alice' with roles [PUBLIC, r]");
-    }
-
-    #[test]
-    fn the_first_roles_may_do_what_their_names_say() {
-        let mut accounts = Accounts::default();
-        let mut of = |role: &str| {
-            let user = User { roles: vec![role.into()], ..User::default() };
-            accounts.set_user(&"alice".into(), Some(&Arc::new(user)));
-            Rights::of(&accounts, "alice", "neo4j", true).expect("the user exists")
-        };
-        let steps = [("editor", "create_label"), ("publisher", "create_index"), ("architect", "create_user")];
-        for (role, beyond) in steps {
-            assert!(may(&of(role), "access", "") && may(&of(role), "execute", "db.labels"));
-            assert!(!may(&of(role), beyond, ""), "{role} may not {beyond}");
-        }
-        for action in ["create_label", "create_index", "create_user", "terminate_transaction", "load"] {
-            assert!(may(&of("admin"), action, "bob"), "admin may {action}");
-        }
+        let privileges = [
+            (false, Execute, Segment::Glob("db.*".into())),
+            (true, Execute, Segment::Glob("db.index.fulltext.query?odes".into())),
+            (false, UserManagement, Segment::All),
+            (true, SetPasswords, Segment::All),
+            (false, Impersonate, Segment::User("bob".into())),
+        ]
+        .map(|(is_denied, action, segment)| Privilege {
+            is_denied,
+            action,
+            segment,
+            resource: Resource::All,
+        });
+        let rights = Rights::new("alice", "neo4j", vec!["PUBLIC".into(), "r".into()], privileges.into());
+        let may = |action, name: &str| rights.allow(&Requirement { action, name: name.into() });
+        assert!(may(Execute, "db.labels") && !may(Execute, "apoc.cypher.run"));
+        assert!(!may(Execute, "db.index.fulltext.queryNodes"));
+        assert!(may(Execute, "db.index.fulltext.queryRelationships"));
+        assert!(!may(ExecuteFunction, "db.labels"), "a procedure is not a function");
+        assert!(may(CreateUser, "") && !may(SetPasswords, "bob") && !may(CreateIndex, ""));
+        assert!(may(Impersonate, "bob") && !may(Impersonate, "Bob"));
+        assert_eq!(rights.to_string(), "user 'alice' with roles [PUBLIC, r]");
     }
 }

@@ -4,7 +4,7 @@
 use std::ops::{Bound, RangeBounds};
 
 use rustc_hash::FxHashMap;
-use samyama_exec::index_options::analyzer_named;
+use samyama_exec::analyzer_named;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{ExecError, Read};
 use samyama_graph::analyzer::Analyzer;

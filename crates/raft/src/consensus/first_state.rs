@@ -31,7 +31,7 @@ pub(crate) async fn first_state<T: Runtime>(
     let newest = store.newest()?;
     let covered = newest.as_ref().and_then(|(_, head)| head.last).map(|id| id.index);
     if let Some(purged) =
-        log.ends().0.filter(|purged| group != GroupId::FIRST && covered < Some(purged.index))
+        log.ends().0.filter(|purged| group != GroupId::SYSTEM && covered < Some(purged.index))
     {
         let why =
             format!("its log begins after entry {}, and no snapshot has the entries before", purged.index);
@@ -46,7 +46,7 @@ pub(crate) async fn first_state<T: Runtime>(
     } else if let Some((file, head)) = newest {
         let decode = machine.decode_snapshot();
         let staged = match group {
-            GroupId::FIRST => file.decode(decode)?,
+            GroupId::SYSTEM => file.decode(decode)?,
             // This thread already sends the heartbeats of other groups, and a large snapshot takes seconds.
             _ => offloaded::<T, _>(move || file.decode(decode)).await??,
         };

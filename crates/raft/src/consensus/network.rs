@@ -74,8 +74,8 @@ const APPEND_HEARTBEATS: u32 = 4;
 
 impl<T: Runtime> Network<T> {
     fn peer(&self, to: MemberId, record: &MemberRecord, channel: Channel) -> Peer<T> {
-        // All groups share the connections, and the first group has the present addresses of all nodes.
-        if self.group == GroupId::FIRST {
+        // All groups share the connections, and the system group has the present addresses of all nodes.
+        if self.group == GroupId::SYSTEM {
             self.transport.meet(to, &record.address);
         }
         Peer { network: self.clone(), to, channel }

@@ -87,7 +87,7 @@ impl StoreBuilder<Cfg<Tokio>, LogStore<Tokio>, Machine<Tokio>, TempDir> for Suit
                 let (found, backend) = crate::log::rocks::RocksLog::open(&path, &[7; 24], true, 100).unwrap();
                 let (node, writer) = crate::log::NodeLog::over(found, Box::new(backend), 100);
                 writer.spawn();
-                node.group(crate::GroupId::FIRST).unwrap()
+                node.group(crate::GroupId::SYSTEM).unwrap()
             }
         };
         let disk = Arc::new(RealDisk::new(&directory.path().join("snapshots")).unwrap());

@@ -27,7 +27,7 @@ async fn nothing_is_written_after_a_log_is_closed() {
     let world = World::default();
     let options = LogOptions { segment_bytes: 1 << 16, sync: true, memory_bytes_max: 1_000 };
     let (node, writer, _) = NodeLog::open(world.disk("log"), [7; 24], options).unwrap();
-    let old = node.group(GroupId::FIRST).unwrap();
+    let old = node.group(GroupId::SYSTEM).unwrap();
     let thread = writer.spawn();
     append(&old, 0);
     // The writer writes this mark a moment later, without another append.
@@ -54,7 +54,7 @@ async fn a_group_can_be_closed_and_opened_again_beside_others() {
     let options = LogOptions { segment_bytes: 1 << 16, sync: true, memory_bytes_max: 1_000 };
     let (node, writer, _) = NodeLog::open(world.disk("log"), [7; 24], options).unwrap();
     let thread = writer.spawn();
-    let (first, second) = (node.group(GroupId::FIRST).unwrap(), node.group(GroupId(5)).unwrap());
+    let (first, second) = (node.group(GroupId::SYSTEM).unwrap(), node.group(GroupId(5)).unwrap());
     append(&first, 0);
     append(&second, 0);
     append(&second, 1);
@@ -67,14 +67,14 @@ async fn a_group_can_be_closed_and_opened_again_beside_others() {
     append(&again, 2);
     append(&first, 1);
     again.close().await;
-    assert_eq!(node.groups(), [GroupId::FIRST, GroupId(5)]);
+    assert_eq!(node.groups(), [GroupId::SYSTEM, GroupId(5)]);
     node.forget(GroupId(5)).unwrap().await;
-    assert_eq!(node.groups(), [GroupId::FIRST]);
+    assert_eq!(node.groups(), [GroupId::SYSTEM]);
     node.close().await;
     thread.join().unwrap();
     let (node, ..) = NodeLog::open(world.disk("log"), [7; 24], options).unwrap();
-    assert_eq!(node.groups(), [GroupId::FIRST]);
-    assert_eq!(node.group(GroupId::FIRST).unwrap().ends().1, Some(id(1)));
+    assert_eq!(node.groups(), [GroupId::SYSTEM]);
+    assert_eq!(node.group(GroupId::SYSTEM).unwrap().ends().1, Some(id(1)));
 }
 
 #[tokio::test]

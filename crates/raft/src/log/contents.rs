@@ -36,9 +36,9 @@ pub(super) struct Begun {
 }
 
 impl Contents {
-    /// Returns the state of the first group, which the header of a segment contains.
+    /// Returns the state of the system group, which the header of a segment contains.
     pub(super) fn first_state(&self) -> Checkpoint {
-        self.groups.get(&GroupId::FIRST).copied().unwrap_or_default()
+        self.groups.get(&GroupId::SYSTEM).copied().unwrap_or_default()
     }
 
     /// Notes that the following records are in a new segment.
@@ -75,10 +75,10 @@ impl Contents {
         }
     }
 
-    /// Returns the records with which every segment begins: the state of each group. That of the first group
+    /// Returns the records with which every segment begins: the state of each group. That of the system group
     /// is in the header.
     pub(super) fn states(&self) -> Vec<(GroupId, LogRecord)> {
-        let others = self.groups.iter().filter(|(group, _)| **group != GroupId::FIRST);
+        let others = self.groups.iter().filter(|(group, _)| **group != GroupId::SYSTEM);
         others
             .map(|(group, state)| (*group, LogRecord::State { state: *state, is_repeated: false }))
             .collect()

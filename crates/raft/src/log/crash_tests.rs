@@ -25,7 +25,7 @@ use crate::{GroupId, Leadership};
 const OWNER: [u8; 24] = [7; 24];
 const OPTIONS: LogOptions = LogOptions { segment_bytes: 4096, sync: true, memory_bytes_max: 1_000 };
 
-const GROUPS: [GroupId; 2] = [GroupId::FIRST, GroupId(7)];
+const GROUPS: [GroupId; 2] = [GroupId::SYSTEM, GroupId(7)];
 const SNAPSHOTS: [&str; 2] = ["snapshots", "snapshots-7"];
 
 /// What the log of one group holds, except for commit marks, which are written without a flush.

@@ -143,10 +143,10 @@ impl Log {
 
     /// Creates a log that is kept in memory only. Nothing in it is durable.
     pub fn in_memory() -> Log {
-        Log::new(NodeLog::in_memory().shared, GroupId::FIRST, GroupState::default())
+        Log::new(NodeLog::in_memory().shared, GroupId::SYSTEM, GroupState::default())
     }
 
-    /// Opens the log of the first group in a directory. See [`NodeLog::open`].
+    /// Opens the log of the system group in a directory. See [`NodeLog::open`].
     ///
     /// # Errors
     /// [`DamageError`] if something that was acknowledged is missing or damaged.
@@ -157,7 +157,7 @@ impl Log {
     ) -> Result<(Log, WriterLoop, Option<Repair>), DamageError> {
         let file = disk.describe("");
         let (node, writer, repair) = NodeLog::open(disk, owner, options)?;
-        let log = node.group(GroupId::FIRST).map_err(|source| DamageError::Io { file, source })?;
+        let log = node.group(GroupId::SYSTEM).map_err(|source| DamageError::Io { file, source })?;
         Ok((log, writer, repair))
     }
 

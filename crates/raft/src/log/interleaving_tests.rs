@@ -16,7 +16,7 @@ use crate::threads::{channel, sleep, spawn_thread};
 use crate::{GroupId, Leadership};
 
 const OWNER: [u8; 24] = [7; 24];
-const GROUPS: [GroupId; 2] = [GroupId::FIRST, GroupId(7)];
+const GROUPS: [GroupId; 2] = [GroupId::SYSTEM, GroupId(7)];
 
 fn wait_for(done: impl Future<Output = ()>) {
     let mut done = std::pin::pin!(done);
@@ -42,7 +42,7 @@ fn use_group(node: &NodeLog, group: GroupId, segment_bytes: u64) -> Vec<LogEntry
                 log.truncate_after(entries.last().map(|entry| entry.id)).unwrap();
             }
             3 => assert!(log.read(0..u64::MAX, usize::MAX).unwrap() == entries, "other entries were read"),
-            4 if group != GroupId::FIRST => {
+            4 if group != GroupId::SYSTEM => {
                 wait_for(log.close());
                 if draw(2) == 0 {
                     // The group is opened again without waiting until the removal is durable.

@@ -198,7 +198,7 @@ impl NodeLog {
             queue.is_closing.store(true, Ordering::Release);
         }
         let last =
-            Queued { group: GroupId::FIRST, records: Vec::new(), callback: Some(callback), is_last: true };
+            Queued { group: GroupId::SYSTEM, records: Vec::new(), callback: Some(callback), is_last: true };
         // If the writer has already ended, the callback is dropped with the message, and the future resolves
         // too.
         drop(self.shared.send(last));

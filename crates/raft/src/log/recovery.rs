@@ -151,7 +151,7 @@ fn read(disk: &dyn Disk, owner: &[u8; 24], options: LogOptions) -> Result<Option
         let open = disk.open(&name).map_err(|source| DamageError::Io { file: file.clone(), source })?;
         reading.contents.begin_segment(first, open, owner);
         if is_after_gap {
-            reading.bridge(GroupId::FIRST, &header);
+            reading.bridge(GroupId::SYSTEM, &header);
         }
         let scan = Scan::new(&bytes, seed(owner, first), first);
         reading.read_segment(scan, is_after_gap, first == newest, damaged)?;
@@ -215,7 +215,7 @@ impl Reading {
     ) -> Result<(), DamageError> {
         let (mut is_sealed, mut batch_offset) = (false, scan.offset());
         // After a gap, a group whose state is not at the beginning of the segment was deleted in the meantime.
-        let others = self.contents.groups.keys().filter(|group| is_after_gap && **group != GroupId::FIRST);
+        let others = self.contents.groups.keys().filter(|group| is_after_gap && **group != GroupId::SYSTEM);
         let mut unconfirmed: BTreeSet<GroupId> = others.copied().collect();
         while let Some((head, record)) = scan.next_record() {
             let at = scan.offset() - head.extent();

@@ -101,7 +101,7 @@ impl Replay {
         for (group, replay) in &self.groups {
             let state = states.get(group).copied().unwrap_or_default();
             replay.check(&state).map_err(|what| match *group {
-                GroupId::FIRST => what,
+                GroupId::SYSTEM => what,
                 group => format!("Raft group {group}: {what}"),
             })?;
         }

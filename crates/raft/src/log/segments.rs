@@ -177,7 +177,7 @@ impl Segments {
         let name = self.name();
         if !self.is_sealed {
             self.buffer.clear();
-            write_record(&LogRecord::Seal, GroupId::FIRST, self.place(), &mut self.buffer);
+            write_record(&LogRecord::Seal, GroupId::SYSTEM, self.place(), &mut self.buffer);
             self.position.sequence += 1;
             let sealed = self.put_buffer().and_then(|()| self.position.file.sync_data());
             sealed.map_err(|error| failed(&*self.disk, &name, &error))?;

@@ -23,7 +23,7 @@ impl Logs {
     fn new() -> Logs {
         let world = World::default();
         let (node, writer, _) = NodeLog::open(world.disk("log"), [7; 24], OPTIONS).unwrap();
-        let [first, other] = [GroupId::FIRST, OTHER].map(|group| node.group(group).unwrap());
+        let [first, other] = [GroupId::SYSTEM, OTHER].map(|group| node.group(group).unwrap());
         Logs { world, node, writer, first, other }
     }
 
@@ -39,9 +39,9 @@ impl Logs {
         }
     }
 
-    /// Writes into the first group as much as fits into this many segments, and purges it.
+    /// Writes into the system group as much as fits into this many segments, and purges it.
     fn fill(&mut self, segments: u64) {
-        self.append(GroupId::FIRST, segments * 30, 500);
+        self.append(GroupId::SYSTEM, segments * 30, 500);
         self.first.purge(self.first.ends().1.unwrap()).unwrap();
         while self.writer.step() == WriteProgress::Wrote {}
     }
@@ -60,7 +60,7 @@ fn few_old_entries_of_an_idle_group_are_repeated_and_keep_no_segments() {
     assert!(logs.segments() <= 3, "{} segments are left", logs.segments());
     assert!(!logs.other.is_holding());
     let (node, ..) = NodeLog::open(World::after(logs.world.live()).disk("log"), [7; 24], OPTIONS).unwrap();
-    assert_eq!(node.groups(), [GroupId::FIRST, OTHER]);
+    assert_eq!(node.groups(), [GroupId::SYSTEM, OTHER]);
     assert_eq!(node.group(OTHER).unwrap().read(0..9, usize::MAX).unwrap(), written);
     drop(logs.node);
 }
@@ -160,7 +160,7 @@ fn a_log_with_gaps_is_recovered_exactly() {
 #[test]
 fn entries_that_are_no_longer_in_memory_are_read_from_disk() {
     let mut logs = Logs::new();
-    logs.append(GroupId::FIRST, 100, 500);
+    logs.append(GroupId::SYSTEM, 100, 500);
     logs.append(OTHER, 1, 1);
     assert!(logs.first.status().bytes_in_memory <= 2_500, "{:?}", logs.first.status());
     let (reopened, ..) = Log::open(World::after(logs.world.live()).disk("log"), [7; 24], OPTIONS).unwrap();
@@ -175,7 +175,7 @@ fn entries_that_are_no_longer_in_memory_are_read_from_disk() {
     let mut read = logs.first.begin_read(0..5, usize::MAX);
     let part = read.next_part().unwrap();
     logs.first.truncate_after(logs.first.id_at(2)).unwrap();
-    logs.append(GroupId::FIRST, 1, 7);
+    logs.append(GroupId::SYSTEM, 1, 7);
     read.add(part.run().unwrap()).unwrap();
     while let Some(part) = read.next_part() {
         read.add(part.run().unwrap()).unwrap();

@@ -70,7 +70,7 @@ impl MemberEnvironment {
         }
     }
 
-    /// Creates the environment of the first group, on disks and a transport that the caller supplies. If the
+    /// Creates the environment of the system group, on disks and a transport that the caller supplies. If the
     /// disks are new, `incarnation` is stored on them as part of the node's identity.
     ///
     /// # Errors
@@ -103,6 +103,7 @@ impl MemberEnvironment {
         MemberEnvironment {
             heartbeats: Arc::clone(&self.heartbeats),
             promises: Arc::clone(&self.promises),
+            starting: Arc::clone(&self.starting),
             snapshot_chunk_bytes: self.snapshot_chunk_bytes,
             ..Self::new(self.log.clone(), snapshots, cluster_membership, transport)
         }

@@ -73,7 +73,7 @@ impl FailureDetector {
     }
 }
 
-/// The task that waits for the timeouts. `inner` is the member of the first group.
+/// The task that waits for the timeouts. `inner` is the member of the system group.
 pub(crate) async fn watch_leaders<T: Runtime>(inner: Arc<MemberState<T>>) {
     let (silence, stalls) = (&inner.heartbeats.silence, &inner.heartbeats.stalls);
     let mut timeout = inner.timeout_with_leader();

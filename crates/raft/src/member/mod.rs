@@ -140,7 +140,7 @@ impl<T: Runtime> Member<T> {
             Arc::clone(&traces),
         )?;
         // A node can go on without any other group, but not without the first.
-        machine.panicked = (group != GroupId::FIRST).then(|| Arc::clone(&watched.panicked));
+        machine.panicked = (group != GroupId::SYSTEM).then(|| Arc::clone(&watched.panicked));
         let committed = log.committed().map_or(0, |id| id.index);
         starting.begin(StartStep::AppliesLog, committed.saturating_sub(*watched.applied.borrow()));
         // Without an answer for this long, a follower would stand for election.
@@ -219,7 +219,7 @@ impl<T: Runtime> Member<T> {
         let member = Member { inner: Arc::clone(&inner) };
         let idle: Arc<dyn QuiescentMember> = Arc::clone(&inner) as _;
         inner.heartbeats.add(group, Arc::downgrade(&idle));
-        if group == GroupId::FIRST {
+        if group == GroupId::SYSTEM {
             member.spawn(watch_nodes(Arc::clone(&inner)));
             member.spawn(watch_leaders(Arc::clone(&inner)));
             let heartbeats = Arc::clone(&inner.heartbeats);
@@ -408,6 +408,7 @@ impl<T: Runtime> Member<T> {
     /// lead at this moment. Otherwise returns None, and the caller has to use [`Member::read_index`]. The read index may
     /// not be applied here yet.
     pub fn leased_index(&self) -> Option<LogIndex> {
+        self.inner.keep_lease();
         self.inner.leases.own.read_index()
     }
 

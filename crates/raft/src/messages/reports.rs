@@ -73,7 +73,7 @@ impl NodeReport {
     }
 }
 
-/// Makes the report of this node, once its replicas are kept. The member of the first group answers with it.
+/// Makes the report of this node, once its replicas are kept. The member of the system group answers with it.
 pub(crate) type Reporter = Arc<OnceLock<Box<dyn Fn() -> Option<NodeReport> + Send + Sync>>>;
 
 /// The members of a group as its leader has confirmed them with a majority. No change of them was under way.
@@ -83,4 +83,15 @@ pub struct ConfirmedMembers {
     pub committed: LogId,
     /// Each with whether it votes.
     pub members: Vec<(MemberId, bool)>,
+}
+
+impl ReplicaStatus {
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Starting => "starting",
+            Self::Online => "online",
+            Self::Stopped => "stopped",
+            Self::Quarantined(_) => "quarantined",
+        }
+    }
 }

@@ -1,5 +1,4 @@
-//! Connects to another node: inside TLS if this node has it (`tls.peers`), and in the oldest protocol that the other
-//! node needs.
+//! Connects to another node: inside TLS if this node has it (`tls.peers`).
 //!
 //! A node that requires TLS never speaks without it. While TLS is optional, it is tried first. If that fails for any
 //! reason but a refusal by a proven node, the connection is made again without TLS.
@@ -8,9 +7,9 @@ use std::io;
 
 use tokio_rustls::rustls;
 
-use super::hello::{Credentials, Introduced, refused};
+use super::Channel;
+use super::hello::{Credentials, refused};
 use super::stream::{self, PeerStream};
-use super::{Channel, version2};
 use crate::MemberId;
 use crate::config::tls::PeerTls;
 
@@ -44,10 +43,7 @@ impl Credentials {
         tls: &PeerTls,
     ) -> io::Result<PeerStream> {
         let mut stream = stream::connect_with_tls(address, tls).await?;
-        match self.introduce(&mut stream, to, channel).await? {
-            Introduced::Welcome => Ok(stream),
-            Introduced::OlderPeer => Err(refused(format!("node {to} speaks another protocol inside TLS"))),
-        }
+        self.introduce(&mut stream, to, channel).await.map(|()| stream)
     }
 
     async fn connect_without_tls(
@@ -57,11 +53,7 @@ impl Credentials {
         channel: Channel,
     ) -> io::Result<PeerStream> {
         let mut stream = stream::connect(address).await?;
-        if self.introduce(&mut stream, to, channel).await? == Introduced::OlderPeer {
-            stream = stream::connect(address).await?;
-            version2::introduce(self, &mut stream, to, channel).await?;
-        }
-        Ok(stream)
+        self.introduce(&mut stream, to, channel).await.map(|()| stream)
     }
 }
 

@@ -9,29 +9,24 @@
 //! Until the caller's proof is complete, the called node tells nothing about itself and remembers nothing. The
 //! verdict is 0 (welcome), 1 (refused), 2 (the caller was removed from the cluster) or 4 (no valid proof; then
 //! nothing follows). The text gives the reason.
-//!
-//! A node of protocol version 2 refuses the opening. The caller then connects again with a hello of that
-//! version ([`version2`](super::version2)), which contains no proof, if this node accepts that.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use samyama_bytes::{ENVELOPE_BYTES, FormatError, ReadBytes, SealError, WriteBytes, open_sealed, sealed};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
+use super::Channel;
 use super::proof::{Exchange, HandshakeSide, NONCE_BYTES, Nonce, PROOF_BYTES, open_key};
 use super::secrets::Secrets;
 use super::stream::HelloStream;
-use super::{Channel, version2};
 use crate::config::tls::PeerTls;
 use crate::identity::Identity;
 use crate::membership::{ClusterMembership, PeerRejection};
 use crate::{ClusterId, MemberId};
 
-/// The version of the protocol between nodes that this program speaks. It also speaks version 2.
-pub const PEER_PROTOCOL_VERSION: u16 = 3;
+/// The version of the protocol between nodes that this program speaks.
+pub const PEER_PROTOCOL_VERSION: u16 = 4;
 pub(super) const MAGIC: &[u8; 8] = b"SAMYPEER";
 pub(super) const WELCOME: u8 = 0;
 pub(super) const REFUSED: u8 = 1;
@@ -40,8 +35,7 @@ const CHALLENGE: u8 = 3;
 const NOT_PROVEN: u8 = 4;
 const TLS_MISSING: u8 = 5;
 const INTRODUCTION_BYTES: usize = 16 + 8 + 8 + 8 + 1;
-/// The opening is as long as the hello of version 2, because a node of that version reads so many bytes before it
-/// refuses them.
+/// The opening has this length in every version of the protocol, so that a node can read it and name the version that it refuses.
 pub(super) const HELLO_BYTES: usize = ENVELOPE_BYTES + INTRODUCTION_BYTES;
 const OPENING_PADDING: [u8; 8] = [0; INTRODUCTION_BYTES - NONCE_BYTES - 1];
 /// The size of an answer without its text and its proof.
@@ -52,25 +46,8 @@ const ANSWER_BYTES: usize = 1 + 8 + 2;
 pub(crate) struct Credentials {
     pub(crate) cluster_membership: Arc<ClusterMembership>,
     pub(crate) secrets: Arc<Secrets>,
-    pub(crate) versions: Arc<PeerVersions>,
     /// None if this node speaks without TLS.
     pub(crate) tls: Option<PeerTls>,
-}
-
-/// The protocol version that each node spoke when it last connected to this one, or this one to it.
-#[derive(Default)]
-pub(crate) struct PeerVersions(Mutex<BTreeMap<MemberId, u16>>);
-
-impl PeerVersions {
-    pub(super) fn note(&self, peer: MemberId, version: u16) {
-        self.0.lock().insert(peer, version);
-    }
-
-    /// Returns the lowest version among these nodes. Nodes that were never connected are left out.
-    pub(crate) fn lowest(&self, nodes: impl Iterator<Item = MemberId>) -> u16 {
-        let versions = self.0.lock();
-        nodes.filter_map(|node| versions.get(&node).copied()).min().unwrap_or(PEER_PROTOCOL_VERSION)
-    }
 }
 
 /// Sends bytes at once, also if the stream has a buffer.
@@ -116,19 +93,11 @@ impl Introduction {
     }
 }
 
-/// The result of a hello that nobody has refused.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Introduced {
-    Welcome,
-    /// The called node speaks only version 2, and has closed the connection.
-    OlderPeer,
-}
-
 impl Credentials {
     /// Introduces this node on a stream that is there already.
     #[cfg(test)]
     pub(super) async fn introduce_on(&self, stream: &mut impl HelloStream, to: MemberId) -> io::Result<()> {
-        self.introduce(stream, to, Channel::Append).await.map(drop)
+        self.introduce(stream, to, Channel::Append).await
     }
 
     /// Introduces this node to the one that was called, and checks that this is the right one.
@@ -137,7 +106,7 @@ impl Credentials {
         stream: &mut impl HelloStream,
         to: MemberId,
         channel: Channel,
-    ) -> io::Result<Introduced> {
+    ) -> io::Result<()> {
         let keys = self.secrets.current();
         let caller: Nonce = rand::random();
         let mut opening = caller.to_vec();
@@ -151,7 +120,11 @@ impl Credentials {
                     "node {to} speaks only with nodes that use TLS: set tls.peers here, too"
                 )));
             }
-            _ => return Ok(Introduced::OlderPeer),
+            _ => {
+                return Err(refused(format!(
+                    "node {to} does not speak peer protocol {PEER_PROTOCOL_VERSION}: upgrade one"
+                )));
+            }
         }
         let is_proof_wanted = stream.read_u8().await? != 0;
         let mut called = [0; NONCE_BYTES];
@@ -171,9 +144,7 @@ impl Credentials {
         let introduction = Introduction::of(self.cluster_membership.identity(), to, channel).encode();
         let proof = exchange.prove(&key, HandshakeSide::Caller, &[&introduction]);
         say(stream, &[introduction.as_slice(), &proof].concat()).await?;
-        self.read_answer(stream, to, &exchange, &introduction).await?;
-        self.versions.note(to, PEER_PROTOCOL_VERSION);
-        Ok(Introduced::Welcome)
+        self.read_answer(stream, to, &exchange, &introduction).await
     }
 
     /// Reads the answer to the introduction, and checks that a node of the cluster has written it.
@@ -238,7 +209,6 @@ impl Credentials {
         }
         match open_sealed(MAGIC, PEER_PROTOCOL_VERSION, &hello) {
             Ok(opening) => self.challenge(stream, opening).await,
-            Err(SealError::Version(version2::VERSION)) => version2::receive(self, stream, &hello).await,
             Err(error) => {
                 let why = match error {
                     SealError::Magic => {
@@ -292,7 +262,6 @@ impl Credentials {
         if !is_proof_wanted {
             self.secrets.note_unproven(from);
         }
-        self.versions.note(from, PEER_PROTOCOL_VERSION);
         Ok((from, channel))
     }
 

@@ -6,14 +6,14 @@ use std::io;
 use std::sync::Arc;
 
 use openraft::Membership;
-use samyama_bytes::{SealError, open_sealed, sealed};
+use samyama_bytes::sealed;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::hello::{Credentials, HELLO_BYTES, Introduction, MAGIC, REFUSED, encode_answer};
+use super::hello::{Credentials, HELLO_BYTES, Introduction, MAGIC};
 use super::secrets::Secrets;
 use super::stream::HelloStream;
-use super::{Channel, PEER_PROTOCOL_VERSION, PeerStream, version2};
+use super::{Channel, PEER_PROTOCOL_VERSION, PeerStream};
 use crate::MemberId;
 use crate::identity::{Identity, KnownPeers};
 use crate::membership::ClusterMembership;
@@ -33,7 +33,6 @@ pub(super) fn node(id: MemberId, secrets: &[&str], unproven_allowed: bool) -> Cr
     Credentials {
         cluster_membership: Arc::new(cluster_membership),
         secrets: Secrets::of(secrets, unproven_allowed),
-        versions: Arc::default(),
         tls: None,
     }
 }
@@ -41,11 +40,10 @@ pub(super) fn node(id: MemberId, secrets: &[&str], unproven_allowed: bool) -> Cr
 impl HelloStream for DuplexStream {}
 impl HelloStream for TcpStream {}
 
-/// Lets node 1 call node 2 over TCP. `older` makes node 2 a node of protocol version 2.
+/// Lets node 1 call node 2 over TCP.
 async fn call(
     caller: &Credentials,
     called: &Credentials,
-    older: bool,
 ) -> (io::Result<PeerStream>, Vec<io::Result<(MemberId, Channel)>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
@@ -58,26 +56,9 @@ async fn call(
             connected = &mut calling => return (connected, received),
             accepted = async {
                 let (mut stream, _) = listener.accept().await.unwrap();
-                if older { receive_as_version_2(called, &mut stream).await } else { called.receive(&mut stream).await }
+                called.receive(&mut stream).await
             } => received.push(accepted),
         }
-    }
-}
-
-/// Does what the program did before there were proofs.
-async fn receive_as_version_2(
-    called: &Credentials,
-    stream: &mut TcpStream,
-) -> io::Result<(MemberId, Channel)> {
-    let mut hello = [0; HELLO_BYTES];
-    stream.read_exact(&mut hello).await?;
-    match open_sealed(MAGIC, version2::VERSION, &hello) {
-        Ok(_) => version2::receive(called, stream, &hello).await,
-        Err(SealError::Version(_)) => {
-            stream.write_all(&encode_answer(REFUSED, 102, "peer protocol 3 was offered")).await?;
-            Err(io::ErrorKind::PermissionDenied.into())
-        }
-        Err(error) => panic!("{error:?}"),
     }
 }
 
@@ -96,7 +77,7 @@ async fn who_has_a_secret_speaks_only_with_those_who_prove_it() {
     ];
     for (caller, called, why) in cases {
         let (one, two) = (node(1, caller.0, caller.1), node(2, called.0, called.1));
-        let (connected, received) = call(&one, &two, false).await;
+        let (connected, received) = call(&one, &two).await;
         let told = connected.map(drop).map_err(|error| error.to_string()).err().unwrap_or_default();
         assert!(
             if why.is_empty() { told.is_empty() } else { told.contains(why) },
@@ -105,38 +86,12 @@ async fn who_has_a_secret_speaks_only_with_those_who_prove_it() {
         if why.is_empty() {
             assert_eq!(one.cluster_membership.incarnation(2), Some(102));
             assert!(received.iter().all(|received| matches!(received, Ok((1, Channel::Append)))));
-            assert_eq!(one.versions.lowest([2].into_iter()), PEER_PROTOCOL_VERSION);
         }
         assert_eq!(
             two.cluster_membership.incarnation(1),
             why.is_empty().then_some(101),
             "{caller:?} {called:?}"
         );
-    }
-}
-
-#[tokio::test]
-async fn a_node_of_the_version_before_is_spoken_to_unless_a_secret_forbids_it() {
-    let cases: [(Setup, bool); 3] = [((&[], false), true), ((&["a"], true), true), ((&["a"], false), false)];
-    for ((secrets, allowed), is_welcome) in cases {
-        let (new, old) = (node(1, secrets, allowed), node(2, &[], false));
-        let (connected, received) = call(&new, &old, true).await;
-        assert_eq!(connected.is_ok(), is_welcome, "{connected:?}");
-        assert_eq!(new.versions.lowest([2, 3].into_iter()), if is_welcome { 2 } else { 3 });
-        assert_eq!(received.iter().filter(|received| received.is_ok()).count(), usize::from(is_welcome));
-
-        // The older node calls.
-        let new = node(2, secrets, allowed);
-        let old = node(1, &[], false);
-        let (mut here, mut there) = duplex(1_000);
-        let (told, heard) =
-            tokio::join!(version2::introduce(&old, &mut here, 2, Channel::Read), new.receive(&mut there));
-        assert_eq!((told.is_ok(), heard.is_ok()), (is_welcome, is_welcome));
-        assert_eq!(new.versions.lowest([1].into_iter()), if is_welcome { 2 } else { 3 });
-        if let Err(told) = told {
-            assert!(told.to_string().contains("peer protocol 2 has no proof"), "{told}");
-            assert_eq!(new.cluster_membership.incarnation(1), None, "nothing is remembered");
-        }
     }
 }
 
@@ -270,4 +225,14 @@ async fn a_proven_node_is_told_why_it_is_refused() {
     let sealed = sealed(MAGIC, 9, &hello.encode());
     let (answer, is_in) = send(&sealed).await;
     assert!(String::from_utf8_lossy(&answer).contains("peer protocol 9 was offered") && !is_in);
+}
+
+#[tokio::test]
+async fn a_node_of_another_protocol_version_is_refused_with_both_versions() {
+    let (answer, is_accepted) = send(&sealed(MAGIC, PEER_PROTOCOL_VERSION - 1, &[0; 41])).await;
+    assert!(
+        !is_accepted
+            && String::from_utf8_lossy(&answer)
+                .contains("peer protocol 3 was offered and this node speaks 4")
+    );
 }

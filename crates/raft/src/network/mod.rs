@@ -22,7 +22,6 @@ pub(crate) mod stream;
 pub(crate) mod tcp;
 #[cfg(test)]
 mod tls_tests;
-mod version2;
 
 use std::collections::BTreeMap;
 use std::future::Future;

@@ -233,7 +233,7 @@ impl Transport for TcpTransport {
     fn keep(&self, group: GroupId, members: &BTreeMap<MemberId, NodeAddress>) {
         for (id, address) in members {
             // The log of another group may have older addresses, for example because its database was stopped.
-            if group == GroupId::FIRST || !self.peers.lock().contains_key(id) {
+            if group == GroupId::SYSTEM || !self.peers.lock().contains_key(id) {
                 self.meet(*id, address);
             }
         }

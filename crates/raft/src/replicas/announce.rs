@@ -1,7 +1,7 @@
-//! Makes a change of the list of databases known to all nodes before it is acknowledged.
+//! Makes a change of users, privileges, databases or aliases known to all nodes before it is acknowledged.
 //!
-//! Each node resolves names and aliases with the list as far as it has applied it. Without this wait, a client that changes an
-//! alias through one node and then writes through another would write to the old database.
+//! Each node checks privileges and resolves names with the system group as far as it has applied it. Without this wait, a
+//! privilege that was revoked through one node could still be used through another.
 
 use std::sync::Arc;
 
@@ -28,13 +28,13 @@ impl<T: Runtime> MemberState<T> {
 }
 
 impl<T: Runtime> Replicas<T> {
-    /// Waits until every other member of the cluster has applied the first group up to `index`. A node that is down, cut off or
+    /// Waits until every other member of the cluster has applied the system group up to `index`. A node that is down, cut off or
     /// far behind is waited for at most a second.
     pub fn announce(&self, index: LogIndex) -> BoxFuture<'static, ()> {
-        let first = Arc::clone(&self.0.first.inner);
+        let system = Arc::clone(&self.0.system.inner);
         Box::pin(async move {
-            let ask = |node| first.call(node, Channel::Read, &Request::Applied { index }, ANSWER_TIMEOUT);
-            join_all(first.cluster_membership.others().into_iter().map(ask)).await;
+            let ask = |node| system.call(node, Channel::Read, &Request::Applied { index }, ANSWER_TIMEOUT);
+            join_all(system.cluster_membership.others().into_iter().map(ask)).await;
         })
     }
 }

@@ -35,7 +35,7 @@ pub(super) async fn run<T: Runtime>(node: Arc<ReplicaManager<T>>) {
     loop {
         T::Rt::sleep(IDLE_INTERVAL).await;
         let mut members = node.members();
-        members.push(node.first.clone());
+        members.push(node.system.clone());
         members.retain(|member| node.state(member.group()) == Some(ReplicaStatus::Online));
         equal_at.retain(|group, _| members.iter().any(|member| member.group() == *group));
         let sample = |member: Member<T>| {
@@ -92,21 +92,21 @@ impl<T: Runtime> ReplicaManager<T> {
     fn quarantine(&self, group: GroupId, why: String) {
         let name = self.wanted().groups.get(&group).map(|one| Arc::clone(&one.name));
         tracing::error!(database = name.as_deref(), %group, "this copy is quarantined, because {why}");
-        if group == GroupId::FIRST {
+        if group == GroupId::SYSTEM {
             // The member has to stay open, because the other groups need its list of databases and of nodes.
-            self.first.inner.raft.runtime_config().elect(false);
-            self.first_differs.get_or_init(|| why.into());
+            self.system.inner.raft.runtime_config().elect(false);
+            self.system_differs.get_or_init(|| why.into());
         } else {
             self.requests.lock().quarantine.insert(group, why);
             self.requested.send_replace(());
         }
     }
 
-    /// Keeps a replica of the first group that differs from leading, because the leader computes the writes of all.
+    /// Keeps a replica of the system group that differs from leading, because the leader computes the writes of all.
     async fn step_down_if_different(&self) {
-        if self.first_differs.get().is_some() && self.first.leader_now() == Some(self.id()) {
+        if self.system_differs.get().is_some() && self.system.leader_now() == Some(self.id()) {
             // If this fails, the next round tries again.
-            drop(self.first.transfer_leadership(None, ANSWER_TIMEOUT).await);
+            drop(self.system.transfer_leadership(None, ANSWER_TIMEOUT).await);
         }
     }
 }

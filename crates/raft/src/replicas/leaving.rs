@@ -1,4 +1,4 @@
-//! Lets a node leave the cluster. It gives its replicas to others first, because their groups may have no majority without
+//! Lets a node leave the cluster. It gives its replicas to others system, because their groups may have no majority without
 //! it.
 
 use futures_util::future::{BoxFuture, join_all};
@@ -9,7 +9,7 @@ use crate::runtime::Runtime;
 use crate::{MemberId, Role};
 
 impl<T: Runtime> Replicas<T> {
-    /// Carries out one step of a change of the cluster's members, on the leader of the first group. A step that removes a node
+    /// Carries out one step of a change of the cluster's members, on the leader of the system group. A step that removes a node
     /// fails with [`ChangeError::NotNow`] until no group counts on that node's vote, and has to be repeated.
     pub fn change_cluster(&self, change: Change) -> BoxFuture<'static, Result<(), ChangeError>> {
         let replicas = self.clone();
@@ -19,36 +19,36 @@ impl<T: Runtime> Replicas<T> {
 
 impl<T: Runtime> ReplicaManager<T> {
     async fn change_cluster(&self, change: Change) -> Result<(), ChangeError> {
-        let first = &self.first;
+        let system = &self.system;
         let leaving = match &change {
             Change::Remove { id } => Some(*id),
             Change::Promote { instead_of, .. } => *instead_of,
             _ => None,
         };
-        let Some(leaving) = leaving else { return first.change_members(change).await };
+        let Some(leaving) = leaving else { return system.change_members(change).await };
         let wanted = self.wanted_by_leader().await?;
         if wanted.groups.is_empty() {
-            return first.change_members(change).await;
+            return system.change_members(change).await;
         }
         check_running(&wanted)?;
         if let Change::Promote { id, .. } = change {
             if id == leaving {
-                return first.change_members(change).await;
+                return system.change_members(change).await;
             }
-            first.change_members(Change::Promote { id, instead_of: None }).await?;
-            if !first.status().members.iter().any(|member| member.id == leaving) {
+            system.change_members(Change::Promote { id, instead_of: None }).await?;
+            if !system.status().members.iter().any(|member| member.id == leaving) {
                 return Ok(());
             }
         }
-        // Groups have their voters among those of the cluster, so they leave this node from now on.
-        first.change_members(Change::Demote { id: leaving }).await?;
+        // Groups have their voters among those of the cluster, so the placement policy now takes them off this node.
+        system.change_members(Change::Demote { id: leaving }).await?;
         self.check_left(leaving).await?;
-        first.change_members(Change::Remove { id: leaving }).await
+        system.change_members(Change::Remove { id: leaving }).await
     }
 
-    /// Returns the present list if this node leads the first group. A new leader may not have applied all of it yet.
+    /// Returns the present list if this node leads the system group. A new leader may not have applied all of it yet.
     async fn wanted_by_leader(&self) -> Result<Wanted, ChangeError> {
-        let status = self.first.status();
+        let status = self.system.status();
         if status.role != Role::Leader {
             return Err(ChangeError::NotLeader { leader: status.leader });
         }
@@ -63,7 +63,9 @@ impl<T: Runtime> ReplicaManager<T> {
         let answers = join_all(wanted.groups.keys().map(|group| self.confirmed_members(*group, false))).await;
         let staying = wanted.groups.values().zip(answers).filter_map(|(one, confirmed)| {
             confirmed
-                .is_none_or(|confirmed| confirmed.members.contains(&(leaving, true)))
+                .is_none_or(|confirmed| {
+                    confirmed.members.contains(&(leaving, true)) || one.primaries.contains(&leaving)
+                })
                 .then_some(&*one.name)
         });
         let staying: Vec<&str> = staying.collect();
@@ -82,6 +84,6 @@ fn check_running(wanted: &Wanted) -> Result<(), ChangeError> {
     let Some(stopped) = wanted.groups.values().find(|one| one.is_stopped) else { return Ok(()) };
     let name = &stopped.name;
     Err(ChangeError::Refused(format!(
-        "the database {name} is stopped, and only a running one can leave a node: START DATABASE {name} first, or drop it"
+        "the database {name} is stopped, and only a running one can leave a node: START DATABASE {name} system, or drop it"
     )))
 }

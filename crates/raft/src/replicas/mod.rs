@@ -1,4 +1,4 @@
-//! The life cycle of this node's replicas of all Raft groups but the first (decision 0370).
+//! The life cycle of this node's replicas of all Raft groups but the system group (decision 0370).
 //!
 //! The list of databases only says where replicas *should* be ([`Wanted`]). What a node *has* is on its disk, and changes only
 //! like this, whatever the list says and in whatever order:
@@ -77,10 +77,12 @@ pub struct WantedGroup {
     /// Whether this node has the seed, which makes it the only initial member.
     pub has_seed: bool,
     pub is_stopped: bool,
-    /// The nodes that should vote. The first one should lead.
+    /// The nodes that should vote.
     pub primaries: Vec<MemberId>,
     /// The nodes that should have a replica without a vote.
     pub secondaries: Vec<MemberId>,
+    /// The primary that should lead. With None, the leadership stays where an election or an operator has put it.
+    pub leader: Option<MemberId>,
 }
 
 impl WantedGroup {
@@ -92,7 +94,7 @@ impl WantedGroup {
 
 /// What runs on top of the replicas: the server, or a simulation. No function may block.
 pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
-    /// Returns the list of databases. `cluster` is the status of the first group, whose members are those of the cluster.
+    /// Returns the list of databases. `cluster` is the status of the system group, whose members are those of the cluster.
     fn wanted(&self, cluster: &RaftStatus) -> Wanted;
 
     /// Returns a channel that changes with the list.
@@ -131,8 +133,8 @@ impl<T: Runtime> Clone for Replicas<T> {
 
 /// What the tasks share.
 struct ReplicaManager<T: Runtime> {
-    /// This node's member of the first group.
-    first: Member<T>,
+    /// This node's member of the system group.
+    system: Member<T>,
     environment: MemberEnvironment,
     /// Routes the requests of peers to the open replicas.
     router: Groups,
@@ -148,10 +150,12 @@ struct ReplicaManager<T: Runtime> {
     requested: watch::Sender<()>,
     /// The newest answers of the nodes about their replicas.
     reports: Mutex<Arc<Reports>>,
-    /// Why this node's replica of the first group must not be used, if it differs from the others.
-    first_differs: OnceLock<Arc<str>>,
+    /// Why this node's replica of the system group must not be used, if it differs from the others.
+    system_differs: OnceLock<Arc<str>>,
     /// Held while a thread writes the records or deletes files, so that a stop can wait for it.
     disk_work: Arc<tokio::sync::Mutex<()>>,
+    /// Whether the replicas that the disk had at the start are open, or have failed to open.
+    is_loaded: watch::Sender<bool>,
     is_stopping: AtomicBool,
 }
 
@@ -164,17 +168,17 @@ struct Requests {
 }
 
 impl<T: Runtime> Replicas<T> {
-    /// Starts the tasks that keep the replicas, on the current runtime. `first` must be open on `environment`, and `router`
+    /// Starts the tasks that keep the replicas, on the current runtime. `system` must be open on `environment`, and `router`
     /// must answer the requests of peers.
     pub fn start(
-        first: Member<T>,
+        system: Member<T>,
         environment: MemberEnvironment,
         router: Groups,
         disks: Arc<dyn GroupDisks>,
         host: Arc<dyn ReplicaHost<T>>,
     ) -> Self {
         let node = Arc::new(ReplicaManager {
-            first,
+            system,
             environment,
             router,
             disks,
@@ -184,19 +188,26 @@ impl<T: Runtime> Replicas<T> {
             requests: Mutex::default(),
             requested: watch::Sender::new(()),
             reports: Mutex::default(),
-            first_differs: OnceLock::new(),
+            system_differs: OnceLock::new(),
             disk_work: Arc::default(),
+            is_loaded: watch::Sender::new(false),
             is_stopping: AtomicBool::new(false),
         });
         let weak = Arc::downgrade(&node);
         node.environment.reporter.get_or_init(|| Box::new(move || Some(weak.upgrade()?.own_report())));
-        node.first.spawn(reconcile::run(Arc::clone(&node)));
-        node.first.spawn(rebalance::run(Arc::clone(&node)));
-        node.first.spawn(compare::run(Arc::clone(&node)));
+        node.system.spawn(reconcile::run(Arc::clone(&node)));
+        node.system.spawn(rebalance::run(Arc::clone(&node)));
+        node.system.spawn(compare::run(Arc::clone(&node)));
         Replicas(node)
     }
 
-    /// Returns this node's members of the open groups, without the first group.
+    /// Waits until the replicas that the disk had at the start are open, or have failed to open.
+    pub async fn loaded(&self) {
+        // The sender is a field of `self`, so the wait cannot fail.
+        let _ = self.0.is_loaded.subscribe().wait_for(|is_loaded| *is_loaded).await;
+    }
+
+    /// Returns this node's members of the open groups, without the system group.
     pub fn members(&self) -> Vec<Member<T>> {
         self.0.members()
     }
@@ -206,8 +217,7 @@ impl<T: Runtime> Replicas<T> {
         self.0.state(group)
     }
 
-    /// Returns why this node's replica of a group must not be used, if it is quarantined. For the first group this takes no
-    /// lock, so every statement can ask.
+    /// Returns why this node's replica of a group must not be used, if it is quarantined.
     pub fn quarantined(&self, group: GroupId) -> Option<Arc<str>> {
         match self.state(group)? {
             ReplicaStatus::Quarantined(why) => Some(why),
@@ -226,7 +236,7 @@ impl<T: Runtime> Replicas<T> {
     /// # Errors
     /// When this node has no quarantined replica of the group.
     pub fn rebuild(&self, group: GroupId) -> io::Result<()> {
-        if group == GroupId::FIRST {
+        if group == GroupId::SYSTEM {
             return Err(io::Error::other(
                 "this database has the users and the members: replace the node, with `samyama cluster replace`",
             ));
@@ -239,7 +249,7 @@ impl<T: Runtime> Replicas<T> {
         Ok(())
     }
 
-    /// Stops the members of all groups but the first, and opens no more. The tasks end with the first group's member.
+    /// Stops the members of all groups but the system group, and opens no more. The tasks end with the system group's member.
     pub async fn shutdown(&self) {
         self.0.is_stopping.store(true, Ordering::Release);
         join_all(self.members().iter().map(Member::shutdown)).await;
@@ -249,7 +259,7 @@ impl<T: Runtime> Replicas<T> {
 
 impl<T: Runtime> ReplicaManager<T> {
     fn id(&self) -> MemberId {
-        self.first.inner.id
+        self.system.inner.id
     }
 
     fn members(&self) -> Vec<Member<T>> {
@@ -257,10 +267,10 @@ impl<T: Runtime> ReplicaManager<T> {
     }
 
     fn state(&self, group: GroupId) -> Option<ReplicaStatus> {
-        if group != GroupId::FIRST {
+        if group != GroupId::SYSTEM {
             return self.states.lock().get(&group).cloned();
         }
-        Some(self.first_differs.get().cloned().map_or(ReplicaStatus::Online, ReplicaStatus::Quarantined))
+        Some(self.system_differs.get().cloned().map_or(ReplicaStatus::Online, ReplicaStatus::Quarantined))
     }
 
     /// Runs work on the data directory on another thread, unless the node stops.
@@ -276,13 +286,13 @@ impl<T: Runtime> ReplicaManager<T> {
     }
 
     fn wanted(&self) -> Wanted {
-        self.host.wanted(&self.first.status())
+        self.host.wanted(&self.system.status())
     }
 
-    /// Returns the list with every change that was acknowledged before this call, or None if the first group has no leader.
+    /// Returns the list with every change that was acknowledged before this call, or None if the system group has no leader.
     /// A node that is cut off, or has just started, must not move replicas to where they were wanted long ago.
     async fn wanted_now(&self) -> Option<Wanted> {
-        self.first.read_index(ANSWER_TIMEOUT).await.ok()?;
+        self.system.read_index(ANSWER_TIMEOUT).await.ok()?;
         Some(self.wanted())
     }
 }

@@ -1,6 +1,6 @@
 //! The task with which a node moves the groups that it leads to the wanted nodes, one step at a time.
 //!
-//! A group gets its new replicas before it loses an old one. In the end the first of its primaries leads, unless that node is
+//! A group gets its new replicas before it loses an old one. In the end the preferred primary leads, unless that node is
 //! slow.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -77,7 +77,7 @@ fn due_steps<T: Runtime>(
     reports: &Reports,
     busy: &Busy,
 ) -> Vec<(Member<T>, RebalanceStep)> {
-    let (own, cluster) = (node.id(), node.first.status().members);
+    let (own, cluster) = (node.id(), node.system.status().members);
     let lag = reports.0.iter().map(|(id, report)| (*id, Duration::from_micros(report.lag_us.into())));
     let lag: BTreeMap<_, _> = lag.collect();
     let due = |member: Member<T>| {
@@ -90,7 +90,10 @@ fn due_steps<T: Runtime>(
             cluster.iter().find(|node| is_open && node.id == id).map(|node| node.address.clone())
         };
         let members = member.status().members;
-        let step = next_step(own, &members, wanted, can_be_added);
+        // The placement may be older than the membership of the cluster. A node that is leaving must not get a vote.
+        let votes = |id: &MemberId| cluster.iter().any(|node| node.id == *id && node.voter);
+        let step =
+            next_step(own, &members, wanted, can_be_added).filter(|_| wanted.primaries.iter().all(votes));
         let can_lead = |id: &MemberId| {
             reports.state(*id, group) == Some(&ReplicaStatus::Online)
                 && members.iter().any(|member| member.id == *id && member.voter)
@@ -122,7 +125,7 @@ fn next_step(
     can_be_added: impl Fn(MemberId) -> Option<NodeAddress>,
 ) -> Option<RebalanceStep> {
     let WantedGroup { primaries, secondaries, .. } = wanted;
-    let first = *primaries.first()?;
+    primaries.first()?;
     let member = |id: MemberId| members.iter().find(|member| member.id == id);
     let missing =
         |ids: &[MemberId]| -> Vec<_> { ids.iter().copied().filter(|id| member(*id).is_none()).collect() };
@@ -144,7 +147,7 @@ fn next_step(
     if let Some(learner) = members.iter().find(|member| has_all_copies && !wanted.includes(member.id)) {
         return Some(RebalanceStep::Change(Change::Remove { id: learner.id }));
     }
-    let first = member(first)?;
+    let first = member(wanted.leader?).filter(|one| one.voter)?;
     let is_able =
         first.lag_entries == Some(0) && first.answered_ms_ago.is_some_and(|ago_ms| ago_ms <= ANSWERED_MS_MAX);
     (first.id != leader && is_able).then_some(RebalanceStep::HandOver(first.id))
@@ -192,7 +195,12 @@ mod tests {
 
     #[test]
     fn a_group_comes_to_its_nodes_step_by_step_and_never_loses_a_copy_first() {
-        let wanted = WantedGroup { primaries: vec![2, 3], secondaries: vec![4], ..WantedGroup::default() };
+        let wanted = WantedGroup {
+            primaries: vec![2, 3],
+            secondaries: vec![4],
+            leader: Some(2),
+            ..WantedGroup::default()
+        };
         let member = |(id, voter): &(MemberId, bool)| MemberStatus {
             id: *id,
             address: NodeAddress::default(),

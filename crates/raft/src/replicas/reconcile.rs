@@ -110,6 +110,7 @@ impl<T: Runtime> Reconciler<T> {
             }
             self.publish(*group, one);
         }
+        self.node.is_loaded.send_replace(true);
         self.offer_empty_replicas(&wanted).await;
         self.delete_removed(&wanted).await;
     }
@@ -209,7 +210,7 @@ impl<T: Runtime> Reconciler<T> {
         let disks = Arc::clone(&node.disks);
         let snapshots = self.node.on_disk(move || disks.open(group)).await?;
         let machine = node.host.create(group);
-        let mut config = node.first.inner.config.clone();
+        let mut config = node.system.inner.config.clone();
         let is_listed = wanted.initial_members.contains_key(&config.node_id);
         let is_initial_member =
             self.phase(group) == Some(&Phase::InitialMember) && (is_listed || machine.is_seeded());

@@ -33,10 +33,10 @@ impl Reports {
 impl<T: Runtime> ReplicaManager<T> {
     pub(super) fn own_report(&self) -> NodeReport {
         let mut states = self.states.lock().clone();
-        states.extend(self.state(GroupId::FIRST).map(|state| (GroupId::FIRST, state)));
+        states.extend(self.state(GroupId::SYSTEM).map(|state| (GroupId::SYSTEM, state)));
         let open = self.open.lock().clone();
         let report = |(group, state)| {
-            let member = if group == GroupId::FIRST { Some(&self.first) } else { open.get(&group) };
+            let member = if group == GroupId::SYSTEM { Some(&self.system) } else { open.get(&group) };
             let serving = member.filter(|_| state == ReplicaStatus::Online);
             (group, ReplicaReport { led: serving.and_then(|member| member.inner.led_members()), state })
         };
@@ -46,7 +46,7 @@ impl<T: Runtime> ReplicaManager<T> {
 
     pub(super) async fn ask_for_reports(&self) -> Arc<Reports> {
         let ask = |node| {
-            let call = self.first.inner.call(node, Channel::Read, &Request::Report, ANSWER_TIMEOUT);
+            let call = self.system.inner.call(node, Channel::Read, &Request::Report, ANSWER_TIMEOUT);
             async move {
                 match call.await.map(Response::decode) {
                     Ok(Ok(Response::Report(report))) => Some((node, report)),

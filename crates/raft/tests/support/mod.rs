@@ -174,7 +174,7 @@ pub fn start(config: &NodeConfig) -> io::Result<Member> {
     let journal = Journal::default();
     let starting = async {
         let process = RaftProcess::start(config.clone(), Arc::new(NoStreams)).await?;
-        let node = process.open_first_group(Box::new(journal.clone())).await?;
+        let node = process.open_system_group(Box::new(journal.clone())).await?;
         Ok::<_, io::Error>((process, node))
     };
     let (process, node) = runtime.block_on(starting)?;

@@ -3,7 +3,6 @@
 
 pub mod contained;
 pub mod cores;
-pub mod first_user;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,7 +18,6 @@ use samyama_graph::{Draft, Effect, Graph, Value, View};
 
 use self::contained::error_unchanged;
 use self::cores::CORES;
-use self::first_user::FirstUser;
 use crate::host::{self, Host};
 use crate::keys::TransactionKeys;
 use crate::limits::INLINE_READ_BUDGET;
@@ -29,8 +27,6 @@ pub enum Program {
     Plan(Arc<Plan>),
     /// A plan from the plan cache.
     Cached(Arc<dyn CachedPlan>),
-    /// Creates the first user. There is no Cypher for it, because it does nothing if there is any user.
-    FirstUser(FirstUser),
     /// For tests of the writer: a function that does to the draft what a plan would do.
     #[cfg(test)]
     Script(Script),
@@ -49,7 +45,6 @@ impl Program {
         match self {
             Program::Plan(plan) => Some(plan),
             Program::Cached(cached) => Some(cached.plan()),
-            Program::FirstUser(_) => None,
             #[cfg(test)]
             Program::Script(_) => None,
         }
@@ -183,12 +178,11 @@ fn execute_write(
     let mut result = WriteResult::default();
     let clock_and_seed = statement.clock_and_seed(host);
     let limits = statement.limits(run_on);
-    let plan = match &statement.program {
-        Program::FirstUser(first) => return first.create(draft),
-        #[cfg(test)]
-        Program::Script(script) => return script(draft, limits.budget),
-        program => program.plan().ok_or_else(|| Failed { error: no_plan(), dirty: false })?,
-    };
+    #[cfg(test)]
+    if let Program::Script(script) = &statement.program {
+        return script(draft, limits.budget);
+    }
+    let plan = statement.program.plan().ok_or_else(|| Failed { error: no_plan(), dirty: false })?;
     {
         let mut execution = Execution::open(
             plan,
@@ -253,14 +247,7 @@ pub fn run_read(
     run_on: RunOn,
     sink: impl FnMut(Batch) -> bool,
 ) -> Result<ReadDone, ExecError> {
-    if view.is_outline() {
-        let why = "This node is loading a snapshot of the database. Try again, or ask another node.";
-        return Err(ExecError::database_error(
-            "Neo.TransientError.General.DatabaseUnavailable",
-            "08N09",
-            why,
-        ));
-    }
+    require_loaded(view)?;
     let timed = match (statement.was_long(), run_on) {
         // The work on a serving thread would be thrown away again.
         (Some(was_long), RunOn::SharedThreadUntil(_)) if was_long.load(Ordering::Relaxed) => {
@@ -318,4 +305,14 @@ pub fn has_entities(value: &Value) -> bool {
         Value::Map(map) => map.iter().any(|(_, value)| has_entities(value)),
         _ => false,
     }
+}
+
+/// # Errors
+/// The graph only stands in for one that is being loaded.
+pub fn require_loaded(graph: &Graph) -> Result<(), ExecError> {
+    if !graph.is_outline() {
+        return Ok(());
+    }
+    let why = "This node is loading a snapshot of the database. Try again, or ask another node.";
+    Err(ExecError::database_error("Neo.TransientError.General.DatabaseUnavailable", "08N09", why))
 }

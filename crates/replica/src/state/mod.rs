@@ -161,8 +161,6 @@ pub struct ReplicaState {
     fingerprints: Mutex<VecDeque<(LogIndex, u128)>>,
     /// The log index of the published view.
     changed: watch::Sender<LogIndex>,
-    /// The fingerprint of the list of databases in the published view.
-    databases: watch::Sender<u128>,
     is_read_only: AtomicBool,
     host: Arc<dyn Host>,
 }
@@ -187,7 +185,6 @@ impl ReplicaState {
             prepared: Mutex::default(),
             fingerprints: Mutex::default(),
             changed: watch::Sender::new(0),
-            databases: watch::Sender::new(0),
             is_read_only: AtomicBool::new(false),
         })
     }
@@ -230,7 +227,6 @@ impl ReplicaState {
     pub fn publish(&self, view: View, index: LogIndex, outcomes: &Outcomes) {
         *self.outcomes.lock() = outcomes.clone();
         crate::state::vector_builds::follow(&view);
-        let databases = view.databases().fingerprint();
         self.published.store(Arc::new(Published {
             view,
             index,
@@ -238,17 +234,11 @@ impl ReplicaState {
             is_closed: false,
         }));
         self.changed.send_replace(index);
-        self.databases.send_if_modified(|before| std::mem::replace(before, databases) != databases);
     }
 
     /// Returns a channel with the log index of the published view.
     pub fn changed(&self) -> watch::Receiver<LogIndex> {
         self.changed.subscribe()
-    }
-
-    /// Returns a channel that changes with the list of databases in the published view.
-    pub fn databases_changed(&self) -> watch::Receiver<u128> {
-        self.databases.subscribe()
     }
 
     /// Drops the graph of a database that is closed. Idle sessions may keep the database for long, and must not keep its

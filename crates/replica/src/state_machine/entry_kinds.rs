@@ -19,9 +19,9 @@ fn has_effect(entry: &Entry, is_wanted: fn(&Effect) -> bool) -> bool {
     read.is_ok() && is_found
 }
 
-/// Returns whether an entry drops a database, and so is accepted although the disk is full.
+/// Returns whether an entry of `system` drops something, as DROP DATABASE does, and so is accepted although the disk is full.
 pub(crate) fn frees_space(payload: &Bytes) -> bool {
-    let drops = |effect: &Effect| matches!(effect, Effect::SetDatabase { database: None, .. });
+    let drops = |effect: &Effect| matches!(effect, Effect::DeleteNode { .. });
     payload.len() <= QUICK_BYTES_MAX
         && Entry::parse(payload).is_ok_and(|entry| entry.header.parts == 1 && has_effect(&entry, drops))
 }

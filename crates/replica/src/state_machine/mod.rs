@@ -29,6 +29,7 @@ use samyama_raft::{
 };
 
 use self::snapshot::{Content, PartialEntry, SnapshotState};
+use crate::catalog::SharedCatalog;
 use crate::entry::{BodyReader, Entry, EntryError, EntryHeader, EntryPiece, checksum_of};
 use crate::keys::Keyed;
 use crate::state::ReplicaState;
@@ -46,6 +47,8 @@ pub struct Machine {
     /// Set while [`ReplicaState`] is being changed. A panic in that time cannot be undone.
     is_publishing: bool,
     is_seeded: bool,
+    /// None unless this is the database `system`.
+    catalog: Option<Arc<SharedCatalog>>,
 }
 
 /// The result of applying the first ones of [`SnapshotState::parts`].
@@ -62,7 +65,22 @@ impl Machine {
     /// the writer has built.
     pub fn new(replica: Arc<ReplicaState>, verify: bool) -> Self {
         let (state, keyed) = (SnapshotState::default(), Vec::new());
-        Self { replica, state, gathering: None, keyed, verify, is_publishing: false, is_seeded: false }
+        Self {
+            replica,
+            state,
+            gathering: None,
+            keyed,
+            verify,
+            is_publishing: false,
+            is_seeded: false,
+            catalog: None,
+        }
+    }
+
+    /// Makes this the state machine of `system`, which keeps the catalog up to date.
+    #[must_use]
+    pub fn with_catalog(self, catalog: Arc<SharedCatalog>) -> Self {
+        Self { catalog: Some(catalog), ..self }
     }
 
     /// Lets a new database begin with this graph, if there is one.
@@ -99,6 +117,7 @@ impl Machine {
             }
         }
         let SnapshotState { view, applied, outcomes, .. } = &self.state;
+        self.catalog.iter().for_each(|catalog| catalog.update(view));
         self.replica.publish(view.clone(), applied.unwrap_or(0), outcomes);
         self.is_publishing = false;
     }
@@ -367,13 +386,14 @@ impl StateMachine for Machine {
     }
 
     fn is_quick(&self, entries: &[CommittedEntry]) -> bool {
-        // Any entry may discard the parts of a large one.
-        self.state.parts.is_none()
+        // Any entry may discard the parts of a large one, and the catalog is derived from a whole graph.
+        (self.catalog.is_none() || entries.iter().all(|entry| entry.payload.is_empty()))
+            && self.state.parts.is_none()
             && entry_kinds::is_quick(entries, &self.state.view, &self.replica, !self.verify)
     }
 
     fn frees_space(&self) -> FreesSpace {
-        entry_kinds::frees_space
+        if self.catalog.is_some() { entry_kinds::frees_space } else { |_| false }
     }
 
     fn keep_state(&self) -> Option<Box<dyn Send>> {

@@ -16,10 +16,10 @@ use hyper::body::Incoming;
 use hyper::header::{AUTHORIZATION, HOST, HeaderName, HeaderValue, ORIGIN, WWW_AUTHENTICATE};
 use hyper::{Request, Response, StatusCode};
 use samyama_api::Auth;
-use samyama_graph::Requirement;
+use samyama_graph::Action;
 use samyama_raft::MembershipState;
 use samyama_session::security::principal::Principal;
-use samyama_session::security::{CATCH_UP_TIMEOUT, DatabaseScope, Identity, LogonOrigin};
+use samyama_session::security::{CATCH_UP_TIMEOUT, Identity, LogonOrigin};
 
 use super::routes::Route;
 use super::{Handlers, text};
@@ -29,7 +29,7 @@ use crate::web_pages::is_own_name;
 pub struct RequestOrigin {
     is_change: bool,
     /// None if no user is needed.
-    action: Option<&'static str>,
+    action: Option<Action>,
     host: Option<String>,
     origin: Option<String>,
     authorization: Option<String>,
@@ -58,12 +58,11 @@ impl RequestOrigin {
         if let Some(why) = self.not_trusted(handlers) {
             return Err(text(StatusCode::FORBIDDEN, format!("{why}\n")));
         }
-        let (home, security) = (handlers.node_context.home(), &handlers.node_context.security);
-        let requires_logon =
-            home.replica.with_published(|published| security.requires_logon(published.view.accounts()));
+        let (system, security) = (handlers.node_context.system(), &handlers.node_context.security);
+        let requires_logon = security.requires_logon();
         // A node that waits to be added to a cluster knows no users. It has no data either, and whoever adds it has
         // to read its status.
-        let is_waiting = home.raft.status().membership_state == MembershipState::Waiting;
+        let is_waiting = system.raft.status().membership_state == MembershipState::Waiting;
         let Some(action) = self.action.filter(|_| requires_logon && (self.is_change || !is_waiting)) else {
             return Ok(String::new());
         };
@@ -72,32 +71,27 @@ impl RequestOrigin {
             return Err(log_on("this page needs the name and the password of a user, or a token"));
         };
         let client = LogonOrigin { address: self.peer, is_forwarded: false };
-        let logged_on = security.log_on(home, &auth, client).await;
+        let logged_on = security.log_on(&auth, client).await;
         let principal = logged_on.map_err(|failure| log_on(&failure.message))?.principal;
         let name = principal.name().to_owned();
         let mut checked = Self::check_privilege(action, handlers, principal.clone());
         // The user may have got the privilege on another node a moment ago.
-        if checked.is_err() && home.catch_up(CATCH_UP_TIMEOUT).await {
+        if checked.is_err() && system.catch_up(CATCH_UP_TIMEOUT).await {
             checked = Self::check_privilege(action, handlers, principal);
         }
         checked.map_err(|why| text(StatusCode::FORBIDDEN, format!("{why}\n")))?;
         Ok(name)
     }
 
-    fn check_privilege(action: &str, handlers: &Handlers, principal: Principal) -> Result<(), String> {
-        let (home, security) = (handlers.node_context.home(), &handlers.node_context.security);
-        let security_context = home.replica.with_published(|published| {
-            let place =
-                DatabaseScope { database: &home.name, is_first: true, all: published.view.databases() };
-            Identity::new(principal, false).security_context(security, published.view.accounts(), place, None)
-        });
+    fn check_privilege(action: Action, handlers: &Handlers, principal: Principal) -> Result<(), String> {
+        let (system, security) = (handlers.node_context.system(), &handlers.node_context.security);
+        let security_context = Identity::new(principal, false).security_context(security, &system.name, None);
         let security_context = security_context.map_err(|failure| failure.message)?;
         if security_context.must_change_password {
             return Err(samyama_session::failures::credentials_expired().message);
         }
 
-        let requirement = Requirement { action: action.into(), name: "".into() };
-        security_context.demand(&requirement).map_err(|forbidden| forbidden.0)
+        security_context.demand(&action.into()).map_err(|error| error.message)
     }
 
     /// Returns why the request is not trusted, whoever asks. Returns None if it is.
@@ -108,7 +102,7 @@ impl RequestOrigin {
             None if !self.is_change => return None,
             None => "",
         };
-        if !is_own_name(named, &handlers.node_context.home().raft.status().address.http) {
+        if !is_own_name(named, &handlers.node_context.system().raft.status().address.http) {
             return Some("the request names another host: use this node's IP address or its advertise.http");
         }
         let is_own = |origin: &String| origin.split_once("://").is_some_and(|(_, host)| host == named);

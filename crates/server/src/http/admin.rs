@@ -5,16 +5,20 @@
 //! `access.rs` has checked who asks. In addition, a request needs the header `X-Samyama-Request`. A page of another
 //! origin may only send that header if the node allows it when the browser asks, and the node never does.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::{Request, Response, StatusCode};
 use samyama_base::failpoints;
 use samyama_raft::{GroupId, ReadError};
+use samyama_replica::catalog::SYSTEM;
+use samyama_session::database::Database;
 use serde_json::json;
 
 use super::routes::PostRoute;
-use super::{Handlers, json, members, refused, seed, text};
+use super::{Handlers, NOT_SERVED, json, members, refused, seed, served, text};
 use crate::limits::TRANSFER_TIMEOUT;
 
 /// The header that says that the request was made on purpose.
@@ -34,9 +38,11 @@ pub async fn answer(
         Some(PostRoute::Seed) => seed::answer(handlers, request.into_body()).await,
         Some(PostRoute::Members) => members::answer(handlers, variable, request.into_body()).await,
         Some(PostRoute::Rebuild) => rebuild(handlers, variable),
-        Some(PostRoute::TransferLeadership) if variable.is_empty() => transfer(handlers, None).await,
+        Some(PostRoute::TransferLeadership) if variable.is_empty() => {
+            transfer(served(handlers, &request), None).await
+        }
         Some(PostRoute::TransferLeadership) => match variable.parse() {
-            Ok(id) => transfer(handlers, Some(id)).await,
+            Ok(id) => transfer(served(handlers, &request), Some(id)).await,
             Err(_) => refused(StatusCode::BAD_REQUEST, "a member's id is a number", None),
         },
         // Only a process that was started with failpoints can arm one.
@@ -52,14 +58,13 @@ pub async fn answer(
 
 /// Gives up this node's quarantined copy of a database. The node then gets a new one, in the background.
 fn rebuild(handlers: &Handlers, name: &str) -> Response<Full<Bytes>> {
-    let home = handlers.node_context.home();
-    let listed = home.published().view.databases().get(name).filter(|record| !record.is_composite).cloned();
-    let group = match listed {
-        _ if name == &*home.name => GroupId::FIRST,
-        Some(record) if !record.is_stopped => GroupId(record.group),
-        Some(_) => return refused(StatusCode::BAD_REQUEST, "it is stopped: START DATABASE first", None),
-        None => return refused(StatusCode::BAD_REQUEST, "there is no such database", None),
-    };
+    let group =
+        match handlers.node_context.catalog().databases.get(name).filter(|record| !record.is_composite()) {
+            _ if name == SYSTEM => GroupId::SYSTEM,
+            Some(record) if !record.wanted.is_stopped => record.group,
+            Some(_) => return refused(StatusCode::BAD_REQUEST, "it is stopped: START DATABASE first", None),
+            None => return refused(StatusCode::BAD_REQUEST, "there is no such database", None),
+        };
     match handlers.node_context.replicas().map(|replicas| replicas.rebuild(group)) {
         Some(Ok(())) => json(json!({ "done": true }).to_string()),
         Some(Err(error)) => refused(StatusCode::BAD_REQUEST, &error.to_string(), None),
@@ -67,8 +72,9 @@ fn rebuild(handlers: &Handlers, name: &str) -> Response<Full<Bytes>> {
     }
 }
 
-async fn transfer(handlers: &Handlers, to: Option<u64>) -> Response<Full<Bytes>> {
-    let raft = &handlers.node_context.home().raft;
+async fn transfer(database: Option<Arc<Database>>, to: Option<u64>) -> Response<Full<Bytes>> {
+    let Some(database) = database else { return text(StatusCode::NOT_FOUND, NOT_SERVED.into()) };
+    let raft = &database.raft;
     let status = raft.status();
     if status.leader != Some(status.id) {
         let leader = status.members.iter().find(|member| Some(member.id) == status.leader);

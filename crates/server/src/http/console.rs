@@ -113,13 +113,11 @@ pub async fn answer(handlers: &Handlers, request: &Request<Incoming>, name: &str
 
 /// Tells the page where Bolt is, and how it has to connect.
 fn settings(handlers: &Handlers, host: &str) -> String {
-    let (home, security) = (handlers.node_context.home(), &handlers.node_context.security);
-    let logon = home.replica.with_published(|published| security.requires_logon(published.view.accounts()));
     json!({
         "version": env!("CARGO_PKG_VERSION"),
         "node": handlers.node_context.settings.node,
         "bolt": bolt_address(handlers, host),
-        "logon": logon,
+        "logon": handlers.node_context.security.requires_logon(),
         "tls": match handlers.encryption.for_clients() {
             TlsUse::Required => "required",
             TlsUse::Optional => "optional",
@@ -132,7 +130,7 @@ fn settings(handlers: &Handlers, host: &str) -> String {
 /// Returns the address of Bolt on the host by which the page was reached. That host works for this browser, which is
 /// not certain of the address that the node has among its members.
 fn bolt_address(handlers: &Handlers, host: &str) -> String {
-    let own = handlers.node_context.home().raft.status().address.bolt;
+    let own = handlers.node_context.system().raft.status().address.bolt;
     match (host_of(host), own.rsplit_once(':')) {
         (host, Some((_, port))) if !host.is_empty() => format!("{host}:{port}"),
         _ => own,
@@ -141,7 +139,7 @@ fn bolt_address(handlers: &Handlers, host: &str) -> String {
 
 /// Returns the addresses of all members as the Content-Security-Policy names them.
 fn bolt_sources(handlers: &Handlers, host: &str) -> String {
-    let members = handlers.node_context.home().raft.status().members;
+    let members = handlers.node_context.system().raft.status().members;
     let mut addresses: Vec<String> = members.into_iter().map(|member| member.address.bolt).collect();
     addresses.push(bolt_address(handlers, host));
     // The policy has no way to write an IPv6 address.

@@ -68,7 +68,7 @@ pub async fn answer(handlers: &Handlers, step: &str, body: Incoming) -> Response
             );
         }
     };
-    let raft = &handlers.node_context.home().raft;
+    let raft = &handlers.node_context.system().raft;
     let taking = match handlers.node_context.replicas() {
         Some(replicas) => replicas.change_cluster(change),
         None => raft.change_members(change),

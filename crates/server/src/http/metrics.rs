@@ -7,7 +7,7 @@ use std::time::UNIX_EPOCH;
 
 use samyama_base::histogram::Histogram;
 use samyama_base::{os_usage, panics};
-use samyama_raft::{GroupId, MemberStatus, RaftStatus, Role};
+use samyama_raft::{MemberStatus, RaftStatus, Role};
 use samyama_replica::state::Published;
 use samyama_session::database::Database;
 use samyama_session::limits::{POOL_THREADS_MAX, STREAMS_WAITING_MAX};
@@ -26,11 +26,9 @@ struct Measured<'a> {
 }
 
 impl Measured<'_> {
-    /// Completes the labels of a value. Values of the first database do not name it, so that whoever has no other database
-    /// needs no label.
+    /// Completes the labels of a value with the name of the database.
     fn labels(&self, label: Option<Label>) -> Vec<Label> {
-        let is_first = self.database.group == GroupId::FIRST;
-        label.into_iter().chain((!is_first).then(|| ("database", self.database.name.to_string()))).collect()
+        label.into_iter().chain([("database", self.database.name.to_string())]).collect()
     }
 }
 
@@ -145,17 +143,14 @@ fn raft(page: &mut MetricsPage<'_>, handlers: &Handlers) {
 
 /// Writes a value for every database of the list, because a quarantined one is not open and has no other metrics.
 fn quarantine(page: &mut MetricsPage<'_>, handlers: &Handlers) {
-    let (node_context, name) = (&handlers.node_context, "database_is_quarantined");
-
-    let value = |group| u64::from(node_context.quarantined(group).is_some());
-    page.value(name, Some(value(GroupId::FIRST)));
-    let published = node_context.home().published();
-    let listed = published.view.databases().iter().filter(|(_, record)| !record.is_composite);
-    page.labelled(
-        name,
-        "database",
-        listed.map(|(name, record)| (name.to_string(), value(GroupId(record.group)))),
-    );
+    let (system, catalog) = (handlers.node_context.system(), handlers.node_context.catalog());
+    let all = catalog
+        .standard_databases()
+        .map(|one| (&one.wanted.name, one.group))
+        .chain([(&system.name, system.group)]);
+    let values =
+        all.map(|(name, group)| (&**name, u64::from(handlers.node_context.quarantined(group).is_some())));
+    page.labelled("database_is_quarantined", "database", values);
 }
 
 /// Returns a value for each follower of which the leader knows one.

@@ -34,7 +34,10 @@ use samyama_bolt::handshake::TLS_ALERT;
 use samyama_config::Config;
 use samyama_raft::MemberStatus;
 use samyama_raft::network::Acceptor;
+use samyama_replica::catalog::DEFAULT_DATABASE;
+use samyama_session::database::Database;
 use samyama_session::node::NodeContext;
+use samyama_session::node::databases::DatabaseLookup;
 use samyama_session::security::Event;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
@@ -57,6 +60,8 @@ const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
 /// The answer to a client that does not begin TLS, if this node requires it.
 const TLS_REQUIRED: &str = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n\
     Content-Length: 43\r\nConnection: close\r\n\r\nThis port requires TLS: ask with https://.\n";
+
+const NOT_SERVED: &str = "this node does not serve that database\n";
 
 /// What the pages need.
 pub struct Handlers {
@@ -231,32 +236,38 @@ async fn get(
     variable: &str,
     request: &Request<Incoming>,
 ) -> Response<Full<Bytes>> {
-    // The names of databases have no characters that a URL would have to escape.
-    let database = request
-        .uri()
-        .query()
-        .and_then(|query| query.split('&').find_map(|one| one.strip_prefix("database=")));
     let found =
         |page: Option<String>, why: &str| page.map_or_else(|| text(StatusCode::NOT_FOUND, why.into()), json);
     match route {
         GetRoute::Metrics => metrics_text(metrics::page(handlers, http_state.exposition())),
         GetRoute::Live => text(StatusCode::OK, "live\n".into()),
-        GetRoute::Ready => match status::not_ready(handlers, database).await {
+        GetRoute::Ready => match status::not_ready(handlers, database_name(request)).await {
             None => text(StatusCode::OK, "ready\n".into()),
             Some(why) => text(StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {why}\n")),
         },
         GetRoute::Status => json(status::page(handlers)),
         GetRoute::Fingerprints => {
-            found(status::fingerprints(handlers, database), "this node does not serve that database\n")
+            found(served(handlers, request).map(|one| status::fingerprints(handlers, &one)), NOT_SERVED)
         }
         GetRoute::LogEntry => found(
-            status::trace(handlers, variable),
+            served(handlers, request).and_then(|one| status::trace(&one, variable)),
             "this node knows nothing of that entry: ask the leader of its term, for a recent index\n",
         ),
         GetRoute::Root => console::entrance(request),
         GetRoute::ConsoleRedirect => console::redirect(),
         GetRoute::Console => console::answer(handlers, request, variable).await,
     }
+}
+
+/// Returns the value of `?database=`. The names of databases have no characters that a URL would have to escape.
+fn database_name(request: &Request<Incoming>) -> Option<&str> {
+    request.uri().query()?.split('&').find_map(|one| one.strip_prefix("database="))
+}
+
+/// Returns the database that a request names, or else the default one, if this node serves it.
+fn served(handlers: &Handlers, request: &Request<Incoming>) -> Option<Arc<Database>> {
+    let found = handlers.node_context.database(database_name(request).unwrap_or(DEFAULT_DATABASE));
+    if let DatabaseLookup::Open(database) = found { Some(database) } else { None }
 }
 
 fn metrics_text(page: String) -> Response<Full<Bytes>> {

@@ -4,6 +4,7 @@ use std::sync::LazyLock;
 
 use hyper::Method;
 use matchit::Router;
+use samyama_graph::Action;
 
 /// What GET and HEAD can ask for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,13 +92,13 @@ impl Route {
 
     /// Returns the action for which a user needs the privilege, or None if no user is needed. The users of the console log on
     /// over Bolt.
-    pub fn action(self) -> Option<&'static str> {
+    pub fn action(self) -> Option<Action> {
         use GetRoute::{Console, ConsoleRedirect, Live, Metrics, Ready, Root};
         match self {
             Self::Get(Some(Root | ConsoleRedirect | Console | Metrics | Live | Ready))
             | Self::OtherMethod => None,
-            Self::Get(_) => Some("show_server"),
-            Self::Post(_) => Some("server_management"),
+            Self::Get(_) => Some(Action::ShowServer),
+            Self::Post(_) => Some(Action::ServerManagement),
         }
     }
 }

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use samyama_graph::DatabaseRecord;
 use samyama_raft::replicas::ReplicaStatus;
 use samyama_raft::{GroupId, MemberStatus, MembershipState, RaftStatus};
+use samyama_replica::catalog::DatabaseRecord;
 use samyama_replica::consensus::role_name;
 use samyama_session::database::Database;
 use samyama_session::node::NodeContext;
-use samyama_session::node::databases::{DatabaseLookup, is_part_of, placement};
+use samyama_session::node::databases::DatabaseLookup;
 use serde_json::{Value, json};
 
 use super::Handlers;
@@ -17,47 +17,60 @@ use crate::limits::READY_TIMEOUT;
 
 /// Returns what the node says about itself, as one JSON object. `python/samyama/cluster/client.py` reads it.
 pub fn page(handlers: &Handlers) -> String {
-    let (database, lifecycle) = (handlers.node_context.home(), &handlers.node_context.lifecycle);
+    let (database, lifecycle) = (handlers.node_context.system(), &handlers.node_context.lifecycle);
     let status = database.raft.status();
-    let published = database.published();
-    let view = &published.view;
-    let page = json!({
+    let mut others = handlers.node_context.databases();
+    others.retain(|one| one.group != database.group && !one.is_composite());
+    let mut page = json!({
         "id": status.id,
         "cluster_id": status.cluster_id,
-        "role": role_name(status.role),
-        "term": status.term,
-        "leader": status.leader,
-        "last_log_index": status.last_log_index,
-        "flushed_index": status.flushed_index,
-        "committed_index": status.committed_index,
-        // This is the index of the view whose counts and fingerprint follow, so that they belong together.
-        "applied_index": published.index,
-        "snapshot_index": status.snapshot_index,
-        "purged_index": status.purged_index,
-        "transaction_number": view.transaction_number(),
-        "nodes": view.node_count(),
-        "relationships": view.relationship_count(),
-        "fingerprint": format!("{:032x}", view.fingerprint()),
-        "quorum_acked_ms_ago": status.quorum_acked_ms_ago,
         // Why this node accepts no writes at present. It still serves reads.
         "shortage": status.shortage,
         "memory_is_full": handlers.node_context.memory.is_full(),
         "sync_pending_ms": status.sync_pending_ms,
         "fatal": lifecycle.failure().map(|why| why.to_string()).or_else(|| status.fatal.clone()),
         "draining": lifecycle.is_draining(),
-        "quarantined": handlers.node_context.quarantined(GroupId::FIRST).as_deref(),
-        "members": members(&status),
-        "databases": databases(handlers),
-        "listed": listed(handlers, &status),
+        "quarantined": handlers.node_context.quarantined(GroupId::SYSTEM).as_deref(),
+        "databases": others.iter().map(|one| replica(one, &one.raft.status())).collect::<Vec<_>>(),
+        "is_placement_pending": !handlers.node_context.catalog().is_placed_on(&status.members),
+        "listed": listed(handlers),
         "membership_state": membership_state_name(&status.membership_state),
         "bolt": status.address.bolt,
         "peer": status.address.peer,
         "http": status.address.http,
         "next_id": status.next_id,
-        "change": status.change,
         "version": env!("CARGO_PKG_VERSION"),
     });
+    if let (Value::Object(page), Value::Object(of_system)) = (&mut page, replica(database, &status)) {
+        page.extend(of_system);
+    }
     page.to_string()
+}
+
+/// Describes this node's replica of a database.
+fn replica(database: &Database, status: &RaftStatus) -> Value {
+    let published = database.published();
+    json!({
+        "name": &*database.name,
+        "group": database.group.0,
+        "role": role_name(status.role),
+        "term": status.term,
+        "leader": status.leader,
+        "last_log_index": status.last_log_index,
+        "flushed_index": status.flushed_index,
+        "committed_index": status.committed_index,
+        "snapshot_index": status.snapshot_index,
+        "purged_index": status.purged_index,
+        "quorum_acked_ms_ago": status.quorum_acked_ms_ago,
+        "change": status.change,
+        "members": members(status),
+        // This is the index of the view whose counts and fingerprint follow, so that they belong together.
+        "applied_index": published.index,
+        "transaction_number": published.view.transaction_number(),
+        "nodes": published.view.node_count(),
+        "relationships": published.view.relationship_count(),
+        "fingerprint": format!("{:032x}", published.view.fingerprint()),
+    })
 }
 
 fn members(status: &RaftStatus) -> Vec<Value> {
@@ -79,77 +92,37 @@ fn members(status: &RaftStatus) -> Vec<Value> {
 }
 
 /// Describes every database of the list that has a log: where it should be, and what this node has of it.
-fn listed(handlers: &Handlers, cluster: &RaftStatus) -> Vec<Value> {
+fn listed(handlers: &Handlers) -> Vec<Value> {
     let Some(replicas) = handlers.node_context.replicas() else { return Vec::new() };
-    let (published, open) = (handlers.node_context.home().published(), replicas.members());
-    let describe = |(name, record): (&Arc<str>, &Arc<DatabaseRecord>)| {
-        let (group, wanted) = (GroupId(record.group), placement::wanted(record, cluster));
-        let state = replicas.state(group).map(|state| match state {
-            ReplicaStatus::Starting => "starting",
-            ReplicaStatus::Online => "online",
-            ReplicaStatus::Stopped => "stopped",
-            ReplicaStatus::Quarantined(_) => "quarantined",
-        });
+    let open = replicas.members();
+    let describe = |record: &Arc<DatabaseRecord>| {
+        let (group, wanted) = (record.group, &record.wanted);
         json!({
-            "name": &**name,
+            "name": &*wanted.name,
             "group": group.0,
-            "is_stopped": record.is_stopped,
+            "is_stopped": record.wanted.is_stopped,
             "primaries": wanted.primaries,
             "secondaries": wanted.secondaries,
-            "state": state,
+            "preferred_leader": wanted.leader,
+            "state": replicas.state(group).as_ref().map(ReplicaStatus::name),
             "quarantined": replicas.quarantined(group).as_deref(),
             "is_empty": open.iter().any(|member| member.group() == group && member.log().ends().1.is_none()),
         })
     };
-    published.view.databases().iter().filter(|(_, record)| !record.is_composite).map(describe).collect()
-}
-
-/// Describes the databases besides the first database that this node serves.
-fn databases(handlers: &Handlers) -> Vec<Value> {
-    let others = handlers
-        .node_context
-        .databases()
-        .into_iter()
-        .filter(|one| one.group != GroupId::FIRST && !one.is_composite());
-    let describe = |database: Arc<Database>| {
-        let (status, published) = (database.raft.status(), database.published());
-        json!({
-            "name": &*database.name,
-            "group": database.group.0,
-            "role": role_name(status.role),
-            "term": status.term,
-            "leader": status.leader,
-            "last_log_index": status.last_log_index,
-            "committed_index": status.committed_index,
-            "quorum_acked_ms_ago": status.quorum_acked_ms_ago,
-            "members": members(&status),
-            "change": status.change,
-            "applied_index": published.index,
-            "nodes": published.view.node_count(),
-            "relationships": published.view.relationship_count(),
-            "fingerprint": format!("{:032x}", published.view.fingerprint()),
-        })
-    };
-    others.map(describe).collect()
+    handlers.node_context.catalog().standard_databases().map(describe).collect()
 }
 
 /// Returns the page `/fingerprints`: the fingerprint of a database's graph after each of the newest entries, oldest first.
-/// Returns None if this node does not serve the database.
-pub fn fingerprints(handlers: &Handlers, name: Option<&str>) -> Option<String> {
-    let node_context = &handlers.node_context;
-    let DatabaseLookup::Open(database) = node_context.database(name.unwrap_or(&node_context.home().name))
-    else {
-        return None;
-    };
+pub fn fingerprints(handlers: &Handlers, database: &Database) -> String {
     let entry = |(index, fingerprint): (u64, u128)| json!([index, format!("{fingerprint:032x}")]);
     let entries: Vec<Value> = database.replica.fingerprints().into_iter().map(entry).collect();
-    Some(json!({ "id": node_context.settings.node, "entries": entries }).to_string())
+    json!({ "id": handlers.node_context.settings.node, "entries": entries }).to_string()
 }
 
 /// Returns the page `/log/INDEX`: when the entry was flushed, replicated, committed and applied, in
 /// microseconds since it was handed to the leader's log. Returns None if this node does not know that.
-pub fn trace(handlers: &Handlers, index: &str) -> Option<String> {
-    let trace = handlers.node_context.home().raft.trace(index.parse().ok()?)?;
+pub fn trace(database: &Database, index: &str) -> Option<String> {
+    let trace = database.raft.trace(index.parse().ok()?)?;
     let followers: serde_json::Map<String, Value> =
         trace.followers_us.iter().map(|(id, us)| (id.to_string(), json!(us))).collect();
     let page = json!({
@@ -192,15 +165,19 @@ pub async fn not_ready(handlers: &Handlers, only: Option<&str>) -> Option<String
         };
     }
     // After this, the list of databases is up to date.
-    if let Some(reason) = unusable(node_context, DatabaseLookup::Open(Arc::clone(node_context.home()))).await
+    if let Some(reason) =
+        unusable(node_context, DatabaseLookup::Open(Arc::clone(node_context.system()))).await
     {
         return Some(reason);
     }
-    let published = node_context.home().published();
+    let catalog = node_context.catalog();
+    if !catalog.is_initialised() {
+        return unusable(node_context, DatabaseLookup::Unknown).await;
+    }
     let judge = async |name: &Arc<str>| {
         Some(format!("database {name}: {}", unusable(node_context, node_context.database(name)).await?))
     };
-    let reasons = join_all(published.view.databases().iter().map(|(name, _)| judge(name))).await;
+    let reasons = join_all(catalog.databases.keys().map(judge)).await;
     let mut reasons = reasons.into_iter().flatten();
     let (first, others) = (reasons.next()?, reasons.count());
     Some(if others == 0 { first } else { format!("{first}; and {others} more") })
@@ -208,8 +185,9 @@ pub async fn not_ready(handlers: &Handlers, only: Option<&str>) -> Option<String
 
 /// Returns why a part of a composite database cannot be used. Parts that only other nodes keep are judged there.
 async fn unusable_part(node_context: &NodeContext, composite: &str) -> Option<String> {
-    let view = node_context.home().published().view.clone();
-    for (part, _) in view.databases().aliases().filter(|(alias, _)| is_part_of(alias, composite)) {
+    let parts: Vec<_> =
+        node_context.catalog().constituents(composite).map(|(part, _)| Arc::clone(part)).collect();
+    for part in &parts {
         let reason = match node_context.database(part) {
             DatabaseLookup::Stopped => Some("the database is stopped".into()),
             named => unusable(node_context, named).await,
@@ -226,11 +204,12 @@ async fn unusable(node_context: &NodeContext, named: DatabaseLookup) -> Option<S
     let quarantined = |why| format!("the copy here is quarantined, because {why}");
     let database = match named {
         DatabaseLookup::Open(database) => database,
+        DatabaseLookup::Unknown => return Some("the cluster is being initialised".into()),
         DatabaseLookup::Opening(_) => return Some("this node is opening or receiving it".into()),
         DatabaseLookup::Quarantined(_, why) => return Some(quarantined(why)),
         DatabaseLookup::Elsewhere(_) | DatabaseLookup::Stopped | DatabaseLookup::Missing => return None,
     };
-    let (status, applied) = (database.raft.status(), database.published().index);
+    let status = database.raft.status();
     if let Some(why) = node_context.quarantined(database.group) {
         return Some(quarantined(why));
     }
@@ -240,9 +219,7 @@ async fn unusable(node_context: &NodeContext, named: DatabaseLookup) -> Option<S
     if status.leader.is_none() {
         return Some("no leader is known".into());
     }
-    if applied < status.committed_index && database.group == GroupId::FIRST {
-        return Some(format!("log index {applied} of {} is applied", status.committed_index));
-    }
+
     // A node that is cut off from the others may still believe that it knows the leader, or that it leads.
     let reading = database.read_index_within(READY_TIMEOUT).await;
     reading.err().map(|error| format!("linearizable reads are not possible: {error}"))

@@ -1,5 +1,5 @@
-//! Joins the replicas of this node ([`samyama_raft::replicas`]) with its databases. It tells them what the list in the home
-//! database wants, and lets clients use those that have become members of their groups.
+//! Joins the replicas of this node ([`samyama_raft::replicas`]) with its databases. It tells them what the catalog
+//! wants, and lets clients use those that have become members of their groups.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -7,14 +7,12 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 use samyama_base::watch;
 use samyama_config::Config;
-use samyama_graph::{DatabaseRecord, InitialMember, Placement};
 use samyama_raft::replicas::{ReplicaHost, Wanted, WantedGroup};
-use samyama_raft::{GroupId, Member, NodeAddress, RaftStatus, StateMachine, Tokio};
+use samyama_raft::{GroupId, Member, RaftStatus, StateMachine, Tokio};
+use samyama_replica::catalog::{DatabaseRecord, SharedCatalog};
 use samyama_replica::consensus::Consensus;
 use samyama_replica::state::ReplicaState;
-use samyama_replica::state_machine::Machine;
 use samyama_session::node::NodeContext;
-use samyama_session::node::databases::placement;
 use tokio::runtime::Handle;
 
 use super::reconciler;
@@ -23,8 +21,7 @@ use super::reconciler;
 pub struct DatabaseHost {
     /// The process owns the replicas, which own this value.
     node_context: Weak<NodeContext>,
-    /// The state of the first database, which has the list.
-    list: Arc<ReplicaState>,
+    catalog: Arc<SharedCatalog>,
     config: Arc<Config>,
     serving: Handle,
     /// The state of each open replica, whether clients can use it or not.
@@ -32,56 +29,34 @@ pub struct DatabaseHost {
 }
 
 impl DatabaseHost {
+    fn record(&self, group: GroupId) -> Option<Arc<DatabaseRecord>> {
+        self.catalog.load().standard_databases().find(|record| record.group == group).cloned()
+    }
+
     /// Has to be called on the serving runtime.
     pub fn new(node_context: &Arc<NodeContext>, config: Arc<Config>) -> Self {
-        let list = Arc::clone(&node_context.home().replica);
         Self {
             node_context: Arc::downgrade(node_context),
-            list,
+            catalog: Arc::clone(node_context.shared_catalog()),
             config,
             serving: Handle::current(),
             states: Mutex::default(),
         }
     }
-
-    fn record(&self, group: GroupId) -> Option<(Arc<str>, Arc<DatabaseRecord>)> {
-        self.list.with_published(|published| {
-            let (name, record) =
-                published.view.databases().iter().find(|(_, record)| record.group == group.0)?;
-            Some((Arc::clone(name), Arc::clone(record)))
-        })
-    }
-}
-
-fn initial_member(initial_member: &InitialMember) -> (u64, NodeAddress) {
-    let InitialMember { node, peer, bolt, http } = initial_member;
-    (*node, NodeAddress { peer: peer.to_string(), bolt: bolt.to_string(), http: http.to_string() })
 }
 
 impl ReplicaHost<Tokio> for DatabaseHost {
-    fn wanted(&self, cluster: &RaftStatus) -> Wanted {
-        let (published, node_context) = (self.list.published(), self.node_context.upgrade());
-        let list = published.view.databases();
-        let wanted = |(name, record): (&Arc<str>, &Arc<DatabaseRecord>)| {
-            let Placement { primaries, secondaries } = placement::wanted(record, cluster);
-            let group = WantedGroup {
-                name: Arc::clone(name),
-                initial_members: record.initial_members.iter().map(initial_member).collect(),
-                has_seed: node_context
-                    .as_ref()
-                    .is_some_and(|node_context| node_context.seeds.contains(&record.uuid)),
-                is_stopped: record.is_stopped,
-                primaries,
-                secondaries,
-            };
-            (GroupId(record.group), group)
+    fn wanted(&self, _: &RaftStatus) -> Wanted {
+        let (catalog, node_context) = (self.catalog.load(), self.node_context.upgrade());
+        let wanted = |record: &Arc<DatabaseRecord>| {
+            let has_seed = node_context.as_ref().is_some_and(|node| node.seeds.contains(&record.uuid));
+            (record.group, WantedGroup { has_seed, ..record.wanted.clone() })
         };
-        let groups = list.iter().filter(|(_, record)| !record.is_composite).map(wanted).collect();
-        Wanted { groups, last_group: list.next_group() - 1 }
+        Wanted { groups: catalog.standard_databases().map(wanted).collect(), last_group: catalog.last_group }
     }
 
     fn changes(&self) -> watch::Receiver<u128> {
-        self.list.databases_changed()
+        self.catalog.changes()
     }
 
     fn create(&self, group: GroupId) -> Box<dyn StateMachine> {
@@ -89,17 +64,17 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         let replica = ReplicaState::new();
         self.states.lock().insert(group, Arc::clone(&replica));
         let known = self.node_context.upgrade().zip(self.record(group));
-        let seed = known.and_then(|(node_context, (_, record))| node_context.seeds.take(&record.uuid));
-        Box::new(Machine::new(replica, false).with_seed(seed))
+        let seed = known.and_then(|(node_context, record)| node_context.seeds.take(&record.uuid));
+        Box::new(reconciler::machine(replica).with_seed(seed))
     }
 
     fn serve(&self, group: GroupId, member: Member<Tokio>) {
         let _serving = self.serving.enter();
         let replica = self.states.lock().get(&group).cloned();
-        if let (Some(node_context), Some((name, record)), Some(replica)) =
+        if let (Some(node_context), Some(record), Some(replica)) =
             (self.node_context.upgrade(), self.record(group), replica)
         {
-            reconciler::open(&node_context, &self.config, &name, &record, Consensus::Raft(member), replica);
+            reconciler::open(&node_context, &self.config, &record, Consensus::Raft(member), replica);
         }
     }
 

@@ -1,57 +1,65 @@
-//! Opens and closes the databases that have no log, as the list in the first database says: composite ones, and all of a node
+//! Opens and closes the databases that have no log, as the catalog says: composite ones, and all of a node
 //! that keeps nothing on disk. The others follow their replicas ([`super::host`]).
 
 use std::sync::Arc;
 
 use samyama_config::Config;
-use samyama_graph::{DatabaseRecord, Databases};
 use samyama_raft::GroupId;
+use samyama_replica::catalog::{DatabaseRecord, SystemCatalog};
 use samyama_replica::consensus::{Consensus, InMemoryLog};
 use samyama_replica::state::ReplicaState;
 use samyama_replica::state_machine::Machine;
-use samyama_session::database::{Database, DatabaseId, NO_GROUP};
+use samyama_session::database::{Database, DatabaseId};
 use samyama_session::node::NodeContext;
 
 /// Lets clients use a database of the list.
 pub(super) fn open(
     node_context: &Arc<NodeContext>,
     config: &Config,
-    name: &str,
+
     record: &DatabaseRecord,
     consensus: Consensus,
     replica: Arc<ReplicaState>,
 ) {
-    let group = if record.is_composite { NO_GROUP } else { GroupId(record.group) };
-    let id = DatabaseId { name, group, uuid: Arc::clone(&record.uuid) };
+    let id = DatabaseId { name: &record.wanted.name, group: record.group, uuid: Arc::clone(&record.uuid) };
     let database = Database::new(id, consensus, replica, node_context.planner.clone(), config);
     database.replica.set_read_only(record.is_read_only);
     node_context.add(&database);
-    // The list may have changed since the caller has read it, and before `follow_list` could see this database.
-    note_access(node_context, node_context.home().published().view.databases());
+    // The list may have changed since the caller has read it, and before `follow_catalog` could see this database.
+    note_access(node_context, &node_context.catalog());
     tokio::spawn(end_with(database, Arc::clone(node_context)));
 }
 
 /// Follows the list of databases until the runtime ends.
-pub async fn follow_list(node_context: Arc<NodeContext>, config: Arc<Config>) {
-    let mut changed = node_context.home().replica.databases_changed();
+pub async fn follow_catalog(node_context: Arc<NodeContext>, config: Arc<Config>) {
+    let mut changed = node_context.shared_catalog().changes();
     loop {
         changed.mark_seen();
-        let view = node_context.home().published().view.clone();
-        close_dropped(&node_context, view.databases());
-        open_new(&node_context, &config, view.databases());
-        note_access(&node_context, view.databases());
-        drop(view);
+        reconcile(&node_context, &config);
         if changed.changed().await.is_err() {
             return;
         }
     }
 }
 
+pub fn reconcile(node_context: &Arc<NodeContext>, config: &Config) {
+    let catalog = node_context.catalog();
+    close_dropped(node_context, &catalog);
+    open_new(node_context, config, &catalog);
+    note_access(node_context, &catalog);
+}
+
+/// Returns an empty state machine. With `SAMYAMA_VERIFY=all` it checks the views that the writer has built.
+pub fn machine(replica: Arc<ReplicaState>) -> Machine {
+    Machine::new(replica, std::env::var("SAMYAMA_VERIFY").is_ok_and(|level| level == "all"))
+}
+
 /// What is only in memory stays open while its database is stopped.
-fn close_dropped(node_context: &NodeContext, list: &Databases) {
+fn close_dropped(node_context: &NodeContext, catalog: &SystemCatalog) {
     for database in node_context.databases() {
-        let is_listed = list.get(&database.name).is_some_and(|record| database.is(record));
-        if matches!(database.raft, Consensus::InMemory(_)) && database.group != GroupId::FIRST && !is_listed {
+        let is_listed = catalog.databases.get(&database.name).is_some_and(|record| database.is(record));
+        if matches!(database.raft, Consensus::InMemory(_)) && database.group != GroupId::SYSTEM && !is_listed
+        {
             node_context.remove(&database);
             database.replica.close();
             tracing::info!(database = %database.name, "the database is closed");
@@ -59,26 +67,27 @@ fn close_dropped(node_context: &NodeContext, list: &Databases) {
     }
 }
 
-fn open_new(node_context: &Arc<NodeContext>, config: &Config, list: &Databases) {
+fn open_new(node_context: &Arc<NodeContext>, config: &Config, catalog: &SystemCatalog) {
     let served = node_context.databases();
-    let has_logs = matches!(node_context.home().raft, Consensus::Raft(_));
-    for (name, record) in list.iter().filter(|(_, record)| record.is_composite || !has_logs) {
-        if record.is_stopped || served.iter().any(|database| database.is(record)) {
+    let has_logs = matches!(node_context.system().raft, Consensus::Raft(_));
+    for (name, record) in catalog.databases.iter().filter(|(_, record)| record.is_composite() || !has_logs) {
+        if record.wanted.is_stopped || served.iter().any(|database| database.is(record)) {
             continue;
         }
         let replica = ReplicaState::new();
-        let machine =
-            Machine::new(Arc::clone(&replica), false).with_seed(node_context.seeds.take(&record.uuid));
+        let machine = machine(Arc::clone(&replica)).with_seed(node_context.seeds.take(&record.uuid));
         let in_memory =
             InMemoryLog::new(config.node.id, config.advertised(), record.uuid.to_string(), machine);
-        open(node_context, config, name, record, Consensus::InMemory(in_memory), replica);
+        open(node_context, config, record, Consensus::InMemory(in_memory), replica);
         tracing::info!(database = %name, "the database is open");
     }
 }
 
-fn note_access(node_context: &NodeContext, list: &Databases) {
+fn note_access(node_context: &NodeContext, catalog: &SystemCatalog) {
     for database in node_context.databases() {
-        database.replica.set_read_only(list.get(&database.name).is_some_and(|record| record.is_read_only));
+        database
+            .replica
+            .set_read_only(catalog.databases.get(&database.name).is_some_and(|record| record.is_read_only));
     }
 }
 

@@ -1,5 +1,11 @@
 //! The settings of a node in memory. The kernel chooses the ports.
 
+use std::sync::Arc;
+
+use samyama_exec::procedure::{ProcedureContext, ProcedureRegistry};
+use samyama_graph::{Map, Value};
+use samyama_procedures::native::{Native, Opened, rows};
+
 pub const SETTINGS: &str = r#"{
     "node": {"id": 1, "data_directory": "", "poll_us": 500},
     "listen": {"bolt": "127.0.0.1:0", "peer": "127.0.0.1:0", "http": "127.0.0.1:0", "insecure": false},
@@ -19,3 +25,23 @@ pub const SETTINGS: &str = r#"{
     "security": {"authentication": "auto", "initial_password_file": "", "audit_file": "", "web_origins": []},
     "oidc": {"issuer": "", "audience": "", "keys_file": "", "keys_url": "", "user_claim": "sub", "groups_claim": "", "group_roles": {}}
 }"#;
+
+/// These tests have no Python, so they bring the procedure that initialises `system`.
+pub fn procedures() -> Arc<ProcedureRegistry> {
+    let native = Native { signature: "admin.reconcile(seed :: STRING)", ..Native::write(initialise) };
+    Arc::new(ProcedureRegistry::new(vec![native.to_procedure()]).expect("there is one name"))
+}
+
+fn initialise(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let one = || Value::Integer(1);
+    for (label, properties) in [
+        ("Cluster", [("lastGroup", one()), ("voters", vec![one()].into())]),
+        ("Database", [("name", "neo4j".into()), ("group", one())]),
+    ] {
+        context.create_node(
+            &[label.into()],
+            &Map::from_pairs(properties.map(|(key, value)| (key.into(), value))),
+        )?;
+    }
+    rows(Vec::new())
+}

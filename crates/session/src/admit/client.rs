@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use samyama_api::{Auth, ConnectionInfo, Failure, RouteRequest, RoutingTable};
 use samyama_graph::Map;
+use samyama_replica::catalog::DEFAULT_DATABASE;
 
 use super::databases::{Databases, SessionDatabase};
 use super::options::TransactionSettings;
@@ -57,8 +58,8 @@ impl ClientContext {
 
     pub(crate) async fn authenticate(&mut self, auth: Auth) -> Result<(), Failure> {
         self.become_client(Principal::Nobody.into());
-        let (home, client) = (self.node_context.home(), self.origin());
-        let logging_on = Box::pin(self.node_context.security.log_on(home, &auth, client));
+
+        let logging_on = Box::pin(self.node_context.security.log_on(&auth, self.origin()));
         let logged_on = self.interrupt.guard(logging_on).await??;
         self.unchecked = matches!(logged_on.principal, Principal::Claimed(_)).then_some(auth);
         self.become_client(logged_on);
@@ -69,12 +70,12 @@ impl ClientContext {
         check_member(&self.node_context)?;
         // A driver names the database of this answer in all transactions of its session.
         if request.database.is_none() && self.acting_user(request.impersonated_user.as_ref()).is_some() {
-            Box::pin(self.catch_up_with_list(None)).await?;
+            Box::pin(self.catch_up_with_system(None)).await?;
         }
         let home = self.home_of_user(request.impersonated_user.as_ref());
-        let name = request.database.or(home);
-        self.wait_for_members(name.as_deref()).await?;
-        crate::admit::routing::table(&self.node_context, &request.routing, name.as_deref())
+        let name = request.database.or(home).unwrap_or_else(|| DEFAULT_DATABASE.into());
+        self.wait_for_members(&name).await?;
+        crate::admit::routing::table(&self.node_context, &request.routing, &name)
     }
 
     pub(crate) fn become_client(&mut self, logged_on: LoggedOn) {

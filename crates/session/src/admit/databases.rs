@@ -6,63 +6,47 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use samyama_api::Failure;
 use samyama_exec::Resources;
-use samyama_graph::DatabaseRecord;
-use samyama_raft::GroupId;
+use samyama_replica::catalog::{DEFAULT_DATABASE, DatabaseRecord};
 
 use crate::database::Database;
 use crate::failures;
 use crate::node::NodeContext;
-use crate::node::databases::{DatabaseLookup, is_system};
+use crate::node::databases::DatabaseLookup;
 use crate::node::sessions::OwnTransaction;
 use crate::resources::SessionState;
 
-/// Returns the database that a client means. None stands for the first database.
+/// Returns the database that a client means.
 ///
 /// # Errors
 /// There is no such database, or it cannot be used on this node at present.
-pub fn find(node_context: &NodeContext, name: Option<&str>) -> Result<Arc<Database>, Failure> {
-    let Some(name) = name else { return usable(node_context, Arc::clone(node_context.home())) };
-    match node_context.database(name) {
-        // Operators need `system` most when something is wrong.
-        DatabaseLookup::Open(database) if is_system(name) => Ok(database),
-        DatabaseLookup::Open(database) => usable(node_context, database),
-        DatabaseLookup::Quarantined(_, why) => Err(quarantined(name, &why)),
+pub fn find(node_context: &NodeContext, name: &str) -> Result<Arc<Database>, Failure> {
+    let message = match node_context.database(name) {
+        DatabaseLookup::Open(database) => return Ok(database),
+        DatabaseLookup::Quarantined(_, why) => format!(
+            "This node's copy of the database `{name}` is quarantined, because {why}. Use another node."
+        ),
         DatabaseLookup::Opening(_) => {
-            let message =
-                format!("The database `{name}` is not open on this node yet. Try again in a moment.");
-            Err(Failure::new(failures::DATABASE_UNAVAILABLE, "08N09", message))
+            format!("The database `{name}` is not open on this node yet. Try again in a moment.")
         }
+        DatabaseLookup::Unknown => return Err(failures::not_initialised()),
         DatabaseLookup::Stopped => {
-            let message = format!("The database `{name}` is stopped. START DATABASE starts it.");
-            Err(Failure::new(failures::DATABASE_UNAVAILABLE, "08N09", message))
+            format!("The database `{name}` is stopped. START DATABASE starts it, in a session on `system`.")
         }
         DatabaseLookup::Elsewhere(_) => {
             let message = format!(
                 "This node does not keep the database `{name}`. Connect with neo4j:// to be sent to the nodes that do."
             );
-            Err(Failure::new("Neo.ClientError.Cluster.NotALeader", "08N07", message))
+            return Err(Failure::new("Neo.ClientError.Cluster.NotALeader", "08N07", message));
         }
         DatabaseLookup::Missing => {
             // Names of other databases are shown only to those who may use them.
-            let message =
-                format!("There is no database `{name}`. SHOW DATABASES lists those that you may use.");
-            Err(Failure::new(failures::DATABASE_NOT_FOUND, "22N51", message))
+            let message = format!(
+                "There is no database `{name}`. SHOW DATABASES on `system` lists those that you may use."
+            );
+            return Err(Failure::new(failures::DATABASE_NOT_FOUND, "22N51", message));
         }
-    }
-}
-
-/// Refuses the first database if its copy here is quarantined. Unlike the others, it stays open then.
-fn usable(node_context: &NodeContext, database: Arc<Database>) -> Result<Arc<Database>, Failure> {
-    match (database.group == GroupId::FIRST).then(|| node_context.quarantined(GroupId::FIRST)).flatten() {
-        Some(why) => Err(quarantined(&database.name, &why)),
-        None => Ok(database),
-    }
-}
-
-fn quarantined(name: &str, why: &str) -> Failure {
-    let message =
-        format!("This node's copy of the database `{name}` is quarantined, because {why}. Use another node.");
-    Failure::new(failures::DATABASE_UNAVAILABLE, "08N09", message)
+    };
+    Err(Failure::new(failures::DATABASE_UNAVAILABLE, "08N09", message))
 }
 
 /// Returns the failure for a transaction whose database was stopped, dropped or moved after it began.
@@ -124,13 +108,13 @@ pub struct Databases {
 impl Databases {
     /// `own` is the open transaction of the session.
     pub fn new(node_context: Arc<NodeContext>, own: OwnTransaction) -> Self {
-        let last = Mutex::new(SessionDatabase::new(&node_context, node_context.home(), own.clone()));
+        let last = Mutex::new(SessionDatabase::new(&node_context, node_context.system(), own.clone()));
         Self { node_context, own, last }
     }
 
-    /// Returns the database that the client means. None stands for the first database.
+    /// Returns the database that the client means. None stands for the default database.
     pub fn find(&self, name: Option<&str>) -> Result<Arc<SessionDatabase>, Failure> {
-        let database = find(&self.node_context, name)?;
+        let database = find(&self.node_context, name.unwrap_or(DEFAULT_DATABASE))?;
         let mut last = self.last.lock();
         if !Arc::ptr_eq(&last.database, &database) {
             *last = SessionDatabase::new(&self.node_context, &database, self.own.clone());
@@ -140,16 +124,16 @@ impl Databases {
 }
 
 /// Returns the record of a running database whose clients have to be sent to other nodes.
-pub(crate) fn served_elsewhere(
-    node_context: &NodeContext,
-    name: Option<&str>,
-) -> Option<Arc<DatabaseRecord>> {
-    match node_context.database(name?) {
+pub(crate) fn served_elsewhere(node_context: &NodeContext, name: &str) -> Option<Arc<DatabaseRecord>> {
+    match node_context.database(name) {
         DatabaseLookup::Elsewhere(record) | DatabaseLookup::Quarantined(record, _) => Some(record),
         // A new copy of a large database takes minutes.
         DatabaseLookup::Opening(record) => {
-            node_context.reports().leader(GroupId(record.group)).is_some().then_some(record)
+            node_context.reports().leader(record.group).is_some().then_some(record)
         }
-        DatabaseLookup::Open(_) | DatabaseLookup::Stopped | DatabaseLookup::Missing => None,
+        DatabaseLookup::Open(_)
+        | DatabaseLookup::Stopped
+        | DatabaseLookup::Missing
+        | DatabaseLookup::Unknown => None,
     }
 }

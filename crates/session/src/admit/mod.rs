@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use samyama_api::{Failure, TransactionOptions};
 use samyama_bolt::limits::QUERY_BYTES_MAX;
-use samyama_exec::plan::{CURRENT_PASSWORD, Operator};
+use samyama_exec::plan::Administration;
 use samyama_exec::{Parameters, Plan, PlanKind, PlanMode, SecurityContext};
 use samyama_graph::Map;
 use samyama_replica::keys::owned_key;
@@ -26,8 +26,7 @@ use self::options::TransactionSettings;
 use crate::compile::plan_cache::Prepared;
 use crate::failures;
 use crate::node::NodeContext;
-use crate::node::databases::is_system;
-use crate::security::{DatabaseScope, Identity};
+use crate::security::Identity;
 
 /// A statement that may run.
 #[derive(Clone)]
@@ -52,7 +51,7 @@ pub struct TransactionScope<'a> {
     /// Whether it has had no statement yet, so that it can still move to another database.
     pub is_untouched: bool,
     /// Whether one of its statements changes users, privileges or databases.
-    pub changes_accounts: bool,
+    pub changes_system: bool,
 }
 
 /// How an admitted statement is executed.
@@ -77,13 +76,7 @@ pub fn security_context(
     identity: &Identity,
     settings: &TransactionSettings,
 ) -> Result<SecurityContext, Failure> {
-    let home = node_context.home();
-    let (database, is_first) = (&settings.database.name, settings.database.name == home.name);
-    home.replica.with_published(|published| {
-        let place = DatabaseScope { database, is_first, all: published.view.databases() };
-        let accounts = published.view.accounts();
-        identity.security_context(&node_context.security, accounts, place, settings.impersonated.as_ref())
-    })
+    identity.security_context(&node_context.security, &settings.database.name, settings.impersonated.as_ref())
 }
 
 impl ClientContext {
@@ -95,7 +88,7 @@ impl ClientContext {
                 if [failures::FORBIDDEN, failures::CREDENTIALS_EXPIRED].contains(&&*refusal.code) =>
             {
                 let catching_up =
-                    Box::pin(self.node_context.home().catch_up(self.node_context.settings.read_timeout));
+                    Box::pin(self.node_context.system().catch_up(self.node_context.settings.read_timeout));
                 if self.interrupt.guard(catching_up).await? { check() } else { Err(refusal) }
             }
             checked => checked,
@@ -106,7 +99,7 @@ impl ClientContext {
     /// been admitted before this node had applied a REVOKE, and must not see newer data with the older privileges.
     pub(crate) fn security_now(&self, admitted: &Admitted) -> Result<SecurityContext, Failure> {
         let security = security_context(&self.node_context, &self.identity, &admitted.settings)?;
-        security.check(&admitted.prepared.plan).map_err(failures::forbidden)?;
+        security.check(&admitted.prepared.plan).map_err(|error| failures::of_execution(&error, false))?;
         Ok(security)
     }
 
@@ -164,12 +157,22 @@ impl ClientContext {
             }
             self.check_graphs(&prepared, &settings)?;
         }
+        if prepared.plan.reads_system() && !settings.level.allows_stale_data() {
+            Box::pin(self.catch_up_with_system(None)).await?;
+        }
+        if prepared.plan.reads_system() || changes_system(&prepared.plan) {
+            let initialised =
+                Box::pin(self.node_context.wait_until_initialised(self.node_context.settings.read_timeout));
+            if !self.interrupt.guard(initialised).await? {
+                return Err(failures::not_initialised());
+            }
+        }
         let checked =
             self.authorize(|| check(&prepared, parameters, &settings, &self.identity, &self.node_context));
         let security = checked.await?;
         let (query, parameters) = (Arc::clone(query), Arc::clone(parameters));
         let mut admitted = Admitted { prepared, query, parameters, settings, security, _private: () };
-        if changes_accounts(&admitted.prepared.plan) {
+        if changes_system(&admitted.prepared.plan) && !self.identity.is_forwarded() {
             admitted = self.interrupt.guard(Box::pin(self.hash_passwords(admitted))).await??;
         }
         Ok((admitted, options))
@@ -185,9 +188,7 @@ fn check(
     node_context: &NodeContext,
 ) -> Result<SecurityContext, Failure> {
     let plan = &prepared.plan;
-    if plan.kind() != PlanKind::Read && !changes_accounts(plan) && is_on_system(plan, settings) {
-        return Err(failures::write_to_system());
-    }
+
     // A write with a key may have been committed before. The writer answers it again, or refuses it.
     let has_key = settings.client_key.is_some() || settings.forward.is_some();
     if plan.kind() != PlanKind::Read && !has_key && settings.database.replica.is_read_only() {
@@ -204,13 +205,22 @@ fn check(
     if !identity.is_forwarded() && parameters.iter().any(|(name, _)| is_from_session(name)) {
         return Err(failures::invalid("The name of a parameter must not begin with the character 0."));
     }
-    let security = security_context(node_context, identity, settings)?;
-    if security.must_change_password && !changes_own_password(prepared, parameters) {
+    let mut security = security_context(node_context, identity, settings)?;
+    let refused = |error| failures::of_execution(&error, false);
+    let command = plan.administration().filter(|_| plan.mode() != PlanMode::Explain);
+    if security.must_change_password && command.is_none_or(|command| command.old_password.is_none()) {
         return Err(failures::credentials_expired());
     }
-    security.check(plan).map_err(failures::forbidden)?;
-    if changes_accounts(plan) && !node_context.security.members_know_accounts() {
-        return Err(failures::members_too_old());
+    // START and STOP are privileges on the database that the command names. Those on the DBMS are the same for all databases.
+    if let (Some(Administration { database: Some(name), .. }), Some(user)) = (command, &security.user) {
+        let name = name.given_string(&prepared.bind(parameters), "name").map_err(refused)?.to_lowercase();
+        let rights = node_context.catalog().rights(user, security.external.as_deref(), &name);
+        security.rights = Some(Arc::new(rights.ok_or_else(|| failures::user_gone(user))?));
+    }
+    security.check(plan).map_err(refused)?;
+    if command.is_some() {
+        // The procedure of a command needs the graph of `system`. The client chooses only its arguments, which are constants.
+        (security.rights, security.is_on_system) = (None, false);
     }
     Ok(security)
 }
@@ -220,28 +230,14 @@ fn graph_names(plan: &Plan) -> impl Iterator<Item = &Arc<str>> {
     plan.database().into_iter().chain(plan.graphs().iter().map(|graph| &graph.name))
 }
 
-/// Returns whether a statement names the database `system` with USE, or has it from its transaction.
-fn is_on_system(plan: &Plan, settings: &TransactionSettings) -> bool {
-    is_system(plan.database().unwrap_or(&settings.default_database))
-        || plan.graphs().iter().any(|graph| is_system(&graph.name))
-}
-
 /// Returns whether a parameter was added by a session, and not by a client.
 pub fn is_from_session(name: &str) -> bool {
     name.starts_with('\0')
 }
 
 /// Returns whether a plan changes what all databases share: users, roles, privileges, and the list of databases.
-pub fn changes_accounts(plan: &Plan) -> bool {
-    matches!(plan.root().input, Operator::Administer(_))
-}
-
-/// Returns whether a statement is `ALTER CURRENT USER SET PASSWORD`.
-fn changes_own_password(prepared: &Prepared, parameters: &Arc<Map>) -> bool {
-    let given = Parameters { named: Arc::clone(parameters), literals: prepared.literals.to_vec() };
-    let is_checked = parameters.contains_key(CURRENT_PASSWORD);
-    changes_accounts(&prepared.plan)
-        && (is_checked || !matches!(prepared.plan.current_password(&given), Ok(None)))
+pub fn changes_system(plan: &Plan) -> bool {
+    plan.administration().is_some()
 }
 
 impl Admitted {
@@ -249,7 +245,7 @@ impl Admitted {
         let plan = &self.prepared.plan;
         match plan.kind() {
             _ if plan.mode() == PlanMode::Explain => Execution::Explain,
-            _ if self.settings.database.is_composite() && !changes_accounts(plan) => Execution::OnComposite,
+            _ if self.settings.database.is_composite() => Execution::OnComposite,
             _ if plan.batched().is_some() => Execution::InBatches,
             PlanKind::Read => Execution::Read,
             PlanKind::Write | PlanKind::ReadWrite => Execution::Write,
@@ -264,10 +260,10 @@ impl Admitted {
     }
 
     /// Returns the same statement with another text and other parameters, which contain no passwords.
-    pub(crate) fn without_passwords(self, query: Option<String>, parameters: Parameters) -> Self {
+    pub(crate) fn without_passwords(self, query: String, parameters: Parameters) -> Self {
         Self {
             prepared: Arc::new(self.prepared.with_literals(parameters.literals)),
-            query: query.map_or(self.query, Arc::from),
+            query: query.into(),
             parameters: parameters.named,
             ..self
         }

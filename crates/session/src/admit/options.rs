@@ -17,7 +17,6 @@ use crate::database::bookmark::{
 };
 use crate::failures::{DATABASE_UNAVAILABLE, invalid};
 use crate::node::Settings;
-use crate::node::databases::is_system;
 
 const READ_KEY: &str = "samyama.read";
 const IDEMPOTENCY_KEY: &str = "samyama.idempotency_key";
@@ -30,7 +29,7 @@ pub struct TransactionSettings {
     /// The database on which the transaction runs, to its end.
     pub database: Arc<SessionDatabase>,
     /// The name of the database for statements without USE: the one with which the transaction began. It differs from
-    /// `database` if the first statement was for another database, and for `system`.
+    /// `database` if the first statement was for another database.
     pub default_database: Arc<str>,
     /// The consistency level of reads.
     pub level: ReadLevel,
@@ -47,8 +46,6 @@ pub struct TransactionSettings {
     pub deadline: Option<Instant>,
     /// Whether the client has set the time limit, and not the configuration.
     pub client_timeout: bool,
-    /// Whether the client has named the database `system`, as tools do that ask about the server.
-    pub system: bool,
     /// Whether the client has named no database. Then it is told which one it got.
     pub unnamed: bool,
     /// The lowest severity of notifications that the client wants: `WARNING`, `INFORMATION` or `OFF`.
@@ -129,9 +126,8 @@ pub fn check(
             "{IDEMPOTENCY_KEY} is not supported on composite databases: write to the database itself."
         )));
     }
-    let system = options.database.as_ref().filter(|name| is_system(name));
     Ok(TransactionSettings {
-        default_database: Arc::clone(system.unwrap_or(&database.name)),
+        default_database: Arc::clone(&database.name),
         level,
         staleness_max: staleness_max(&options.metadata, level)?,
         bookmark: bookmark(&database.bookmark_prefix, &options.bookmarks)?,
@@ -140,7 +136,6 @@ pub fn check(
         timeout,
         deadline: from_now(timeout),
         client_timeout: of_client.is_some(),
-        system: system.is_some(),
         unnamed: options.database.is_none(),
         severity: options.notifications_minimum_severity.clone(),
         disabled: options.notifications_disabled.clone(),

@@ -4,12 +4,18 @@
 use std::sync::Arc;
 
 use samyama_api::Failure;
-use samyama_exec::{ExecError, Parameters};
+use samyama_exec::plan::{Administration, Expression};
+use samyama_exec::{Parameters, PlanMode};
+use samyama_graph::Value;
 
 use super::Admitted;
 use super::client::ClientContext;
 use crate::failures::{self, of_execution};
+use crate::limits::PASSWORD_CHARACTERS_MIN;
 use crate::security::{HashingFailed, LogonOrigin};
+
+/// The parameters in which a command gets the hash of the new password, and the stored hash that the old password has matched.
+const HASH_PARAMETERS: [&str; 2] = ["\0password", "\0old_password"];
 
 impl ClientContext {
     /// Returns where the requests of this session come from.
@@ -21,35 +27,67 @@ impl ClientContext {
     /// `ALTER CURRENT USER SET PASSWORD`.
     pub(crate) async fn hash_passwords(&self, admitted: Admitted) -> Result<Admitted, Failure> {
         let plan = Arc::clone(&admitted.prepared.plan);
-        let refused = |error: ExecError| of_execution(&error, false);
-        let given = Parameters {
-            named: Arc::clone(&admitted.parameters),
-            literals: admitted.prepared.literals.to_vec(),
+        let Some(command) = plan.administration() else { return Ok(admitted) };
+        let mut given = admitted.prepared.bind(&admitted.parameters);
+        let hashes = if plan.mode() == PlanMode::Explain {
+            Default::default()
+        } else {
+            self.hashes(command, &given, admitted.security.user.as_ref()).await?
         };
-        let security = &self.node_context.security;
-        let passwords = plan.passwords(&given).map_err(refused)?;
-        let current = match (plan.current_password(&given).map_err(refused)?, &admitted.security.user) {
-            (Some(password), Some(user)) => {
-                let home = self.node_context.home();
-                let checked = security.check_password(home, user, &password, self.origin()).await;
-                let is_wrong = |failure: Failure| {
-                    if failure.code == failures::UNAUTHORIZED {
-                        refused(ExecError::wrong_current_password(user))
-                    } else {
-                        failure
-                    }
-                };
-                Some(checked.map_err(is_wrong)?)
+        let named = Arc::make_mut(&mut given.named);
+        for password in command.password.iter().chain(&command.old_password) {
+            match password {
+                Expression::Parameter { name } => named.insert(Arc::clone(name), Value::Null),
+                Expression::AutoParameter { index } => {
+                    drop(given.literals.get_mut(*index).map(std::mem::take))
+                }
+                _ => {}
             }
-            _ => None,
-        };
-        let mut hashes = Vec::new();
-        for password in &passwords {
-            hashes.push(security.passwords.hash(password).await.map_err(|error| not_hashed(&error))?);
         }
-        let safe = plan.with_hashes(&given, &hashes, current.as_ref());
-        let text = plan.without_passwords(&admitted.query);
-        Ok(admitted.without_passwords(text, safe))
+        for (name, hash) in HASH_PARAMETERS.into_iter().zip(hashes) {
+            named.insert(name.into(), hash.map_or(Value::Null, Value::String));
+        }
+        let mut text: Vec<char> = admitted.query.chars().collect();
+        for (start, end) in command.secrets.iter().rev() {
+            text.splice(start..end, "'******'".chars());
+        }
+        Ok(admitted.without_passwords(text.into_iter().collect(), given))
+    }
+
+    /// Returns the values of [`HASH_PARAMETERS`].
+    async fn hashes(
+        &self,
+        command: &Administration,
+        given: &Parameters,
+        user: Option<&Arc<str>>,
+    ) -> Result<[Option<Arc<str>>; 2], Failure> {
+        let string = |password: &Option<Expression>| {
+            let value = password.as_ref().map(|password| password.given_string(given, "password"));
+            value.transpose().map_err(|error| of_execution(&error, false))
+        };
+        let refused =
+            |status, why: &str| Err(Failure::new("Neo.ClientError.Statement.ArgumentError", status, why));
+        let (new, old) = match (string(&command.password)?, string(&command.old_password)?) {
+            (None, _) => return Ok([None, None]),
+            (hash, _) if command.is_encrypted => return Ok([hash, None]),
+            (Some(new), _) if new.is_empty() => return refused("22N05", "A password cannot be empty."),
+            (Some(new), _) if new.chars().count() < PASSWORD_CHARACTERS_MIN => {
+                return refused("22N05", "A password must be at least 8 characters.");
+            }
+            (new, old) if new == old => {
+                return refused("22N89", "Old password and new password cannot be the same.");
+            }
+            (Some(new), old) => (new, old),
+        };
+        let (security, mut stored) = (&self.node_context.security, None);
+        if let (Some(old), Some(user)) = (old, user) {
+            match security.check_password(user, &old, self.origin()).await {
+                // The procedure of the command refuses it.
+                Err(failure) if failure.code == failures::UNAUTHORIZED => return Ok([None, None]),
+                checked => stored = Some(checked?),
+            }
+        }
+        Ok([Some(security.passwords.hash(&new).await.map_err(|error| not_hashed(&error))?), stored])
     }
 }
 

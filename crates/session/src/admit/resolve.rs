@@ -1,5 +1,5 @@
 //! Chooses the database of a statement: the one that the client names, the home database of its user, the one
-//! after USE, or the one with the users and the list of databases, if the statement changes those. Waits for a
+//! after USE, or `system` for an administration command. Waits for a
 //! database that is being opened.
 
 use std::pin::pin;
@@ -7,16 +7,17 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use samyama_api::{Failure, TransactionOptions};
-use samyama_exec::Parameters;
-use samyama_exec::plan::UsedGraph;
-use samyama_raft::GroupId;
+use samyama_exec::ExecError;
+use samyama_exec::plan::{Administration, UsedGraph};
+use samyama_graph::Value;
+use samyama_replica::catalog::DEFAULT_DATABASE;
 
 use super::client::ClientContext;
 use super::databases::{self, served_elsewhere};
 use super::options::{self, TransactionSettings};
-use super::{Admitted, TransactionScope, changes_accounts};
+use super::{Admitted, TransactionScope, changes_system};
 use crate::compile::plan_cache::Prepared;
-use crate::failures::{self, of_execution, of_read};
+use crate::failures::{self, of_read};
 use crate::node::databases::DatabaseLookup;
 use crate::node::databases::waiting::{self, Awaited};
 use crate::security::principal::Principal;
@@ -36,7 +37,7 @@ impl ClientContext {
         if self.identity.is_forwarded()
             && let Some(bookmark_prefix) = options.database.take_if(|name| name.contains('/'))
         {
-            return Box::pin(self.settings_by_mark(&bookmark_prefix, options)).await;
+            return Box::pin(self.settings_by_prefix(&bookmark_prefix, options)).await;
         }
         let is_unnamed = options.database.is_none();
         if is_unnamed {
@@ -44,22 +45,22 @@ impl ClientContext {
             if self.acting_user(options.impersonated_user.as_ref()).is_some()
                 && (may_write || !level()?.allows_stale_data())
             {
-                Box::pin(self.catch_up_with_list(options.received)).await?;
+                Box::pin(self.catch_up_with_system(options.received)).await?;
             }
             options.database = self.home_of_user(options.impersonated_user.as_ref());
         }
         let check = || options::check(&options, &self.databases, &self.node_context.settings);
-        if options.database.as_deref().is_some_and(|name| self.is_alias(name))
+        if self.is_alias(options.database.as_deref().unwrap_or(DEFAULT_DATABASE))
             && !check().is_ok_and(|settings| settings.is_stale_read())
         {
-            Box::pin(self.catch_up_with_list(options.received)).await?;
+            Box::pin(self.catch_up_with_system(options.received)).await?;
         }
         self.settings_as_listed(options, is_unnamed).await
     }
 
     /// Like [`ClientContext::settings`], for exactly the database that a forwarding member means. Fails if that was dropped, even
     /// if another database or an alias has its name now.
-    async fn settings_by_mark(
+    async fn settings_by_prefix(
         &self,
         bookmark_prefix: &str,
         options: TransactionOptions,
@@ -83,24 +84,21 @@ impl ClientContext {
         let check = || options::check(&options, &self.databases, &self.node_context.settings);
         let mut settings = match check() {
             Err(failure) if is_about_database(&failure) => {
-                Box::pin(self.wait_for_database(options.database.as_deref())).await?;
+                Box::pin(self.wait_for_database(options.database.as_deref().unwrap_or(DEFAULT_DATABASE)))
+                    .await?;
                 check()?
             }
             checked => checked?,
         };
         settings.unnamed = is_unnamed;
-        if !settings.system {
-            options.database = Some(Arc::clone(&settings.database.name));
-        }
+        options.database = Some(Arc::clone(&settings.database.name));
         Ok((Arc::new(settings), options))
     }
 
     /// Returns whether a name is an alias, as far as this node knows.
     pub(crate) fn is_alias(&self, name: &str) -> bool {
-        self.node_context.home().replica.with_published(|published| {
-            let list = published.view.databases();
-            list.aliases().next().is_some() && list.target(&name.to_lowercase()).is_some()
-        })
+        let aliases = &self.node_context.catalog().aliases;
+        !aliases.is_empty() && aliases.contains_key(&*name.to_lowercase())
     }
 
     /// Makes sure that this node's list has the target of an alias that a statement must use.
@@ -113,22 +111,23 @@ impl ClientContext {
         settings: &TransactionSettings,
         open: Option<TransactionScope<'_>>,
     ) -> Result<(), Failure> {
-        if open.is_some_and(|open| open.changes_accounts) {
+        if open.is_some_and(|open| open.changes_system) {
             return Err(failures::alias_after_command(alias));
         }
-        if settings.is_stale_read() { Ok(()) } else { self.catch_up_with_list(None).await }
+        if settings.is_stale_read() { Ok(()) } else { self.catch_up_with_system(None).await }
     }
 
-    /// Waits until this node has applied every change of aliases and home databases that was acknowledged before a request
+    /// Waits until this node has applied every change of `system` that was acknowledged before a request
     /// was `received`, or before this call if that time is None. A node that is behind would otherwise write to the database
     /// for which an alias stood before. Pipelined requests that arrived together share one read index.
-    pub(crate) async fn catch_up_with_list(&self, received: Option<Instant>) -> Result<(), Failure> {
-        let (home, timeout) = (self.node_context.home(), self.node_context.settings.read_timeout);
-        let point = match received.and_then(|received| home.read_index_since(received.max(self.written_at))) {
+    pub(crate) async fn catch_up_with_system(&self, received: Option<Instant>) -> Result<(), Failure> {
+        let (system, timeout) = (self.node_context.system(), self.node_context.settings.read_timeout);
+        let point = match received.and_then(|received| system.read_index_since(received.max(self.written_at)))
+        {
             Some((point, _)) => point,
-            None => self.interrupt.guard(home.read_index()).await?.map_err(|error| of_read(&error))?,
+            None => self.interrupt.guard(system.read_index()).await?.map_err(|error| of_read(&error))?,
         };
-        let is_applied = self.interrupt.guard(home.replica.wait_for(point, timeout)).await?;
+        let is_applied = self.interrupt.guard(system.replica.wait_for(point, timeout)).await?;
         if is_applied { Ok(()) } else { Err(failures::list_behind()) }
     }
 
@@ -145,30 +144,29 @@ impl ClientContext {
     /// has none of its own. The database may not exist: no other one takes its place then.
     pub(crate) fn home_of_user(&self, impersonated: Option<&Arc<str>>) -> Option<Arc<str>> {
         let user = self.acting_user(impersonated)?;
-        let replica = &self.node_context.home().replica;
-        replica.with_published(|published| published.view.accounts().user(user)?.home_database.clone())
+        self.node_context.catalog().users.get(user)?.home_database.clone()
     }
 
     /// Waits until a database is open, if this node is opening it, or if it may have been created a moment ago by
     /// way of another member.
-    pub(crate) async fn wait_for_database(&self, name: Option<&str>) -> Result<(), Failure> {
-        let Some(name) = name else { return Ok(()) };
+    pub(crate) async fn wait_for_database(&self, name: &str) -> Result<(), Failure> {
         let timeout = self.node_context.settings.read_timeout;
         if matches!(self.node_context.database(name), DatabaseLookup::Missing) {
             // Whatever the outcome, the next look decides.
-            let asking = Box::pin(self.node_context.home().read_index_within(timeout));
+            let asking = Box::pin(self.node_context.system().read_index_within(timeout));
             drop(self.interrupt.guard(asking).await?);
         }
-        let is_done = || !matches!(self.node_context.database(name), DatabaseLookup::Opening(_));
+        let is_done = || {
+            !matches!(self.node_context.database(name), DatabaseLookup::Opening(_) | DatabaseLookup::Unknown)
+        };
         self.interrupt.guard(Box::pin(self.wait_until(timeout, is_done))).await?;
-        databases::find(&self.node_context, Some(name)).map(drop)
+        databases::find(&self.node_context, name).map(drop)
     }
 
     /// Waits until this node knows the members of a database. It may have been created a moment ago.
-    pub(crate) async fn wait_for_members(&self, name: Option<&str>) -> Result<(), Failure> {
-        let is_home = name.is_none_or(|name| name.eq_ignore_ascii_case(&self.node_context.home().name));
+    pub(crate) async fn wait_for_members(&self, name: &str) -> Result<(), Failure> {
         let is_elsewhere = || served_elsewhere(&self.node_context, name).is_some();
-        if is_elsewhere() || is_home && self.node_context.quarantined(GroupId::FIRST).is_some() {
+        if is_elsewhere() {
             return Ok(());
         }
         match self.wait_for_database(name).await {
@@ -205,9 +203,8 @@ impl ClientContext {
         prepared: &Prepared,
         settings: &TransactionSettings,
     ) -> Option<Arc<str>> {
-        let home = &self.node_context.home().name;
         let name = match prepared.plan.database() {
-            _ if changes_accounts(&prepared.plan) => home,
+            _ if changes_system(&prepared.plan) => &self.node_context.system().name,
             Some(name) => name,
             None if settings.default_database == settings.database.name => return None,
             None => &settings.default_database,
@@ -257,15 +254,21 @@ impl ClientContext {
     }
 
     /// Returns the database for whose change the client wants to wait, and for how long at most.
-    pub(crate) fn awaited_database(&self, admitted: &Admitted) -> Result<Option<Awaited>, Failure> {
-        let parameters = Parameters {
-            named: Arc::clone(&admitted.parameters),
-            literals: admitted.prepared.literals.to_vec(),
+    pub(crate) fn awaited_database(&self, admitted: &Admitted) -> Result<Option<Awaited>, ExecError> {
+        let Some(Administration { database: Some(name), wait_seconds: Some(wait), .. }) =
+            admitted.prepared.plan.administration()
+        else {
+            return Ok(None);
         };
-        let awaited = admitted.prepared.plan.awaited_database(&parameters);
-        let awaited = awaited.map_err(|error| of_execution(&error, false))?;
-        Ok(awaited
-            .map(|(name, seconds)| Awaited::new(&self.node_context, name, Duration::from_secs(seconds))))
+        let given = admitted.prepared.bind(&admitted.parameters);
+        let Some(&Value::Integer(seconds @ 0..=0xFFFF_FFFF)) = wait.given(&given) else {
+            return Err(ExecError::type_error(
+                "InvalidArgumentValue",
+                "A time to wait must be a whole number that is not negative",
+            ));
+        };
+        let name = name.given_string(&given, "name")?.to_lowercase().into();
+        Ok(Some(Awaited::new(&self.node_context, name, Duration::from_secs(seconds as u64))))
     }
 
     /// Waits until the cluster has done what the list of databases says.

@@ -1,40 +1,32 @@
 //! Makes the routing table that drivers ask for.
 
-use std::sync::Arc;
-
 use samyama_api::{Failure, RoutingTable};
 use samyama_graph::{Map, Value};
 use samyama_raft::replicas::ReplicaStatus;
-use samyama_raft::{GroupId, MemberStatus, RaftStatus};
+use samyama_raft::{MemberStatus, RaftStatus};
 
 use super::databases::{find, served_elsewhere};
 use crate::limits::ROUTING_TTL_SECONDS;
 use crate::node::NodeContext;
 use crate::node::own_address::can_be_dialled;
 
-/// Returns the routing table of a database: all voters for reads and for writes, and all members as routers. Members
-/// of other databases than the first that do not vote are its secondaries, and serve reads too.
+/// Returns the routing table of a database: all voters for reads and for writes, and all members as routers. The
+/// secondaries of a TOPOLOGY serve reads too.
 /// This node answers from what it knows, without asking other members. `context` is the client's routing
 /// context.
 ///
 /// `docs/decisions/0508-every-voter-takes-writes.md` says why writes do not go to the leader alone.
-pub fn table(node_context: &NodeContext, context: &Map, name: Option<&str>) -> Result<RoutingTable, Failure> {
-    let cluster = node_context.home().raft.status();
+pub fn table(node_context: &NodeContext, context: &Map, name: &str) -> Result<RoutingTable, Failure> {
+    let cluster = node_context.system().raft.status();
     let reports = node_context.reports();
-    let (own_name, group, mut status) = match name.zip(served_elsewhere(node_context, name)) {
-        Some((name, record)) => (Arc::from(name), GroupId(record.group), node_context.located(&record)),
-        None if name.is_none_or(|name| name.eq_ignore_ascii_case(&node_context.home().name)) => {
-            (Arc::clone(&node_context.home().name), GroupId::FIRST, cluster.clone())
-        }
-        None => {
-            let database = find(node_context, name)?;
-            let status = if database.is_composite() {
-                keepers_of_all(node_context, &database.name, &cluster)
-            } else {
-                database.raft.status()
-            };
-            (Arc::clone(&database.name), database.group, status)
-        }
+    let (group, mut status) = match served_elsewhere(node_context, name) {
+        Some(record) => (record.group, node_context.located(&record)),
+        None => match find(node_context, name)? {
+            database if database.is_composite() => {
+                (database.group, keepers_of_all(node_context, &database.name, &cluster))
+            }
+            database => (database.group, database.raft.status()),
+        },
     };
     let is_usable = |member: &MemberStatus| {
         !matches!(reports.state(member.id, group), Some(ReplicaStatus::Quarantined(_)))
@@ -47,7 +39,8 @@ pub fn table(node_context: &NodeContext, context: &Map, name: Option<&str>) -> R
     let mut members = reachable(node_context, &status, client);
     let addresses =
         |members: &[(&MemberStatus, &str)]| members.iter().map(|(_, at)| (*at).to_owned()).collect();
-    let has_secondaries = group != GroupId::FIRST;
+    let has_secondaries =
+        node_context.catalog().standard_databases().any(|one| one.group == group && one.has_topology);
     let mut read = members.clone();
     read.retain(|(member, _)| member.voter || has_secondaries);
     let read = addresses(&read);
@@ -58,7 +51,7 @@ pub fn table(node_context: &NodeContext, context: &Map, name: Option<&str>) -> R
     Ok(RoutingTable {
         ttl_seconds: ROUTING_TTL_SECONDS,
         // Drivers look for the table under the name that they have asked for, also if that is an alias.
-        database: name.map_or(own_name, Arc::from),
+        database: name.into(),
         // Every member of the cluster can answer for every database.
         route: addresses(&reachable(node_context, &cluster, client)),
         read,
@@ -68,12 +61,10 @@ pub fn table(node_context: &NodeContext, context: &Map, name: Option<&str>) -> R
 
 /// Returns the members that keep every graph of a composite database. Returns all members if none does.
 fn keepers_of_all(node_context: &NodeContext, composite: &str, cluster: &RaftStatus) -> RaftStatus {
-    let view = node_context.home().published().view.clone();
-    let list = view.databases();
-    let inside = format!("{composite}.");
-    let graphs = list.aliases().filter(|(alias, _)| alias.starts_with(&inside));
-    let places: Vec<_> =
-        graphs.filter_map(|(_, target)| Some(node_context.located(list.get(target)?))).collect();
+    let catalog = node_context.catalog();
+    let graphs =
+        catalog.constituents(composite).filter_map(|(_, alias)| catalog.databases.get(&alias.database));
+    let places: Vec<_> = graphs.map(|record| node_context.located(record)).collect();
     let keeps_all = |member: &MemberStatus| {
         places.iter().all(|place| place.members.iter().any(|one| one.id == member.id))
     };

@@ -10,8 +10,8 @@ use std::fmt::Write;
 use std::sync::Arc;
 
 use samyama_raft::{GroupId, LogIndex};
+use samyama_replica::catalog::NO_GROUP;
 
-use super::NO_GROUP;
 use crate::limits::BOOKMARK_DATABASES_MAX;
 
 /// Returns the bookmark of a log index of this database.

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use samyama_config::Config;
-use samyama_graph::DatabaseRecord;
 use samyama_raft::{GroupId, Leadership, LogIndex, ReadError};
+use samyama_replica::catalog::{DatabaseRecord, NO_GROUP};
 use samyama_replica::consensus::Consensus;
 use samyama_replica::consensus::commit_metrics::{CommitMetrics, Measured};
 use samyama_replica::host::Boxed;
@@ -20,10 +20,6 @@ use samyama_replica::writer::{Bounds, WriterHandle};
 
 use crate::compile::plan_cache::PlanCache;
 use crate::compile::planner::Planner;
-
-/// Stands in the place of a Raft group for composite databases, which have none. Every node has each of them open, with
-/// an empty graph in memory.
-pub const NO_GROUP: GroupId = GroupId(u32::MAX);
 
 /// The names and numbers that identify a database. [`Database`] explains them.
 pub struct DatabaseId<'a> {
@@ -58,7 +54,7 @@ pub struct Database {
 
 /// Returns the text that tells a database from earlier and later ones with the same name, such as `films/3`.
 pub fn bookmark_prefix(name: &str, group: GroupId) -> Arc<str> {
-    if group == GroupId::FIRST { name.into() } else { format!("{name}/{group}").into() }
+    format!("{name}/{group}").into()
 }
 
 impl Database {
@@ -105,7 +101,7 @@ impl Database {
 
     /// Returns whether this is the database that the list describes, and not an earlier one with its name.
     pub fn is(&self, record: &DatabaseRecord) -> bool {
-        if record.is_composite { *self.uuid == *record.uuid } else { self.group.0 == record.group }
+        if record.is_composite() { *self.uuid == *record.uuid } else { self.group == record.group }
     }
 
     /// Returns what [`Database::read_index`] would, if no other member has to be asked for it. Otherwise
@@ -202,6 +198,3 @@ fn read_index(
         })
     }
 }
-
-/// The name of the database that every node has. A client that names no database gets this one.
-pub const HOME_DATABASE: &str = "neo4j";

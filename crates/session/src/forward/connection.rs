@@ -16,7 +16,6 @@ use super::{PeerClient, PoolKey};
 use crate::database::bookmark::parse_bookmark;
 use crate::failures::unknown;
 use crate::limits::FORWARD_DEPOSED_GRACE;
-use crate::node::databases::is_system;
 
 /// Why a forwarded request failed.
 #[derive(Debug)]
@@ -110,9 +109,7 @@ impl ForwardConnection {
     /// Returns the options with the bookmark prefix of the database in place of its name. On the other member, the name may stand
     /// for another database by now, and a transaction that runs again would be committed there.
     fn addressed(&self, options: &TransactionOptions) -> TransactionOptions {
-        let system = options.database.clone().filter(|name| is_system(name));
-        let database = system.unwrap_or_else(|| Arc::clone(&self.bookmark_prefix));
-        TransactionOptions { database: Some(database), ..options.clone() }
+        TransactionOptions { database: Some(Arc::clone(&self.bookmark_prefix)), ..options.clone() }
     }
 
     /// Writes BEGIN. It is sent together with the next request whose answer is awaited.

@@ -13,14 +13,16 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use arc_swap::Guard;
 use parking_lot::Mutex;
 use samyama_base::histogram::{BOUNDS_US, Histogram};
 use samyama_config::{Config, ReadLevel};
 use samyama_exec::Resources;
 use samyama_exec::procedure::{Procedure, ProcedureRegistry};
-use samyama_graph::{DatabaseRecord, Value};
+use samyama_graph::Value;
 use samyama_raft::replicas::{ReplicaHost, Replicas, Reports};
 use samyama_raft::{GroupId, MemberId, MembershipState, RaftProcess, RaftStatus, Tokio};
+use samyama_replica::catalog::{DatabaseRecord, SharedCatalog, SystemCatalog};
 use samyama_replica::engine::cores::CORES;
 use tokio::sync::Semaphore;
 use tokio::sync::futures::Notified;
@@ -71,11 +73,13 @@ pub struct NodeContext {
     pub unsent_bytes: Arc<AtomicUsize>,
     /// The number of open explicit transactions.
     pub transactions_open: AtomicUsize,
+    /// Lets administration commands run one after the other, because any two of them conflict.
+    pub(crate) command_lock: Arc<tokio::sync::Mutex<()>>,
     /// Whether the node is being stopped. Its own clients cannot begin anything new then.
     stopping: AtomicBool,
     /// The logs of the databases, and the connections to other members. None if nothing is kept on disk.
     raft: Option<RaftProcess>,
-    /// The replicas of all databases but the first database. None if nothing is kept on disk.
+    /// The replicas of all databases but `system`. None if nothing is kept on disk.
     replicas: OnceLock<Replicas<Tokio>>,
     databases: OpenDatabases,
     /// The declarations of all procedures, encoded for the front end.
@@ -112,10 +116,10 @@ impl NodeContext {
         planner: Planner,
         memory: Arc<MemoryManager>,
         raft: Option<RaftProcess>,
-        home: Arc<Database>,
+        databases: OpenDatabases,
     ) -> io::Result<Arc<Self>> {
         let declarations = procedures.encode();
-        home.plans.define_procedures(Arc::clone(&declarations));
+        databases.system.plans.define_procedures(Arc::clone(&declarations));
         let resources = Resources {
             procedures,
             memory: Some(Arc::<MemoryManager>::clone(&memory)),
@@ -146,7 +150,7 @@ impl NodeContext {
             seeds: Seeds::default(),
             slow: SlowStatements::default(),
             planner,
-            security: Security::start(config, raft.clone())?,
+            security: Security::start(config, Arc::clone(&databases.system), Arc::clone(&databases.catalog))?,
             pool: Arc::new(Semaphore::new(POOL_THREADS_MAX)),
             composites: Arc::new(Semaphore::new(COMPOSITES_MAX)),
             streams_waiting: Semaphore::new(STREAMS_WAITING_MAX),
@@ -156,20 +160,35 @@ impl NodeContext {
             stopping: AtomicBool::new(false),
             raft,
             replicas: OnceLock::new(),
-            databases: OpenDatabases::new(home),
+            command_lock: Arc::default(),
+            databases,
             procedures: Mutex::new(declarations),
         }))
     }
 
-    /// Returns the database that every node has. Its log also contains the users and the list of databases.
-    /// Clients whose users have no other home database and that name none get this one.
-    pub fn home(&self) -> &Arc<Database> {
-        self.databases.home()
+    /// Returns the database `system`, whose members are those of the cluster.
+    pub fn system(&self) -> &Arc<Database> {
+        &self.databases.system
+    }
+
+    /// Returns the users, privileges, databases and aliases, as far as this node has applied `system`.
+    pub fn catalog(&self) -> Guard<Arc<SystemCatalog>> {
+        self.databases.catalog.load()
+    }
+
+    /// Waits until this node has applied the first transaction of the cluster. Returns false if that takes too long.
+    pub async fn wait_until_initialised(&self, timeout: Duration) -> bool {
+        let mut changes = self.shared_catalog().changes();
+        tokio::time::timeout(timeout, changes.wait_for(|_| self.catalog().is_initialised())).await.is_ok()
+    }
+
+    pub fn shared_catalog(&self) -> &Arc<SharedCatalog> {
+        &self.databases.catalog
     }
 
     /// Returns what a name stands for, in upper or lower case.
     pub fn database(&self, name: &str) -> DatabaseLookup {
-        self.databases.find(name, self.replicas())
+        self.databases.find(name, self.settings.node, self.replicas())
     }
 
     /// Begins to open, move and delete the replicas of this node.
@@ -184,17 +203,12 @@ impl NodeContext {
         self.replicas.get()
     }
 
-    /// Returns a number that changes with the list of databases and aliases.
-    pub fn list_version(&self) -> u128 {
-        self.home().replica.with_published(|published| published.view.databases().fingerprint())
-    }
-
-    /// Waits until the other nodes know the list, if it has changed since it had the version `before`.
-    pub async fn announce_list(&self, before: Option<u128>) {
+    /// Waits until the other nodes know the catalog, if it has changed since it had the version `before`.
+    pub async fn announce_catalog(&self, before: Option<u128>) {
         if let (Some(replicas), Some(before)) = (self.replicas(), before)
-            && before != self.list_version()
+            && before != self.catalog().version
         {
-            replicas.announce(self.home().replica.with_published(|published| published.index)).await;
+            replicas.announce(self.system().replica.with_published(|published| published.index)).await;
         }
     }
 
@@ -210,7 +224,7 @@ impl NodeContext {
 
     /// Returns the members and the leader of a database that this node does not serve.
     pub fn located(&self, record: &DatabaseRecord) -> RaftStatus {
-        placement::located(record, &self.home().raft.status(), &self.reports())
+        placement::located(record, &self.system().raft.status(), &self.reports())
     }
 
     /// Returns all open databases, by name.

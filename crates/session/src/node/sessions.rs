@@ -13,7 +13,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 use samyama_api::ConnectionInfo;
 use samyama_base::clock::now_ns;
-use samyama_graph::{Map, Value};
+use samyama_exec::expression::functions::to_text;
+use samyama_graph::{DateTime, Duration, Map, Value, Zone};
 
 use super::Row;
 use super::interrupt::Interrupt;
@@ -36,7 +37,7 @@ struct SessionActivity {
     /// Ends what the session does, from another task.
     interrupt: Arc<Interrupt>,
     /// What the session runs or has open now.
-    current: Mutex<Option<Current>>,
+    current: Arc<Mutex<Option<Current>>>,
     /// Ids that the registry has reserved for the next transactions of this session.
     numbers: Mutex<Range<u64>>,
 }
@@ -75,16 +76,16 @@ impl Drop for SessionRegistration {
 }
 
 /// The open transaction of a session, for procedures that ask about it.
-#[derive(Clone)]
-pub struct OwnTransaction(Arc<SessionActivity>);
+#[derive(Clone, Default)]
+pub struct OwnTransaction(Arc<Mutex<Option<Current>>>);
 
 impl OwnTransaction {
     pub fn metadata(&self) -> Arc<Map> {
-        self.0.current.lock().as_ref().map(|current| Arc::clone(&current.metadata)).unwrap_or_default()
+        self.0.lock().as_ref().map(|current| Arc::clone(&current.metadata)).unwrap_or_default()
     }
 
     pub fn add_metadata(&self, more: &Map) {
-        if let Some(current) = self.0.current.lock().as_mut() {
+        if let Some(current) = self.0.lock().as_mut() {
             let metadata = Arc::make_mut(&mut current.metadata);
             more.iter().for_each(|(key, value)| metadata.insert(Arc::clone(key), value.clone()));
         }
@@ -93,7 +94,7 @@ impl OwnTransaction {
 
 impl SessionRegistration {
     pub fn own_transaction(&self) -> OwnTransaction {
-        OwnTransaction(Arc::clone(&self.doing))
+        OwnTransaction(Arc::clone(&self.doing.current))
     }
 
     /// Notes who has logged on.
@@ -159,7 +160,7 @@ impl SessionRegistry {
         interrupt: Arc<Interrupt>,
     ) -> SessionRegistration {
         let connection = self.next_connection.fetch_add(1, Ordering::Relaxed) + 1;
-        let (current, numbers) = (Mutex::default(), Mutex::default());
+        let (current, numbers) = (Arc::default(), Mutex::default());
         let user = Mutex::new(Arc::from(""));
         let doing =
             SessionActivity { connection, info, connected_ns: now_ns(), user, interrupt, current, numbers };
@@ -211,28 +212,40 @@ impl SessionRegistry {
         self.sessions().iter().filter(|doing| is_busy(doing)).count()
     }
 
-    /// Returns a row for each transaction that runs or is open.
-    pub fn transactions(&self) -> Vec<Row> {
+    /// Returns a row for each transaction that runs or is open, oldest first. No `ids` stand for all.
+    pub fn transactions(&self, ids: &[Value]) -> Vec<Row> {
         let now = now_ns();
         let row = |doing: &Arc<SessionActivity>| {
             let current = doing.current.lock();
             let current = current.as_ref()?;
             let id = current.id();
             let status = if current.is_terminated { "Terminated" } else { "Running" };
-            Some(vec![
+            let is_asked =
+                ids.is_empty() || ids.iter().any(|one| matches!(one, Value::String(one) if **one == id));
+            let in_seconds =
+                |ns: i128| ((ns / 1_000_000_000) as i64, (ns / 1_000_000 % 1_000) as u32 * 1_000_000);
+            let (seconds, nanoseconds) = in_seconds(current.began_ns);
+            let start = Value::DateTime(DateTime { seconds, nanoseconds, zone: Zone::Offset(0) }.into());
+            let (seconds, nanoseconds) = in_seconds((now - current.began_ns).max(0));
+            let elapsed = Duration { months: 0, days: 0, seconds, nanoseconds: nanoseconds as i32 };
+            let row = vec![
+                ("database", Value::String(Arc::clone(&current.database))),
                 ("currentQueryId", Value::from(format!("{id}-query-{}", current.queries))),
                 ("transactionId", id.into()),
                 ("connectionId", connection_id(doing).into()),
                 ("clientAddress", client_address(doing).into()),
                 ("username", user(doing)),
                 ("currentQuery", Value::String(Arc::clone(&current.query))),
-                ("startMillis", Value::Integer((current.began_ns / 1_000_000) as i64)),
-                ("elapsedMillis", Value::Integer(((now - current.began_ns) / 1_000_000) as i64)),
+                ("startTime", to_text(&start).into()),
+                ("elapsedTime", Value::Duration(elapsed.into())),
                 ("status", status.into()),
                 ("metaData", Value::Map(Arc::clone(&current.metadata))),
-            ])
+                ("outerTransactionId", "".into()),
+                ("parameters", Map::new().into()),
+            ];
+            is_asked.then_some(((current.began_ns, current.number), row))
         };
-        self.sessions().iter().filter_map(row).collect()
+        self.sessions().iter().filter_map(row).collect::<BTreeMap<_, _>>().into_values().collect()
     }
 
     /// Returns a row for each session.

@@ -2,10 +2,9 @@
 //!
 //! They are written in Rust, so that an operator gets an answer while all threads for long statements are busy.
 
-mod accounts;
-mod databases;
 mod node;
 mod sessions;
+mod system;
 
 use std::sync::Arc;
 
@@ -20,7 +19,7 @@ use crate::resources::SessionState;
 
 /// Returns all procedures that are written in Rust.
 pub fn native() -> Vec<Arc<dyn Procedure>> {
-    let own = [accounts::PROCEDURES, databases::PROCEDURES, node::PROCEDURES, sessions::PROCEDURES];
+    let own = [system::PROCEDURES, node::PROCEDURES, sessions::PROCEDURES];
     LIBRARY.iter().copied().chain(own).flatten().map(Native::to_procedure).collect()
 }
 
@@ -39,4 +38,8 @@ fn listed(context: &dyn ProcedureContext, list: impl FnOnce(&SessionState) -> Ve
         context.declaration().columns.iter().map(|column| value(&column.name)).collect()
     };
     rows(list(session(context)?).into_iter().map(ordered).collect::<Result<_, _>>()?)
+}
+
+fn number(number: impl Into<Option<u64>>) -> Value {
+    number.into().map_or(Value::Null, |number| Value::Integer(number.min(i64::MAX as u64) as i64))
 }

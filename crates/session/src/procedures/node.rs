@@ -9,12 +9,12 @@ use samyama_base::clock::now_ns;
 use samyama_base::histogram::BOUNDS_US;
 use samyama_base::os_usage;
 use samyama_exec::procedure::ProcedureContext;
-use samyama_graph::Value;
+use samyama_graph::{Action, Value};
 use samyama_procedures::native::{Native, Opened, rows};
 use samyama_raft::{MembershipState, Reason};
 use samyama_replica::consensus::role_name;
 
-use super::{listed, session};
+use super::{listed, number, session};
 use crate::database::Database;
 use crate::node::{NodeContext, Row};
 use crate::resources::SessionState;
@@ -26,13 +26,13 @@ pub const PROCEDURES: &[Native] = &[
             residentMemory :: INTEGER, diskFree :: INTEGER, diskTotal :: INTEGER, logBytes :: INTEGER, \
             connections :: INTEGER, connectionsLimit :: INTEGER)",
         description: "How this node is, and how much of its limits it uses.",
-        privileges: &["show_server"],
+        privileges: &[Action::ShowServer],
         ..Native::dbms(|_, context| listed(context, |session| vec![node(&session.node_context)]))
     },
     Native {
         signature: "samyama.cluster() :: (id :: INTEGER, bolt :: STRING, http :: STRING, role :: STRING, \
             voter :: BOOLEAN)",
-        description: "The members of the cluster.",
+        description: "The members of this database. Those of `system` are the members of the cluster.",
         ..Native::dbms(|_, context| listed(context, |session| members(&session.database)))
     },
     Native {
@@ -40,7 +40,7 @@ pub const PROCEDURES: &[Native] = &[
             leader :: INTEGER, reason :: STRING)",
         description: "The newest changes of leadership that this node has noticed, oldest first. The reason is known \
             to the node that won.",
-        privileges: &["show_server"],
+        privileges: &[Action::ShowServer],
         ..Native::dbms(|_, context| listed(context, |session| of_each_database(session, elections)))
     },
     Native {
@@ -48,14 +48,14 @@ pub const PROCEDURES: &[Native] = &[
             lagEntries :: INTEGER, lagMillis :: INTEGER, answeredMillis :: INTEGER)",
         description: "How far the members are behind, for each database that this node leads, and how long ago they \
             last answered.",
-        privileges: &["show_server"],
+        privileges: &[Action::ShowServer],
         ..Native::dbms(|_, context| listed(context, |session| of_each_database(session, replication)))
     },
     Native {
         signature: "samyama.flushTimes() :: (upToMicros :: INTEGER, count :: INTEGER)",
         description: "How long this node's disk took to flush the log in the last five minutes. In the last row are \
             all that took longer.",
-        privileges: &["show_server"],
+        privileges: &[Action::ShowServer],
         ..Native::dbms(|_, context| listed(context, |session| flush_times(&session.node_context)))
     },
     Native {
@@ -63,13 +63,13 @@ pub const PROCEDURES: &[Native] = &[
             planMillis :: INTEGER, rows :: INTEGER, database :: STRING, username :: STRING, query :: STRING, \
             error :: STRING)",
         description: "The newest statements on this node that took log.slow_query_ms or longer, newest first.",
-        privileges: &["show_transaction"],
+        privileges: &[Action::ShowTransaction],
         ..Native::dbms(|_, context| listed(context, |session| session.node_context.slow.rows()))
     },
     Native {
         signature: "samyama.settings() :: (name :: STRING, value :: STRING)",
         description: "The settings of this node.",
-        privileges: &["show_setting"],
+        privileges: &[Action::ShowSetting],
         ..Native::dbms(settings)
     },
     Native {
@@ -82,7 +82,17 @@ pub const PROCEDURES: &[Native] = &[
         description: "The version of Neo4j whose syntax and protocol this server speaks; its own is samyama.version().",
         ..Native::dbms(components)
     },
+    Native {
+        signature: "db.info() :: (id :: STRING, name :: STRING, creationDate :: STRING)",
+        description: "Information about the database.",
+        ..Native::read(info)
+    },
 ];
+
+fn info(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let database = &session(context)?.database;
+    rows(vec![[&database.uuid, &database.name, ""].map(Value::from).into()])
+}
 
 /// Tools choose their syntax by this version, so it is Neo4j's.
 fn components(_: &[Value], _: &mut dyn ProcedureContext) -> Opened {
@@ -117,16 +127,12 @@ fn members(database: &Database) -> Vec<Row> {
     members.collect()
 }
 
-fn number(number: impl Into<Option<u64>>) -> Value {
-    number.into().map_or(Value::Null, |number| Value::Integer(number.min(i64::MAX as u64) as i64))
-}
-
 fn sentence(text: Option<String>) -> Value {
     text.map_or(Value::Null, Value::from)
 }
 
 fn node(node_context: &NodeContext) -> Row {
-    let (status, lifecycle) = (node_context.home().raft.status(), &node_context.lifecycle);
+    let (status, lifecycle) = (node_context.system().raft.status(), &node_context.lifecycle);
     let failure = lifecycle.failure().map(|why| why.to_string()).or(status.fatal);
     let state = match &status.membership_state {
         _ if failure.is_some() => "failed",

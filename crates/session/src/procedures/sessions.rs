@@ -2,7 +2,7 @@
 
 use samyama_exec::ExecError;
 use samyama_exec::procedure::ProcedureContext;
-use samyama_graph::Value;
+use samyama_graph::{Action, Value};
 use samyama_procedures::native::{Native, Opened, rows};
 
 use super::{listed, session};
@@ -12,23 +12,20 @@ pub const PROCEDURES: &[Native] = &[
         signature: "samyama.connections() :: (connectionId :: STRING, connectMillis :: INTEGER, connector :: STRING, \
             username :: STRING, userAgent :: STRING, clientAddress :: STRING)",
         description: "The connections of this node.",
-        privileges: &["show_connection"],
+        privileges: &[Action::ShowConnection],
         ..Native::dbms(|_, context| listed(context, |session| session.node_context.registry.connections()))
     },
     Native {
-        signature: "samyama.transactions() :: (transactionId :: STRING, connectionId :: STRING, \
-            clientAddress :: STRING, username :: STRING, currentQuery :: STRING, currentQueryId :: STRING, \
-            startMillis :: INTEGER, status :: STRING, elapsedMillis :: INTEGER, metaData :: MAP)",
-        description: "The transactions that are open on this node.",
-        privileges: &["show_transaction"],
-        ..Native::dbms(|_, context| listed(context, |session| session.node_context.registry.transactions()))
+        signature: "show.transactions(names :: LIST<ANY>, kinds :: LIST<STRING>) :: (database :: STRING, \
+                    transactionId :: STRING, currentQueryId :: STRING, connectionId :: STRING, clientAddress :: STRING, \
+                    username :: STRING, currentQuery :: STRING, startTime :: STRING, status :: STRING, \
+                    elapsedTime :: DURATION, metaData :: MAP, outerTransactionId :: STRING, parameters :: MAP)",
+        ..Native::internal(transactions)
     },
     Native {
-        signature: "samyama.terminate(ids :: LIST<STRING>) :: (transactionId :: STRING, username :: STRING, \
-            message :: STRING)",
-        description: "End transactions of this node.",
-        privileges: &["terminate_transaction"],
-        ..Native::dbms(terminate)
+        signature: "show.terminate(names :: LIST<ANY>, kinds :: LIST<STRING>) :: (transactionId :: STRING, \
+                    username :: STRING, message :: STRING)",
+        ..Native::internal(terminate)
     },
     Native {
         signature: "tx.getMetaData() :: (metadata :: MAP)",
@@ -42,8 +39,13 @@ pub const PROCEDURES: &[Native] = &[
     },
 ];
 
+fn transactions(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let [Value::List(ids), _] = arguments else { return rows(Vec::new()) };
+    listed(context, |session| session.node_context.registry.transactions(ids))
+}
+
 fn terminate(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let [Value::List(ids)] = arguments else { return rows(Vec::new()) };
+    let [Value::List(ids), _] = arguments else { return rows(Vec::new()) };
     listed(context, |session| session.node_context.registry.terminate(ids))
 }
 

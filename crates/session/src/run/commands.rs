@@ -1,30 +1,48 @@
 //! What follows a command that changes users, privileges or databases: the audit log, its announcement, and WAIT.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use samyama_api::Failure;
+use tokio::sync::OwnedMutexGuard;
 
 use super::ClientSession;
 use super::statement::ResultState;
-use crate::admit::{Admitted, Execution, changes_accounts};
+use crate::admit::Admitted;
+use crate::failures::of_execution;
 use crate::node::databases::waiting::Awaited;
 use crate::security::Event;
+
+/// After this time a command runs without the command lock, whose holder may be waiting for an open transaction.
+const COMMAND_LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What has to be known from before a command ran.
 pub(super) struct StartedCommand {
     admitted: Admitted,
-    /// The version of the list of databases.
-    list_before: u128,
+    /// The version of the catalog.
+    catalog_before: u128,
     awaited: Option<Awaited>,
+    lock: Option<OwnedMutexGuard<()>>,
 }
 
 impl ClientSession {
-    /// Returns None if the statement runs no such command.
-    pub(super) fn begin_command(&self, admitted: &Admitted) -> Result<Option<Box<StartedCommand>>, Failure> {
-        if !changes_accounts(&admitted.prepared.plan) || admitted.execution() == Execution::Explain {
-            return Ok(None);
+    pub(super) async fn begin_command(&self, admitted: &Admitted) -> Result<Box<StartedCommand>, Failure> {
+        let node_context = &self.client.node_context;
+        let mut lock = None;
+        if self.open.is_none() {
+            let locking = tokio::time::timeout(
+                COMMAND_LOCK_TIMEOUT,
+                Arc::clone(&node_context.command_lock).lock_owned(),
+            );
+            lock = self.client.interrupt.guard(locking).await?.ok();
         }
-        let (list_before, awaited) =
-            (self.client.node_context.list_version(), self.client.awaited_database(admitted)?);
-        Ok(Some(Box::new(StartedCommand { admitted: admitted.clone(), list_before, awaited })))
+        let awaited = self.client.awaited_database(admitted).map_err(|error| of_execution(&error, false))?;
+        Ok(Box::new(StartedCommand {
+            admitted: admitted.clone(),
+            catalog_before: node_context.catalog().version,
+            awaited,
+            lock,
+        }))
     }
 
     /// The member that has run a command audits it and announces it. In a transaction, the announcement and WAIT follow its commit.
@@ -33,7 +51,8 @@ impl ClientSession {
         command: Box<StartedCommand>,
         state: &ResultState,
     ) -> Result<(), Failure> {
-        let StartedCommand { admitted, list_before, awaited } = *command;
+        let StartedCommand { admitted, catalog_before, awaited, lock } = *command;
+        drop(lock);
         let client = &self.client;
         if let ResultState::Running(running) = state {
             if running.counters.system_updates > 0 {
@@ -46,8 +65,8 @@ impl ClientSession {
                 );
             }
             match &mut self.open {
-                Some(open) => open.list_before = open.list_before.or(Some(list_before)),
-                None => client.node_context.announce_list(Some(list_before)).await,
+                Some(open) => open.catalog_before = open.catalog_before.or(Some(catalog_before)),
+                None => client.node_context.announce_catalog(Some(catalog_before)).await,
             }
         } else {
             self.has_forwarded_command = true;
@@ -69,7 +88,7 @@ impl ClientSession {
     pub(super) async fn follow_forwarded_command(&mut self) {
         if std::mem::take(&mut self.has_forwarded_command) {
             Box::pin(
-                self.client.node_context.home().catch_up(self.client.node_context.settings.read_timeout),
+                self.client.node_context.system().catch_up(self.client.node_context.settings.read_timeout),
             )
             .await;
         }

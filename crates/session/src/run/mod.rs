@@ -200,7 +200,7 @@ impl Session for ClientSession {
             self.move_transaction(&admitted.settings, options);
         }
         if let Some(open) = &mut self.open {
-            open.changes_accounts |= crate::admit::changes_accounts(&admitted.prepared.plan);
+            open.changes_system |= crate::admit::changes_system(&admitted.prepared.plan);
         }
         Ok(self.open_result(Pending::new(admitted, options, started)))
     }
@@ -272,10 +272,10 @@ impl Session for ClientSession {
         let settings = Arc::clone(&open.settings);
         // If another member has forwarded the transaction, that member waits.
         let awaited = if note.is_none() { std::mem::take(&mut open.awaited) } else { Vec::new() };
-        let list_before = open.list_before;
+        let catalog_before = open.catalog_before;
         let index = Box::pin(self.commit_open(open, note)).await;
-        if list_before.is_some() {
-            Box::pin(self.client.node_context.announce_list(list_before)).await;
+        if catalog_before.is_some() {
+            Box::pin(self.client.node_context.announce_catalog(catalog_before)).await;
         }
         self.client.written_at = Instant::now();
         self.client.registration.end(true);
@@ -320,7 +320,7 @@ impl ClientSession {
             settings: &open.settings,
             options: &open.options,
             is_untouched: open.is_untouched() && self.results.len() == 0,
-            changes_accounts: open.changes_accounts,
+            changes_system: open.changes_system,
         })
     }
 
@@ -476,7 +476,10 @@ impl ClientSession {
             return Ok(());
         }
         let Some(ResultState::Pending(pending)) = self.results.remove(&qid) else { return Ok(()) };
-        let command = self.begin_command(&pending.admitted)?;
+        let is_command = crate::admit::changes_system(&pending.admitted.prepared.plan)
+            && pending.admitted.execution() != Execution::Explain;
+        let command =
+            if is_command { Some(Box::pin(self.begin_command(&pending.admitted)).await?) } else { None };
         let state = match pending.admitted.execution() {
             Execution::Explain => {
                 let database = &pending.admitted.settings.database;

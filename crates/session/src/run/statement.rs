@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use samyama_api::{Failure, TransactionOptions};
-use samyama_exec::{CancelFlag, CompletedWaits, Counters, ExecError, Parameters, SecurityContext};
+use samyama_exec::{CancelFlag, CompletedWaits, Counters, ExecError, Resources, SecurityContext};
 use samyama_graph::{Digest, Map, Value};
 use samyama_raft::{Leadership, LogIndex};
 use samyama_replica::answer::StoredResult;
@@ -221,13 +221,17 @@ impl ClientSession {
             keys: TransactionKeys { forward: settings.forward.map(|note| note.key), client },
             digest,
             program: Program::Cached(Arc::<Prepared>::clone(prepared)),
-            parameters: Parameters { named: Arc::clone(parameters), literals: prepared.literals.to_vec() },
+            parameters: prepared.bind(parameters),
             memory_bytes_max: self.client.node_context.settings.query_memory_bytes_max,
             deadline: settings.deadline,
             exclusive_timeout: self.client.node_context.settings.exclusive_write_timeout,
             cancel,
             transaction_ns,
-            resources: Arc::clone(&settings.database.resources),
+            resources: match prepared.plan.administration() {
+                // An operator must be able to drop a database or lock out a user when the memory is full.
+                Some(_) => Arc::new(Resources { memory: None, ..(*settings.database.resources).clone() }),
+                None => Arc::clone(&settings.database.resources),
+            },
             security: security.clone(),
             waits: CompletedWaits::default(),
         }

@@ -61,7 +61,7 @@ impl Summary<'_> {
             };
             put(&words.bookmark, self.bookmark.map_or_else(own, value));
         }
-        put(&words.db, value(if self.settings.system { &words.system } else { database }));
+        put(&words.db, value(database));
         if let Some(stats) = stats(&self.counters, words) {
             put(&words.stats, stats.into());
         }

@@ -5,8 +5,6 @@ use std::sync::Arc;
 
 use samyama_graph::Value;
 
-use crate::node::databases::SYSTEM;
-
 macro_rules! words {
     ($($name:ident = $text:expr),* $(,)?) => {
         pub struct Words { $(pub $name: Arc<str>),* }
@@ -26,7 +24,7 @@ words! {
     leader = "_samyama_leader", contains_updates = "contains-updates", nodes_created = "nodes-created",
     relationships_created = "relationships-created", properties_set = "properties-set", labels_added = "labels-added",
     // Values of summaries.
-    system = SYSTEM, read = "r", read_write = "rw", write = "w", schema = "s",
+    read = "r", read_write = "rw", write = "w", schema = "s",
     linearizable = "linearizable", lease = "lease", stale = "stale", bookmarked = "bookmark", bounded = "bounded",
     omitted = "00001", omitted_text = "note: successful completion - omitted result",
     success = "00000", success_text = "note: successful completion",

@@ -36,10 +36,10 @@ pub struct ExplicitTransaction {
     pub mode: Mode,
     /// The databases for which statements have said WAIT.
     pub awaited: Vec<Awaited>,
-    /// The version of the list of databases before the first command about users or databases, if one has run on this node.
-    pub list_before: Option<u128>,
+    /// The version of the catalog before the first command about users or databases, if one has run on this node.
+    pub catalog_before: Option<u128>,
     /// Whether a command about users or databases has been admitted.
-    pub changes_accounts: bool,
+    pub changes_system: bool,
     _admission: Admission,
 }
 
@@ -80,8 +80,8 @@ impl ExplicitTransaction {
             began_ns: now_ns(),
             mode,
             awaited: Vec::new(),
-            list_before: None,
-            changes_accounts: false,
+            catalog_before: None,
+            changes_system: false,
             _admission: admission,
         }
     }

@@ -6,7 +6,8 @@ use parking_lot::Mutex;
 use samyama_api::Failure;
 use samyama_base::clock::now_ns;
 use samyama_exec::{ExternalUser, SecurityContext};
-use samyama_graph::{Accounts, Databases, Requirement, Rights, User, View};
+use samyama_graph::{Action, Privilege, Requirement, Resource, Rights, Segment};
+use samyama_replica::catalog::{SYSTEM, SystemCatalog};
 
 use super::principal::Principal;
 use super::{LoggedOn, Security};
@@ -14,23 +15,10 @@ use crate::failures;
 
 /// A security context with everything on which it depends.
 struct Known {
-    /// The fingerprint of the users and roles.
-    accounts: u128,
-    /// The fingerprint of the list of databases.
-    databases: u128,
+    catalog_version: u128,
     database: Arc<str>,
     impersonated: Option<Arc<str>>,
     security_context: SecurityContext,
-}
-
-/// The database in which somebody wants to do something.
-#[derive(Clone, Copy)]
-pub struct DatabaseScope<'a> {
-    pub database: &'a Arc<str>,
-    /// Whether it is the home database of users for whom none was set.
-    pub is_first: bool,
-    /// All databases with their aliases. The home database of a user may be an alias.
-    pub all: &'a Databases,
 }
 
 /// Who a session is.
@@ -75,58 +63,56 @@ impl Identity {
         self.is_forwarded
     }
 
-    /// Returns what the session may do in a database. `accounts` are the present users and roles.
+    /// Returns what the session may do in a database. Every user may use `system`.
     ///
     /// # Errors
     /// The client has to log on first, its user may not use the database, or there is no such user any more.
     pub fn security_context(
         &self,
         security: &Security,
-        accounts: &Accounts,
-        place: DatabaseScope<'_>,
+        database: &Arc<str>,
         impersonated: Option<&Arc<str>>,
     ) -> Result<SecurityContext, Failure> {
-        let mut last = self.last.lock();
+        let (catalog, mut last) = (security.catalog.load(), self.last.lock());
         if let Some(known) = &*last
-            && known.accounts == accounts.fingerprint()
-            && known.databases == place.all.fingerprint()
-            && known.database == *place.database
+            && known.catalog_version == catalog.version
+            && known.database == *database
             && known.impersonated.as_ref() == impersonated
         {
             return Ok(known.security_context.clone());
         }
         let own = match &self.principal {
-            Principal::Program => SecurityContext::default(),
+            Principal::Program => without_user(database),
             // A member that forwards without a name has decided that its clients need none.
-            Principal::Claimed(_) if self.is_forwarded || !security.requires_logon(accounts) => {
-                SecurityContext::default()
+            Principal::Claimed(_) if self.is_forwarded || !security.requires_logon() => {
+                without_user(database)
             }
             Principal::Claimed(_) | Principal::Nobody => return Err(failures::not_logged_on()),
             Principal::User(name) => {
-                of_user(accounts, name, place).ok_or_else(|| failures::user_gone(name))?
+                of_user(&catalog, name, None, database).ok_or_else(|| failures::user_gone(name))?
             }
-            Principal::External(user) => {
-                of_external(accounts, user, place).ok_or_else(|| failures::user_gone(&user.name))?
-            }
+            Principal::External(user) => of_user(&catalog, &user.name, Some(user), database)
+                .ok_or_else(|| failures::user_gone(&user.name))?,
         };
         let security_context = match impersonated {
             None => own,
             Some(other) => {
-                let requirement = Requirement { action: "impersonate".into(), name: Arc::clone(other) };
+                let requirement = Requirement { action: Action::Impersonate, name: Arc::clone(other) };
                 let is_allowed = !own.must_change_password && own.demand(&requirement).is_ok();
-                let of_other = is_allowed.then(|| of_user(accounts, other, place)).flatten();
+                let of_other = is_allowed.then(|| of_user(&catalog, other, None, database)).flatten();
                 // The answer is the same if there is no such user, so that nobody can find out who exists.
                 let of_other = of_other.ok_or_else(|| failures::cannot_impersonate(other))?;
                 SecurityContext { must_change_password: false, ..of_other }
             }
         };
-        security_context
-            .demand(&Requirement { action: "access".into(), name: "".into() })
-            .map_err(failures::forbidden)?;
+        if !security_context.is_on_system {
+            security_context
+                .demand(&Action::Access.into())
+                .map_err(|error| failures::of_execution(&error, false))?;
+        }
         *last = Some(Known {
-            accounts: accounts.fingerprint(),
-            databases: place.all.fingerprint(),
-            database: Arc::clone(place.database),
+            catalog_version: catalog.version,
+            database: Arc::clone(database),
             impersonated: impersonated.cloned(),
             security_context: security_context.clone(),
         });
@@ -134,49 +120,38 @@ impl Identity {
     }
 }
 
-/// Returns whether the user of a statement may use a database. `view` is the graph with the users and the list of databases,
-/// and `first` the name of the database that has it.
-pub fn may_access(user: &SecurityContext, first: &str, view: &View, database: &Arc<str>) -> bool {
+/// Returns whether the user of a statement may use a database.
+pub fn may_access(catalog: &SystemCatalog, user: &SecurityContext, database: &str) -> bool {
     let Some(name) = &user.user else { return true };
-    let place = DatabaseScope { database, is_first: **database == *first, all: view.databases() };
-    let there = match &user.external {
-        Some(external) => of_external(view.accounts(), external, place),
-        None => of_user(view.accounts(), name, place),
-    };
-    there.is_some_and(|there| there.demand(&Requirement { action: "access".into(), name: "".into() }).is_ok())
+    catalog
+        .rights(name, user.external.as_deref(), database)
+        .is_some_and(|rights| rights.allow(&Action::Access.into()))
 }
 
-/// Returns what a user may do in a database. Returns None if there is no such user, or if the user is suspended.
-fn of_user(accounts: &Accounts, name: &Arc<str>, place: DatabaseScope<'_>) -> Option<SecurityContext> {
-    let user = accounts.user(name).filter(|user| !user.is_suspended)?;
-    let rights = Arc::new(Rights::of(accounts, name, place.database, is_home(Some(user), place))?);
+/// Returns what a user may do in a database. Returns None if the user may not log on any more.
+fn of_user(
+    catalog: &SystemCatalog,
+    name: &Arc<str>,
+    token: Option<&Arc<ExternalUser>>,
+    database: &str,
+) -> Option<SecurityContext> {
     Some(SecurityContext {
         user: Some(Arc::clone(name)),
-        rights: Some(rights),
-        external: None,
-        must_change_password: user.must_change_password,
-    })
-}
-
-/// Returns what somebody with a token may do in a database. Returns None if the user may not log on any more.
-fn of_external(
-    accounts: &Accounts,
-    user: &Arc<ExternalUser>,
-    place: DatabaseScope<'_>,
-) -> Option<SecurityContext> {
-    let (roles, account) = (user.all_roles(accounts)?, accounts.user(&user.name));
-    let rights = Rights::with_roles(accounts, (&user.name, roles), place.database, is_home(account, place));
-    Some(SecurityContext {
-        user: Some(Arc::clone(&user.name)),
-        rights: Some(Arc::new(rights)),
-        external: Some(Arc::clone(user)),
+        rights: Some(Arc::new(catalog.rights(name, token.map(Arc::as_ref), database)?)),
+        external: token.cloned(),
         // Nobody needs a password who has a token.
-        must_change_password: false,
+        must_change_password: token.is_none() && catalog.users.get(name)?.must_change_password,
+        is_on_system: database == SYSTEM,
     })
 }
 
-/// Returns whether a database is the home database of a user.
-fn is_home(user: Option<&Arc<User>>, place: DatabaseScope<'_>) -> bool {
-    let Some(home) = user.and_then(|user| user.home_database.as_deref()) else { return place.is_first };
-    place.all.target(home).map_or(home, |target| target).eq_ignore_ascii_case(place.database)
+/// Returns the context of a client who need not log on. It allows everything, except to see the graph of `system`.
+fn without_user(database: &str) -> SecurityContext {
+    use Action::{DatabaseActions, DbmsActions, StartDatabase, StopDatabase, TransactionManagement};
+    let granted =
+        |action| Privilege { is_denied: false, action, segment: Segment::All, resource: Resource::All };
+    let all = [DatabaseActions, DbmsActions, StartDatabase, StopDatabase, TransactionManagement].map(granted);
+    let is_on_system = database == SYSTEM;
+    let rights = is_on_system.then(|| Arc::new(Rights::new("", SYSTEM, Vec::new(), all.into())));
+    SecurityContext { rights, is_on_system, ..SecurityContext::default() }
 }

@@ -5,37 +5,31 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
 use samyama_api::{Auth, Failure};
 use samyama_base::log_throttle::LogThrottle;
 use samyama_config::{Authentication, Config};
 use samyama_exec::ExternalUser;
-use samyama_graph::{Accounts, Requirement, Rights};
-use samyama_raft::RaftProcess;
+use samyama_replica::catalog::SharedCatalog;
 
 use super::attempts::Attempts;
 use super::oidc::{Proven, Refused, TokenVerifier};
 use super::principal::Principal;
 use super::{Audit, ConnectionThrottle, Event, Passwords};
-use crate::database::{Database, HOME_DATABASE};
+use crate::database::Database;
 use crate::failures;
 
 /// The authentication scheme of a member that forwards for a client whose name it has checked. Only members may use
 /// it.
 pub const FORWARDED: &str = "samyama-relayed";
 /// The same for a client who has logged on with a token. The credentials are the roles that the token gives, as a
-/// list in JSON. Members that do not know this scheme refuse it. With [`FORWARDED`] they would leave these roles out.
+/// list in JSON.
 pub const FORWARDED_EXTERNAL: &str = "samyama-relayed-external";
-
-/// The first version of the peer protocol whose speakers can read users and roles in the log.
-const PEER_PROTOCOL_WITH_ACCOUNTS: u16 = 3;
 
 /// How long a node that does not know a password asks the other members whether the user was changed.
 pub const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// How long a client that logs on waits for the first user to be created.
 const FIRST_USER_TIMEOUT: Duration = Duration::from_secs(5);
-const FIRST_USER_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Where an attempt to log on comes from.
 #[derive(Clone, Copy, Debug, Default)]
@@ -72,17 +66,14 @@ pub struct Security {
     pub throttle: ConnectionThrottle,
     /// Limits how often refusals without a check are written into the audit log.
     refusals: LogThrottle,
-    /// Whether there is a user who may create users, with the fingerprint of the accounts in which one was looked
-    /// for.
-    has_administrator: Mutex<Option<(u128, bool)>>,
-    /// Knows which versions the other members have. None if this node has no others.
-    raft: Option<RaftProcess>,
+    system: Arc<Database>,
+    pub(super) catalog: Arc<SharedCatalog>,
 }
 
 impl Security {
     /// # Errors
     /// A thread cannot be started, the audit log cannot be opened, or the keys for tokens cannot be read.
-    pub fn start(config: &Config, raft: Option<RaftProcess>) -> io::Result<Self> {
+    pub fn start(config: &Config, system: Arc<Database>, catalog: Arc<SharedCatalog>) -> io::Result<Self> {
         let listen = &config.listen;
         Ok(Self {
             authentication: config.security.authentication,
@@ -93,18 +84,33 @@ impl Security {
             attempts: Attempts::default(),
             throttle: ConnectionThrottle::default(),
             refusals: LogThrottle::default(),
-            has_administrator: Mutex::default(),
-            raft,
+            system,
+            catalog,
         })
     }
 
-    /// Returns whether clients have to log on.
-    pub fn requires_logon(&self, accounts: &Accounts) -> bool {
-        if self.needs_first_user() {
-            // While there cannot be any user, nobody could log on.
-            return has_users(accounts) || self.members_know_accounts();
-        }
-        self.authentication == Authentication::Auto && self.has_administrator(accounts)
+    /// Returns whether clients have to log on. With `auto` that begins with the first user who may create users, because
+    /// nobody could go on if there were only others.
+    pub fn requires_logon(&self) -> bool {
+        self.needs_first_user()
+            || self.authentication == Authentication::Auto && self.catalog.load().has_administrator
+    }
+
+    /// Waits while there are no users, because the leader is just about to create the first one.
+    async fn wait_for_users(&self) {
+        let mut changes = self.catalog.changes();
+        drop(
+            tokio::time::timeout(
+                FIRST_USER_TIMEOUT,
+                changes.wait_for(|_| !self.catalog.load().users.is_empty()),
+            )
+            .await,
+        );
+    }
+
+    /// Returns the stored hash of a user who may log on with a password.
+    fn stored_hash(&self, name: &str) -> Option<Arc<str>> {
+        self.catalog.load().users.get(name).filter(|user| !user.is_suspended)?.password.clone()
     }
 
     /// Returns whether the node needs a first user, because nobody could log on without one.
@@ -116,59 +122,29 @@ impl Security {
         }
     }
 
-    /// Returns whether all members can read users and roles in the log. While one of them cannot, nothing may write
-    /// them.
-    pub fn members_know_accounts(&self) -> bool {
-        self.raft.as_ref().is_none_or(|raft| raft.peer_protocol_min() >= PEER_PROTOCOL_WITH_ACCOUNTS)
-    }
-
-    /// Returns whether a user may create users. If there were only others, and authentication began with the first
-    /// of them, nobody could go on.
-    fn has_administrator(&self, accounts: &Accounts) -> bool {
-        let mut known = self.has_administrator.lock();
-        if let Some((fingerprint, has)) = *known
-            && fingerprint == accounts.fingerprint()
-        {
-            return has;
-        }
-        let create_user = Requirement { action: "create_user".into(), name: "".into() };
-        let may_create = |(name, _): (&Arc<str>, _)| {
-            Rights::of(accounts, name, HOME_DATABASE, true).is_some_and(|rights| rights.allow(&create_user))
-        };
-        let has = accounts.users().any(may_create);
-        *known = Some((accounts.fingerprint(), has));
-        has
-    }
-
-    /// Finds out who a client is. `database` is the one with the users.
+    /// Finds out who a client is.
     ///
     /// # Errors
     /// The name, the password or the token is wrong, or there were too many attempts. The answer does not tell
     /// whether there is such a user.
-    pub async fn log_on(
-        &self,
-        database: &Database,
-        auth: &Auth,
-        client: LogonOrigin,
-    ) -> Result<LoggedOn, Failure> {
+    pub async fn log_on(&self, auth: &Auth, client: LogonOrigin) -> Result<LoggedOn, Failure> {
         let name = auth.principal.clone().unwrap_or_default();
-        let requires_logon =
-            database.replica.with_published(|published| self.requires_logon(published.view.accounts()));
+        let requires_logon = self.requires_logon();
         match auth.scheme.as_ref() {
             FORWARDED if client.is_forwarded => return Ok(Principal::User(name).into()),
             FORWARDED_EXTERNAL if client.is_forwarded => return forwarded_external(name, auth),
             "none" | "" if client.is_forwarded => return Ok(Principal::Claimed(name).into()),
             // Credentials are accepted without authentication, because some tools always send them.
             "none" | "basic" | "bearer" | "" if !requires_logon => return Ok(Principal::Claimed(name).into()),
-            "basic" => wait_for_users(database).await,
+            "basic" => self.wait_for_users().await,
             "bearer" if let Some(tokens) = &self.tokens => {
-                return self.log_on_with_token(database, tokens, auth, client).await;
+                return self.log_on_with_token(tokens, auth, client).await;
             }
             "none" | "" => return Err(self.refused(&name, client, failures::not_logged_on())),
             other => return Err(self.refused(&name, client, failures::unknown_scheme(other))),
         }
         let password = auth.credentials.clone().unwrap_or_default();
-        match self.check_password(database, &name, &password, client).await {
+        match self.check_password(&name, &password, client).await {
             Ok(_) => {
                 self.audit.note(Event::LoggedOn, &name, client.address, "");
                 Ok(Principal::User(name).into())
@@ -179,7 +155,7 @@ impl Security {
 
     async fn log_on_with_token(
         &self,
-        database: &Database,
+
         tokens: &TokenVerifier,
         auth: &Auth,
         client: LogonOrigin,
@@ -192,11 +168,9 @@ impl Security {
             self.note_refusal("", client, &why, is_signed);
             failure
         })?;
-        let may_log_on = || {
-            database.replica.with_published(|published| user.all_roles(published.view.accounts()).is_some())
-        };
+        let may_log_on = || self.catalog.load().roles_of(&user.name, Some(&user)).is_some();
         // The user may have got a role on another node a moment ago.
-        let is_welcome = may_log_on() || (database.catch_up(CATCH_UP_TIMEOUT).await && may_log_on());
+        let is_welcome = may_log_on() || (self.system.catch_up(CATCH_UP_TIMEOUT).await && may_log_on());
         if !is_welcome {
             let why =
                 "the user is suspended, or has no role: neither in the database, nor by oidc.group_roles";
@@ -234,7 +208,7 @@ impl Security {
     /// The password is wrong, there is no such user, or there were too many attempts.
     pub async fn check_password(
         &self,
-        database: &Database,
+
         name: &Arc<str>,
         password: &Arc<str>,
         client: LogonOrigin,
@@ -246,15 +220,15 @@ impl Security {
         if !failures.may_try(Instant::now()) {
             return Err(failures::too_many_attempts());
         }
-        let mut stored = stored_hash(database, name);
+        let mut stored = self.stored_hash(name);
         // This leaves the count of failures as it is, so that a busy client does not give new attempts to a guesser
         // who shares its address.
         if let Some(stored) = stored.clone().filter(|stored| self.passwords.is_remembered(password, stored)) {
             return Ok(stored);
         }
         let mut fits = self.passwords.fits(password, stored.as_ref()).await;
-        if !fits && database.catch_up(CATCH_UP_TIMEOUT).await {
-            let newer = stored_hash(database, name);
+        if !fits && self.system.catch_up(CATCH_UP_TIMEOUT).await {
+            let newer = self.stored_hash(name);
             if newer != stored {
                 fits = self.passwords.fits(password, newer.as_ref()).await;
                 stored = newer;
@@ -273,29 +247,6 @@ fn forwarded_external(name: Arc<str>, auth: &Auth) -> Result<LoggedOn, Failure> 
     let roles = serde_json::from_str(auth.credentials.as_deref().unwrap_or_default());
     let roles = roles.map_err(|error| failures::invalid(format!("The roles cannot be read: {error}.")))?;
     Ok(Principal::External(Arc::new(ExternalUser::new(name, roles))).into())
-}
-
-fn has_users(accounts: &Accounts) -> bool {
-    accounts.users().next().is_some()
-}
-
-/// Waits while there are no users, because the leader is just about to create the first one.
-async fn wait_for_users(database: &Database) {
-    let until = Instant::now() + FIRST_USER_TIMEOUT;
-    while !database.replica.with_published(|published| has_users(published.view.accounts())) {
-        if Instant::now() >= until {
-            return;
-        }
-        tokio::time::sleep(FIRST_USER_POLL_INTERVAL).await;
-    }
-}
-
-/// Returns the stored hash of a user who may log on with a password.
-fn stored_hash(database: &Database, name: &str) -> Option<Arc<str>> {
-    database.replica.with_published(|published| {
-        let user = published.view.accounts().user(name)?;
-        user.password.clone().filter(|_| !user.is_suspended)
-    })
 }
 
 /// Returns whether only programs on this machine can reach an address such as `127.0.0.1:7687`. An empty address

@@ -1,6 +1,6 @@
 //! Decides who a client is, and what a statement may do on behalf of its user.
 //!
-//! Users, roles and privileges are part of the graph of the first database (`samyama_graph::Accounts`), so every
+//! Users, roles and privileges are nodes of the database `system` (`samyama_replica::catalog`), so every
 //! member has the same ones. This module reads them, and never keeps a list of its own.
 //!
 //! # From a connection to a statement
@@ -32,6 +32,6 @@ pub mod principal;
 
 pub use self::audit::{Audit, Event};
 pub use self::connection_throttle::ConnectionThrottle;
-pub use self::identity::{DatabaseScope, Identity, may_access};
+pub use self::identity::{Identity, may_access};
 pub use self::logon::{CATCH_UP_TIMEOUT, FORWARDED, FORWARDED_EXTERNAL, LoggedOn, LogonOrigin, Security};
 pub use self::passwords::{HashingFailed, Passwords};

@@ -32,7 +32,7 @@ pub struct Host {
 }
 
 impl Host {
-    /// `first` is the node's member of the first group.
+    /// `first` is the node's member of the system group.
     pub fn start(life: &Arc<Life>, moves: &Arc<Moves>, first: &Member<Simulated>) -> Arc<Host> {
         let (changes, differs, served) = (watch::Sender::new(0), Mutex::default(), Mutex::default());
         let host =

@@ -1,4 +1,4 @@
-//! The list of databases. Each version belongs to an entry of the first group, and a node sees the one up to which it has
+//! The list of databases. Each version belongs to an entry of the system group, and a node sees the one up to which it has
 //! applied that log. So nodes can be behind, and go back to an older list when they restart, as real ones do.
 
 use std::collections::BTreeMap;
@@ -39,6 +39,7 @@ impl Database {
             initial_members,
             has_seed: false,
             is_stopped: self.is_stopped,
+            leader: primaries.first().copied().filter(|_| group.0 > 1),
             primaries,
             secondaries,
         }
@@ -58,7 +59,7 @@ impl List {
 pub struct Lists(Mutex<BTreeMap<LogIndex, Arc<List>>>);
 
 impl Lists {
-    /// Returns the version that a node sees which has applied the first group up to `applied`, with its own index.
+    /// Returns the version that a node sees which has applied the system group up to `applied`, with its own index.
     pub fn at(&self, applied: LogIndex) -> (LogIndex, Arc<List>) {
         let versions = self.0.lock();
         versions

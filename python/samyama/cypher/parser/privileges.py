@@ -25,8 +25,8 @@ ELEMENTS = {
 }
 #: The resource of a privilege on a whole graph or on all data. That of the others is ``database``.
 RESOURCES = {"GRAPH": "graph", "DATA": "all_data"}
-#: A segment, and the user that it names if that is not known before the command runs.
-Segment = tuple[str, ast.Expr | None]
+#: The fields ``segment``, ``pattern`` and ``user`` of a row.
+Segment = tuple[str, str, ast.Expr | None]
 
 
 class Privileges(Clauses):
@@ -93,25 +93,29 @@ class Privileges(Clauses):
         start = self.start()
         found = self._privilege()
         takes = found[0].takes
-        resources: list[str] = []
-        segments: list[Segment] = [("database", None)]
+        resource, parts = None, None
+        segments: list[Segment] = [("database", "*", None)]
         if "properties" in takes:
-            resources = self._properties()
+            self.expect_op("{")
+            resource, parts = "property", self._names_or_all("a property key")
+            self.expect_op("}")
         elif "labels" in takes:
-            names = self._names_or_all("a label")
-            resources = ["all_labels"] if names is None else [f"label({name})" for name in names]
+            resource, parts = "label", self._names_or_all("a label")
         elif "users" in takes:
             segments = self._users()
         elif takes and takes <= {"PROCEDURE", "FUNCTION", "SETTING"}:
-            segments = [(f"{kind}({name})", None) for kind in takes for name in self._globs()]
+            segments = [(kind, name, None) for kind in takes for name in self._globs()]
         self.expect_word("ON")
-        privilege, graphs = self._target(found)
+        graph = "HOME" if self.is_word("HOME") else "*"
+        privilege, databases = self._target(found)
         if privilege.on == "GRAPH":
             segments = self._elements_of(privilege)
-        resources = resources or [RESOURCES.get(privilege.on, "database")]
+        resource = resource or RESOURCES.get(privilege.on, "database")
         return [
-            ast.PrivilegeRow(start, self.end(), privilege.action, resource, graph, segment, user)
-            for graph, resource, (segment, user) in product(graphs, resources, segments)
+            ast.PrivilegeRow(
+                start, self.end(), privilege.action, resource, part, graph, database, *segment
+            )
+            for database, part, segment in product(databases, parts or ["*"], segments)
         ]
 
     def _privilege(self) -> list[Privilege]:
@@ -136,19 +140,15 @@ class Privileges(Clauses):
             self.fail("A privilege cannot be about the name `*`", e.BAD_NAME)
         return names
 
-    def _properties(self) -> list[str]:
-        self.expect_op("{")
-        names = self._names_or_all("a property key")
-        self.expect_op("}")
-        return ["all_properties"] if names is None else [f"property({name})" for name in names]
-
     def _users(self) -> list[Segment]:
         """Parses ``(*)`` or ``(user, ...)``. Without them all users are meant."""
-        segments: list[Segment] = [("USER(*)", None)]
+        segments: list[Segment] = [("USER", "*", None)]
         if not self.accept_op("("):
             return segments
         if not self.accept_op("*"):
-            segments = [("USER", user) for user in self.account_names("the name of a user or '*'")]
+            segments = [
+                ("USER", "", user) for user in self.account_names("the name of a user or '*'")
+            ]
         self.expect_op(")")
         return segments
 
@@ -174,7 +174,7 @@ class Privileges(Clauses):
 
     # ------------------------------------------------------------------------------------------- what it is on
 
-    def _target(self, found: list[Privilege]) -> tuple[Privilege, list[ast.Expr]]:
+    def _target(self, found: list[Privilege]) -> tuple[Privilege, list[ast.Expr | None]]:
         """Parses what stands between ON and the elements. Returns the privilege that fits, and the databases."""
         at, is_home = self.start(), self.accept_word("HOME")
         word = self.uppers[self.at].removesuffix("S") if not self.is_word("DBMS") else "DBMS"
@@ -187,10 +187,9 @@ class Privileges(Clauses):
             wanted = " or ".join(f"ON {'ALL ' * (one.on == 'DATA')}{one.on}" for one in found)
             self.fail(f"{found[0].words} is a privilege {wanted}", at=at)
         self.at += 1
-        everywhere: list[ast.Expr] = [ast.Literal(at, self.end(), "HOME" if is_home else "*")]
         if is_home or word in ("DBMS", "DATA") or self.accept_op("*"):
-            return privilege, everywhere
-        graphs = [self.database_name()]
+            return privilege, [None]
+        graphs: list[ast.Expr | None] = [self.database_name()]
         while self.accept_op(","):
             graphs.append(self.database_name())
         return privilege, graphs
@@ -198,7 +197,7 @@ class Privileges(Clauses):
     def _elements_of(self, privilege: Privilege) -> list[Segment]:
         """Parses ELEMENTS, NODES or RELATIONSHIPS with their names. Without them all elements are meant."""
         if "labels" in privilege.takes:
-            return [("NODE(*)", None)]
+            return [("NODE", "*", None)]
         kinds, names = ELEMENTS["ELEMENT"], None
         if "entities" in privilege.takes:
             word = self.uppers[self.at].removesuffix("S")
@@ -208,4 +207,4 @@ class Privileges(Clauses):
             if word in ELEMENTS:
                 self.at += 1
                 kinds, names = ELEMENTS[word], self._names_or_all("a label or type")
-        return [(f"{kind}({name})", None) for name in names or ["*"] for kind in kinds]
+        return [(kind, name, None) for name in names or ["*"] for kind in kinds]

@@ -57,18 +57,17 @@ class Context:
         self.requires: list[tuple[str, str]] = []
         #: The one call that may commit transactions of its own.
         self.committing_call: ast.ProcedureCall | None = None
-        #: The planner is inside the query of a SHOW command. The user needs the privilege for the command, and none for
-        #: what its query calls.
-        self.is_in_show = False
+        #: See ``Plan.reads_system`` and ``Plan.administration``.
+        self.reads_system = False
+        self.administration: p.Administration | None = None
 
     def require(self, *actions: str, name: str = "") -> None:
         """Notes that a user needs the privileges for these actions.
 
         ``name`` is the procedure or function that is called, if the actions are about one.
         """
-        if not self.is_in_show:
-            found = [(action, name) for action in actions]
-            self.requires += [one for one in found if one not in self.requires]
+        found = [(action, name) for action in actions]
+        self.requires += [one for one in found if one not in self.requires]
 
     def new_slot(self) -> int:
         self.slots += 1

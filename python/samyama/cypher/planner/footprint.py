@@ -33,7 +33,6 @@ _DELETIONS_AND_COMMANDS = (
     p.DropIndex,
     p.CreateConstraint,
     p.DropConstraint,
-    p.Administer,
 )
 _WALKS = (p.RelationshipScan, p.Expand, p.VarLengthExpand, p.ShortestPath, p.BoundRelationships)
 

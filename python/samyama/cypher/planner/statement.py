@@ -11,7 +11,7 @@ from samyama.cypher import plan as p
 from samyama.cypher.catalog import Catalog
 from samyama.cypher.explain import Names
 from samyama.cypher.planner import runtime
-from samyama.cypher.planner.accounts import plan_account_command, secrets
+from samyama.cypher.planner.administration import plan_administration
 from samyama.cypher.planner.annotations import annotate
 from samyama.cypher.planner.batches import find_batched, plan_batches
 from samyama.cypher.planner.context import Context
@@ -77,7 +77,9 @@ def plan_statement(
         batched=batched,
         cacheable=kind != "s" and statement.mode == "run",
         requires=context.requires,
-        secrets=secrets(statement.body) if kind == "s" else [],
+        administration=context.administration,
+        uses_graph=analysis.has_pattern or ("load", "") in context.requires,
+        reads_system=context.reads_system,
         fits_other_literals=not statement.stripped.are_compared,
         database=statement.database,
         graphs=[p.UsedGraph(*graph) for graph in analysis.graphs] or msgspec.UNSET,
@@ -120,7 +122,8 @@ def _schema(context: Context, command: ast.Command) -> p.Operator:
     match command:
         case ast.CreateIndex():
             context.require(*COMMANDS["CREATE INDEX"])
-            return p.CreateIndex(
+            slot = context.new_slot()
+            create = p.CreateIndex(
                 name=command.name,
                 kind=command.kind,  # type: ignore[arg-type]
                 entity=command.entity,  # type: ignore[arg-type]
@@ -128,9 +131,19 @@ def _schema(context: Context, command: ast.Command) -> p.Operator:
                 keys=command.keys,
                 if_not_exists=command.if_not_exists,
                 others=command.others,
-                options=lowering.optional(command.options),
+                options=None if command.options is None else p.Slot(slot),
                 name_from=lowering.optional(command.name_from),
             )
+            if command.options is None:
+                return create
+            check = p.ProcedureCall(
+                input=p.Argument(),
+                name="admin.indexOptions",
+                arguments=[p.Literal(command.kind), lowering.lower(command.options)],
+                yield_columns=["settings"],
+                yield_slots=[slot],
+            )
+            return p.Apply(input=check, right=create)
         case ast.CreateConstraint():
             context.require(*COMMANDS["CREATE CONSTRAINT"])
             return p.CreateConstraint(
@@ -153,4 +166,4 @@ def _schema(context: Context, command: ast.Command) -> p.Operator:
                 described=_described(command.described),
             )
         case _:
-            return plan_account_command(context, command)
+            return plan_administration(context, command)

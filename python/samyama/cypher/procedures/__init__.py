@@ -1,4 +1,4 @@
-"""What the compiler knows about procedures, and the queries behind the SHOW commands.
+"""What the compiler knows about procedures, and those behind the SHOW commands.
 
 The compiler has no list of procedures. It gets their declarations from the registry of the engine.
 """

@@ -16,7 +16,10 @@ class Registry:
     """Procedures by name. Names are not case-sensitive."""
 
     def __init__(self, procedures: Iterable[Procedure] = ()) -> None:
-        self._by_name = {procedure.name.lower(): procedure for procedure in procedures}
+        known = list(procedures)
+        self._by_name = {one.name.lower(): one for one in known if not one.is_internal}
+        #: The procedures behind commands, which CALL does not find.
+        self.internal = {one.name: one for one in known if one.is_internal}
 
     def find(self, name: str) -> Procedure | None:
         return self._by_name.get(name.lower())

@@ -1,13 +1,10 @@
-"""The SHOW commands. Each is a query that returns the columns to show."""
+"""The SHOW commands. Each is a call of an internal procedure, most of which are in :mod:`samyama.admin`."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 
-from samyama.cypher.procedures.accounts import VIEWS
-from samyama.cypher.procedures.signature import Field, Procedure
-
-__all__ = ["KINDS", "SHOWN", "Shown", "split_words"]
+__all__ = ["KINDS", "OF_SYSTEM", "SHOWN", "Shown", "split_words"]
 
 #: Words that can stand before the thing to show, with the types that each selects. An empty list
 #: selects everything.
@@ -40,184 +37,55 @@ KINDS = {
 }
 
 
-_ARGUMENTS = (Field("names", "LIST<ANY>"), Field("kinds", "LIST<STRING>"))
-
-
 @dataclass(frozen=True, slots=True)
 class Shown:
-    """What a SHOW command shows.
+    """What a SHOW command shows."""
 
-    ``columns`` holds all columns in order. Without YIELD only the first ``default`` of them are
-    shown. ``body`` is the query that returns the columns. It can use two variables: ``names``, the
-    list of names after the command, and ``kinds``, the words before the thing to show.
-
-    ``static`` is set if a table of :mod:`samyama.cypher.procedures.tables` takes the place of the
-    query.
-    """
-
-    columns: tuple[str, ...]
+    #: The procedure ``show.<source>`` makes the rows, from the ``names`` after the command and the ``kinds`` that its
+    #: other words select. The compiler itself knows the rows of ``functions`` and ``procedures``.
+    source: str
+    #: The number of columns without YIELD.
     default: int
-    body: str
-    static: str | None = None
-
-    @property
-    def procedure(self) -> Procedure:
-        """The variables that the query gets, and the columns that it returns."""
-        return Procedure("SHOW", _ARGUMENTS, tuple(Field(name, "ANY") for name in self.columns), "")
-
-
-INDEX_COLUMNS = (
-    "id name state populationPercent type entityType labelsOrTypes properties indexProvider owningConstraint lastRead "
-    "readCount trackedSince options failureMessage createStatement"
-).split()
-CONSTRAINT_COLUMNS = (
-    "id name type entityType labelsOrTypes properties ownedIndex propertyType options createStatement"
-).split()
-
-_INDEXES = f"""
-CALL samyama.show.indexes() YIELD {", ".join(INDEX_COLUMNS)}
-WITH * WHERE size(kinds) = 0 OR type IN kinds
-RETURN {", ".join(INDEX_COLUMNS)} ORDER BY name
-"""
-
-_CONSTRAINTS = f"""
-CALL samyama.show.constraints() YIELD {", ".join(CONSTRAINT_COLUMNS)}
-WITH * WHERE all(kind IN kinds WHERE type CONTAINS kind)
-RETURN {", ".join(CONSTRAINT_COLUMNS)} ORDER BY name
-"""
-
-_DATABASES = """
-CALL samyama.databases() YIELD name, type, access, aliases AS others, address, serverId, role, writer, requestedStatus,
-  currentStatus, statusMessage, databaseId, primaries, secondaries, createdMillis, changedMillis, lag
-CALL () { CALL samyama.show.users(true) YIELD home RETURN coalesce(head(collect(home)), 'neo4j') AS ownHome }
-WITH *, name = 'neo4j' AS isDefault, name = ownHome AS isHome, requestedStatus = 'offline' AS isStopped
-WHERE CASE WHEN 'HOME' IN kinds THEN isHome WHEN 'DEFAULT' IN kinds THEN isDefault
-  ELSE size(names) = 0 OR name IN [one IN names | toLower(one)] END
-WITH *, CASE WHEN changedMillis IS NOT NULL THEN toString(datetime.fromEpochMillis(changedMillis)) END AS changed
-RETURN name, type, CASE type WHEN 'composite' THEN [] ELSE others END AS aliases, access, address, role, writer,
-  requestedStatus, currentStatus, statusMessage, isDefault AS default, isHome AS home,
-  CASE type WHEN 'composite' THEN others ELSE [] END AS constituents, databaseId AS databaseID, toString(serverId) AS serverID,
-  primaries AS requestedPrimariesCount, secondaries AS requestedSecondariesCount,
-  CASE WHEN createdMillis IS NOT NULL THEN toString(datetime.fromEpochMillis(createdMillis)) END AS creationTime,
-  CASE WHEN NOT isStopped THEN changed END AS lastStartTime, CASE WHEN isStopped THEN changed END AS lastStopTime,
-  null AS store, null AS lastCommittedTxn, lag AS replicationLag, {} AS options
-ORDER BY name, address
-"""
-
-_ALIASES = """
-CALL samyama.aliases() YIELD name, composite, database, properties
-WITH * WHERE size(names) = 0 OR name IN [one IN names | toLower(one)]
-RETURN name, composite, database, 'local' AS location, null AS url, null AS user, null AS driver, properties
-ORDER BY name
-"""
-
-_TRANSACTIONS = """
-CALL samyama.transactions() YIELD transactionId, connectionId, clientAddress, username, currentQuery, currentQueryId,
-  startMillis, status, elapsedMillis, metaData
-WITH * WHERE size(names) = 0 OR transactionId IN names
-RETURN split(transactionId, '-transaction-')[0] AS database, transactionId, currentQueryId, connectionId, clientAddress, username, currentQuery,
-  toString(datetime.fromEpochMillis(startMillis)) AS startTime, status,
-  duration({milliseconds: elapsedMillis}) AS elapsedTime, metaData, '' AS outerTransactionId, {} AS parameters
-ORDER BY startTime, transactionId
-"""
-
-_TERMINATED = """
-CALL samyama.terminate(names) YIELD transactionId, username, message RETURN transactionId, username, message
-"""
-
-_SETTINGS = """
-CALL samyama.settings() YIELD name, value
-WITH * WHERE size(names) = 0 OR name IN names
-RETURN name, value, false AS isDynamic, null AS defaultValue, '' AS description, value AS startupValue,
-  null AS isExplicitlySet, null AS validValues, false AS isDeprecated
-ORDER BY name
-"""
-
-_SERVERS = """
-CALL samyama.databases() YIELD serverId, name AS database
-WITH serverId, collect(DISTINCT database) AS hosting
-CALL samyama.cluster() YIELD id, bolt, http, role
-WITH * WHERE id = serverId
-RETURN toString(id) AS name, bolt AS address, 'Enabled' AS state,
-  CASE role WHEN 'leader' THEN 'Available' ELSE 'Unknown' END AS health, hosting,
-  http AS httpAddress, role
-ORDER BY name
-"""
-
-_FUNCTION_COLUMNS = (
-    "name",
-    "category",
-    "description",
-    "signature",
-    "isBuiltIn",
-    "argumentDescription",
-    "returnDescription",
-    "aggregating",
-    "rolesExecution",
-    "rolesBoostedExecution",
-    "isDeprecated",
-    "deprecatedBy",
-)
-_PROCEDURE_COLUMNS = (
-    "name",
-    "description",
-    "mode",
-    "worksOnSystem",
-    "signature",
-    "argumentDescription",
-    "returnDescription",
-    "admin",
-    "rolesExecution",
-    "rolesBoostedExecution",
-    "isDeprecated",
-    "deprecatedBy",
-    "option",
-)
+    #: The actions for which the user needs privileges.
+    requires: tuple[str, ...] = ()
+    #: The kinds that the procedure always gets.
+    kinds: tuple[str, ...] = ()
+    #: The columns of the procedure that this command does not have.
+    without: tuple[str, ...] = ()
 
 
-def _columns(text: str) -> tuple[str, ...]:
-    return tuple(text.split())
+_OF_USERS = ("show_privilege", "show_user")
 
+#: The commands that show what the database ``system`` has.
+OF_SYSTEM = {
+    "DATABASE": Shown("databases", 13),
+    "ALIAS": Shown("aliases", 6, ("show_alias",)),
+    "SERVER": Shown("servers", 5, ("show_server",)),
+    "USER": Shown("users", 5, ("show_user",), without=("provider", "auth")),
+    "CURRENT USER": Shown("users", 5, kinds=("CURRENT",), without=("provider", "auth")),
+    "USER WITH AUTH": Shown("users", 7, ("show_user",)),
+    "ROLE": Shown("roles", 1, ("show_role",), without=("member",)),
+    "ROLE WITH USER": Shown("roles", 2, ("show_role", "show_user"), ("USER",)),
+    "PRIVILEGE": Shown("privileges", 7, ("show_privilege",), without=("user",)),
+    "ROLE PRIVILEGE": Shown("privileges", 7, ("show_privilege",), without=("user",)),
+    "USER PRIVILEGE": Shown("privileges", 8, _OF_USERS, ("USER",)),
+    "OWN PRIVILEGE": Shown("privileges", 8, kinds=("USER", "CURRENT")),
+    "PRIVILEGE COMMAND": Shown("privilegeCommands", 1, ("show_privilege",)),
+    "ROLE PRIVILEGE COMMAND": Shown("privilegeCommands", 1, ("show_privilege",)),
+    "USER PRIVILEGE COMMAND": Shown("privilegeCommands", 1, _OF_USERS, ("USER",)),
+    "OWN PRIVILEGE COMMAND": Shown("privilegeCommands", 1, kinds=("USER", "CURRENT")),
+}
 
-#: The commands by the thing they show, in the singular: INDEX for ``SHOW RANGE INDEXES``.
-SHOWN: dict[str, Shown] = {
-    "INDEX": Shown(tuple(INDEX_COLUMNS), 12, _INDEXES),
-    "CONSTRAINT": Shown(tuple(CONSTRAINT_COLUMNS), 8, _CONSTRAINTS),
-    "FUNCTION": Shown(_FUNCTION_COLUMNS, 3, "", "functions"),
-    "PROCEDURE": Shown(_PROCEDURE_COLUMNS, 4, "", "procedures"),
-    "DATABASE": Shown(
-        _columns(
-            "name type aliases access address role writer requestedStatus currentStatus statusMessage default home "
-            "constituents databaseID serverID requestedPrimariesCount requestedSecondariesCount creationTime lastStartTime "
-            "lastStopTime store lastCommittedTxn replicationLag options"
-        ),
-        13,
-        _DATABASES,
-    ),
-    "ALIAS": Shown(
-        _columns("name composite database location url user driver properties"), 6, _ALIASES
-    ),
-    "TRANSACTION": Shown(
-        _columns(
-            "database transactionId currentQueryId connectionId clientAddress username currentQuery startTime status "
-            "elapsedTime metaData outerTransactionId parameters"
-        ),
-        10,
-        _TRANSACTIONS,
-    ),
-    "SETTING": Shown(
-        _columns(
-            "name value isDynamic defaultValue description startupValue isExplicitlySet validValues isDeprecated"
-        ),
-        5,
-        _SETTINGS,
-    ),
-    "TERMINATED": Shown(_columns("transactionId username message"), 3, _TERMINATED),
-    "SERVER": Shown(_columns("name address state health hosting httpAddress role"), 5, _SERVERS),
-    **{
-        name: Shown(_columns(columns), default, body)
-        for name, (columns, default, body) in VIEWS.items()
-    },
+#: All commands by the thing they show, in the singular: INDEX for ``SHOW RANGE INDEXES``.
+SHOWN = {
+    "INDEX": Shown("indexes", 12, ("show_index",)),
+    "CONSTRAINT": Shown("constraints", 8, ("show_constraint",)),
+    "FUNCTION": Shown("functions", 3),
+    "PROCEDURE": Shown("procedures", 4),
+    "TRANSACTION": Shown("transactions", 10, ("show_transaction",)),
+    "TERMINATED": Shown("terminate", 3, ("terminate_transaction",)),
+    "SETTING": Shown("settings", 5, ("show_setting",)),
+    **OF_SYSTEM,
 }
 
 

@@ -43,6 +43,7 @@ class Procedure(msgspec.Struct, frozen=True):
     privileges: tuple[str, ...] = ()
     is_deterministic: bool = False
     commits: bool = False
+    is_internal: bool = False
 
     @property
     def is_write(self) -> bool:

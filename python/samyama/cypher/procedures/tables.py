@@ -5,10 +5,11 @@ from __future__ import annotations
 from typing import Any
 
 from samyama.cypher.procedures.registry import Registry
+from samyama.cypher.procedures.shown import Shown
 from samyama.cypher.procedures.signature import Procedure
 from samyama.cypher.semantic.signatures import FUNCTIONS, Function
 
-__all__ = ["rows"]
+__all__ = ["columns", "rows"]
 
 Row = dict[str, Any]
 
@@ -61,6 +62,14 @@ def _procedure(one: Procedure) -> Row:
         "deprecatedBy": None,
         "option": {"deprecated": False},
     }
+
+
+def columns(shown: Shown, registry: Registry) -> list[str]:
+    """Returns all columns of a SHOW command."""
+    if shown.source in ("functions", "procedures"):
+        return list(rows(shown.source, registry)[0])
+    declared = registry.internal[f"show.{shown.source}"].column_names
+    return [column for column in declared if column not in shown.without]
 
 
 def rows(what: str, registry: Registry) -> list[Row]:

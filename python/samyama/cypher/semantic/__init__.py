@@ -68,8 +68,7 @@ def analyse(
 
 
 def analyse_body(procedure: Procedure, text: str, query: ast.Query, registry: Registry) -> Analysis:
-    """Checks the query of a SHOW command or of a defined procedure, in which the arguments are variables, and
-    completes its tree in place.
+    """Checks the query of a defined procedure, in which the arguments are variables, and completes its tree.
 
     Raises: CypherError: the body is wrong, does not return the columns of the procedure, or writes
     although the procedure may only read.

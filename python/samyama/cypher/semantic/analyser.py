@@ -27,6 +27,8 @@ class Analysis:
 
     #: The type of every variable, by its unique name.
     types: dict[str, Type] = field(default_factory=dict)
+    #: Whether the statement looks for a pattern.
+    has_pattern: bool = False
     #: The graphs that have to be the statement's own database.
     graphs: list[UsedGraph] = field(default_factory=list)
 

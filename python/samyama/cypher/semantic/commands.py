@@ -5,6 +5,7 @@ from __future__ import annotations
 from samyama.cypher import ast
 from samyama.cypher import errors as e
 from samyama.cypher.errors import did_you_mean
+from samyama.cypher.procedures import tables
 from samyama.cypher.procedures.shown import KINDS, SHOWN, Shown, split_words
 from samyama.cypher.semantic.queries import Queries
 from samyama.cypher.semantic.scope import Scope
@@ -13,29 +14,19 @@ from samyama.cypher.tree import walk
 
 __all__ = ["analyse_command"]
 
-#: Commands whose only expressions are names, passwords and numbers.
-ADMINISTRATION = (
-    ast.DefineUser,
-    ast.SetOwnPassword,
-    ast.DefineRole,
-    ast.DropAccount,
-    ast.RenameAccount,
-    ast.AssignRoles,
-    ast.ChangePrivileges,
-    ast.DefineDatabase,
-    ast.DropDatabase,
-    ast.RunDatabase,
-    ast.DefineAlias,
-    ast.DropAlias,
-)
+#: An administration command runs without restrictions on the graph of ``system``, so it must have no other expressions.
+CONSTANTS = (ast.Literal, ast.Parameter, ast.MapLiteral, ast.ListLiteral)
 
 
 def analyse_command(queries: Queries, command: ast.Command) -> None:
     if isinstance(command, ast.Show):
         _show(queries, command)
         return
-    if isinstance(command, ADMINISTRATION):
+    if isinstance(command, ast.Administration):
         for node in walk(command):
+            if isinstance(node, ast.Expr) and not isinstance(node, CONSTANTS):
+                message = "Only literals and parameters can stand in this command"
+                queries.analyser.fail(node, e.UNEXPECTED_SYNTAX, message)
             if isinstance(node, ast.Parameter):
                 queries.expressions.value(node, Scope())
         return
@@ -88,14 +79,17 @@ def _find(queries: Queries, command: ast.Show) -> Shown:
 
 def _yields(queries: Queries, command: ast.Show, shown: Shown) -> list[tuple[str, str]]:
     """Returns the columns to show and their variables. Without YIELD only the first columns are shown."""
+    known = tables.columns(shown, queries.analyser.registry)
     if command.yields:
         pairs = command.yields
     else:
-        columns = shown.columns if command.star else shown.columns[: shown.default]
+        columns = known if command.star else known[: shown.default]
         pairs = [(column, column) for column in columns]
     for column, _ in pairs:
-        if column not in shown.columns:
-            hint = did_you_mean(column, shown.columns)
-            message = f"SHOW {command.what} has no column `{column}`; it has {', '.join(shown.columns)}{hint}"
+        if column not in known:
+            hint = did_you_mean(column, known)
+            message = (
+                f"SHOW {command.what} has no column `{column}`; it has {', '.join(known)}{hint}"
+            )
             queries.analyser.fail(command, e.UNKNOWN_COLUMN, message)
     return pairs

@@ -136,6 +136,7 @@ class Patterns:
     # ------------------------------------------------------------------------------------------------ conditions
 
     def _conditions(self, path: ast.PathPattern, scope: Scope, before: Scope) -> None:
+        self.analyser.analysis.has_pattern = True
         for part in path_parts(path):
             if isinstance(part, ast.Quantified):
                 why = "is not visible inside of a quantified pattern, which sees what stood before the MATCH"

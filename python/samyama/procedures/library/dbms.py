@@ -93,6 +93,6 @@ class CurrentUser(Row):
 def show_current_user(context: Context) -> Iterator[CurrentUser]:
     """Who is logged in."""
     nobody: dict[str, Any] = {"user": "", "roles": [], "passwordChangeRequired": False}
-    (user,) = context.call("samyama.show.users", True) or [nobody]
+    (user,) = context.call("show.users", [], ["CURRENT"]) or [nobody]
     flags = ["password_change_required"] if user["passwordChangeRequired"] else []
     yield CurrentUser(user["user"], user["roles"], flags)

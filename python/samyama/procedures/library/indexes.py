@@ -57,7 +57,7 @@ class NodeIndex(Row):
 @procedure("apoc.schema.nodes", privileges=["show_index", "show_constraint"])
 def schema_nodes(context: Context, config: Map = EMPTY) -> Iterator[NodeIndex]:
     """Indexes and constraints of nodes."""
-    for index in context.call("samyama.show.indexes"):
+    for index in context.call("show.indexes", [], []):
         if index["entityType"] == "NODE" and index["type"] != "LOOKUP":
             kind = "UNIQUENESS" if index["owningConstraint"] else index["type"]
             yield NodeIndex(
@@ -101,7 +101,8 @@ def _wanted(by_label: Map | None, *, is_unique: bool) -> Iterator[_Rule]:
 
 
 def _existing(context: Context) -> Iterator[tuple[str, _Rule]]:
-    for one in context.call("samyama.show.indexes") + context.call("samyama.show.constraints"):
+    found = context.call("show.indexes", [], []) + context.call("show.constraints", [], [])
+    for one in sorted(found, key=lambda one: ("ownedIndex" in one, one["id"])):
         is_unique = one["type"] == "UNIQUENESS"
         if is_unique or (
             one["type"] == "RANGE" and one["entityType"] == "NODE" and not one["owningConstraint"]

@@ -92,8 +92,8 @@ def _covering(rules: list[dict[str, Any]], feature: _Feature, *kinds: str) -> li
 @procedure("apoc.meta.data")
 def data(context: Context, config: Map = EMPTY) -> Iterator[MetaData]:
     """Labels, types and properties with their types. Reads the whole graph; samples are not taken."""
-    indexes = context.call("samyama.show.indexes")
-    constraints = context.call("samyama.show.constraints")
+    indexes = context.call("show.indexes", [], [])
+    constraints = context.call("show.constraints", [], [])
     for one in _features(context):
         degree = int(one.type == "RELATIONSHIP")
         yield MetaData(

@@ -82,7 +82,7 @@ def _required(context: Context, entity_type: str) -> set[tuple[str, str]]:
     """Returns the labels or types with the keys that a constraint requires. Only these are mandatory for APOC."""
     return {
         (rule["labelsOrTypes"][0], key)
-        for rule in context.call("samyama.show.constraints")
+        for rule in context.call("show.constraints", [], [])
         if rule["entityType"] == entity_type and rule["type"].endswith(("EXISTENCE", "KEY"))
         for key in rule["properties"]
     }

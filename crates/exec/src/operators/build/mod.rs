@@ -8,7 +8,6 @@ use std::sync::Arc;
 use rustc_hash::FxHashSet;
 use samyama_graph::{Direction, Map};
 
-use super::accounts::Administer;
 use super::aggregation::{Aggregate, Aggregation};
 use super::apply::{Apply, Keep};
 use super::expand::Expand;
@@ -220,7 +219,6 @@ impl<'p> OperatorBuilder<'p> {
             | Plan::DropIndex(_)
             | Plan::CreateConstraint(_)
             | Plan::DropConstraint(_) => self.build_schema(operator)?,
-            Plan::Administer(o) => Box::new(Administer { command: o.command.clone(), is_done: false }),
             Plan::Create(_) | Plan::Merge(_) | Plan::Set(_) | Plan::Delete(_) | Plan::Foreach(_) => {
                 self.build_write(operator)?
             }

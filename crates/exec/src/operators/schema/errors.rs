@@ -9,10 +9,8 @@ use samyama_graph::{
     NodeId, RelationshipId, Value, Violation, simple_type,
 };
 
-use super::index_options;
-use super::names::{constraint_kind, kind_name};
+use super::names::{constraint_kind, kind_name, provider};
 use crate::ExecError;
-use crate::expression::functions::text::plain;
 use crate::expression::functions::to_text;
 
 fn error(code: &'static str, gql_status: &'static str, message: String) -> ExecError {
@@ -57,10 +55,7 @@ fn constraint_text(graph: &Graph, constraint: &ConstraintDefinition) -> String {
 
 /// An equivalent index with the same name exists.
 pub(crate) fn same_index(graph: &Graph, index: &IndexDefinition) -> ExecError {
-    let provider = match index_options::shown(&index.kind) {
-        Value::Map(options) => options.get("indexProvider").map(plain).unwrap_or_default(),
-        _ => String::new(),
-    };
+    let provider = provider(&index.kind);
     let message = format!(
         "An equivalent index already exists, 'Index( id={}, name='{}', type='{}', schema={}, indexProvider='{provider}' )'.",
         i64::from(index.id.0) + 3,

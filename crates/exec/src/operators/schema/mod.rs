@@ -1,17 +1,18 @@
-//! Creates and drops indexes and constraints. `index_options.rs` reads the options of indexes.
+//! Creates and drops indexes and constraints. `python/samyama/admin/schema.py` checks the options of indexes.
 //!
 //! The token lookup indexes are part of the store: creating one fails because it already exists,
 //! and none can be dropped.
 
 pub(crate) mod described;
 pub(crate) mod errors;
-pub mod index_options;
 pub mod names;
 
 use std::sync::Arc;
 
+use samyama_graph::analyzer::{Analyzer, DEFAULT_ANALYZER};
 use samyama_graph::{
-    ConstraintDefinition, ConstraintKind, Effect, EntityKind, Graph, IndexDefinition, IndexKind, KeyId, Value,
+    ConstraintDefinition, ConstraintKind, Effect, EntityKind, Graph, IndexDefinition, IndexKind, KeyId,
+    Similarity, Value,
 };
 
 use self::names::LOOKUP_NAMES;
@@ -114,7 +115,7 @@ fn create_index(
     for label in &create.others {
         others.push(entity(create.entity, label, context)?);
     }
-    let kind = index_options::kind(create.kind, others, options)?;
+    let kind = index_kind(create.kind, others, options)?;
     let entity = entity(create.entity, &create.label, context)?;
     let keys = keys_of(&create.keys, context)?;
     let graph = context.graph();
@@ -311,4 +312,43 @@ impl RowOperator for Schema {
         }
         Ok(false)
     }
+}
+
+/// Returns the kind of an index. `settings` is null, or the map that `samyama.admin.schema` has made of the command's OPTIONS.
+fn index_kind(asked: IndexType, others: Vec<EntityKind>, settings: &Value) -> Result<IndexKind, ExecError> {
+    let setting = |name| if let Value::Map(map) = settings { map.get(name) } else { None };
+    Ok(match asked {
+        IndexType::Range => IndexKind::Range,
+        IndexType::Text => IndexKind::Text,
+        IndexType::Point => IndexKind::Point,
+        IndexType::Fulltext => {
+            let analyzer =
+                if let Some(Value::String(name)) = setting("analyzer") { name } else { DEFAULT_ANALYZER };
+            analyzer_named(analyzer)?;
+            IndexKind::Fulltext { others, analyzer: analyzer.into() }
+        }
+        IndexType::Vector => IndexKind::Vector {
+            dimensions: if let Some(Value::Integer(count)) = setting("dimensions") {
+                Some(*count as u32)
+            } else {
+                None
+            },
+            similarity: if let Some(Value::Boolean(true)) = setting("isEuclidean") {
+                Similarity::Euclidean
+            } else {
+                Similarity::Cosine
+            },
+        },
+        IndexType::Lookup => return Err(ExecError::internal("a lookup index is never made")),
+    })
+}
+
+pub fn analyzer_named(name: &str) -> Result<&'static Analyzer, ExecError> {
+    Analyzer::named(name).ok_or_else(|| {
+        let list = "db.index.fulltext.listAvailableAnalyzers()";
+        ExecError::argument_error(
+            "InvalidArgumentValue",
+            format!("the analyzer `{name}` is not supported; CALL {list} shows those that are"),
+        )
+    })
 }

@@ -27,3 +27,8 @@ pub fn constraint_kind(constraint: &ConstraintDefinition) -> &'static str {
         (ConstraintKind::Type(_), EntityKind::Relationship(_)) => "RELATIONSHIP_PROPERTY_TYPE",
     }
 }
+
+pub fn provider(kind: &IndexKind) -> String {
+    let version = if matches!(kind, IndexKind::Text | IndexKind::Vector { .. }) { 2 } else { 1 };
+    format!("{}-{version}.0", kind_name(kind).to_lowercase())
+}

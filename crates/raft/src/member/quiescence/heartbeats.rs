@@ -301,7 +301,7 @@ impl HeartbeatState {
     }
 }
 
-/// The task that sends and watches the heartbeats. `inner` is the member of the first group.
+/// The task that sends and watches the heartbeats. `inner` is the member of the system group.
 pub(crate) async fn watch_nodes<T: Runtime>(inner: Arc<MemberState<T>>) {
     let interval = Duration::from_millis(inner.config.heartbeat_interval_ms);
     let timeout = Duration::from_millis(inner.config.election_timeout_ms_max);

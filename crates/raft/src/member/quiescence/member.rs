@@ -32,6 +32,8 @@ pub(crate) struct Quiescence {
     pub(crate) woken: Notify,
     /// How many times the member was about to write.
     writes: AtomicU64,
+    /// Whether a read has asked for the lease since the watcher has last looked.
+    is_lease_wanted: AtomicBool,
 }
 
 impl Quiescence {
@@ -160,6 +162,20 @@ impl<T: Runtime> MemberState<T> {
         Duration::from_millis(T::Rt::thread_rng().random_range(min..=max))
     }
 
+    /// Keeps a leader from being idle, because only the heartbeats of its own group renew its lease.
+    pub(crate) fn keep_lease(&self) {
+        // All cores read the flag for each lease read, so it is written only when it changes.
+        if self.config.leases_allowed && !self.idle.is_lease_wanted.load(Ordering::Relaxed) {
+            self.idle.is_lease_wanted.store(true, Ordering::Relaxed);
+        }
+        if self.idle.is_idle()
+            && self.config.leases_allowed
+            && self.idle_under().is_some_and(|under| under.node == self.id)
+        {
+            self.wake();
+        }
+    }
+
     /// Makes sure that this leader can write. After it was idle, openraft accepts nothing before a majority has
     /// answered a heartbeat.
     pub(crate) async fn prepare_to_write(&self) {
@@ -202,7 +218,7 @@ impl Quiet {
         current: &Metrics<T>,
         leads: Option<(Leadership, bool)>,
     ) {
-        if inner.group == GroupId::FIRST {
+        if inner.group == GroupId::SYSTEM {
             return;
         }
         if let Some(under) = inner.idle_under() {
@@ -220,8 +236,9 @@ impl Quiet {
         let is_changing = membership.get_joint_config().len() > 1 || inner.watched.change.lock().is_some();
         let (now, seen) =
             (T::now(), (*inner.watched.applied.borrow(), inner.idle.writes.load(Ordering::SeqCst)));
+        let is_busy = inner.idle.is_lease_wanted.swap(false, Ordering::Relaxed) || is_changing;
         match self.since {
-            Some((before, since)) if before == seen && has_applied_all && !is_changing => {
+            Some((before, since)) if before == seen && has_applied_all && !is_busy => {
                 if now - since < IDLE_AFTER {
                     return;
                 }

@@ -16,7 +16,7 @@
 //! A write wakes the leader alone. Its followers go on trusting the heartbeats of its node.
 //!
 //! All this is about timers only. Elections, writes and read indexes need a majority as always, so a mistake here
-//! could delay them and never make them wrong. The first group is never idle.
+//! could delay them and never make them wrong. The system group is never idle.
 
 mod heartbeats;
 mod member;

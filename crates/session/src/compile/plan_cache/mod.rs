@@ -27,7 +27,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use parking_lot::Mutex;
 use rustc_hash::FxBuildHasher;
 use samyama_base::shards::Sharded;
-use samyama_exec::{NamePiece, Notification, Plan};
+use samyama_exec::{NamePiece, Notification, Parameters, Plan};
 use samyama_graph::{Graph, Map, Value, simple_type};
 use samyama_replica::engine::CachedPlan;
 use tokio::sync::OnceCell;
@@ -57,6 +57,11 @@ pub struct Prepared {
 }
 
 impl Prepared {
+    /// Returns the parameters of a client together with the literals of the text.
+    pub fn bind(&self, named: &Arc<Map>) -> Parameters {
+        Parameters { named: Arc::clone(named), literals: self.literals.to_vec() }
+    }
+
     /// Returns this plan without the warnings that are no longer true for the graph.
     fn on(self: Arc<Self>, graph: &Graph) -> Arc<Self> {
         if self.notifications.is_empty() {

@@ -1,21 +1,14 @@
 //! Where a database should be, and where it is.
 
-use samyama_graph::{DatabaseRecord, Placement};
-use samyama_raft::replicas::{ReplicaStatus, Reports};
-use samyama_raft::{GroupId, MemberId, RaftStatus};
-
-/// Returns where a database should be. `cluster` is the status of the first database, whose members are those of the
-/// cluster.
-pub fn wanted(record: &DatabaseRecord, cluster: &RaftStatus) -> Placement {
-    let members: Vec<_> = cluster.members.iter().map(|member| (member.id, member.voter)).collect();
-    record.placement(&members)
-}
+use samyama_raft::replicas::{ReplicaStatus, Reports, WantedGroup};
+use samyama_raft::{MemberId, RaftStatus};
+use samyama_replica::catalog::DatabaseRecord;
 
 /// Returns the members and the leader of a database, for a node that does not serve it. They are what its leader has last
 /// reported. Without such a report they are the nodes that have a copy, and those that should have one.
 pub fn located(record: &DatabaseRecord, cluster: &RaftStatus, reports: &Reports) -> RaftStatus {
-    let group = GroupId(record.group);
-    let Placement { primaries, secondaries } = wanted(record, cluster);
+    let group = record.group;
+    let WantedGroup { primaries, secondaries, .. } = &record.wanted;
     let led = reports.leader(group);
     let votes = |node: MemberId| match led {
         Some((_, members)) => members.iter().find(|(member, _)| *member == node).map(|(_, votes)| *votes),
@@ -24,7 +17,7 @@ pub fn located(record: &DatabaseRecord, cluster: &RaftStatus, reports: &Reports)
     };
     let mut status = cluster.clone();
     status.members.retain_mut(|member| {
-        // This is known of the first database only.
+        // This is known of `system` only.
         member.lag_entries = None;
         votes(member.id).map(|votes| member.voter = votes).is_some()
     });
@@ -33,9 +26,9 @@ pub fn located(record: &DatabaseRecord, cluster: &RaftStatus, reports: &Reports)
 
 /// Returns what is still missing until a running database is where it should be, or None if nothing is. A node that does not
 /// answer, or whose copy is quarantined, is only waited for if the database needs it as a new voter.
-pub fn missing(record: &DatabaseRecord, cluster: &RaftStatus, reports: &Reports) -> Option<String> {
-    let group = GroupId(record.group);
-    let Placement { primaries, secondaries } = wanted(record, cluster);
+pub fn missing(record: &DatabaseRecord, reports: &Reports) -> Option<String> {
+    let group = record.group;
+    let WantedGroup { primaries, secondaries, .. } = &record.wanted;
     let Some((_, members)) = reports.leader(group) else { return Some("it has no leader".into()) };
     if let Some(node) = primaries.iter().find(|node| !members.contains(&(**node, true))) {
         return Some(format!("node {node} is no primary yet"));
@@ -50,7 +43,7 @@ pub fn missing(record: &DatabaseRecord, cluster: &RaftStatus, reports: &Reports)
     };
     primaries
         .iter()
-        .chain(&secondaries)
+        .chain(secondaries)
         .find(is_starting)
         .map(|node| format!("node {node} has not opened it yet"))
 }

@@ -19,7 +19,7 @@ use crate::memory::MemoryManager;
 
 /// A seed for which no database is created within this time is dropped.
 const KEPT_FOR: Duration = Duration::from_secs(300);
-/// The file in a new data directory that has the seed of the first database.
+/// The file in a new data directory that has the seed of the default database.
 const FILE: &str = "SEED";
 /// The memory is measured each time when this much of a seed was read.
 const MEASURED_BYTES: usize = 1 << 20;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use samyama_graph::DatabaseRecord;
 use samyama_raft::replicas::{ReplicaStatus, Reports};
 use samyama_raft::{GroupId, MemberId};
+use samyama_replica::catalog::DatabaseRecord;
 use samyama_replica::consensus::Consensus;
 
 use super::{DatabaseLookup, placement};
@@ -34,13 +34,12 @@ impl Awaited {
 
 /// Returns the Raft group of a database and its voters, as far as this node knows them.
 fn voters(node_context: &NodeContext, name: &str) -> Option<(GroupId, Vec<MemberId>)> {
-    let published = node_context.home().published();
-    let list = published.view.databases();
-    let record = list.get(list.target(name).map_or(name, |target| &**target))?;
-    if record.is_composite {
+    let catalog = node_context.catalog();
+    let record = catalog.databases.get(catalog.resolve(name))?;
+    if record.is_composite() {
         return None;
     }
-    let (group, reports) = (GroupId(record.group), node_context.reports());
+    let (group, reports) = (record.group, node_context.reports());
     let mut members = match node_context.database(name) {
         DatabaseLookup::Open(database) => database.raft.status().members,
         _ => node_context.located(record).members,
@@ -67,7 +66,7 @@ enum WaitState {
 pub async fn until_done(node_context: &NodeContext, awaited: &Awaited) -> Result<(), String> {
     let (began, limit, mut pause) = (Instant::now(), awaited.limit, POLL_INTERVAL_MIN);
     // The statement may have run on another member. This node follows a moment later.
-    drop(node_context.home().read_index_within(limit).await);
+    drop(node_context.system().read_index_within(limit).await);
     loop {
         match progress(node_context, awaited).await {
             WaitState::Done => return Ok(()),
@@ -84,30 +83,30 @@ async fn progress(node_context: &NodeContext, awaited: &Awaited) -> WaitState {
     let name = &*awaited.name;
     let named = node_context.database(name);
     let is_open = node_context.databases().iter().any(|open| *open.name == *name);
-    let has_logs = matches!(node_context.home().raft, Consensus::Raft(_));
-    let published = node_context.home().published();
-    let list = published.view.databases();
+    let has_logs = matches!(node_context.system().raft, Consensus::Raft(_));
+    let catalog = node_context.catalog();
     let reports = match (node_context.replicas(), &named) {
         (_, DatabaseLookup::Missing) if is_open => {
             return WaitState::Missing("this node has not closed it yet".into());
         }
-        (_, DatabaseLookup::Opening(record)) if record.is_composite || !has_logs => {
+        (_, DatabaseLookup::Opening(record)) if record.is_composite() || !has_logs => {
             return WaitState::Missing("this node has not opened it yet".into());
         }
         (Some(replicas), _) => replicas.ask_for_reports().await,
         (None, _) => return WaitState::Done,
     };
     let runs = |group: &GroupId| {
-        *group == GroupId::FIRST || list.iter().any(|(_, one)| one.group == group.0 && !one.is_stopped)
+        *group == GroupId::SYSTEM
+            || catalog.databases.values().any(|one| one.group == *group && !one.wanted.is_stopped)
     };
     if let Some((group, voters)) = awaited.before.as_ref().filter(|(group, _)| !runs(group))
         && let Some(why) = may_still_commit(node_context, *group, voters, &reports)
     {
         return WaitState::Missing(why);
     }
-    match list.get(name) {
-        Some(record) if record.is_composite => WaitState::Done,
-        Some(record) if !record.is_stopped => running(node_context, record, &reports),
+    match catalog.databases.get(name) {
+        Some(record) if record.is_composite() => WaitState::Done,
+        Some(record) if !record.wanted.is_stopped => running(record, &reports),
         _ => {
             let mut replicas = reports.0.values().flat_map(|report| &report.replicas);
             let is_closing = replicas.any(|(group, one)| one.state == ReplicaStatus::Online && !runs(group));
@@ -124,7 +123,7 @@ fn may_still_commit(
     voters: &[MemberId],
     reports: &Reports,
 ) -> Option<String> {
-    let cluster = node_context.home().raft.status();
+    let cluster = node_context.system().raft.status();
     let may_serve = |node: &&MemberId| match reports.0.contains_key(node) {
         true => reports.state(**node, group) == Some(&ReplicaStatus::Online),
         false => cluster.members.iter().any(|member| member.id == **node),
@@ -138,10 +137,9 @@ fn may_still_commit(
     })
 }
 
-fn running(node_context: &NodeContext, record: &DatabaseRecord, reports: &Reports) -> WaitState {
-    let (cluster, group) = (node_context.home().raft.status(), GroupId(record.group));
-    let Some(missing) = placement::missing(record, &cluster, reports) else { return WaitState::Done };
-    let primaries = placement::wanted(record, &cluster).primaries;
+fn running(record: &DatabaseRecord, reports: &Reports) -> WaitState {
+    let Some(missing) = placement::missing(record, reports) else { return WaitState::Done };
+    let (group, primaries) = (record.group, &record.wanted.primaries);
     let quarantined = primaries.iter().filter_map(|node| match reports.state(*node, group) {
         Some(ReplicaStatus::Quarantined(why)) => {
             Some(format!("the copy on node {node} is quarantined, because {why}"))

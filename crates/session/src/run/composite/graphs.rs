@@ -3,11 +3,10 @@
 use std::sync::Arc;
 
 use samyama_exec::{ExecError, GraphQuery, SecurityContext};
-use samyama_graph::{Map, View};
+use samyama_graph::Map;
 use samyama_raft::GroupId;
 
 use crate::node::NodeContext;
-use crate::node::databases::is_part_of;
 use crate::security::may_access;
 
 /// A graph of a composite database.
@@ -18,18 +17,6 @@ pub(super) struct Graph {
     pub database: Arc<str>,
     /// The Raft group of that database. A later database with the same name has another one.
     pub group: GroupId,
-    properties: Arc<Map>,
-}
-
-fn all(view: &View, composite: &str) -> Vec<Graph> {
-    let list = view.databases();
-    let graph = |(alias, target): (&Arc<str>, &Arc<str>)| Graph {
-        name: Arc::clone(alias),
-        database: Arc::clone(target),
-        group: list.get(target).map_or(GroupId::FIRST, |record| GroupId(record.group)),
-        properties: list.properties(alias).cloned().unwrap_or_default(),
-    };
-    list.aliases().filter(|(alias, _)| is_part_of(alias, composite)).map(graph).collect()
 }
 
 /// Returns the graph that a USE names.
@@ -38,25 +25,24 @@ pub(super) fn find(
     composite: &str,
     query: &GraphQuery,
 ) -> Result<Graph, ExecError> {
-    let view = node_context.home().published().view.clone();
-    let mut graphs = all(&view, composite).into_iter();
-    if query.by_element_id {
-        let wanted = query.graph.split(':').nth(1).unwrap_or_default();
-        let home = node_context.home();
-        let is_it = |graph: &Graph| match view.databases().get(&graph.database) {
-            Some(record) => *record.uuid == *wanted,
-            None => graph.database == home.name && *home.uuid == *wanted,
-        };
-        return graphs.find(is_it).ok_or_else(|| ExecError::no_graph_of(&query.graph));
-    }
-    let name = query.graph.to_lowercase();
-    graphs.find(|graph| *graph.name == *name).ok_or_else(|| {
-        let exists = view.databases().get(&name).is_some() || view.databases().target(&name).is_some();
-        if exists || *name == *node_context.home().name {
-            ExecError::no_constituent(&name, composite)
+    let (catalog, name) = (node_context.catalog(), query.graph.to_lowercase());
+    let found = catalog.constituents(composite).find_map(|(part, alias)| {
+        let record = catalog.databases.get(&alias.database)?;
+        let is_it = if query.by_element_id {
+            query.graph.split(':').nth(1) == Some(&record.uuid)
         } else {
-            ExecError::graph_not_found(&name)
-        }
+            **part == *name
+        };
+        is_it.then(|| Graph {
+            name: Arc::clone(part),
+            database: Arc::clone(&alias.database),
+            group: record.group,
+        })
+    });
+    found.ok_or_else(|| match catalog.databases.get(catalog.resolve(&name)) {
+        _ if query.by_element_id => ExecError::no_graph_of(&query.graph),
+        Some(_) => ExecError::no_constituent(&name, composite),
+        None => ExecError::graph_not_found(&name),
     })
 }
 
@@ -66,11 +52,8 @@ pub(super) fn listed(
     composite: &str,
     user: &SecurityContext,
 ) -> Vec<(Arc<str>, Arc<Map>)> {
-    let view = node_context.home().published().view.clone();
-    let graphs = all(&view, composite).into_iter();
-    let row = |graph: Graph| (graph.name, graph.properties);
-    graphs
-        .filter(|graph| may_access(user, &node_context.home().name, &view, &graph.database))
-        .map(row)
-        .collect()
+    let catalog = node_context.catalog();
+    let usable =
+        catalog.constituents(composite).filter(|(_, alias)| may_access(&catalog, user, &alias.database));
+    usable.map(|(name, alias)| (Arc::clone(name), Arc::clone(&alias.properties))).collect()
 }

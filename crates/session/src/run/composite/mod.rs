@@ -65,8 +65,8 @@ impl ClientSession {
         let is_alone = self.open.is_none();
         let is_write = pending.admitted.prepared.plan.kind() != PlanKind::Read;
         if is_write || settings.level == ReadLevel::Linearizable {
-            // The list of graphs is in the log of the first database, and may have been changed through another member.
-            Box::pin(self.client.catch_up_with_list(None)).await?;
+            // The list of graphs is in `system`, and may have been changed through another member.
+            Box::pin(self.client.catch_up_with_system(None)).await?;
         }
         let (name, uuid) = (&settings.database.name, &settings.database.uuid);
         if !matches!(self.client.node_context.database(name), DatabaseLookup::Open(now) if now.uuid == *uuid)

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use samyama_api::{ConnectionInfo, Failure, PullReply, RecordSink, Session, TransactionOptions};
 use samyama_base::watch;
-use samyama_graph::{DatabaseRecord, Map, Value};
+use samyama_graph::{Map, Value};
 use samyama_raft::MemberId;
+use samyama_replica::catalog::DatabaseRecord;
 
 use crate::failures::{self, NOT_A_LEADER};
 use crate::forward::{ForwardConnection, ForwardError, Forwarder, Seen};

@@ -94,7 +94,7 @@ impl CompositeTransaction {
         let place = match node_context.database(database) {
             DatabaseLookup::Elsewhere(record) | DatabaseLookup::Quarantined(record, _) => {
                 let principal = logged_on.principal.clone();
-                let bookmark_prefix = bookmark_prefix(database, GroupId(record.group));
+                let bookmark_prefix = bookmark_prefix(database, record.group);
                 PartLocation::There(Box::new(Remote {
                     node_context,
                     forwarder,

@@ -173,7 +173,7 @@ pub async fn settles(cluster: &Cluster) -> bool {
 
 async fn check_settled(cluster: &Cluster) -> Result<(), String> {
     let leader =
-        cluster.leader().and_then(|id| cluster.running(id)).ok_or("the first group has no leader")?;
+        cluster.leader().and_then(|id| cluster.running(id)).ok_or("the system group has no leader")?;
     let (status, list) = (leader.member.status(), cluster.moves.lists.newest());
     let wanted = list.wanted(&status);
     for (group, one) in &wanted.groups {

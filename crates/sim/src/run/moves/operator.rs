@@ -81,7 +81,7 @@ pub async fn change(cluster: &Cluster, edit: impl FnOnce(&mut List)) {
     commit(cluster, |list, _| edit(list)).await;
 }
 
-/// Commits an entry of the first group, and lets a new version of the list hold from there on.
+/// Commits an entry of the system group, and lets a new version of the list hold from there on.
 async fn commit(cluster: &Cluster, edit: impl FnOnce(&mut List, &RaftStatus)) {
     let (index, status) = loop {
         if let Some(leader) = cluster.leader() {

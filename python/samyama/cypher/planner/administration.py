@@ -1,7 +1,8 @@
-"""Plans commands that change users, roles, privileges, databases and aliases."""
+"""Plans commands that change users, roles, privileges, databases and aliases, as calls into ``samyama.admin``."""
 
 from __future__ import annotations
 
+import dataclasses
 from typing import Any
 
 from samyama.cypher import ast
@@ -11,27 +12,39 @@ from samyama.cypher.planner.expressions import Lowering
 from samyama.cypher.planner.patterns import Patterns
 from samyama.cypher.privileges import COMMANDS
 
-__all__ = ["plan_account_command", "secrets"]
+__all__ = ["plan_administration"]
 
 
-def plan_account_command(context: Context, command: ast.Command) -> p.Operator:
-    """Returns the operator of the command, and notes what a user must be allowed to do."""
+def plan_administration(context: Context, command: ast.Command) -> p.Operator:
+    """Returns the operator of the command, and notes what the session has to check and to do for it."""
     for words in _words(command):
         context.require(*COMMANDS[words])
-    lowering = Lowering(context, {}, Patterns)
-    return p.Administer(_lowered(lowering, command))
-
-
-def secrets(command: ast.Query | ast.Command) -> list[tuple[int, int]]:
-    """Returns where the command contains passwords."""
-    match command:
-        case ast.DefineUser():
-            found = [command.password]
-        case ast.SetOwnPassword():
-            found = [command.old, command.new]
-        case _:
-            found = []
-    return [(one.start, one.end) for one in found if isinstance(one, ast.Literal)]
+    lowering, fields = Lowering(context, {}, Patterns), _fields(command)
+    passwords = {key: fields[key] for key in ("old_password", "password") if key in fields}
+    names_database = isinstance(command, ast.DefineDatabase | ast.DropDatabase | ast.RunDatabase)
+    context.administration = p.Administration(
+        password=lowering.optional(passwords.get("password")),
+        is_encrypted=fields.pop("is_encrypted", False),
+        old_password=lowering.optional(passwords.get("old_password")),
+        secrets=[
+            (one.start, one.end) for one in passwords.values() if isinstance(one, ast.Literal)
+        ],
+        database=lowering.lower(fields["name"]) if names_database else None,
+        wait_seconds=lowering.optional(fields.pop("wait_seconds", None)),
+    )
+    # DropAccount of the kind `user` calls admin.DropUser.
+    name = type(command).__name__.replace("Account", fields.pop("kind", "").title())
+    values = [
+        p.Parameter(f"\0{key}") if key in passwords else _lowered(lowering, value)
+        for key, value in fields.items()
+    ]
+    return p.ProcedureCall(
+        input=p.Argument(),
+        name=f"admin.{name}",
+        arguments=[p.MapLiteral(list(fields), values)],
+        yield_columns=["number"],
+        yield_slots=[context.new_slot()],
+    )
 
 
 def _words(command: ast.Command) -> list[str]:
@@ -80,16 +93,19 @@ def _words(command: ast.Command) -> list[str]:
             raise AssertionError(f"no administrative command: {command}")
 
 
-def _lowered(lowering: Lowering, node: ast.Node) -> Any:
-    """Translates a node into the struct of the plan with the same name and the same fields."""
-    if isinstance(node, ast.Expr):
-        return lowering.lower(node)
-    kind = getattr(p, type(node).__name__)
-    fields = {name: getattr(node, name) for name in kind.__struct_fields__}
-    return kind(**{name: _field(lowering, value) for name, value in fields.items()})
+def _fields(node: ast.Node) -> dict[str, Any]:
+    """Returns the fields that are not None, without the position."""
+    names = (field.name for field in dataclasses.fields(node) if field.name not in ("start", "end"))
+    return {name: value for name in names if (value := getattr(node, name)) is not None}
 
 
-def _field(lowering: Lowering, value: Any) -> Any:
-    if isinstance(value, list):
-        return [_field(lowering, item) for item in value]
-    return _lowered(lowering, value) if isinstance(value, ast.Node) else value
+def _lowered(lowering: Lowering, value: Any) -> p.Expression:
+    match value:
+        case ast.Expr():
+            return lowering.lower(value)
+        case ast.Node():
+            fields = _fields(value)
+            return p.MapLiteral(list(fields), [_lowered(lowering, one) for one in fields.values()])
+        case list():
+            return p.ListLiteral([_lowered(lowering, one) for one in value])
+    return p.Literal(value)

@@ -1,0 +1,74 @@
+//! What a session has to know about a command that changes users, roles, privileges, databases or aliases. The plan of such a
+//! command is one call of a procedure in `python/samyama/admin`, which returns a row for each change.
+
+use std::sync::Arc;
+
+use samyama_graph::Value;
+use serde::Deserialize;
+
+use super::{Argument, Expression, Info, Operator, Plan, PlanKind, PlanMode, ProcedureCall, ProduceResults};
+use crate::{ExecError, Parameters};
+
+/// `python/samyama/cypher/plan.py` describes the fields. All expressions are literals or parameters.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Administration {
+    pub password: Option<Expression>,
+    pub is_encrypted: bool,
+    pub old_password: Option<Expression>,
+    pub secrets: Vec<(usize, usize)>,
+    pub database: Option<Expression>,
+    pub wait_seconds: Option<Expression>,
+}
+
+impl Expression {
+    /// Returns the value of a literal or parameter. `what` says in errors what it is.
+    ///
+    /// # Errors
+    /// The value is no string.
+    pub fn given_string(&self, parameters: &Parameters, what: &str) -> Result<Arc<str>, ExecError> {
+        let message = match (self.given(parameters).unwrap_or(&Value::Null), self) {
+            (Value::String(text), _) => return Ok(Arc::clone(text)),
+            (other, Expression::Parameter { name }) => {
+                format!("Expected parameter ${name} to have type String but was {}", other.type_name())
+            }
+            (other, _) => format!("A {what} must be a String, got {}", other.type_name()),
+        };
+        Err(ExecError::type_error("InvalidArgumentType", message))
+    }
+}
+
+impl Plan {
+    /// Returns the plan of a command for which there is no Cypher. The arguments of its procedure are the first literals.
+    pub fn of_command(procedure: &str, argument_count: usize) -> Plan {
+        let call = ProcedureCall {
+            info: Info::default(),
+            input: Operator::Argument(Box::new(Argument { info: Info::default() })),
+            name: procedure.into(),
+            arguments: (0..argument_count).map(|index| Expression::AutoParameter { index }).collect(),
+            yield_columns: Vec::new(),
+            yield_slots: Vec::new(),
+        };
+        let input = Operator::ProcedureCall(Box::new(call));
+        Plan {
+            levels: input.levels(),
+            kind: PlanKind::Schema,
+            mode: PlanMode::Run,
+            slots: 0,
+            columns: Vec::new(),
+            parameters: Vec::new(),
+            root: Box::new(ProduceResults { info: Info::default(), input, slots: Vec::new() }),
+            notifications: Vec::new(),
+            cacheable: false,
+            fits_other_literals: true,
+            requirements: Vec::new(),
+            administration: Some(Box::default()),
+            uses_graph: false,
+            reads_system: false,
+            batched: None,
+            database: None,
+            graphs: Vec::new(),
+            chunks: None,
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! Opens the databases of a node that starts, after `system`.
+
+use std::io;
+use std::sync::Arc;
+
+use samyama_config::Config;
+use samyama_graph::View;
+use samyama_replica::catalog::DEFAULT_DATABASE;
+use samyama_session::controller::keep_placement;
+use samyama_session::node::NodeContext;
+use samyama_session::node::databases::DatabaseLookup;
+use tokio::time::timeout;
+
+use super::host::DatabaseHost;
+use super::reconciler::{end_with, follow_catalog, reconcile};
+use crate::limits::{BOOTSTRAP_TIMEOUT, START_POLL_INTERVAL};
+use crate::starting::Starting;
+
+/// Starts the tasks that follow the catalog, and waits until the replicas on the disk are loaded. The only voter of a new cluster
+/// creates the default database first, from `seed` if there is one.
+pub async fn load_databases(
+    node_context: &Arc<NodeContext>,
+    config: Arc<Config>,
+    seed: Option<View>,
+    starting: &Starting,
+) -> io::Result<()> {
+    tokio::spawn(end_with(Arc::clone(node_context.system()), Arc::clone(node_context)));
+
+    let cluster = node_context.system().raft.status();
+    let is_only_voter = cluster.members.iter().filter(|one| one.voter).map(|one| one.id).eq([cluster.id]);
+    if seed.is_some() && (!is_only_voter || node_context.catalog().is_initialised()) {
+        return Err(io::Error::other(
+            "only a new node that is alone can begin with the file SEED: remove it",
+        ));
+    }
+    tokio::spawn(keep_placement(Arc::clone(node_context), seed.map(|seed| node_context.seeds.keep(seed))));
+    if is_only_voter && !node_context.wait_until_initialised(BOOTSTRAP_TIMEOUT).await {
+        return Err(io::Error::other(
+            "the database `system` could not be initialised; the log at the level info says why",
+        ));
+    }
+    reconcile(node_context, &config);
+    tokio::spawn(follow_catalog(Arc::clone(node_context), Arc::clone(&config)));
+    node_context.keep_replicas(Arc::new(DatabaseHost::new(node_context, Arc::clone(&config))));
+    while let Some(replicas) = node_context.replicas()
+        && timeout(START_POLL_INTERVAL, replicas.loaded()).await.is_err()
+    {
+        starting.tell();
+        if let Some(why) = node_context.lifecycle.failure() {
+            return Err(io::Error::other(why.to_string()));
+        }
+    }
+    starting.end()?;
+    match node_context.database(DEFAULT_DATABASE) {
+        // A program that embeds the database has no other node to turn to.
+        DatabaseLookup::Quarantined(_, why) if config.listen.bolt.is_empty() => {
+            Err(io::Error::other(format!("the database {DEFAULT_DATABASE} is quarantined, because {why}")))
+        }
+        _ => Ok(()),
+    }
+}

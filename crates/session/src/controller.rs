@@ -1,0 +1,86 @@
+//! The commands that a node gives by itself while it leads `system`. Their procedures are in `python/samyama/admin/bootstrap.py`.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use samyama_base::clock::now_ns;
+use samyama_base::log_throttle::LogThrottle;
+use samyama_exec::{CancelFlag, CompletedWaits, Parameters, Plan, Resources, SecurityContext};
+use samyama_graph::Value;
+use samyama_replica::engine::{Program, Statement};
+use samyama_replica::keys::TransactionKeys;
+use samyama_replica::writer::{JobKind, Reply};
+
+use crate::failures::of_refusal;
+use crate::node::NodeContext;
+use crate::resources::SessionState;
+
+/// How often the leader compares the members of the cluster with those of the placement.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Initialises a new cluster, and runs the placement policy whenever its members have changed, until the runtime ends. `seed` is
+/// the id of the seed with which the default database of a new cluster begins.
+pub async fn keep_placement(node_context: Arc<NodeContext>, seed: Option<String>) {
+    let (raft, warnings) = (&node_context.system().raft, LogThrottle::default());
+
+    let mut leader = raft.leader();
+    loop {
+        leader.mark_seen();
+        if raft.leader_now() == Some(node_context.settings.node)
+            && !node_context.catalog().is_placed_on(&raft.status().members)
+        {
+            let done = run_command(
+                &node_context,
+                "admin.reconcile",
+                vec![seed.clone().map_or(Value::Null, Value::from)],
+            )
+            .await;
+            if let Err(why) = done
+                && let Some(suppressed) = warnings.due()
+            {
+                tracing::info!(suppressed, "the databases are not placed on the present members yet: {why}");
+            }
+        }
+        if let Ok(Err(_)) = tokio::time::timeout(POLL_INTERVAL, leader.changed()).await {
+            return;
+        }
+    }
+}
+
+/// Runs an internal procedure as a transaction of `system`, on the writer of this node.
+///
+/// # Errors
+/// Why it has failed, or may have failed.
+pub async fn run_command(
+    node_context: &Arc<NodeContext>,
+    procedure: &str,
+    arguments: Vec<Value>,
+) -> Result<(), String> {
+    let system = node_context.system();
+    let state = SessionState {
+        node_context: Arc::clone(node_context),
+        database: Arc::clone(system),
+        transaction: Default::default(),
+    };
+    let statement = Arc::new(Statement {
+        program: Program::Plan(Arc::new(Plan::of_command(procedure, arguments.len()))),
+        parameters: Parameters { literals: arguments, ..Parameters::default() },
+        memory_bytes_max: isize::MAX as usize,
+        deadline: Some(Instant::now() + COMMAND_TIMEOUT),
+        cancel: CancelFlag::default(),
+        exclusive_timeout: COMMAND_TIMEOUT,
+        transaction_ns: now_ns(),
+        resources: Arc::new(Resources { memory: None, ..state.into_resources() }),
+        security: SecurityContext::default(),
+        keys: TransactionKeys::default(),
+        takes_key: false,
+        digest: 0,
+        waits: CompletedWaits::default(),
+    });
+    match system.writer.run(JobKind::Write { statement }).await {
+        Reply::Answer(answer) => answer.outcome.map(drop).map_err(|error| error.message),
+        Reply::Refused(refusal) => Err(of_refusal(&refusal).message),
+        Reply::Repeated(_) => Ok(()),
+    }
+}

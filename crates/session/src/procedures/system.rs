@@ -1,0 +1,141 @@
+//! What the procedures in `python/samyama/admin` need from the node: the nodes of `system`, the caller, the members and the replicas.
+
+use std::sync::Arc;
+
+use samyama_exec::procedure::ProcedureContext;
+use samyama_graph::{Action, Value};
+use samyama_procedures::native::{Native, Opened, rows};
+use samyama_raft::replicas::{ReplicaStatus, Reports};
+use samyama_raft::{MemberStatus, RaftStatus};
+use samyama_replica::catalog::{self, DatabaseRecord, SystemCatalog, SystemNode};
+use samyama_replica::engine::require_loaded;
+
+use super::{number, session};
+use crate::node::NodeContext;
+use crate::node::databases::{DatabaseLookup, placement};
+use crate::resources::SessionState;
+use crate::security::may_access;
+
+pub const PROCEDURES: &[Native] = &[
+    Native {
+        signature: "engine.systemNodes(label :: STRING) :: (properties :: MAP, roles :: LIST<STRING>)",
+        ..Native::internal(system_nodes)
+    },
+    Native { signature: "engine.hasManager() :: (value :: BOOLEAN)", ..Native::internal(has_manager) },
+    Native {
+        signature: "engine.currentUser() :: (name :: STRING, roles :: LIST<STRING>, passwordChangeRequired :: BOOLEAN, home :: STRING)",
+        ..Native::internal(current_user)
+    },
+    Native {
+        signature: "engine.accessibleDatabases() :: (name :: STRING)",
+        ..Native::internal(accessible_databases)
+    },
+    Native {
+        signature: "engine.members() :: (id :: INTEGER, voter :: BOOLEAN, leader :: BOOLEAN, peer :: STRING, bolt :: STRING, \
+                    http :: STRING, lag :: INTEGER)",
+        ..Native::internal(members)
+    },
+    Native {
+        signature: "engine.replicas() :: (id :: INTEGER, voter :: BOOLEAN, leader :: BOOLEAN, peer :: STRING, bolt :: STRING, \
+                    http :: STRING, lag :: INTEGER, database :: STRING, uuid :: STRING, state :: STRING, problem :: STRING)",
+        ..Native::internal(replicas)
+    },
+];
+
+fn strings(names: Vec<Arc<str>>) -> Value {
+    names.into_iter().map(Value::String).collect::<Vec<_>>().into()
+}
+
+/// A transaction on `system` sees its own changes. Any other sees what this node has applied.
+fn system_nodes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let SessionState { node_context, database, .. } = session(context)?;
+    let published = node_context.system().published();
+    let graph = if Arc::ptr_eq(database, node_context.system()) { context.graph() } else { &published.view };
+    require_loaded(graph)?;
+    let [Value::String(label)] = arguments else { return rows(Vec::new()) };
+    let row = |node: SystemNode| vec![node.properties.into(), strings(node.roles)];
+    rows(catalog::nodes(&graph.unrestricted(), label).map(row).collect())
+}
+
+/// Returns whether an active user may create users and give them roles, with the changes of the transaction.
+fn has_manager(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let catalog = SystemCatalog::of(context.graph());
+    rows(vec![vec![catalog.allows_anybody(&[Action::CreateUser, Action::AssignRole]).into()]])
+}
+
+/// Returns no row if nobody has to log on.
+fn current_user(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let (catalog, security) = (session(context)?.node_context.catalog(), context.caller().security);
+    let Some(name) = &security.user else { return rows(Vec::new()) };
+    let user = catalog.users.get(name);
+    rows(vec![vec![
+        Value::String(Arc::clone(name)),
+        strings(catalog.roles_of(name, security.external.as_deref()).unwrap_or_default()),
+        user.map_or(Value::Null, |user| user.must_change_password.into()),
+        user.and_then(|user| user.home_database.clone()).map_or(Value::Null, Value::String),
+    ]])
+}
+
+fn accessible_databases(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let catalog = session(context)?.node_context.catalog();
+    let names = catalog.databases.keys().filter(|name| may_access(&catalog, context.caller().security, name));
+    rows(names.map(|name| vec![Value::String(Arc::clone(name))]).collect())
+}
+
+fn member_row(member: &MemberStatus, status: &RaftStatus) -> Vec<Value> {
+    let mut row = vec![number(member.id), member.voter.into(), (status.leader == Some(member.id)).into()];
+    row.extend(
+        [&member.address.peer, &member.address.bolt, &member.address.http]
+            .map(|address| address.as_str().into()),
+    );
+    row.push(number(member.lag_entries));
+    row
+}
+
+fn members(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let status = session(context)?.node_context.system().raft.status();
+    rows(status.members.iter().map(|member| member_row(member, &status)).collect())
+}
+
+/// Asks all nodes about their replicas, which takes a second at most. Only Python calls this, so the thread may wait.
+fn replicas(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let node_context = &session(context)?.node_context;
+    let reports =
+        node_context.replicas().map(|all| tokio::runtime::Handle::current().block_on(all.ask_for_reports()));
+    let (system, catalog, mut found) = (node_context.system(), node_context.catalog(), Vec::new());
+    let others = catalog
+        .standard_databases()
+        .map(|one| (&one.wanted.name, &one.uuid, one.group, located(node_context, one, reports.as_deref())));
+    for (name, uuid, group, status) in
+        others.chain([(&system.name, &system.uuid, system.group, system.raft.status())])
+    {
+        for member in &status.members {
+            let state = reports.as_ref().and_then(|reports| reports.state(member.id, group));
+            let word = match &reports {
+                Some(reports) if reports.0.contains_key(&member.id) => {
+                    state.map_or("absent", ReplicaStatus::name)
+                }
+                Some(_) => "unknown",
+                None => "in memory",
+            };
+            let problem = if let Some(ReplicaStatus::Quarantined(why)) = state { why } else { "" };
+            found.push(
+                [member_row(member, &status), [name, uuid, word, problem].map(Value::from).into()].concat(),
+            );
+        }
+    }
+    rows(found)
+}
+
+/// Returns the members and the leader of a database. There are no reports if nothing is kept on disk.
+fn located(node_context: &NodeContext, record: &DatabaseRecord, reports: Option<&Reports>) -> RaftStatus {
+    let cluster = node_context.system().raft.status();
+    let leader = reports.map_or(Some(cluster.id), |reports| Some(reports.leader(record.group)?.0));
+    match node_context.database(&record.wanted.name) {
+        // The leader knows how far the others lag behind. Without a leader, a copy knows more than the wanted placement.
+        DatabaseLookup::Open(database) if leader.is_none_or(|leader| leader == cluster.id) => {
+            RaftStatus { leader, ..database.raft.status() }
+        }
+        _ => placement::located(record, &cluster, reports.unwrap_or(&Reports::default())),
+    }
+}

@@ -1,0 +1,14 @@
+"""The control plane: the procedures behind the commands for users, roles, databases and aliases, and behind SHOW.
+
+The planner turns each such command into one call of an internal procedure. A command that changes something runs as a
+transaction of the database ``system``, whose graph has these nodes::
+
+    (:Cluster {lastGroup, voters, learners})
+    (:User {name, password, passwordChangeRequired, suspended, home})-[:HAS_ROLE]->(:Role {name})
+    (:Privilege {denied, action, graph, segment, pattern, resource, part})-[:OF_ROLE]->(:Role)
+    (:Database {name, uuid, group, primaries, secondaries, leader, ...})
+    (:Alias {name, database})
+
+The engine derives its typed catalog from them (``crates/replica/src/catalog``). It checks the privileges for a command
+and hashes its passwords before the procedure runs, and it moves the replicas afterwards.
+"""

@@ -1,0 +1,185 @@
+"""The commands for databases and aliases. They only change ``system``; the members follow it."""
+
+import re
+from typing import Any
+from uuid import UUID
+
+from samyama.admin.cluster import SYSTEM, Cluster, now_ms
+from samyama.admin.command import ARGUMENT_ERROR, Mode, Operation, command, is_skipped, verb_of
+from samyama.procedures import Context
+
+NOT_FOUND = ("Neo.ClientError.Database.DatabaseNotFound", "22N51")
+DATABASE_EXISTS = ("Neo.ClientError.Database.ExistingDatabaseFound", "42N11")
+ALIAS_EXISTS = ("Neo.ClientError.Database.ExistingAliasFound", "42N11")
+#: What the keys of the PROPERTIES of an alias begin with in its node.
+ALIAS_PROPERTY = "property."
+
+_DROP_ALIASES = "MATCH (alias:Alias) WHERE alias.name IN $names DELETE alias RETURN 1"
+
+
+def _check_new_name(operation: Operation) -> None:
+    """Refuses names that Neo4j refuses."""
+    if not 3 <= len(operation.name) <= 63:
+        raise operation.failed("A name must have from 3 to 63 characters.")
+    if not re.fullmatch("[a-z][a-z0-9.-]*", operation.name):
+        raise operation.failed(
+            "A name consists of ascii letters, numbers, dots and dashes, and begins with a letter."
+        )
+    if operation.name.startswith(SYSTEM):
+        raise operation.failed("Names that begin with `system` are reserved.")
+
+
+def _check_existing(operation: Operation, cluster: Cluster, *, is_composite: bool = False) -> None:
+    if operation.name == SYSTEM:
+        raise operation.failed(
+            "Every cluster has this database, which contains its users and databases."
+        )
+    if operation.name not in cluster.databases:
+        raise operation.failed("Database does not exist.", NOT_FOUND)
+    if is_composite and not cluster.is_composite(operation.name):
+        raise operation.failed("It is no composite database.", NOT_FOUND)
+
+
+def _check_topology(
+    operation: Operation, cluster: Cluster, primaries: int, secondaries: int
+) -> None:
+    voters, members = len(cluster.voters), len(cluster.members)
+    if cluster.is_composite(operation.name):
+        why = "It is a composite database, which has no data."
+    elif primaries < 1:
+        why = "It needs at least one primary."
+    elif secondaries < 0:
+        why = "The number of secondaries must not be negative."
+    elif primaries > voters:
+        why = f"It would need {primaries} members that vote, and there are {voters}."
+    elif primaries + secondaries > members:
+        why = f"It would need {primaries + secondaries} members, and there are {members}."
+    else:
+        return
+    raise operation.failed(why, (ARGUMENT_ERROR, "51N53"))
+
+
+def _unused_seed(operation: Operation, cluster: Cluster, seed: str) -> str:
+    try:
+        id = str(UUID(seed))
+    except ValueError:
+        raise operation.failed("The id of a seed is a UUID.") from None
+    if any(one.uuid == id for one in cluster.databases.values()):
+        raise operation.failed("Another database has this seed.")
+    return id
+
+
+@command("DefineDatabase")
+def define_database(
+    context: Context,
+    *,
+    mode: Mode,
+    name: str,
+    is_composite: bool,
+    primaries: int | None = None,
+    secondaries: int = 0,
+    is_read_only: bool | None = None,
+    seed: str | None = None,
+) -> int:
+    name, cluster = name.lower(), Cluster(context)
+    operation = Operation(verb_of(mode), "composite " * is_composite + "database", name)
+    exists = name in (*cluster.databases, SYSTEM)
+    if is_skipped(mode, exists=exists):
+        return 0
+    if mode == "create" and exists:
+        raise operation.failed("Database already exists.", DATABASE_EXISTS)
+    if mode == "alter" or exists:
+        _check_existing(operation, cluster, is_composite=is_composite)
+    if operation.verb == "create":
+        _check_new_name(operation)
+        if name in cluster.aliases:
+            raise operation.failed("An alias has this name.", ALIAS_EXISTS)
+        context.run(_DROP_ALIASES, names=cluster.constituents(name))
+        if seed is not None:
+            # No write may be acknowledged while there is only one copy.
+            seed, is_read_only = _unused_seed(operation, cluster, seed), True
+        cluster.create(name, is_composite=is_composite, seed=seed)
+    database = cluster.databases[name]
+    if primaries is not None:
+        _check_topology(operation, cluster, primaries, secondaries)
+        database.primaries_count, database.secondaries_count = primaries, secondaries
+    if is_read_only is not None:
+        database.read_only = is_read_only
+    cluster.save()
+    return 1
+
+
+@command("DropDatabase")
+def drop_database(
+    context: Context, *, name: str, if_exists: bool, is_composite: bool, drops_aliases: bool
+) -> int:
+    name, cluster = name.lower(), Cluster(context)
+    operation = Operation("delete", "composite " * is_composite + "database", name)
+    if if_exists and name not in (*cluster.databases, SYSTEM):
+        return 0
+    _check_existing(operation, cluster, is_composite=is_composite)
+    if (aliases := cluster.aliases_for(name)) and not drops_aliases:
+        advice = "Drop the alias first, or write CASCADE ALIASES."
+        raise operation.failed(f"The alias '{aliases[0]}' stands for it. {advice}")
+    context.run(_DROP_ALIASES, names=aliases + cluster.constituents(name))
+    del cluster.databases[name]
+    cluster.save()
+    return 1
+
+
+@command("RunDatabase")
+def start_or_stop(context: Context, *, name: str, is_stopped: bool) -> int:
+    name, cluster = name.lower(), Cluster(context)
+    operation = Operation("stop" if is_stopped else "start", "database", name)
+    _check_existing(operation, cluster)
+    if cluster.is_composite(name):
+        raise operation.failed("It is a composite database, which has no data.")
+    if (database := cluster.databases[name]).stopped == is_stopped:
+        return 0
+    database.stopped, database.changed_millis = is_stopped, now_ms()
+    cluster.save()
+    return 1
+
+
+@command("DefineAlias")
+def define_alias(
+    context: Context,
+    *,
+    mode: Mode,
+    name: str,
+    target: str | None = None,
+    properties: dict[str, Any] | None = None,
+) -> int:
+    name, cluster = name.lower(), Cluster(context)
+    operation, before = (
+        Operation(verb_of(mode), "database alias", name),
+        cluster.aliases.get(name, {}),
+    )
+    if is_skipped(mode, exists=bool(before)):
+        return 0
+    if mode == "create" and before:
+        raise operation.failed("Database alias already exists.", ALIAS_EXISTS)
+    if mode == "alter" and not before:
+        raise operation.failed("Database alias does not exist.", NOT_FOUND)
+    if name in (*cluster.databases, SYSTEM):
+        raise operation.failed("A database has this name.", DATABASE_EXISTS)
+    _check_new_name(operation)
+    target = before["database"] if target is None else target.lower()
+    if target not in cluster.databases:
+        raise operation.failed(f"There is no database '{target}'.", NOT_FOUND)
+    if cluster.is_composite(target) and cluster.is_composite(name.partition(".")[0]):
+        raise operation.failed("A composite database cannot be part of another one.")
+    changes = {ALIAS_PROPERTY + key: value for key, value in (properties or {}).items()}
+    if mode == "replace" or properties is not None:
+        changes = {key: None for key in before if key.startswith(ALIAS_PROPERTY)} | changes
+    query = "MERGE (alias:Alias {name: $name}) SET alias += $changes, alias.database = $target"
+    context.run(query, name=name, changes=changes, target=target)
+    return 1
+
+
+@command("DropAlias")
+def drop_alias(context: Context, *, name: str, if_exists: bool) -> int:
+    operation = Operation("delete", "database alias", name.lower())
+    if not (dropped := context.run(_DROP_ALIASES, names=[operation.name])) and not if_exists:
+        raise operation.failed("Database alias does not exist.", NOT_FOUND)
+    return len(dropped)

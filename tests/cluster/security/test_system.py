@@ -1,0 +1,130 @@
+"""``system`` is a database whose graph nobody sees, and ``neo4j`` is an ordinary one."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import neo4j
+import pytest
+from neo4j.exceptions import ClientError, Forbidden
+
+from samyama.testing import Cluster, Node
+
+pytestmark = pytest.mark.cluster
+
+PASSWORD = "the first password"
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    settings = {"security": {"authentication": "on"}}
+    cluster = Cluster(3, settings=settings, directory=tmp_path_factory.mktemp("system"))
+    for node in cluster:
+        node.environment["SAMYAMA_INITIAL_PASSWORD"] = PASSWORD
+    with cluster:
+        yield cluster
+
+
+def ask(
+    node: Node,
+    query: str,
+    user: str = "neo4j",
+    password: str = PASSWORD,
+    database: str | None = "system",
+) -> list[Any]:
+    """Return the first value of each row."""
+    with neo4j.GraphDatabase.driver(node.bolt_uri, auth=(user, password)) as driver:
+        return [row[0] for row in driver.execute_query(query, database_=database).records]
+
+
+def create_user(node: Node, name: str, *privileges: str) -> None:
+    ask(node, f"CREATE USER {name} SET PASSWORD '{PASSWORD}' CHANGE NOT REQUIRED")
+    ask(node, f"CREATE ROLE {name}")
+    for privilege in (f"GRANT ROLE {name}", *privileges):
+        ask(node, f"{privilege} TO {name}")
+
+
+def test_users_log_on_and_change_their_first_password_without_neo4j(cluster: Cluster) -> None:
+    one, two, three = cluster.nodes
+    ask(one, "CREATE (:Old)", database=None)
+    ask(one, "DENY ACCESS ON DATABASE neo4j, system TO PUBLIC")
+    ask(two, "DROP DATABASE neo4j WAIT")
+    ask(three, "CREATE DATABASE films WAIT")
+    ask(one, "CREATE USER tina SET PASSWORD 'to be changed' SET HOME DATABASE films")
+    ask(
+        two,
+        f"ALTER CURRENT USER SET PASSWORD FROM 'to be changed' TO '{PASSWORD}'",
+        "tina",
+        "to be changed",
+    )
+    assert ask(three, "SHOW CURRENT USER", "tina") == ["tina"]
+    assert set(ask(one, "SHOW DATABASES", "tina")) == {"films", "system"}
+    with pytest.raises(ClientError, match="There is no database `neo4j`"):
+        ask(one, "CREATE ()", database=None)
+    ask(one, "REVOKE DENY ACCESS ON DATABASE neo4j, system FROM PUBLIC")
+    ask(two, "CREATE DATABASE neo4j WAIT")
+    assert ask(three, "MATCH (n) RETURN count(n)", database=None) == [0]
+
+
+def test_not_even_an_administrator_reaches_the_graph_of_system(cluster: Cluster) -> None:
+    node = cluster.nodes[0]
+    for query in (
+        "MATCH (user:User) RETURN user.password",
+        "CREATE (:User {name: 'intruder'})",
+        "CREATE INDEX FOR (n:User) ON (n.name)",
+        "SHOW USERS WHERE EXISTS { (:User) }",
+        "RETURN [(user)-->() | user.password]",
+        "CALL apoc.cypher.run('MATCH (n) RETURN n', {})",
+        "CALL apoc.periodic.iterate('RETURN 1 AS i', 'CREATE ()', {})",
+    ):
+        with pytest.raises(ClientError, match="in the database `system`"):
+            ask(node, query)
+    with pytest.raises(ClientError, match="Only literals and parameters"):
+        ask(node, "CREATE ALIAS leak FOR DATABASE neo4j PROPERTIES {p: [(u)-->() | u.password]}")
+    for call in ("engine.systemNodes('User')", "show.users([], [])", "admin.reconcile(null)"):
+        with pytest.raises(ClientError, match="ProcedureNotFound"):
+            ask(node, f"CALL {call}")
+    assert ask(node, "CALL db.labels()") == ask(node, "CALL apoc.meta.data()") == []
+
+
+def test_start_and_stop_are_privileges_on_the_named_database(cluster: Cluster) -> None:
+    node = cluster.nodes[1]
+    ask(node, "CREATE DATABASE own")
+    create_user(
+        node,
+        "owner",
+        "GRANT STOP ON DATABASE own, system",
+        "GRANT COMPOSITE DATABASE MANAGEMENT ON DBMS",
+    )
+    ask(node, "STOP DATABASE own", "owner")
+    for command in ("STOP DATABASE neo4j", "START DATABASE own"):
+        with pytest.raises(Forbidden):
+            ask(node, command, "owner")
+    with pytest.raises(ClientError, match="It is no composite database"):
+        ask(node, "CREATE OR REPLACE COMPOSITE DATABASE neo4j", "owner")
+    ask(node, "DROP DATABASE own")
+
+
+def test_nobody_locks_themselves_out(cluster: Cluster) -> None:
+    for command, why in {
+        "DROP USER neo4j": "Deleting yourself",
+        f"CREATE OR REPLACE USER neo4j SET PASSWORD '{PASSWORD}'": "Deleting yourself",
+        "ALTER USER neo4j SET STATUS SUSPENDED": "your own activation status",
+        "DENY USER MANAGEMENT ON DBMS TO PUBLIC": "no active user",
+        "ALTER CURRENT USER SET PASSWORD FROM 'a wrong one' TO 'a new password'": "Invalid principal",
+    }.items():
+        with pytest.raises(ClientError, match=why):
+            ask(cluster.nodes[2], command)
+
+
+def test_commands_at_the_same_time_create_one_object(cluster: Cluster) -> None:
+    def create(node: Node) -> int:
+        with neo4j.GraphDatabase.driver(node.bolt_uri, auth=("neo4j", PASSWORD)) as driver:
+            return driver.execute_query(
+                "CREATE ROLE once IF NOT EXISTS", database_="system"
+            ).summary.counters.system_updates
+
+    with ThreadPoolExecutor(6) as threads:
+        assert sum(threads.map(create, [*cluster.nodes] * 2)) == 1
