@@ -20,6 +20,7 @@ def in_sources() -> set[str]:
     """Tests and the load generator of Bolt say none of their own."""
     files = [
         *(ROOT / "crates").glob("*/src/**/*.rs"),
+        *(ROOT / "python/samyama/admin").glob("*.py"),
         *(ROOT / "python/samyama/cypher").rglob("*.py"),
     ]
     found: set[str] = set()

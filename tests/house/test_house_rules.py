@@ -74,7 +74,7 @@ def test_only_the_raft_crate_and_the_simulator_name_openraft() -> None:
 
 
 #: The share in the product, without tests, the simulator and benchmarks. This floor only ever goes up.
-PYTHON_SHARE_FLOOR = 0.27
+PYTHON_SHARE_FLOOR = 0.28
 
 
 def test_the_share_of_python_does_not_fall() -> None:

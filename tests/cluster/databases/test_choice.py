@@ -54,11 +54,12 @@ def test_statements_on_system_do_not_change_the_graph_of_neo4j(cluster: Cluster)
                 ("system", "CREATE INDEX FOR (n:Keep) ON (n.name)"),
                 ("system", "CALL apoc.periodic.iterate('MATCH (n) RETURN n', 'DELETE n', {})"),
                 ("neo4j", f"USE system {DELETE}"),
-                ("neo4j", f"CALL () {{ USE system {DELETE} }}"),
                 ("films", f"USE system {DELETE}"),
             ]:
                 with pytest.raises(BoltFailure, match=SYSTEM):
                     connection.run(statement, db=database)
+            with pytest.raises(BoltFailure, match="Multiple graphs"):
+                connection.run(f"CALL () {{ USE system {DELETE} }}", db="neo4j")
             connection.run("USE neo4j CREATE ()", db="system")
     assert counts(cluster) == [4, 1]
 

@@ -86,7 +86,7 @@ def test_not_even_an_administrator_reaches_the_graph_of_system(cluster: Cluster)
     for call in ("engine.systemNodes('User')", "show.users([], [])", "admin.reconcile(null)"):
         with pytest.raises(ClientError, match="ProcedureNotFound"):
             ask(node, f"CALL {call}")
-    assert ask(node, "CALL db.labels()") == ask(node, "CALL apoc.meta.data()") == []
+    assert ask(node, "CALL db.labels()") == ask(node, "CALL db.propertyKeys()") == []
 
 
 def test_start_and_stop_are_privileges_on_the_named_database(cluster: Cluster) -> None:
@@ -128,3 +128,21 @@ def test_commands_at_the_same_time_create_one_object(cluster: Cluster) -> None:
 
     with ThreadPoolExecutor(6) as threads:
         assert sum(threads.map(create, [*cluster.nodes] * 2)) == 1
+
+
+def test_a_transaction_shows_its_own_commands(cluster: Cluster) -> None:
+    for node in cluster:
+        with (
+            neo4j.GraphDatabase.driver(node.bolt_uri, auth=("neo4j", PASSWORD)) as driver,
+            driver.session() as session,
+        ):
+            transaction = session.begin_transaction()
+            transaction.run("CREATE ROLE tentative")
+            assert "tentative" in transaction.run("SHOW ROLES").value()
+            transaction.rollback()
+
+
+def test_system_opens_no_files_to_a_user_without_access(cluster: Cluster) -> None:
+    create_user(cluster.nodes[0], "outsider", "DENY ACCESS ON DATABASE *")
+    with pytest.raises(Forbidden):
+        ask(cluster.nodes[0], "CALL apoc.load.json('file:///secret.json')", "outsider")

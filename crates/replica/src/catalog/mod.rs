@@ -143,6 +143,8 @@ impl SystemCatalog {
             self.users.get(name).and_then(|user| user.home_database.as_deref()).unwrap_or(DEFAULT_DATABASE);
         let applies = |(scope, privilege): &&(DatabaseScope, Privilege)| match (scope, &privilege.segment) {
             (_, Segment::Nodes(_) | Segment::Relationships(_)) if database == SYSTEM => false,
+            // Every user may use `system`, which must not open files to one who has access to nothing.
+            _ if database == SYSTEM && privilege.action == Action::Load && !privilege.is_denied => false,
             (DatabaseScope::All, _) => true,
             (DatabaseScope::Home, _) => self.resolve(home) == database,
             (DatabaseScope::Named(named), _) => **named == *database,

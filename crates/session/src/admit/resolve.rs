@@ -10,7 +10,7 @@ use samyama_api::{Failure, TransactionOptions};
 use samyama_exec::ExecError;
 use samyama_exec::plan::{Administration, UsedGraph};
 use samyama_graph::Value;
-use samyama_replica::catalog::DEFAULT_DATABASE;
+use samyama_replica::catalog::{DEFAULT_DATABASE, SYSTEM};
 
 use super::client::ClientContext;
 use super::databases::{self, served_elsewhere};
@@ -206,6 +206,13 @@ impl ClientContext {
         let name = match prepared.plan.database() {
             _ if changes_system(&prepared.plan) => &self.node_context.system().name,
             Some(name) => name,
+            // SHOW ROLES has the same answer in every database, so it can follow CREATE ROLE.
+            None if prepared.plan.reads_system()
+                && !prepared.plan.uses_graph()
+                && *settings.database.name == *SYSTEM =>
+            {
+                return None;
+            }
             None if settings.default_database == settings.database.name => return None,
             None => &settings.default_database,
         };
