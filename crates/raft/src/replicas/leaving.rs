@@ -84,6 +84,6 @@ fn check_running(wanted: &Wanted) -> Result<(), ChangeError> {
     let Some(stopped) = wanted.groups.values().find(|one| one.is_stopped) else { return Ok(()) };
     let name = &stopped.name;
     Err(ChangeError::Refused(format!(
-        "the database {name} is stopped, and only a running one can leave a node: START DATABASE {name} system, or drop it"
+        "the database {name} is stopped, and only a running one can leave a node: START DATABASE {name} first, or drop it"
     )))
 }
