@@ -33,6 +33,8 @@ LOG_INTERVAL_S = 30.0
 CARGO_SHOWS_BAR = {"CARGO_TERM_PROGRESS_WHEN": "always", "CARGO_TERM_PROGRESS_WIDTH": "400"}
 #: This much of our source takes as long as the average unit of a dependency. It was fitted to cold builds on two cores.
 SOURCE_BYTES_PER_UNIT = 7_000
+#: Without optimisation our crates shrink much more than the dependencies, many of which are macros and C.
+SOURCE_BYTES_PER_UNIT_UNOPTIMISED = 40_000
 #: Fewer crates say too little about the speed of the machine. A rebuild therefore gets no estimate.
 COMPILED_CRATES_MIN = 40
 
@@ -74,7 +76,7 @@ class Estimate:
         return left_s if left_s > 0 else None
 
 
-def engine_weights() -> dict[str, float]:
+def engine_weights(bytes_per_unit: int = SOURCE_BYTES_PER_UNIT) -> dict[str, float]:
     """Returns the work of compiling each of our crates that the engine contains, in average units."""
     workspace = tomllib.loads((ROOT / "Cargo.toml").read_text("utf-8"))["workspace"]["dependencies"]
     maturin = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["tool"]["maturin"]
@@ -83,7 +85,7 @@ def engine_weights() -> dict[str, float]:
     for folder in folders:
         crate = tomllib.loads((folder / "Cargo.toml").read_text("utf-8"))
         size = sum(file.stat().st_size for file in folder.glob("src/**/*.rs"))
-        weights[crate["package"]["name"]] = size / SOURCE_BYTES_PER_UNIT
+        weights[crate["package"]["name"]] = size / bytes_per_unit
         ours = [name for name in crate.get("dependencies", {}) if "path" in workspace.get(name, {})]
         folders += {ROOT / workspace[name]["path"] for name in ours}.difference(folders)
     return weights
@@ -94,7 +96,7 @@ def progress(output: str, left_s: float | None = None) -> str:
     if bar := CargoBar.at_end_of(output):
         left = f"about {max(1, round(left_s / 60))} min left, " if left_s else ""
         return f"{left}{bar.done}/{bar.total} compiled, now {', '.join(bar.active)}"
-    return _test_counts(output) or _last_line(output)
+    return _test_counts(output) or _last_line(output)[:120]
 
 
 def _test_counts(output: str) -> str | None:
@@ -118,7 +120,9 @@ class Step:
     def __init__(self, options: argparse.Namespace, log: IO[bytes]) -> None:
         self._title: str = options.title
         self._shows_output: bool = options.show
-        self._estimate = Estimate(engine_weights()) if options.estimate else None
+        is_demo = "--profile demo" in " ".join(options.command)
+        unit = SOURCE_BYTES_PER_UNIT_UNOPTIMISED if is_demo else SOURCE_BYTES_PER_UNIT
+        self._estimate = Estimate(engine_weights(unit)) if options.estimate else None
         self._log = log
         self._started = self._observed = time.monotonic()
         print(f"== {self._title}", flush=True)

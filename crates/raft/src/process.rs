@@ -2,7 +2,7 @@
 //! connections to other nodes, and the listener.
 //!
 //! Each group is a [`Member`] with its own leader and state machine, and its own part of the log. The system group
-//! is opened system, because its log tells which nodes may connect. Until then the process accepts no connections.
+//! is opened first, because its log tells which nodes may connect. Until then the process accepts no connections.
 //! [`Replicas`] opens the others.
 //!
 //! A node that is alone and was told of no others does not listen at all ([`is_told_of_others`]).

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from threading import Event
 from typing import Any
 
 import neo4j
@@ -146,3 +147,28 @@ def test_system_opens_no_files_to_a_user_without_access(cluster: Cluster) -> Non
     create_user(cluster.nodes[0], "outsider", "DENY ACCESS ON DATABASE *")
     with pytest.raises(Forbidden):
         ask(cluster.nodes[0], "CALL apoc.load.json('file:///secret.json')", "outsider")
+
+
+def test_open_transactions_of_any_user_do_not_block_commands(cluster: Cluster) -> None:
+    node, has_begun, is_over = cluster.nodes[0], Event(), Event()
+    create_user(node, "blocker")
+
+    def block() -> None:
+        with neo4j.GraphDatabase.driver(node.bolt_uri, auth=("blocker", PASSWORD)) as driver:
+            while not is_over.is_set():
+                with driver.session(database="system") as session:
+                    transaction = session.begin_transaction()
+                    transaction.run(
+                        f"ALTER CURRENT USER SET PASSWORD FROM '{PASSWORD}' TO 'another one'"
+                    ).consume()
+                    has_begun.set()
+                    is_over.wait(1.5)
+
+    with ThreadPoolExecutor(9) as threads:
+        blocking = [threads.submit(block) for _ in range(8)]
+        try:
+            assert has_begun.wait(60)
+            threads.submit(create_user, node, "meanwhile").result(60)
+        finally:
+            is_over.set()
+        assert not any(one.exception() for one in blocking)

@@ -1,4 +1,4 @@
-//! Lets a node leave the cluster. It gives its replicas to others system, because their groups may have no majority without
+//! Lets a node leave the cluster. It gives its replicas to others first, because their groups may have no majority without
 //! it.
 
 use futures_util::future::{BoxFuture, join_all};

@@ -84,6 +84,14 @@ impl Statement {
         self.program.plan().is_some_and(|plan| plan.mode() == PlanMode::Profile)
     }
 
+    /// Returns whether its open transaction may keep others waiting. A command that needs no privilege must not, because any
+    /// user could then block all commands. Its transaction is checked at COMMIT instead.
+    pub(crate) fn may_lock(&self) -> bool {
+        self.program
+            .plan()
+            .is_none_or(|plan| plan.administration().is_none() || !plan.requirements().is_empty())
+    }
+
     /// Returns the flag that says whether the last run was long, if the plan is one that may read much.
     fn was_long(&self) -> Option<&AtomicBool> {
         match &self.program {

@@ -156,7 +156,7 @@ impl Core {
         }
         transaction.reads.extend(&result.reads);
         transaction.effects.extend(effects.iter().cloned());
-        if !effects.is_empty() {
+        if !effects.is_empty() && job.statement().is_none_or(|statement| statement.may_lock()) {
             let seen = (&transaction.reads, &transaction.before);
             open.locks.add(transaction.id, seen, effects.into(), self.host.now());
             self.blocker = Some(transaction.id);

@@ -56,9 +56,9 @@ def _names(context: Context, command: ast.Show) -> p.Expression:
     lowering = Lowering(context, {}, Patterns)
     if len(command.names) == 1 and not isinstance(command.names[0], ast.Literal):
         # The expression gives a text or a list of texts. Adding it to an empty list gives a list in
-        # both cases.
+        # both cases. Null becomes a name that nothing has.
         one = lowering.lower(command.names[0])
-        return p.Binary("add", p.ListLiteral([]), one)
+        return p.Binary("add", p.ListLiteral([]), p.Function("coalesce", [one, p.Literal("")]))
     return p.ListLiteral(lowering.all(command.names))
 
 
