@@ -22,7 +22,7 @@ export PYTHONPYCACHEPREFIX := $(CURDIR)/target/pycache
 unexport PYTHONDONTWRITEBYTECODE
 
 # Every target is a command; none makes a file of its name.
-.PHONY: $(shell grep -oE '^[a-z0-9-]+:' $(firstword $(MAKEFILE_LIST)) | tr -d :)
+.PHONY: extras $(shell grep -oE '^[a-z0-9-]+:' $(firstword $(MAKEFILE_LIST)) | tr -d :)
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 22
@@ -232,6 +232,8 @@ PACKAGES = $(BIN)/python -c 'import sys, tomllib; \
 	print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"][sys.argv[1]], sep="\n")'
 
 setup: $(VENV)/.demo
+
+extras: $(VENV)/.dev ## the Python packages of the examples and tests, without building the engine again
 
 # Each stamp stands for one list of packages in pyproject.toml.
 $(VENV)/.demo: pyproject.toml

@@ -34,7 +34,7 @@ CARGO_SHOWS_BAR = {"CARGO_TERM_PROGRESS_WHEN": "always", "CARGO_TERM_PROGRESS_WI
 #: This much of our source takes as long as the average unit of a dependency. It was fitted to cold builds on two cores.
 SOURCE_BYTES_PER_UNIT = 7_000
 #: Without optimisation our crates shrink much more than the dependencies, many of which are macros and C.
-SOURCE_BYTES_PER_UNIT_UNOPTIMISED = 40_000
+SOURCE_BYTES_PER_UNIT_UNOPTIMISED = 25_000
 #: Fewer crates say too little about the speed of the machine. A rebuild therefore gets no estimate.
 COMPILED_CRATES_MIN = 40
 

@@ -18,7 +18,7 @@ from typing import Any, Literal, TypeVar, overload
 import msgspec
 
 from samyama import _core
-from samyama._directory import node_id_of
+from samyama._directory import check_not_foreign, node_id_of
 from samyama._parameters import merge_parameters
 from samyama._results import FETCH_ROWS, EagerResult, Result
 from samyama._session import AccessMode, Query, Session, Transaction, access_mode_of, retried
@@ -87,6 +87,8 @@ class Database:
         settings: Settings | None = None,
         log_level: LogLevel = "off",
     ) -> None:
+        if path:
+            check_not_foreign(path := Path(path).expanduser())
         self._start(path, Settings() if settings is None else settings, log_level)
         members = self._node.members()
         if len(members) > 1:

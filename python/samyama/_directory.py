@@ -1,4 +1,4 @@
-"""Syncs a directory, and reads the node id from the file ``IDENTITY`` (see ``docs/format/identity.md``)."""
+"""Syncs and checks a directory, and reads the node id from the file ``IDENTITY`` (see ``docs/format/identity.md``)."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import os
 import struct
 from pathlib import Path
 
-__all__ = ["node_id_of", "sync_directory"]
+__all__ = ["check_not_foreign", "node_id_of", "sync_directory"]
 
 _MAGIC = b"SAMYNODE"
 #: Magic, version, cluster, node, incarnation, initial member, checksum.
@@ -20,6 +20,21 @@ def sync_directory(directory: Path) -> None:
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
+
+
+def check_not_foreign(directory: Path) -> None:
+    """Refuse to begin a database where somebody else has files in the folders that the engine cleans up.
+
+    Raises: OSError: there is such a file.
+    """
+    # The engine itself judges a directory that it has used before.
+    if any(any(directory.glob(own)) for own in ("IDENTITY", "REPLICAS", "log/*.wal")):
+        return
+    for folder in ("log", "snapshots", "groups"):
+        if names := {one.name for one in directory.glob(f"{folder}/*")} - {"lost+found"}:
+            raise OSError(
+                f"{directory} is no database, and has {folder}/{min(names)}: give a new or an empty directory"
+            )
 
 
 def node_id_of(directory: Path) -> int | None:

@@ -11,6 +11,7 @@ from types import FrameType
 import click
 import msgspec
 
+from samyama._directory import check_not_foreign
 from samyama.cluster.joining import CannotJoin, settle
 from samyama.config import ConfigError, load
 from samyama.exits import Exit
@@ -153,6 +154,8 @@ def run(document: str, procedures: bytes = b"") -> int:
     for number in numbers:
         signal.signal(number, stop)
     try:
+        if directory := msgspec.json.decode(document)["node"]["data_directory"]:
+            check_not_foreign(Path(directory))
         node = Node.start(document, procedures, CONSOLE)
     except ValueError as error:
         click.echo(f"samyama server: {error}", err=True)

@@ -100,6 +100,8 @@ def command(
         raise click.UsageError(str(error)) from None
     except OSError as error:
         click.echo(f"samyama shell: {error}", err=True)
+        if path is None:
+            click.echo("`samyama server` starts a server; --path opens a directory.", err=True)
         sys.exit(Exit.REFUSED if path is not None else Exit.UNREACHABLE)
     except SamyamaError as error:
         click.echo(f"samyama shell: {error}", err=True)

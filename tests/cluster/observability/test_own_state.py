@@ -16,10 +16,11 @@ STALE = {"tx_metadata": {"samyama.read": "stale"}, "mode": "r"}
 
 
 def call(node: Node, procedure: str) -> list[dict[str, Any]]:
-    """Return the rows, at a level that needs no other member."""
+    """Return the rows that are not about ``system``, at a level that needs no other member."""
     with BoltConnection(node.bolt) as connection:
         found = connection.run(f"CALL samyama.{procedure}()", **STALE)
-    return [dict(zip(found.fields, row, strict=True)) for row in found.rows]
+    rows = [dict(zip(found.fields, row, strict=True)) for row in found.rows]
+    return [row for row in rows if row.get("database") != "system"]
 
 
 def test_every_member_says_how_it_is_and_why_the_leader_changed() -> None:

@@ -44,7 +44,7 @@ def curves(prometheus: str, expression: str) -> list[dict[str, str]]:
 
 def has_read_all_twice(prometheus: str) -> bool:
     try:
-        return len(curves(prometheus, "rate(samyama_raft_term[5m])")) == 3 * 2
+        return len(curves(prometheus, "rate(samyama_raft_term[5m])")) == 3 * 3
     except OSError:
         return False
 

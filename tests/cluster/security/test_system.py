@@ -145,7 +145,7 @@ def test_a_transaction_shows_its_own_commands(cluster: Cluster) -> None:
 
 def test_system_opens_no_files_to_a_user_without_access(cluster: Cluster) -> None:
     create_user(cluster.nodes[0], "outsider", "DENY ACCESS ON DATABASE *")
-    with pytest.raises(Forbidden):
+    with pytest.raises(ClientError, match="in the database `system`"):
         ask(cluster.nodes[0], "CALL apoc.load.json('file:///secret.json')", "outsider")
 
 

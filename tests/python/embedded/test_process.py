@@ -88,3 +88,14 @@ with samyama.open() as db:
 def test_a_program_can_be_profiled_after_slow_compilations() -> None:
     """An exception that was set for a thread and never raised would keep profiled programs from going on."""
     subprocess.run([sys.executable, "-c", PROFILED], check=True, timeout=300)
+
+
+def test_a_folder_with_files_of_others_is_refused_untouched(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HOME", str(tmp_path))
+    (folder := tmp_path / "snapshots").mkdir()
+    (folder / "a.tmp").touch()
+    with pytest.raises(OSError, match="is no database, and has snapshots/a"):
+        samyama.open("~")
+    assert sorted(tmp_path.rglob("*")) == [folder, folder / "a.tmp"]
