@@ -367,7 +367,7 @@ fn what_is_hidden_exists_for_no_function_that_reads() {
 /// A new function that reads must be compared above, or be listed here with those that show no content.
 #[test]
 fn every_public_function_that_reads_is_compared() {
-    const SHOW_NO_CONTENT: [&str; 14] = [
+    const SHOW_NO_CONTENT: [&str; 13] = [
         "prefetch_adjacency",
         "prefetch_nodes_by_key",
         "transaction_number",
@@ -376,7 +376,6 @@ fn every_public_function_that_reads_is_compared() {
         "verify",
         "is_restricted",
         "is_outline",
-        "databases",
         "shows_property_key",
         "node_violation",
         "relationship_violation",
@@ -395,7 +394,8 @@ fn every_public_function_that_reads_is_compared() {
     let names = sources.iter().flat_map(|text| text.split("\n    pub fn ").skip(1));
     let names: Vec<_> = names.filter_map(|rest| rest.split(['(', '<']).next()).collect();
     assert!(names.len() > 35, "the functions were not found: {names:?}");
-    for name in names {
+    // `unrestricted` exists to remove the filter. Only the internal procedure that reads `system` calls it from outside.
+    for name in names.into_iter().filter(|name| *name != "unrestricted") {
         let is_compared = here.contains(&format!("graph.{name}(")) || SHOW_NO_CONTENT.contains(&name);
         assert!(is_compared, "`{name}` is not compared with a graph without the hidden");
     }
