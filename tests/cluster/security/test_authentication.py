@@ -263,7 +263,8 @@ def test_three_nodes_have_the_same_users(tmp_path: Path, monkeypatch: pytest.Mon
         ):
             transaction.run("MERGE (n:Seen) RETURN n").consume()
             assert "ada" in ask(leader, "SHOW TRANSACTIONS YIELD username RETURN username")
-        (created,) = [event for event in audit(leader) if "CREATE USER ada" in event["what"]]
+        events = audit(cluster.leader(database="system"))
+        (created,) = [event for event in events if "CREATE USER ada" in event["what"]]
         assert (created["event"], created["user"]) == ("accounts_changed", "neo4j")
         # A member vouches for its clients. Nobody else can.
         with pytest.raises(BoltFailure, match="samyama-relayed"):

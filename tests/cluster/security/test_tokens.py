@@ -286,7 +286,8 @@ def test_roles_of_a_token_hold_on_every_node(
         # An administrator by token alone, whom the database does not know.
         admin = bearer(provider.token("olga", groups=["db admins"]))
         ask(follower, "CREATE USER ada SET PASSWORD 'on one node' CHANGE NOT REQUIRED", admin)
-        (created,) = [event for event in audit(leader) if "CREATE USER ada" in event["what"]]
+        events = audit(cluster.leader(database="system"))
+        (created,) = [event for event in events if "CREATE USER ada" in event["what"]]
         assert (created["event"], created["user"]) == ("accounts_changed", "olga")
         with (
             neo4j.GraphDatabase.driver(follower.bolt_uri, auth=admin) as own,
