@@ -22,7 +22,7 @@ export PYTHONPYCACHEPREFIX := $(CURDIR)/target/pycache
 unexport PYTHONDONTWRITEBYTECODE
 
 # Every target is a command; none makes a file of its name.
-.PHONY: extras $(shell grep -oE '^[a-z0-9-]+:' $(firstword $(MAKEFILE_LIST)) | tr -d :)
+.PHONY: $(shell grep -oE '^[a-z0-9-]+:' $(firstword $(MAKEFILE_LIST)) | tr -d :)
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 22

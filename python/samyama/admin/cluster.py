@@ -68,9 +68,7 @@ class Cluster:
         self._before = msgspec.to_builtins(self.databases)
         self.aliases = {alias["name"]: alias for alias in nodes(context, "Alias")}
 
-    def create(
-        self, name: str, *, is_composite: bool = False, seed: str | None = None
-    ) -> DatabaseNode:
+    def create(self, name: str, *, is_composite: bool = False, seed: str | None = None) -> None:
         """Adds a database, in place of any other with this name. The id of its seed becomes its UUID."""
         database = self.databases[name] = DatabaseNode(name)
         if not is_composite:
@@ -78,7 +76,6 @@ class Cluster:
         if seed is not None:
             # No member may begin with an empty graph.
             database.uuid, database.initial_members = seed, []
-        return database
 
     def is_composite(self, name: str) -> bool:
         return name in self.databases and self.databases[name].group is None

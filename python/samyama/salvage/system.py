@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import tempfile
-import time
-import uuid
 from pathlib import Path
 from typing import Any
 
+import msgspec
+
 from samyama._database import Database
+from samyama.admin.cluster import DatabaseNode
 from samyama.inspect import Entry, Graph, read_log
 from samyama.inspect.records import SYSTEM
 
@@ -34,19 +35,13 @@ def listing_effects(
     labels, _, keys = system.tokens
     (cluster,) = system.labelled("Cluster")
     effects = [_uints(_SET_NODE_PROPERTY, cluster, keys.index("lastGroup")) + _value(last_group)]
-    now_ms = time.time_ns() // 1_000_000
     for id, (group, name) in enumerate(names.items(), system.next_node):
-        properties = {
-            "name": name,
-            "uuid": str(uuid.uuid4()),
-            "group": group,
-            "primaries": [node],
-            **dict.fromkeys(("stopped", "readOnly"), False),
-            **dict.fromkeys(("createdMillis", "changedMillis"), now_ms),
-            "secondaries": [],
-            **{f"initial{part}": [] for part in ("Members", "Peer", "Bolt", "Http")},
-        }
-        pairs = sorted((keys.index(key), _value(value)) for key, value in properties.items())
+        database = DatabaseNode(name, group, primaries=[node], initial_members=[])
+        pairs = sorted(
+            (keys.index(key), _value(value))
+            for key, value in msgspec.to_builtins(database).items()
+            if value is not None
+        )
         head = _uints(_CREATE_NODE, id, 1, labels.index("Database"), len(pairs))
         effects.append(head + b"".join(_uints(key) + value for key, value in pairs))
     return effects

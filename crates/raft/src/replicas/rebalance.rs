@@ -125,7 +125,9 @@ fn next_step(
     can_be_added: impl Fn(MemberId) -> Option<NodeAddress>,
 ) -> Option<RebalanceStep> {
     let WantedGroup { primaries, secondaries, .. } = wanted;
-    primaries.first()?;
+    if primaries.is_empty() {
+        return None;
+    }
     let member = |id: MemberId| members.iter().find(|member| member.id == id);
     let missing =
         |ids: &[MemberId]| -> Vec<_> { ids.iter().copied().filter(|id| member(*id).is_none()).collect() };

@@ -174,10 +174,7 @@ impl ClientSession {
     }
 
     fn parameters(&self, pending: &Pending) -> Parameters {
-        Parameters {
-            named: Arc::clone(&pending.admitted.parameters),
-            literals: pending.admitted.prepared.literals.to_vec(),
-        }
+        pending.admitted.prepared.bind(&pending.admitted.parameters)
     }
 
     /// Makes the statement that runs one part of the query, with these rows as its input.

@@ -164,14 +164,14 @@ impl<T: Runtime> MemberState<T> {
 
     /// Keeps a leader from being idle, because only the heartbeats of its own group renew its lease.
     pub(crate) fn keep_lease(&self) {
+        if !self.config.leases_allowed {
+            return;
+        }
         // All cores read the flag for each lease read, so it is written only when it changes.
-        if self.config.leases_allowed && !self.idle.is_lease_wanted.load(Ordering::Relaxed) {
+        if !self.idle.is_lease_wanted.load(Ordering::Relaxed) {
             self.idle.is_lease_wanted.store(true, Ordering::Relaxed);
         }
-        if self.idle.is_idle()
-            && self.config.leases_allowed
-            && self.idle_under().is_some_and(|under| under.node == self.id)
-        {
+        if self.idle.is_idle() && self.idle_under().is_some_and(|under| under.node == self.id) {
             self.wake();
         }
     }
