@@ -49,7 +49,8 @@ if child == 0:
             call()
         except RuntimeError as error:
             print(error, flush=True)
-    with samyama.open() as mine:
+    # With many new threads, the child is likely to meet what the waiting threads of its parent have left behind.
+    with samyama.open() as mine, samyama.open(), samyama.open(), samyama.open():
         print(mine.execute("RETURN 1").value(), flush=True)
     del session, db
     sys.exit(7)

@@ -13,11 +13,10 @@
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::hash::BuildHasher;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use parking_lot::{Condvar, Mutex};
 use rustc_hash::FxBuildHasher;
 use samyama_base::failpoints::{self, Place};
 use samyama_base::panics;
@@ -133,6 +132,8 @@ impl PlannerState {
     }
 }
 
+/// The threads wait with the types of `std`. `parking_lot` lists waiting threads in one table for the process. In a
+/// forked child, that table would point into the stacks of threads that do not exist, and the child would crash.
 struct SharedPlanner {
     frontend: Arc<dyn Frontend>,
     state: Mutex<PlannerState>,
@@ -149,7 +150,7 @@ struct PlannerThreads(Arc<SharedPlanner>);
 
 impl Drop for PlannerThreads {
     fn drop(&mut self) {
-        self.0.state.lock().is_closed = true;
+        self.0.lock().is_closed = true;
         for waiting in [&self.0.quick, &self.0.slow, &self.0.watch] {
             waiting.notify_all();
         }
@@ -183,7 +184,7 @@ impl Planner {
 
     /// Returns the number of compilations that wait for a thread.
     pub fn queue_length(&self) -> u64 {
-        self.threads.0.state.lock().waiting() as u64
+        self.threads.0.lock().waiting() as u64
     }
 
     /// Compiles a query. If the future is dropped, the compilation ends.
@@ -211,6 +212,10 @@ impl Planner {
 }
 
 impl SharedPlanner {
+    fn lock(&self) -> MutexGuard<'_, PlannerState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Puts a request into the queue of quick texts or of slow ones.
     fn ask(
         &self,
@@ -218,7 +223,7 @@ impl SharedPlanner {
         ticket: Arc<Ticket>,
         answer: oneshot::Sender<CompileAnswer>,
     ) -> Result<(), CompileError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         if state.waiting() >= COMPILATIONS_WAITING_MAX {
             return Err(CompileError::queued(format!(
                 "{COMPILATIONS_WAITING_MAX} queries wait to be compiled; use parameters, so that queries share a plan"
@@ -262,7 +267,7 @@ impl SharedPlanner {
     fn take(&self, is_quick: bool) -> Option<CompileJob> {
         // The clock may be read before the wait, because a thread that waits uses no processor time.
         let clock = CpuClock::of_this_thread();
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         loop {
             if state.is_closed {
                 return None;
@@ -287,21 +292,24 @@ impl SharedPlanner {
                     }
                     return Some(job);
                 }
-                None => if is_quick { &self.quick } else { &self.slow }.wait(&mut state),
+                None => {
+                    let queued = if is_quick { &self.quick } else { &self.slow };
+                    state = queued.wait(state).unwrap_or_else(PoisonError::into_inner);
+                }
             }
         }
     }
 
     /// Removes a compilation that has ended from those that run. Returns true if it was told to end.
     fn end(&self, number: u64) -> bool {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         let place = state.running.iter().position(|running| running.number == number);
         place.is_some_and(|place| state.running.swap_remove(place).is_interrupted)
     }
 
     /// Queues a job again, among the slow texts.
     fn compile_slowly(&self, mut job: CompileJob) {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         // The job gets a new number, so that an interruption that comes late cannot end the second try.
         state.numbers += 1;
         job.number = state.numbers;
@@ -316,14 +324,15 @@ impl SharedPlanner {
     /// The loop of the watching thread. It interrupts the compilations that have to end, again and again
     /// until each has ended.
     fn watch(&self) {
-        let mut state = self.state.lock();
+        let mut state = self.lock();
         while !state.is_closed {
             if state.running.is_empty() {
                 state.is_watched = false;
-                self.watch.wait(&mut state);
+                state = self.watch.wait(state).unwrap_or_else(PoisonError::into_inner);
                 continue;
             }
-            self.watch.wait_for(&mut state, WATCH_INTERVAL);
+            (state, _) =
+                self.watch.wait_timeout(state, WATCH_INTERVAL).unwrap_or_else(PoisonError::into_inner);
             let mut ended = Vec::new();
             for running in &mut state.running {
                 if running.has_to_end() {
@@ -333,9 +342,9 @@ impl SharedPlanner {
             }
             if !ended.is_empty() {
                 // The front end may have to wait for the interpreter, so the lock is released meanwhile.
-                parking_lot::MutexGuard::unlocked(&mut state, || {
-                    ended.into_iter().for_each(|number| self.frontend.interrupt(number));
-                });
+                drop(state);
+                ended.into_iter().for_each(|number| self.frontend.interrupt(number));
+                state = self.lock();
             }
         }
     }

@@ -1,10 +1,9 @@
 //! The state of a node's life: it runs, it has been told to stop, or it has stopped or failed.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant, SystemTime};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, SystemTime};
 
-use parking_lot::{Condvar, Mutex};
 use samyama_base::panics::{EndNode, Fatal};
 
 /// The state that `Node::wait` waits for, and that the HTTP pages and the sessions ask for.
@@ -18,6 +17,7 @@ pub struct Lifecycle {
     /// How the node ended; None while it runs. A thread that panics takes this lock, so nobody may hold it
     /// while computing.
     ended: Mutex<Option<Result<(), Fatal>>>,
+    /// A thread may wait here while the process forks, which `parking_lot` does not survive (`docs/dependencies.md`).
     changed: Condvar,
 }
 
@@ -34,6 +34,10 @@ impl Default for Lifecycle {
 }
 
 impl Lifecycle {
+    fn lock(&self) -> MutexGuard<'_, Option<Result<(), Fatal>>> {
+        self.ended.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Notes that the node has been told to stop.
     pub fn begin_to_drain(&self) {
         self.draining.store(true, Ordering::Release);
@@ -45,7 +49,7 @@ impl Lifecycle {
 
     /// Notes how the node ended, and wakes everybody who waits for that. Only the first call has an effect.
     pub fn end(&self, how: Result<(), Fatal>) {
-        let mut ended = self.ended.lock();
+        let mut ended = self.lock();
         if ended.is_none() {
             self.has_failed.store(how.is_err(), Ordering::Release);
             *ended = Some(how);
@@ -66,18 +70,13 @@ impl Lifecycle {
         if !self.has_failed.load(Ordering::Acquire) {
             return None;
         }
-        self.ended.lock().as_ref().and_then(|how| how.as_ref().err().cloned())
+        self.lock().as_ref().and_then(|how| how.as_ref().err().cloned())
     }
 
     /// Waits until the node ends, for at most `timeout`. Returns None if it still runs.
     pub fn wait(&self, timeout: Duration) -> Option<Result<(), Fatal>> {
-        let deadline = Instant::now() + timeout;
-        let mut ended = self.ended.lock();
-        while ended.is_none() {
-            if self.changed.wait_until(&mut ended, deadline).timed_out() {
-                break;
-            }
-        }
+        let waited = self.changed.wait_timeout_while(self.lock(), timeout, |ended| ended.is_none());
+        let (ended, _) = waited.unwrap_or_else(PoisonError::into_inner);
         ended.clone()
     }
 }
