@@ -20,7 +20,7 @@ from samyama._aio_results import AsyncResult, Worker
 from samyama._database import Database, LogLevel
 from samyama._parameters import merge_parameters
 from samyama._results import FETCH_ROWS, EagerResult
-from samyama._session import AccessMode, Query, Session, Transaction, access_mode_of, retries
+from samyama._session import AccessMode, Backoff, Query, Session, Transaction, access_mode_of
 from samyama.config.schema import Settings
 from samyama.errors import TransientError
 
@@ -505,11 +505,9 @@ class AsyncTransaction:
 
 async def _retried(work: Callable[[], Awaitable[T]]) -> T:
     """Await ``work()``, and again after a pause each time it raises a TransientError, until the retries are used up."""
-    for pause_s in retries():
+    backoff = Backoff()
+    while True:
         try:
             return await work()
-        except TransientError:
-            if pause_s is None:
-                raise
-            await asyncio.sleep(pause_s)
-    raise AssertionError("the last of the retries has no pause, so its error is raised")
+        except TransientError as error:
+            await asyncio.sleep(backoff.pause_s(error))

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import logging
 import random
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from types import TracebackType
 from typing import Any, Concatenate, Literal, ParamSpec, TypeVar
 
@@ -13,7 +14,7 @@ from samyama._parameters import merge_parameters
 from samyama._results import FETCH_ROWS, Result
 from samyama.errors import TransientError
 
-__all__ = ["AccessMode", "Query", "Session", "Transaction", "access_mode_of", "retried", "retries"]
+__all__ = ["AccessMode", "Backoff", "Query", "Session", "Transaction", "access_mode_of", "retried"]
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -346,24 +347,31 @@ def access_mode_of(routing: str) -> AccessMode:
     return "READ" if routing == "r" else "WRITE"
 
 
-def retries() -> Iterator[float | None]:
-    """Yield the seconds to wait after each failed try; after the last try, yield None."""
-    deadline = time.monotonic() + _RETRY_TIME_S_MAX
-    pause_s = _RETRY_PAUSE_S_FIRST
-    while time.monotonic() + pause_s < deadline:
-        # A random pause, so that two transactions that conflicted do not meet again.
-        yield pause_s * random.uniform(0.5, 1.0)
-        pause_s = min(pause_s * 2, _RETRY_PAUSE_S_MAX)
-    yield None
+class Backoff:
+    """Decides how long a transaction waits before it is run again, and when it is given up."""
+
+    def __init__(self) -> None:
+        self._deadline = time.monotonic() + _RETRY_TIME_S_MAX
+        self._pause_s = _RETRY_PAUSE_S_FIRST
+
+    def pause_s(self, error: TransientError) -> float:
+        """Return the seconds to wait after ``error``. Raise it if the time for retries is used up."""
+        pause_s, self._pause_s = self._pause_s, min(self._pause_s * 2, _RETRY_PAUSE_S_MAX)
+        if time.monotonic() + pause_s >= self._deadline:
+            raise error
+        if pause_s < self._pause_s == _RETRY_PAUSE_S_MAX:
+            logging.getLogger("samyama").warning(
+                "Retrying for up to %d s: %s", _RETRY_TIME_S_MAX, error
+            )
+        # The pause is random, so that two transactions that conflicted do not meet again.
+        return pause_s * random.uniform(0.5, 1.0)
 
 
 def retried(work: Callable[[], T]) -> T:
     """Call ``work``, and again after a pause each time it raises a TransientError, until the retries are used up."""
-    for pause_s in retries():
+    backoff = Backoff()
+    while True:
         try:
             return work()
-        except TransientError:
-            if pause_s is None:
-                raise
-            time.sleep(pause_s)
-    raise AssertionError("the last of the retries has no pause, so its error is raised")
+        except TransientError as error:
+            time.sleep(backoff.pause_s(error))

@@ -30,7 +30,7 @@ pub(crate) fn write_failure(
         encoder.string("gql_status");
         encoder.string(if failure.gql_status.is_empty() { GQL_STATUS_UNKNOWN } else { &failure.gql_status });
         encoder.string("description");
-        encoder.string(failure.description());
+        encoder.string(&failure.description());
         encoder.string("diagnostic_record");
         let classify = !failure.diagnostics.contains_key("_classification");
         encoder.dictionary(failure.diagnostics.len() + usize::from(classify));

@@ -4,14 +4,19 @@
 //! [`WriteBytes`] appends fields to a buffer. [`ReadBytes`] takes them from the start of a slice, and checks
 //! every length against the bytes that are left. [`sealed`] puts a magic, a version and a checksum around
 //! the whole. What the fields mean is the business of the crates that use this one.
+//!
+//! Most structs and enums derive their encoding with [Borsh](https://borsh.io), so the order of their fields and variants is
+//! part of a format. What is written for each node, relationship or value uses varints instead (decision 0536).
 
+mod block;
 mod read;
 mod sealed;
 mod write;
 
+pub use block::{read_block, write_block};
 pub use read::{FormatError, ReadBytes, malformed};
 pub use sealed::{ENVELOPE_BYTES, SealError, checked, open_sealed, put_checksum, sealed};
-pub use write::WriteBytes;
+pub use write::{WriteBytes, to_borsh};
 
 #[cfg(test)]
 mod tests {
@@ -35,7 +40,7 @@ mod tests {
             bytes.put_int(number);
         }
         bytes.put_text("ä");
-        bytes.put_text32("b");
+        bytes.put_borsh(&"b");
         let read = |mut rest: &[u8]| {
             assert_eq!((rest.take_u8()?, rest.take_u16()?, rest.take_u32()?), (7, 0x0102, 0x0304_0506));
             assert_eq!((rest.take_u64()?, rest.take_f64()?), (u64::MAX - 1, -0.5));
@@ -45,7 +50,7 @@ mod tests {
             for number in [0, -1, i64::MIN, i64::MAX] {
                 assert_eq!(rest.take_int()?, number);
             }
-            assert_eq!((rest.take_text()?, rest.take_text32()?), ("ä", "b"));
+            assert_eq!((rest.take_text()?, &*rest.take_borsh::<String>()?), ("ä", "b"));
             Ok::<bool, FormatError>(rest.is_empty())
         };
         assert_eq!(read(&bytes), Ok(true));
@@ -60,7 +65,20 @@ mod tests {
         (&[0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 2][..]).take_uint().unwrap_err();
         (&[0x80, 2][..]).take_small::<u8>().unwrap_err();
         (&[3, 0, 0][..]).take_count().unwrap_err();
-        (&[2, 0, 0, 0, 1, 1, 1][..]).take_count32(2).unwrap_err();
+        (&[0xFF; 12][..]).take_borsh::<Vec<u64>>().unwrap_err();
+    }
+
+    #[test]
+    fn every_damage_of_a_block_is_noticed() {
+        let (value, mut whole) = ((7_u64, Some("text".to_owned())), Vec::new());
+        write_block(&value, &mut whole).unwrap();
+        let read = |mut bytes: &[u8], bytes_max| read_block(&mut bytes, "it", bytes_max).ok();
+        assert_eq!((read(&whole, 17), read(&whole, 16)), (Some(value), None));
+        for bit in 0..whole.len() * 8 {
+            let mut damaged = whole.clone();
+            damaged[bit / 8] ^= 1 << (bit % 8);
+            assert_eq!((read(&damaged, usize::MAX), read(&whole[..bit / 8], 17)), (None, None));
+        }
     }
 
     #[test]

@@ -2,6 +2,8 @@
 
 use std::{fmt, io};
 
+use borsh::BorshDeserialize;
+
 /// The error for bytes that are damaged or do not follow their format.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FormatError(pub String);
@@ -35,6 +37,9 @@ pub trait ReadBytes<'a> {
     /// Returns the number of bytes that are left.
     fn left(&self) -> usize;
 
+    /// Takes a value in the Borsh encoding. Its type must not be recursive, because nothing limits the depth.
+    fn take_borsh<T: BorshDeserialize>(&mut self) -> Result<T, FormatError>;
+
     #[inline]
     fn take_array<const N: usize>(&mut self) -> Result<[u8; N], FormatError> {
         let mut array = [0; N];
@@ -60,11 +65,6 @@ pub trait ReadBytes<'a> {
     #[inline]
     fn take_u64(&mut self) -> Result<u64, FormatError> {
         self.take_array().map(u64::from_le_bytes)
-    }
-
-    #[inline]
-    fn take_u128(&mut self) -> Result<u128, FormatError> {
-        self.take_array().map(u128::from_le_bytes)
     }
 
     #[inline]
@@ -110,15 +110,10 @@ pub trait ReadBytes<'a> {
     #[inline]
     fn take_count(&mut self) -> Result<usize, FormatError> {
         let count = self.take_uint()?;
-        check_count(count, 1, self.left())
-    }
-
-    /// Takes the number of items that follow, a u32. Fails if the bytes that are left cannot contain that many
-    /// items of at least `each` bytes.
-    #[inline]
-    fn take_count32(&mut self, each: usize) -> Result<usize, FormatError> {
-        let count = self.take_u32()?;
-        check_count(count.into(), each, self.left())
+        if count > self.left() as u64 {
+            return malformed(format!("{count} items announced, {} bytes left", self.left()));
+        }
+        Ok(count as usize)
     }
 
     /// Takes bytes that [`put_bytes`](crate::WriteBytes::put_bytes) has written.
@@ -131,20 +126,8 @@ pub trait ReadBytes<'a> {
     /// Takes a text that [`put_text`](crate::WriteBytes::put_text) has written.
     #[inline]
     fn take_text(&mut self) -> Result<&'a str, FormatError> {
-        as_text(self.take_bytes()?)
-    }
-
-    /// Takes bytes that [`put_bytes32`](crate::WriteBytes::put_bytes32) has written.
-    #[inline]
-    fn take_bytes32(&mut self) -> Result<&'a [u8], FormatError> {
-        let length = self.take_u32()?;
-        self.take_slice(length as usize)
-    }
-
-    /// Takes a text that [`put_text32`](crate::WriteBytes::put_text32) has written.
-    #[inline]
-    fn take_text32(&mut self) -> Result<&'a str, FormatError> {
-        as_text(self.take_bytes32()?)
+        std::str::from_utf8(self.take_bytes()?)
+            .or_else(|error| malformed(format!("text that is not UTF-8: {error}")))
     }
 }
 
@@ -164,15 +147,9 @@ impl<'a> ReadBytes<'a> for &'a [u8] {
     fn left(&self) -> usize {
         self.len()
     }
-}
 
-fn check_count(count: u64, each: usize, left: usize) -> Result<usize, FormatError> {
-    if count.saturating_mul(each as u64) > left as u64 {
-        return malformed(format!("{count} items announced, {left} bytes left"));
+    #[inline]
+    fn take_borsh<T: BorshDeserialize>(&mut self) -> Result<T, FormatError> {
+        T::deserialize(self).or_else(|error| malformed(error.to_string()))
     }
-    Ok(count as usize)
-}
-
-fn as_text(bytes: &[u8]) -> Result<&str, FormatError> {
-    std::str::from_utf8(bytes).or_else(|error| malformed(format!("text that is not UTF-8: {error}")))
 }

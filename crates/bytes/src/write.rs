@@ -1,10 +1,21 @@
 //! Writes fields.
 
+use std::io::Write;
+
+use borsh::BorshSerialize;
+
 /// Writes fields one after the other. A `Vec<u8>` grows with them. A `&mut [u8]` is overwritten from its start
 /// and then refers to the rest; it panics if a field does not fit.
-pub trait WriteBytes {
+pub trait WriteBytes: Write + Sized {
     /// Writes the bytes as they are, without their length.
     fn put_slice(&mut self, bytes: &[u8]);
+
+    /// Writes a value in the Borsh encoding. It panics if the value contains a NaN or a list of 2^32 items.
+    #[inline]
+    fn put_borsh(&mut self, value: &impl BorshSerialize) {
+        let written = value.serialize(self);
+        assert!(written.is_ok(), "a value cannot be encoded: {written:?}");
+    }
 
     #[inline]
     fn put_u8(&mut self, value: u8) {
@@ -23,11 +34,6 @@ pub trait WriteBytes {
 
     #[inline]
     fn put_u64(&mut self, value: u64) {
-        self.put_slice(&value.to_le_bytes());
-    }
-
-    #[inline]
-    fn put_u128(&mut self, value: u128) {
         self.put_slice(&value.to_le_bytes());
     }
 
@@ -64,19 +70,6 @@ pub trait WriteBytes {
     fn put_text(&mut self, text: &str) {
         self.put_bytes(text.as_bytes());
     }
-
-    /// Writes the length as a u32, then the bytes.
-    #[inline]
-    fn put_bytes32(&mut self, bytes: &[u8]) {
-        self.put_u32(bytes.len() as u32);
-        self.put_slice(bytes);
-    }
-
-    /// Writes a text like [`put_bytes32`](Self::put_bytes32).
-    #[inline]
-    fn put_text32(&mut self, text: &str) {
-        self.put_bytes32(text.as_bytes());
-    }
 }
 
 impl WriteBytes for Vec<u8> {
@@ -93,4 +86,11 @@ impl WriteBytes for &mut [u8] {
         place.copy_from_slice(bytes);
         *self = rest;
     }
+}
+
+/// Returns the Borsh encoding of a value, like [`WriteBytes::put_borsh`].
+pub fn to_borsh(value: &impl BorshSerialize) -> Vec<u8> {
+    let mut out = Vec::new();
+    out.put_borsh(value);
+    out
 }

@@ -3,15 +3,17 @@
 use std::collections::{BTreeMap, btree_map};
 use std::sync::Arc;
 
+use borsh::{BorshDeserialize, BorshSerialize};
+
 use crate::{NodeId, RelationshipId, Value};
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
 pub struct NodeRecord {
     pub labels: Vec<Arc<str>>,
     pub properties: Vec<(Arc<str>, Value)>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
 pub struct RelationshipRecord {
     pub start: NodeId,
     pub end: NodeId,
@@ -21,7 +23,7 @@ pub struct RelationshipRecord {
 
 /// The content of the nodes and relationships that values refer to, as it was when each of them was first
 /// noted.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, BorshSerialize, BorshDeserialize)]
 pub struct EntityRecords {
     pub nodes: BTreeMap<NodeId, NodeRecord>,
     pub relationships: BTreeMap<RelationshipId, RelationshipRecord>,

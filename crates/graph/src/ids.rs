@@ -1,33 +1,35 @@
 //! Identifiers. Node and relationship ids count up from 0 and are never reused. They may have gaps, because a
 //! transaction that is rolled back does not use the ids it has reserved.
 
+use borsh::{BorshDeserialize, BorshSerialize};
+
 /// Identifies a node. A database can create at most `u32::MAX` nodes over its whole life, because ids are not
 /// reused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize)]
 pub struct NodeId(pub u64);
 
 /// Identifies a relationship. The limit is the same as for nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize)]
 pub struct RelationshipId(pub u64);
 
 /// Identifies a label. Labels are numbered from 0 in the order in which they were created.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize)]
 pub struct LabelId(pub u16);
 
 /// Identifies a relationship type. Types are numbered like labels.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize)]
 pub struct TypeId(pub u16);
 
 /// Identifies a property key. Keys are numbered like labels.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize)]
 pub struct KeyId(pub u32);
 
 /// Identifies an index. Later indexes have higher ids, and ids are never reused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize)]
 pub struct IndexId(pub u32);
 
 /// The kind of a token. A token is the name of a label, a relationship type or a property key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize)]
 pub enum TokenKind {
     Label,
     RelationshipType,

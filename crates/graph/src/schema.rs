@@ -2,16 +2,18 @@
 
 use std::sync::Arc;
 
+use borsh::{BorshDeserialize, BorshSerialize};
+
 use crate::{IndexId, KeyId, LabelId, TypeId, Value};
 
 /// The entities that an index or constraint covers: the nodes with a label, or the relationships of a type.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize)]
 pub enum EntityKind {
     Node(LabelId),
     Relationship(TypeId),
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub enum IndexKind {
     Range,
     /// The same ordered index as `Range`. It also finds texts by a fragment: see [`IndexRange::fragment`].
@@ -41,7 +43,7 @@ impl IndexKind {
 
 /// An index. Names are unique among all indexes and constraints, except that an index may have the name of
 /// the constraint that owns it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct IndexDefinition {
     pub id: IndexId,
     pub name: Arc<str>,
@@ -65,7 +67,7 @@ impl IndexDefinition {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub enum ConstraintKind {
     /// No two entities have equal values in all keys. Entities that lack a key are not compared.
     Unique,
@@ -84,7 +86,7 @@ impl ConstraintKind {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct ConstraintDefinition {
     pub name: Arc<str>,
     pub kind: ConstraintKind,
@@ -127,7 +129,7 @@ pub struct Violation {
     pub key: KeyId,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub enum Similarity {
     Cosine,
     Euclidean,

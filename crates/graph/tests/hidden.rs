@@ -228,6 +228,7 @@ fn answers(graph: &Graph) -> String {
         note!((id, graph.node_exists(id), graph.labels(id).collect::<Vec<_>>()));
         note!((0..3).map(|label| graph.has_label(id, LabelId(label))).collect::<Vec<_>>());
         note!((0..3).map(|key| graph.node_property(id, KeyId(key))).collect::<Vec<_>>());
+        note!(graph.entity_property(EntityKind::Node(LabelId(0)), id.0, KeyId(0)));
         note!(graph.node_properties(id).collect::<Vec<_>>());
         for (side, of) in directions.iter().flat_map(|side| types.map(|of| (*side, of))) {
             note!((graph.degree(id, side, of), graph.adjacency(id, side, of).flatten().collect::<Vec<_>>()));

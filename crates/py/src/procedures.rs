@@ -3,11 +3,9 @@
 //! Each call runs on a Python thread of its own (`samyama.procedures.host`), and sends requests to the thread of its
 //! statement. So Python never holds a reference to the graph, and the statement can end while the function still runs.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use parking_lot::Mutex;
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
@@ -19,6 +17,7 @@ use samyama_exec::{CompiledText, ExecError, InnerOutcome, Read};
 use samyama_graph::{Map, Value};
 use samyama_procedures::NamedQuery;
 use samyama_replica::entities::GraphEntities;
+use samyama_session::failures::interned;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::convert::{Collected, Opaque, from_procedure, rows_to_python};
@@ -51,13 +50,9 @@ pub fn named_queries(document: &[u8]) -> PyResult<Vec<Arc<dyn Procedure>>> {
     Ok(queries.into_iter().map(|query| Arc::new(query) as _).collect())
 }
 
-/// Keeps a status code for ever. The built-in procedures have only a few.
-fn interned(code: String) -> &'static str {
-    static CODES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
-    let mut codes = CODES.lock();
-    let code = codes.get(&*code).copied().unwrap_or_else(|| code.leak());
-    codes.insert(code);
-    code
+fn too_many_calls() -> ExecError {
+    let why = "Too many calls of Python procedures are open on this node. Read their results, or try again.";
+    ExecError::database_error("Neo.TransientError.Request.NoThreadsAvailable", "51N73", why)
 }
 
 fn invalid(error: impl ToString) -> PyErr {
@@ -151,8 +146,7 @@ impl Procedure for PythonProcedure {
         }
         // The calls of users must not keep a command from running. It runs to its end, so the pool limits these.
         let is_command = self.declaration.is_internal && self.declaration.mode.may_write();
-        let _permit = OPEN_CALLS.try_acquire_many(u32::from(!is_command)).map_err(|_| { let why = "Too many calls of Python procedures are open on this node. Read their results, or try again.";
-ExecError::database_error("Neo.TransientError.Request.NoThreadsAvailable", "51N73", why) })?;
+        let _permit = OPEN_CALLS.try_acquire_many(u32::from(!is_command)).map_err(|_| too_many_calls())?;
         let reply = Some(HostReply::table(&[], &[arguments.to_vec()], context));
         Ok(Box::new(PythonCall {
             call: in_python(context, |py| self.start.call0(py))?,
@@ -228,8 +222,8 @@ impl HostRequest {
             "commit" => Self::Commit(query()?),
             "call" => Self::Call { arguments: values(&data)?, name: text },
             "refuse" => {
-                let (code, status) = data.extract()?;
-                Self::Refuse(ExecError::database_error(interned(code), interned(status), text))
+                let (code, status): (String, String) = data.extract()?;
+                Self::Refuse(ExecError::database_error(interned(&code), interned(&status), text))
             }
             "fail" => Self::Fail(text),
             _ => return Err(invalid(format!("`{kind}` is no request"))),

@@ -8,7 +8,7 @@ use bytes::{Bytes, BytesMut};
 
 use crate::GroupId;
 use crate::consensus::convert::decode_membership;
-use crate::consensus::snapshot_head::{SnapshotHead, decode_head, encode_head};
+use crate::consensus::snapshot_head::{SnapshotHead, read_head, write_head};
 use crate::messages::{Request, Response};
 use crate::network::frame::{FrameKind, put_frame, read_frame};
 
@@ -34,11 +34,12 @@ pub fn framed(body: &Bytes, is_answer: bool) -> Vec<u8> {
 
 /// Reads the head of a snapshot file.
 pub fn snapshot_head(mut bytes: &[u8]) {
-    drop(decode_head(&mut bytes));
+    drop(read_head(&mut bytes));
 }
 
 /// Returns the valid head of a snapshot file.
 pub fn sample_snapshot_head() -> Vec<u8> {
     let head = SnapshotHead { last: None, membership_id: None, membership: Bytes::new(), ids_max: 3 };
-    encode_head(&head, &[7; 16])
+    let mut out = Vec::new();
+    write_head(&head, &[7; 16], &mut out).map(|()| out).unwrap_or_default()
 }

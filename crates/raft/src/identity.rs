@@ -9,8 +9,8 @@
 //! lacks committed entries. The file `PEERS` contains the incarnations of the peers that this node has met.
 //! The file `LOCK` prevents two processes from using one directory.
 //!
-//! The version of `IDENTITY` applies to the whole directory. A program that changes the format of memberships
-//! or of snapshot headers must raise it. A directory that the program cannot read is then refused here,
+//! The version of `IDENTITY` applies to the whole directory. A program that changes the format of any
+//! file in it must raise it. A directory that the program cannot read is then refused here,
 //! before anything else in it is read.
 
 use std::collections::BTreeMap;
@@ -18,10 +18,9 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
+use borsh::{BorshDeserialize, BorshSerialize};
 use parking_lot::Mutex;
-use samyama_bytes::{
-    FormatError, ReadBytes, SealError, WriteBytes, checked, open_sealed, put_checksum, sealed,
-};
+use samyama_bytes::{SealError, WriteBytes, open_sealed, sealed, to_borsh};
 use uuid::Uuid;
 
 use crate::config::ROCKSDB_FILE;
@@ -29,10 +28,10 @@ use crate::disk::{Disk, Disks, read_whole, write_atomically};
 use crate::{ClusterId, MemberId, NodeConfig};
 
 const IDENTITY_MAGIC: &[u8; 8] = b"SAMYNODE";
-const PEERS_MAGIC: &[u8; 8] = b"SAMYPRS1";
-const VERSION: u16 = 3;
+const PEERS_MAGIC: &[u8; 8] = b"SAMYKNWN";
+const VERSION: u16 = 4;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(crate) struct Identity {
     pub(crate) cluster: [u8; 16],
     pub(crate) node: MemberId,
@@ -107,11 +106,7 @@ impl Identity {
                 )));
             }
             if had_log && !has_log {
-                return Err(refuse(format!(
-                    "{} holds no log any more: the node has forgotten its vote and may not go on under its id. Restore the \
-                     directory, or remove the node from the cluster and add a new one with a new id and an empty directory",
-                    disks.log.describe("")
-                )));
+                return Err(log_lost(disks));
             }
             return Ok(identity);
         }
@@ -136,16 +131,13 @@ impl Identity {
     }
 
     fn encode(&self) -> Vec<u8> {
-        let mut content = self.owner().to_vec();
-        content.put_u64(self.incarnation);
-        content.put_u8(u8::from(self.initial_member));
-        sealed(IDENTITY_MAGIC, VERSION, &content)
+        sealed(IDENTITY_MAGIC, VERSION, &to_borsh(self))
     }
 
     fn decode(bytes: &[u8]) -> Result<Identity, String> {
         const NONE: &str =
             "it is no identity file, or damaged: restore it from a copy, or use an empty directory";
-        let mut content = open_sealed(IDENTITY_MAGIC, VERSION, bytes).map_err(|error| match error {
+        let content = open_sealed(IDENTITY_MAGIC, VERSION, bytes).map_err(|error| match error {
             SealError::Magic => NONE.into(),
             SealError::Checksum => {
                 "its checksum is wrong: restore it from a copy, or use an empty directory and a new id".into()
@@ -155,19 +147,7 @@ impl Identity {
                  that wrote it, take a backup (samyama backup), and restore that into a new directory"
             ),
         })?;
-        match Self::take(&mut content) {
-            Ok(identity) if content.is_empty() => Ok(identity),
-            _ => Err(NONE.into()),
-        }
-    }
-
-    fn take(content: &mut &[u8]) -> Result<Identity, FormatError> {
-        Ok(Identity {
-            cluster: content.take_array()?,
-            node: content.take_u64()?,
-            incarnation: content.take_u64()?,
-            initial_member: content.take_u8()? != 0,
-        })
+        borsh::from_slice(content).map_err(|_| NONE.into())
     }
 
     /// Returns the cluster id and the node id, which every segment of the log contains.
@@ -187,6 +167,15 @@ impl Identity {
 /// Returns whether the node has a log of either kind.
 pub(crate) fn has_log(disks: &Disks) -> io::Result<bool> {
     Ok(disks.log.list()?.iter().any(|name| name.ends_with(".wal") || name == ROCKSDB_FILE))
+}
+
+/// Returns the error for a node that has had a log, and has none.
+pub(crate) fn log_lost(disks: &Disks) -> io::Error {
+    refuse(format!(
+        "{} holds no log any more: the node has forgotten its vote and may not go on under its id. Restore the \
+         directory, or remove the node from the cluster and add a new one with a new id and an empty directory",
+        disks.log.describe("")
+    ))
 }
 
 /// Parses the text of a cluster's id.
@@ -228,7 +217,7 @@ impl DirectoryLock {
             io::Error::new(
                 io::ErrorKind::AlreadyExists,
                 format!(
-                    "{} is held by another process: one directory belongs to one running node",
+                    "{} is held by another process, or by a database that is still open in this one: close that first",
                     path.display()
                 ),
             )
@@ -260,12 +249,8 @@ impl KnownPeers {
                     disk.describe("PEERS")
                 ))
             };
-            let content = checked(&bytes).and_then(|content| content.strip_prefix(PEERS_MAGIC));
-            let mut peers = content.ok_or_else(damaged)?;
-            while !peers.is_empty() {
-                let mut number = || peers.take_u64().map_err(|_| damaged());
-                known.insert(number()?, number()?);
-            }
+            let content = open_sealed(PEERS_MAGIC, VERSION, &bytes).map_err(|_| damaged())?;
+            known = borsh::from_slice(content).map_err(|_| damaged())?;
         }
         Ok(KnownPeers { disk, known: Mutex::new(known) })
     }
@@ -295,12 +280,7 @@ impl KnownPeers {
             Some(_) => Err(Self::another_disk(node)),
             None => {
                 known.insert(node, incarnation);
-                let mut out = PEERS_MAGIC.to_vec();
-                for (node, incarnation) in known.iter() {
-                    out.put_u64(*node);
-                    out.put_u64(*incarnation);
-                }
-                put_checksum(&mut out);
+                let out = sealed(PEERS_MAGIC, VERSION, &to_borsh(&*known));
                 match &self.disk {
                     Some(disk) => write_atomically(&**disk, "PEERS", &out).map_err(|error| error.to_string()),
                     None => Ok(()),
@@ -319,7 +299,7 @@ mod tests {
     const IDENTITY: Identity = Identity { cluster: [7; 16], node: 3, incarnation: 9, initial_member: true };
 
     fn with_checksum(mut body: Vec<u8>) -> Vec<u8> {
-        put_checksum(&mut body);
+        samyama_bytes::put_checksum(&mut body);
         body
     }
 
@@ -345,7 +325,7 @@ mod tests {
         let mut earlier = IDENTITY.encode()[..42].to_vec();
         earlier[8] = 1;
         let why = Identity::decode(&with_checksum(earlier)).unwrap_err();
-        assert!(why.contains("of format version 1, and this program reads 3"), "{why}");
+        assert!(why.contains("of format version 1, and this program reads 4"), "{why}");
         assert!(why.contains("samyama backup"), "{why}");
     }
 }

@@ -17,7 +17,7 @@
 //! elected, so it cannot disturb the cluster.
 //!
 //! Each group has a membership, because each has its own members. The connections to peers ask the membership of the
-//! first group, whose members are the members of the cluster. A member can leave another group and come back to
+//! system group, whose members are the members of the cluster. A member can leave another group and come back to
 //! it under its id, because it keeps its replica or a tombstone meanwhile ([`crate::replicas`]).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,7 +57,7 @@ struct MembershipTable {
     /// even if the entry is never committed.
     incarnations: BTreeMap<MemberId, u64>,
     /// The message of a peer which knows that this node was removed.
-    told: Option<String>,
+    removal: Option<String>,
 }
 
 /// What the log of this node says about another node.
@@ -94,7 +94,7 @@ impl ClusterMembership {
         ClusterMembership { me, met, may_come_back: false, state: Mutex::default() }
     }
 
-    /// Creates the membership of another group than the first. `is_initial_member` tells whether this node is one of the
+    /// Creates the membership of another group than that of `system`. `is_initial_member` tells whether this node is one of the
     /// first members of the group.
     pub(crate) fn of_group(&self, is_initial_member: bool) -> Self {
         let me = Identity { initial_member: is_initial_member, ..self.me };
@@ -222,18 +222,18 @@ impl ClusterMembership {
     }
 
     /// Notes that a peer has said that this node was removed. The peer knows it from the committed log.
-    pub(crate) fn note_told(&self, what: &str) {
+    pub(crate) fn note_removal(&self, what: &str) {
         let mut state = self.state.lock();
-        if state.told.is_none() {
+        if state.removal.is_none() {
             tracing::error!("this node was removed: {what}");
-            state.told = Some(what.to_owned());
+            state.removal = Some(what.to_owned());
         }
     }
 
     pub(crate) fn membership_state(&self) -> MembershipState {
         let state = self.state.lock();
-        if let Some(told) = &state.told {
-            return MembershipState::Removed(told.clone());
+        if let Some(removal) = &state.removal {
+            return MembershipState::Removed(removal.clone());
         }
         if !self.may_come_back && state.was_removed(self.me.node) {
             return MembershipState::Removed(format!(

@@ -5,7 +5,7 @@
 //! is opened first, because its log tells which nodes may connect. Until then the process accepts no connections.
 //! [`Replicas`] opens the others.
 //!
-//! A node that is alone and was told of no others does not listen at all ([`is_told_of_others`]).
+//! A node that is alone and was told of no others does not listen at all ([`expects_peers`]).
 
 use std::future::Future;
 use std::io;
@@ -142,7 +142,7 @@ fn open_disk(path: &Path) -> io::Result<RealDisk> {
 
 /// Returns whether the configuration or the data directory tells this node of other nodes. A secret does too:
 /// it has no other use. A node that is told of none opens no port for them, so that no stranger can reach it there.
-fn is_told_of_others(config: &NodeConfig, identity: &Identity) -> bool {
+fn expects_peers(config: &NodeConfig, identity: &Identity) -> bool {
     let is_alone = config.members.len() <= 1 && identity.initial_member;
     let expects_others = config.secret_file.is_some() || config.unproven_peers_allowed;
     config.directory.is_some() && (!is_alone || expects_others)
@@ -173,7 +173,7 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
     };
     let records = disks.as_ref().map_or_else(|| Ok(RecordFile::in_memory()), RecordFile::load)?;
     let secrets = Arc::new(Secrets::load(&config)?);
-    let listener = if is_told_of_others(&config, &identity) { Some(bind(&config).await?) } else { None };
+    let listener = if expects_peers(&config, &identity) { Some(bind(&config).await?) } else { None };
     let cluster_membership = Arc::new(ClusterMembership::new(identity, met));
     let timeout = Duration::from_millis(config.election_timeout_ms_max);
     let reading = tokio::spawn(Arc::clone(&secrets).watch()).abort_handle();

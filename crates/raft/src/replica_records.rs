@@ -4,19 +4,20 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed, open_sealed, sealed};
+use borsh::{BorshDeserialize, BorshSerialize};
+use samyama_bytes::{open_sealed, sealed, to_borsh};
 
 use crate::disk::{Disk, Disks, read_whole, write_atomically};
-use crate::identity::has_log;
+use crate::identity::{has_log, log_lost};
 use crate::log::LogId;
 use crate::{GroupId, Leadership};
 
 const NAME: &str = "REPLICAS";
 const MAGIC: &[u8; 8] = b"SAMYREPL";
-const VERSION: u16 = 1;
+const VERSION: u16 = 2;
 
 /// Where a replica is in its life cycle.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(super) enum Phase {
     /// The node is a first member of the group, and may write the first entry of its log. No replica returns to this phase.
     InitialMember,
@@ -29,7 +30,7 @@ pub(super) enum Phase {
     Quarantined(String),
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(super) struct ReplicaRecord {
     pub(super) phase: Phase,
     /// What the last deleted replica of the group has left behind on this node.
@@ -37,11 +38,10 @@ pub(super) struct ReplicaRecord {
 }
 
 /// The content of the file.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(super) struct ReplicaRecords {
-    /// The highest group for which the node has decided whether it is an initial member. That is decided once. None if the
-    /// directory is older than this file.
-    pub(super) last_group: Option<u32>,
+    /// The highest group for which the node has decided whether it is an initial member. That is decided once.
+    pub(super) last_group: u32,
     pub(super) groups: BTreeMap<GroupId, ReplicaRecord>,
 }
 
@@ -55,26 +55,31 @@ pub(crate) struct RecordFile {
 
 impl RecordFile {
     pub(crate) fn in_memory() -> Self {
-        RecordFile { disk: None, at_start: ReplicaRecords { last_group: Some(0), groups: BTreeMap::new() } }
+        RecordFile { disk: None, at_start: ReplicaRecords { last_group: 0, groups: BTreeMap::new() } }
     }
 
     /// Reads the file. Creates it if the node has no log yet.
     ///
     /// # Errors
-    /// When it is damaged, or cannot be written.
+    /// When it is damaged or lost, or cannot be written.
     pub(crate) fn load(disks: &Disks) -> io::Result<Self> {
         let mut file = RecordFile { disk: Some(Arc::clone(&disks.root)), ..Self::in_memory() };
+        let refusal = |what| {
+            let why = format!(
+                "{}: {what}. It has the votes of deleted replicas: replace the node, or use `samyama log salvage` if \
+                 it is the only one",
+                disks.root.describe(NAME)
+            );
+            io::Error::new(io::ErrorKind::InvalidData, why)
+        };
         if disks.root.list()?.iter().any(|name| name == NAME) {
-            file.at_start = decode(&read_whole(&*disks.root, NAME)?).ok_or_else(|| {
-                let why = format!(
-                    "{}: damaged, or of a later version. It has the votes of deleted replicas: replace the node, or use \
-                     `samyama log salvage` if it is the only one",
-                    disks.root.describe(NAME)
-                );
-                io::Error::new(io::ErrorKind::InvalidData, why)
-            })?;
+            file.at_start = decode(&read_whole(&*disks.root, NAME)?).ok_or_else(|| refusal("damaged"))?;
+            // The node has learned of these groups from a log.
+            if file.at_start.last_group > 0 && !has_log(disks)? {
+                return Err(log_lost(disks));
+            }
         } else if has_log(disks)? {
-            file.at_start.last_group = None;
+            return Err(refusal("missing"));
         } else {
             file.write(&file.at_start)?;
         }
@@ -88,48 +93,15 @@ impl RecordFile {
 }
 
 fn encode(records: &ReplicaRecords) -> Vec<u8> {
-    let mut out = Vec::new();
-    out.put_u32(records.last_group.unwrap_or(0));
-    for (group, ReplicaRecord { phase, tombstone }) in &records.groups {
-        out.put_u32(group.0);
-        match phase {
-            Phase::InitialMember => out.put_u8(0),
-            Phase::Member => out.put_u8(1),
-            Phase::Removed => out.put_u8(2),
-            Phase::Quarantined(why) => {
-                out.put_u8(3);
-                out.put_text32(why);
-            }
-        }
-        out.put_u8(u8::from(tombstone.is_some()));
-        tombstone.iter().for_each(|tombstone| tombstone.put(&mut out));
-    }
-    sealed(MAGIC, VERSION, &out)
+    sealed(MAGIC, VERSION, &to_borsh(records))
 }
 
 fn decode(bytes: &[u8]) -> Option<ReplicaRecords> {
-    let input = &mut open_sealed(MAGIC, VERSION, bytes).ok()?;
-    let mut records = ReplicaRecords { last_group: Some(input.take_u32().ok()?), groups: BTreeMap::new() };
-    while !input.is_empty() {
-        records.groups.insert(GroupId(input.take_u32().ok()?), take_record(input).ok()?);
-    }
-    Some(records)
-}
-
-fn take_record(input: &mut &[u8]) -> Result<ReplicaRecord, FormatError> {
-    let phase = match input.take_u8()? {
-        0 => Phase::InitialMember,
-        1 => Phase::Member,
-        2 => Phase::Removed,
-        3 => Phase::Quarantined(input.take_text32()?.to_owned()),
-        phase => return malformed(format!("a replica in the unknown phase {phase}")),
-    };
-    let tombstone = if input.take_u8()? == 0 { None } else { Some(Tombstone::take(input)?) };
-    Ok(ReplicaRecord { phase, tombstone })
+    borsh::from_slice(open_sealed(MAGIC, VERSION, bytes).ok()?).ok()
 }
 
 /// What a deleted replica leaves behind.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(crate) struct Tombstone {
     /// The next replica accepts no earlier leader or candidate.
     pub(super) vote: Leadership,
@@ -152,7 +124,7 @@ mod tests {
         let record = |(group, phase)| {
             (GroupId(group), ReplicaRecord { phase, tombstone: tombstone.filter(|_| group > 1) })
         };
-        let records = ReplicaRecords { last_group: Some(9), groups: (1..).zip(phases).map(record).collect() };
+        let records = ReplicaRecords { last_group: 9, groups: (1..).zip(phases).map(record).collect() };
         let whole = encode(&records);
         assert_eq!(decode(&whole), Some(records));
         for at in 0..whole.len() {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 use std::sync::Arc;
 
+use borsh::{BorshDeserialize, BorshSerialize};
 use samyama_base::panics::PanicId;
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +15,7 @@ pub type ClusterId = [u8; 16];
 
 /// The number of a Raft group. Each group has its own log, leader and state machine. All groups of a process
 /// share its data directory and its connections.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize)]
 pub struct GroupId(pub u32);
 
 impl GroupId {
@@ -30,14 +31,14 @@ impl fmt::Display for GroupId {
 
 /// One period of leadership: the term and the node that leads in it. Leaderships are ordered by term, then by
 /// node. Along the committed log they never decrease.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize)]
 pub struct Leadership {
     pub term: Term,
     pub node: MemberId,
 }
 
 /// The addresses of a node. The membership in the log holds those of every member.
-#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, BorshSerialize, BorshDeserialize)]
 pub struct NodeAddress {
     /// `host:port` where other nodes connect.
     pub peer: String,
@@ -170,12 +171,12 @@ impl fmt::Display for NodeAddress {
 }
 
 /// A member as it is stored in the membership in the log.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, BorshSerialize, BorshDeserialize)]
 pub struct MemberRecord {
-    pub address: NodeAddress,
     /// The incarnation of the member's data directory. It is 0 for a first member until another node is
     /// added.
     pub incarnation: u64,
+    pub address: NodeAddress,
 }
 
 impl Display for MemberRecord {

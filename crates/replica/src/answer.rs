@@ -10,7 +10,7 @@ use std::sync::Arc;
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
 use samyama_exec::{Batch, Counters};
 use samyama_graph::entity_records::{Entities, EntityRecords, NodeRecord, RelationshipRecord};
-use samyama_graph::{Graph, Map, NodeId, RelationshipId, Value, View, decode_value, encode_value};
+use samyama_graph::{Graph, NodeId, RelationshipId, Value, View, decode_value, encode_value};
 
 use crate::engine::WriteResult;
 use crate::entities::GraphEntities;
@@ -58,56 +58,13 @@ impl StoredEntities {
     pub fn with_uuid(self, uuid: Arc<str>) -> Self {
         Self { uuid, ..self }
     }
-
-    fn encode(&self, out: &mut Vec<u8>) {
-        out.put_u32(self.records.nodes.len() as u32);
-        for (id, node) in &self.records.nodes {
-            encode_value(&Value::Node(*id), out);
-            let labels: Vec<Value> =
-                node.labels.iter().map(|label| Value::String(Arc::clone(label))).collect();
-            encode_value(&labels.into(), out);
-            encode_value(&as_map(&node.properties), out);
-        }
-        out.put_u32(self.records.relationships.len() as u32);
-        for (id, relationship) in &self.records.relationships {
-            encode_value(&Value::Relationship(*id), out);
-            encode_value(&Value::Node(relationship.start), out);
-            encode_value(&Value::Node(relationship.end), out);
-            encode_value(&Value::String(Arc::clone(&relationship.type_name)), out);
-            encode_value(&as_map(&relationship.properties), out);
-        }
-    }
-
-    fn decode(bytes: &mut &[u8]) -> Result<Self, FormatError> {
-        let mut recalled = Self::default();
-        for _ in 0..bytes.take_u32()? {
-            let Value::Node(id) = decode_value(bytes)? else { return wrong_type() };
-            let Value::List(labels) = decode_value(bytes)? else { return wrong_type() };
-            let labels = labels.iter().map(as_text).collect::<Result<_, _>>()?;
-            let properties = take_properties(bytes)?;
-            recalled.records.nodes.insert(id, NodeRecord { labels, properties });
-        }
-        for _ in 0..bytes.take_u32()? {
-            let Value::Relationship(id) = decode_value(bytes)? else { return wrong_type() };
-            let (Value::Node(start), Value::Node(end)) = (decode_value(bytes)?, decode_value(bytes)?) else {
-                return wrong_type();
-            };
-            let type_name = as_text(&decode_value(bytes)?)?;
-            let properties = take_properties(bytes)?;
-            recalled
-                .records
-                .relationships
-                .insert(id, RelationshipRecord { start, end, type_name, properties });
-        }
-        Ok(recalled)
-    }
 }
 
 /// Appends the answer of a statement to those of the earlier statements of its transaction.
 pub fn record(digest: u128, result: &WriteResult, answers: &mut Vec<u8>) {
-    answers.put_u64((digest >> 64) as u64);
-    answers.put_u64(digest as u64);
-    encode_value(&counters_to_value(&result.counters), answers);
+    answers.put_borsh(&digest);
+    let mut counters = result.counters;
+    counters.by_name().into_iter().for_each(|(_, count)| answers.put_uint(*count));
     let start = answers.len();
     if !record_rows(result, answers) {
         answers.truncate(start);
@@ -124,24 +81,23 @@ fn record_rows(result: &WriteResult, answers: &mut Vec<u8>) -> bool {
     let nothing = View::default();
     let graph: &Graph = result.entities.as_ref().unwrap_or(&nothing);
     let entities = GraphEntities { graph, uuid: "" };
-    let mut recalled = StoredEntities::default();
+    let mut records = EntityRecords::default();
     for value in result.rows.iter().flat_map(|batch| &batch.values) {
         if is_deeper_than(value, DEPTH_MAX) {
             return false;
         }
         encode_value(value, answers);
-        recalled.records.note(value, &entities);
+        records.note(value, &entities);
         if answers.len() > ANSWERS_ROWS_BYTES_MAX {
             return false;
         }
     }
-    recalled.encode(answers);
+    answers.put_borsh(&records);
     answers.len() <= ANSWERS_ROWS_BYTES_MAX
 }
 
-/// The largest answer without rows: the digest, a list of eleven numbers, and the mark that there are no
-/// rows.
-const BYTES_WITHOUT_ROWS_MAX: usize = 16 + 2 + 11 * 11 + 1;
+/// The largest answer without rows: the digest, twelve counters, and the mark that there are no rows.
+const BYTES_WITHOUT_ROWS_MAX: usize = 16 + 12 * 10 + 1;
 
 /// Returns true if there is room for the answer of one more statement.
 pub fn has_room(answers: &[u8]) -> bool {
@@ -158,11 +114,12 @@ pub fn read(mut answers: &[u8]) -> Option<Vec<StoredResult>> {
 }
 
 fn take_answered(bytes: &mut &[u8]) -> Result<StoredResult, FormatError> {
-    let (high, low) = (bytes.take_u64()?, bytes.take_u64()?);
-    let digest = u128::from(high) << 64 | u128::from(low);
-    let counters = counters_of_value(&decode_value(bytes)?)?;
-    let (rows, recalled) = match bytes.take_u8()? {
-        0 => (None, StoredEntities::default()),
+    let (digest, mut counters) = (bytes.take_borsh()?, Counters::default());
+    for (_, count) in counters.by_name() {
+        *count = bytes.take_uint()?;
+    }
+    let (rows, records) = match bytes.take_u8()? {
+        0 => (None, EntityRecords::default()),
         1 => {
             let (width, rows) = (bytes.take_u32()? as usize, bytes.take_u32()? as usize);
             // Every value takes at least one byte, so a count that is larger than the number of bytes is
@@ -171,11 +128,11 @@ fn take_answered(bytes: &mut &[u8]) -> Result<StoredResult, FormatError> {
                 return malformed(format!("{rows} rows of {width} columns announced"));
             };
             let values = (0..count).map(|_| decode_value(bytes)).collect::<Result<Vec<_>, _>>()?;
-            (Some(Batch { width, values, rows, ..Batch::default() }), StoredEntities::decode(bytes)?)
+            (Some(Batch { width, values, rows, ..Batch::default() }), bytes.take_borsh()?)
         }
         tag => return malformed(format!("unknown tag of rows {tag}")),
     };
-    Ok(StoredResult { digest, counters, rows, recalled })
+    Ok(StoredResult { digest, counters, rows, recalled: StoredEntities { records, uuid: Arc::default() } })
 }
 
 fn is_deeper_than(value: &Value, most: usize) -> bool {
@@ -184,72 +141,6 @@ fn is_deeper_than(value: &Value, most: usize) -> bool {
         Value::Map(map) => most == 0 || map.iter().any(|(_, item)| is_deeper_than(item, most - 1)),
         _ => false,
     }
-}
-
-fn counters_to_value(counters: &Counters) -> Value {
-    let mut fields = fields(*counters).to_vec();
-    // Earlier versions wrote no field for these, so it is left out where it says nothing.
-    fields.extend(Some(counters.system_updates).filter(|updates| *updates > 0));
-    Value::from(fields.into_iter().map(|field| Value::Integer(field.cast_signed())).collect::<Vec<_>>())
-}
-
-fn fields(c: Counters) -> [u64; 11] {
-    [
-        c.nodes_created,
-        c.nodes_deleted,
-        c.relationships_created,
-        c.relationships_deleted,
-        c.properties_set,
-        c.labels_added,
-        c.labels_removed,
-        c.indexes_added,
-        c.indexes_removed,
-        c.constraints_added,
-        c.constraints_removed,
-    ]
-}
-
-fn counters_of_value(value: &Value) -> Result<Counters, FormatError> {
-    let Value::List(fields) = value else { return wrong_type() };
-    let mut fields = fields.iter();
-    let mut next = || match fields.next() {
-        Some(Value::Integer(field)) => Ok(field.cast_unsigned()),
-        _ => wrong_type(),
-    };
-    Ok(Counters {
-        nodes_created: next()?,
-        nodes_deleted: next()?,
-        relationships_created: next()?,
-        relationships_deleted: next()?,
-        properties_set: next()?,
-        labels_added: next()?,
-        labels_removed: next()?,
-        indexes_added: next()?,
-        indexes_removed: next()?,
-        constraints_added: next()?,
-        constraints_removed: next()?,
-        system_updates: next().unwrap_or(0),
-    })
-}
-
-fn as_map(properties: &[(Arc<str>, Value)]) -> Value {
-    Map::from_pairs(properties.iter().cloned()).into()
-}
-
-fn as_text(value: &Value) -> Result<Arc<str>, FormatError> {
-    match value {
-        Value::String(text) => Ok(Arc::clone(text)),
-        _ => wrong_type(),
-    }
-}
-
-fn take_properties(bytes: &mut &[u8]) -> Result<Vec<(Arc<str>, Value)>, FormatError> {
-    let Value::Map(map) = decode_value(bytes)? else { return wrong_type() };
-    Ok(map.iter().map(|(key, value)| (Arc::clone(key), value.clone())).collect())
-}
-
-fn wrong_type<T>() -> Result<T, FormatError> {
-    malformed("a value has the wrong type")
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 //! large for one record of the log is proposed in numbered parts, and takes effect with the last part
 //! (`state_machine/mod.rs`). The parts may be cut at any byte; a [`BodyReader`] joins them.
 
+use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, checked, put_checksum};
 use samyama_graph::Effect;
@@ -14,7 +15,7 @@ use crate::keys::Keyed;
 use crate::limits::{PART_BYTES_MAX, TRANSACTION_BYTES_MAX};
 
 const MAGIC: &[u8; 4] = b"SMYE";
-const VERSION: u8 = 2;
+const VERSION: u8 = 3;
 const HEADER_BYTES: usize = 56;
 const CRC_BYTES: usize = 4;
 /// The number of effects, the length of the effects, and the length of the keys.
@@ -23,29 +24,15 @@ const HAS_KEYS: u8 = 1;
 
 /// Identifies one epoch of a writer. Together with a transaction number it identifies one transaction in the
 /// log, and never another one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct WriterEpoch {
     pub leader: Leadership,
     /// The index of the published view on which the writer opened.
     pub opened_at: LogIndex,
 }
 
-impl WriterEpoch {
-    /// Writes the form in which entries and snapshots contain it.
-    pub fn put(&self, out: &mut impl WriteBytes) {
-        out.put_u64(self.leader.term);
-        out.put_u64(self.leader.node);
-        out.put_u64(self.opened_at);
-    }
-
-    pub fn take(bytes: &mut &[u8]) -> Result<Self, FormatError> {
-        let leader = Leadership { term: bytes.take_u64()?, node: bytes.take_u64()? };
-        Ok(Self { leader, opened_at: bytes.take_u64()? })
-    }
-}
-
 /// The header of an entry, which all its parts repeat.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct EntryHeader {
     pub epoch: WriterEpoch,
     /// The number of the entry's first transaction.
@@ -123,7 +110,7 @@ impl EntryBuilder {
         let head = self.bytes.len();
         self.bytes.resize(head + TRANSACTION_HEAD_BYTES, 0);
         if let Some(keyed) = keyed {
-            keyed.encode(&mut self.bytes);
+            self.bytes.put_borsh(keyed);
         }
         let keys = self.bytes.len() - head - TRANSACTION_HEAD_BYTES;
         for effect in effects {
@@ -170,11 +157,7 @@ fn seal(mut bytes: Vec<u8>, entry: &EntryHeader, part: u32) -> Bytes {
     let mut header = &mut bytes[..HEADER_BYTES];
     header.put_slice(MAGIC);
     header.put_slice(&[VERSION, if entry.has_keys { HAS_KEYS } else { 0 }, 0, 0]);
-    entry.epoch.put(&mut header);
-    header.put_u64(entry.first);
-    for number in [entry.count, body, part, entry.parts] {
-        header.put_u32(number);
-    }
+    header.put_borsh(&(entry.epoch, entry.first, entry.count, body, part, entry.parts));
     put_checksum(&mut bytes);
     Bytes::from(bytes)
 }
@@ -202,9 +185,7 @@ impl Entry {
         let content = checked(payload).ok_or_else(|| damaged("its CRC does not fit"))?;
         let mut fields = &content[MAGIC.len() + 1..];
         let [flags, _, _] = fields.take_array()?;
-        let (epoch, first) = (WriterEpoch::take(&mut fields)?, fields.take_u64()?);
-        let (count, length) = (fields.take_u32()?, fields.take_u32()?);
-        let (part, parts) = (fields.take_u32()?, fields.take_u32()?);
+        let (epoch, first, [count, length, part, parts]): (_, u64, [u32; 4]) = fields.take_borsh()?;
         if length as usize != fields.len() {
             return Err(damaged("its length does not fit"));
         }

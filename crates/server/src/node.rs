@@ -164,6 +164,8 @@ impl Node {
         // Without listeners the node is embedded in another program, which knows what it has opened.
         if let (Some(bolt), Some(http)) = (addresses.bolt, addresses.http) {
             tracing::info!(node = config.node.id, %bolt, peer, %http, "the node runs");
+            let scheme = if http_state.encryption.is_off() { "http" } else { "https" };
+            tracing::info!("the console is at {scheme}://{http}");
             if !node_context.security.requires_logon() {
                 tracing::info!(
                     "authentication is off: everybody who reaches the node may do everything (security.authentication)"

@@ -22,7 +22,7 @@ struct ByHand;
 
 impl Frontend for ByHand {
     fn compile(&self, _: u64, request: &CompileRequest) -> Result<Vec<u8>, CompileError> {
-        let argument = || json!({"op": "Argument"});
+        let argument = || json!({"op": "Argument", "info": {}});
         let (kind, columns, slots, input): (&str, Json, Json, Json) = match request.text.as_ref() {
             "ONE" => {
                 let one = json!([{"op": "Literal", "value": 1}]);
@@ -30,27 +30,27 @@ impl Frontend for ByHand {
                     "r",
                     json!([{"name": ["x"]}]),
                     json!([0]),
-                    json!({"op": "Projection", "input": argument(), "slots": [0], "expressions": one}),
+                    json!({"op": "Projection", "info": {}, "input": argument(), "slots": [0], "expressions": one}),
                 )
             }
             "COUNT" => (
                 "r",
                 json!([{"name": ["c"]}]),
                 json!([0]),
-                json!({"op": "CountStore", "input": argument(), "slot": 0, "kind": "nodes"}),
+                json!({"op": "CountStore", "info": {}, "input": argument(), "slot": 0, "kind": "nodes", "types": []}),
             ),
             "CREATE" => {
-                let node = json!([{"slot": 0, "labels": ["L"], "properties": null}]);
+                let node = json!([{"slot": 0, "labels": ["L"], "label_values": []}]);
                 (
                     "w",
                     json!([]),
                     json!([]),
-                    json!({"op": "Create", "input": argument(), "nodes": node, "relationships": []}),
+                    json!({"op": "Create", "info": {}, "input": argument(), "nodes": node, "relationships": []}),
                 )
             }
             other => return Err(CompileError::internal(format!("`{other}` is not known"))),
         };
-        let root = json!({"op": "ProduceResults", "input": input, "slots": slots});
+        let root = json!({"op": "ProduceResults", "info": {}, "input": input, "slots": slots});
         let plan = json!({"version": 1, "kind": kind, "mode": "run", "slots": 1, "columns": columns, "parameters": [], "root": root});
         Ok(rmp_serde::to_vec_named(&plan).expect("JSON fits into MessagePack"))
     }

@@ -107,13 +107,13 @@ pub fn as_error(failure: Failure) -> ExecError {
         _ => ErrorKind::Query,
     };
     let detail = |key| match failure.diagnostics.get(key) {
-        Some(Value::String(text)) => kept(text),
+        Some(Value::String(text)) => interned(text),
         _ => "",
     };
     ExecError {
         kind,
-        code: kept(&failure.code),
-        gql_status: kept(&failure.gql_status),
+        code: interned(&failure.code),
+        gql_status: interned(&failure.gql_status),
         error_type: detail("_error_type"),
         detail: detail("_detail"),
         message: failure.message,
@@ -121,7 +121,7 @@ pub fn as_error(failure: Failure) -> ExecError {
 }
 
 /// Returns a text that lives as long as the program. Only codes and names of errors are kept, of which there are few.
-fn kept(text: &str) -> &'static str {
+pub fn interned(text: &str) -> &'static str {
     static KEPT: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
     let mut known = KEPT.lock();
     if let Some(one) = known.get(text) {

@@ -86,7 +86,7 @@ def backup(
             err=True,
         )
     opened = _session(uri, path, database, read_only=True, rescue=rescue)
-    with opened as session, _told(target):
+    with opened as session, _reporting_errors(target):
         with export_graph(session, _program()) as export, _progress(export.contents) as note:
             contents = BackupFile(target).write(export.head, note(export.records()))
         click.echo(f"{target}: {_words(contents)}, log index {export.head.index}")
@@ -180,7 +180,7 @@ def dump(
 
     with (
         _session(uri, path, database, read_only=True) as session,
-        _told(target),
+        _reporting_errors(target),
         export_graph(session, _program()) as export,
         _progress(export.contents) as note,
         _output(target) as out,
@@ -236,7 +236,7 @@ def _load_into_directory(source: Any, target: str, contents: Contents) -> Conten
 def _load(session: Session, source: Any, contents: Contents, target: str) -> Contents:
     from samyama.backup import NotEmpty, load_graph
 
-    with _progress(contents) as note, _told(Path(target)):
+    with _progress(contents) as note, _reporting_errors(Path(target)):
         try:
             return load_graph(session, note(source.read()))
         except NotEmpty as error:
@@ -290,7 +290,7 @@ def _session(
 
 
 @contextmanager
-def _told(target: Path | None) -> Iterator[None]:
+def _reporting_errors(target: Path | None) -> Iterator[None]:
     """Print errors of the database, the disk or the connection, and exit with the matching exit code."""
     from samyama.errors import SamyamaError
 

@@ -109,7 +109,12 @@ def command(
     from samyama.importer.sources import parse_source
 
     dialect, rejects = Dialect(**csv), Rejects(rejects_file, bad_tolerance)
-    with _told(), _progress() as progress, closing(rejects), tempfile.TemporaryFile() as records:
+    with (
+        _reporting_errors(),
+        _progress() as progress,
+        closing(rejects),
+        tempfile.TemporaryFile() as records,
+    ):
         target = _target(to, database, timeout_s)
         started, started_processor = time.monotonic(), time.process_time()
         sources = [parse_source(text, dialect, of_nodes=True) for text in nodes]
@@ -148,7 +153,7 @@ def _target(to: str, database: str | None, timeout_s: int) -> NewDatabase | NewD
 
 
 @contextmanager
-def _told() -> Iterator[None]:
+def _reporting_errors() -> Iterator[None]:
     """Print an expected error, and exit with its code."""
     try:
         yield

@@ -12,7 +12,7 @@ import click
 import msgspec
 
 from samyama._directory import check_not_foreign
-from samyama.cluster.joining import CannotJoin, settle
+from samyama.cluster.joining import CannotJoin, resolve_join
 from samyama.config import ConfigError, load
 from samyama.exits import Exit
 from samyama.procedures import defined
@@ -104,7 +104,7 @@ def command(
         "security.initial_password_file": initial_password_file,
     }
     try:
-        settings = settle(load(config_file, flags=flags).settings)
+        settings = resolve_join(load(config_file, flags=flags).settings)
     except ConfigError as error:
         click.echo(f"samyama server: {error}", err=True)
         sys.exit(Exit.WRONG_USE)

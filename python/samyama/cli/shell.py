@@ -93,6 +93,8 @@ def command(
         raise click.UsageError("give a URI or --path, not both")
     try:
         if path is not None:
+            if path != "MEMORY" and not Path(path, "IDENTITY").expanduser().exists():
+                click.echo(f"samyama shell: {path} has no database; creating a new one.", err=True)
             connection = connect_embedded(None if path == "MEMORY" else path)
         else:
             connection = connect_remote(uri or URI_DEFAULT)

@@ -11,7 +11,7 @@ import msgspec
 from samyama.cluster.client import NodeStatus, NodeUnreachable, fetch_status
 from samyama.config.schema import Settings
 
-__all__ = ["CannotJoin", "settle"]
+__all__ = ["CannotJoin", "resolve_join"]
 
 _PAUSE_S = 0.2
 
@@ -20,7 +20,7 @@ class CannotJoin(Exception):
     """No member answers, or the cluster cannot accept this node. The message says what to do."""
 
 
-def settle(settings: Settings, timeout_s: float = 10.0) -> Settings:
+def resolve_join(settings: Settings, timeout_s: float = 10.0) -> Settings:
     """Return the settings with ``cluster.id`` filled in, if the node joins a cluster and starts for the first time.
 
     At later starts the id is read from the data directory, and no member is asked.

@@ -345,9 +345,9 @@ class NodeIndexSeek(Operator_, tag="NodeIndexSeek", frozen=True):
     upper_included: bool = False
     prefix: Expression | None = None
     #: A string that the value should contain. The seek may return other rows too, so a filter has to follow.
-    fragment: Expression | msgspec.UnsetType = msgspec.UNSET
+    fragment: Expression | None = None
     #: If this is given, the nodes come in the order of their keys. Only for a range on a single key.
-    descending: bool | msgspec.UnsetType = msgspec.UNSET
+    descending: bool | None = None
 
 
 class RelationshipIndexSeek(Operator_, tag="RelationshipIndexSeek", frozen=True):
@@ -372,7 +372,7 @@ class RelationshipIndexSeek(Operator_, tag="RelationshipIndexSeek", frozen=True)
     upper_included: bool = False
     prefix: Expression | None = None
     #: A string that the value should contain. The seek may return other rows too, so a filter has to follow.
-    fragment: Expression | msgspec.UnsetType = msgspec.UNSET
+    fragment: Expression | None = None
 
 
 class RelationshipScan(Operator_, tag="RelationshipScan", frozen=True):
@@ -585,7 +585,7 @@ class Sort(Operator_, tag="Sort", frozen=True):
     descending: list[bool]
     limit: Expression | None = None
     #: The input is in the order of the first key already, so it need not be read to its end.
-    presorted: bool | msgspec.UnsetType = msgspec.UNSET
+    presorted: bool = False
 
 
 class Skip(Operator_, tag="Skip", frozen=True):
@@ -681,7 +681,7 @@ class Eager(Operator_, tag="Eager", frozen=True):
     input: Operator
 
 
-class CreateNode(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
+class CreateNode(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A node that ``Create`` or ``Merge`` creates."""
 
     slot: int
@@ -691,9 +691,7 @@ class CreateNode(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_d
     label_values: list[Expression] = []
 
 
-class CreateRelationship(
-    msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
-):
+class CreateRelationship(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A relationship that ``Create`` or ``Merge`` creates.
 
     Its type is either the name ``type`` or the result of the expression ``type_value``.
@@ -738,7 +736,7 @@ class SetProperties(Node_, tag="SetProperties", frozen=True):
     replace: bool
 
 
-class SetLabels(Node_, tag="SetLabels", frozen=True, omit_defaults=True):
+class SetLabels(Node_, tag="SetLabels", frozen=True):
     """Adds labels to a node. Each expression in ``values`` gives a name or a list of names."""
 
     entity: Expression
@@ -751,7 +749,7 @@ class RemoveProperty(Node_, tag="RemoveProperty", frozen=True):
     key: str
 
 
-class RemoveLabels(Node_, tag="RemoveLabels", frozen=True, omit_defaults=True):
+class RemoveLabels(Node_, tag="RemoveLabels", frozen=True):
     """Removes labels from a node. ``values`` is as in ``SetLabels``."""
 
     entity: Expression
@@ -1145,10 +1143,10 @@ class Plan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     database: str | None = None
     #: The graphs that USE names further on. The plan is right only if all of them are its own database.
     #: Nearly all plans have none, and leave the field out.
-    graphs: list[UsedGraph] | msgspec.UnsetType = msgspec.UNSET
+    graphs: list[UsedGraph] = []
     #: A plan without this field runs row by row. So does one that writes, that has more than 128
     #: slots, or that nests more than 100 levels deep.
-    chunks: Chunks | msgspec.UnsetType = msgspec.UNSET
+    chunks: Chunks | None = None
 
 
 _encoder = msgspec.msgpack.Encoder()

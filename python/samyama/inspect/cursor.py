@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import struct
+from collections.abc import Sequence
 from pathlib import Path
+from typing import TypeVar
 
 from samyama.inspect.damage import Damage
 
 __all__ = ["Cursor"]
+
+T = TypeVar("T")
 
 
 class Cursor:
@@ -44,6 +48,9 @@ class Cursor:
             raise self.damage("cut short: a byte is due")
         self.at += 1
         return self._data[self.at - 1]
+
+    def u16(self) -> int:
+        return int.from_bytes(self.take(2), "little")
 
     def u32(self) -> int:
         return int.from_bytes(self.take(4), "little")
@@ -84,9 +91,15 @@ class Cursor:
         """Read a string: its length as :meth:`uint`, then UTF-8."""
         return self._decode(self.take(self.count()))
 
-    def text8(self) -> str:
-        """Read a string: its length in one byte, then UTF-8."""
-        return self._decode(self.take(self.u8()))
+    def flag(self) -> bool:
+        """Read a boolean, or the byte that says whether an optional value follows."""
+        return self.variant((False, True), "boolean")
+
+    def variant(self, variants: Sequence[T], what: str) -> T:
+        """Read a byte, and return the item at that position."""
+        if (tag := self.u8()) >= len(variants):
+            raise self.damage(f"unknown {what} {tag}")
+        return variants[tag]
 
     def text32(self) -> str:
         """Read a string: its length in four bytes, then UTF-8."""

@@ -159,11 +159,11 @@ def read_effect(cursor: Cursor) -> Effect:
         case 10:
             return CreateIndex(read_index(cursor))
         case 11:
-            return DropIndex(cursor.text())
+            return DropIndex(cursor.text32())
         case 12:
             return CreateConstraint(*read_constraint(cursor))
         case 13:
-            return DropConstraint(cursor.text())
+            return DropConstraint(cursor.text32())
     raise cursor.damage(f"unknown effect tag {tag}")
 
 

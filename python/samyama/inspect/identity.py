@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from uuid import UUID
 
 import msgspec
 
@@ -12,7 +13,7 @@ from samyama.inspect.damage import Damage
 
 __all__ = ["Identity", "read_identity", "read_peers", "read_replicas"]
 
-IDENTITY_BYTES, IDENTITY_VERSION = 47, 3
+IDENTITY_BYTES, IDENTITY_VERSION = 47, 4
 _TOMBSTONE_BYTES = 40
 _PHASES = ("initial_member", "member", "removed", "quarantined")
 
@@ -29,8 +30,7 @@ class Identity(msgspec.Struct, frozen=True):
     @property
     def cluster_id(self) -> str:
         """The cluster's id in the form that ``/status`` shows."""
-        digits = self.cluster.hex()
-        return "-".join((digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:]))
+        return str(UUID(bytes=self.cluster))
 
     @property
     def owner(self) -> bytes:
@@ -38,34 +38,29 @@ class Identity(msgspec.Struct, frozen=True):
         return self.cluster + self.node.to_bytes(8, "little")
 
 
-def _checked(file: Path, magic: bytes) -> Cursor:
-    """Check magic and checksum, and return a cursor over the content between them."""
+def _checked(file: Path, magic: bytes, version: int) -> Cursor:
+    """Check magic, version and checksum, and return a cursor over the content between them."""
     raw = file.read_bytes()
     if len(raw) < 12 or raw[:8] != magic:
         raise Damage(file, 0, f"it does not begin with {magic.decode()}")
     if crc32c(raw[:-4]) != int.from_bytes(raw[-4:], "little"):
         raise Damage(file, len(raw) - 4, "the checksum is wrong")
-    return Cursor(raw[8:-4], file, 8)
+    cursor = Cursor(raw[8:-4], file, 8)
+    if (found := cursor.u16()) != version:
+        what = (
+            f"format version {found}; this program reads {version}: take a backup with the version"
+            " of Samyama that wrote it, and restore that into a new directory"
+        )
+        raise Damage(file, 8, what)
+    return cursor
 
 
 def read_identity(directory: Path) -> Identity:
     """Read the identity of a node's data directory. Raises: Damage; FileNotFoundError."""
-    cursor = _checked(directory / "IDENTITY", b"SAMYNODE")
-    version = int.from_bytes(cursor.take(2), "little")
-    if version != IDENTITY_VERSION:
-        what = (
-            f"format version {version}; this program reads {IDENTITY_VERSION}: take a backup with the version"
-            " of Samyama that wrote it, and restore that into a new directory"
-        )
-        raise Damage(cursor.file, 8, what)
+    cursor = _checked(directory / "IDENTITY", b"SAMYNODE", IDENTITY_VERSION)
     if cursor.left != IDENTITY_BYTES - 14:
         raise cursor.damage("it has another length than an identity")
-    return Identity(
-        cluster=cursor.take(16),
-        node=cursor.u64(),
-        incarnation=cursor.u64(),
-        initial_member=cursor.u8() != 0,
-    )
+    return Identity(cursor.take(16), cursor.u64(), cursor.u64(), cursor.flag())
 
 
 def read_peers(directory: Path) -> dict[int, int]:
@@ -73,10 +68,8 @@ def read_peers(directory: Path) -> dict[int, int]:
     file = directory / "PEERS"
     if not file.exists():
         return {}
-    cursor = _checked(file, b"SAMYPRS1")
-    if cursor.left % 16:
-        raise cursor.damage("its pairs are not whole")
-    return {cursor.u64(): cursor.u64() for _ in range(cursor.left // 16)}
+    cursor = _checked(file, b"SAMYKNWN", IDENTITY_VERSION)
+    return {cursor.u64(): cursor.u64() for _ in range(cursor.u32())}
 
 
 def read_replicas(directory: Path) -> dict[int, str]:
@@ -86,20 +79,17 @@ def read_replicas(directory: Path) -> dict[int, str]:
     """
     file = directory / "REPLICAS"
     if not file.exists():
+        if any(directory.glob("log/*")):
+            raise Damage(file, 0, "it is not there, and the node has a log")
         return {}
-    cursor = _checked(file, b"SAMYREPL")
-    version = int.from_bytes(cursor.take(2), "little")
-    if version != 1:
-        raise Damage(file, 8, f"format version {version}; this program reads 1")
+    cursor = _checked(file, b"SAMYREPL", 2)
     cursor.u32()
     phases = {}
-    while cursor.left:
-        group, phase = cursor.u32(), cursor.u8()
-        if phase >= len(_PHASES):
-            raise cursor.damage(f"a replica is in the unknown phase {phase}")
-        phases[group] = _PHASES[phase]
+    for _ in range(cursor.u32()):
+        group = cursor.u32()
+        phases[group] = cursor.variant(_PHASES, "phase of a replica")
         if phases[group] == "quarantined":
             cursor.take(cursor.u32())
-        if cursor.u8():
+        if cursor.flag():
             cursor.take(_TOMBSTONE_BYTES)
     return phases

@@ -26,7 +26,6 @@ __all__ = [
     "read_keyed",
 ]
 
-HAS_FORWARD, HAS_CLIENT, IS_ABANDONED = 1, 2, 4
 ANSWERS_BYTES_MAX = 96 * 1024
 #: What each key counts towards the limits, besides its text and answers.
 KEY_BYTES = 128
@@ -77,21 +76,16 @@ class KeptForClient(msgspec.Struct, frozen=True):
 
 def read_keyed(cursor: Cursor) -> Keyed:
     """Read a transaction's keys, which take all that is left of ``cursor``. Raises: Damage."""
-    flags = cursor.u8()
-    if not flags & (HAS_FORWARD | HAS_CLIENT) or flags > HAS_FORWARD | HAS_CLIENT | IS_ABANDONED:
-        raise cursor.damage(f"keys with the flags {flags}")
-    forward = client = None
-    stamp_ms = 0
-    if flags & HAS_FORWARD:
-        forward = ForwardKey(cursor.u64(), cursor.u64(), cursor.u64(), cursor.u64())
-    if flags & HAS_CLIENT:
-        stamp_ms, client = cursor.u64(), cursor.text8()
-    length = cursor.u32()
+    forward = ForwardKey(*(cursor.u64() for _ in range(4))) if cursor.flag() else None
+    client = cursor.text32() if cursor.flag() else None
+    if forward is None and client is None:
+        raise cursor.damage("there is no key")
+    is_abandoned, stamp_ms, length = cursor.flag(), cursor.u64(), cursor.u32()
     if length > ANSWERS_BYTES_MAX:
         raise cursor.damage(f"answers of {length} bytes")
     answers = cursor.take(length)
     cursor.expect_end("a transaction's keys")
-    return Keyed(forward, client, stamp_ms, bool(flags & IS_ABANDONED), answers)
+    return Keyed(forward, client, stamp_ms, is_abandoned, answers)
 
 
 @dataclass(slots=True)
@@ -178,18 +172,18 @@ def _client_bytes(key: str, kept: KeptForClient) -> int:
 def read_key_table(cursor: Cursor) -> KeyTable:
     """Read the table, which takes all that is left of ``cursor``. Raises: Damage."""
     table = KeyTable()
-    for _ in range(cursor.u64()):
+    for _ in range(cursor.u32()):
         node = cursor.u64()
         forwarding = Forwarding(cursor.u64(), cursor.u64(), cursor.u64())
-        for _ in range(cursor.u64()):
+        for _ in range(cursor.u32()):
             sequence = cursor.u64()
             forwarding.kept[sequence] = kept = _read_kept(cursor)
             forwarding.bytes += KEY_BYTES + len(kept.answers)
         table.forwarding[node] = forwarding
     clients = []
-    for _ in range(cursor.u64()):
-        stamp_ms, key = cursor.u64(), cursor.text8()
-        clients.append((key, KeptForClient(stamp_ms, _read_kept(cursor))))
+    for _ in range(cursor.u32()):
+        key, kept = cursor.text32(), _read_kept(cursor)
+        clients.append((key, KeptForClient(cursor.u64(), kept)))
     for key, client in sorted(clients, key=lambda each: each[1].transaction.number):
         table._add_client(key, client)
     cursor.expect_end("the keys")
@@ -197,5 +191,4 @@ def read_key_table(cursor: Cursor) -> KeyTable:
 
 
 def _read_kept(cursor: Cursor) -> Kept:
-    index, number, is_abandoned = cursor.u64(), cursor.u64(), cursor.u8()
-    return Kept(index, number, is_abandoned != 0, cursor.take(cursor.u32()))
+    return Kept(cursor.u64(), cursor.u64(), cursor.flag(), cursor.take(cursor.u32()))

@@ -58,45 +58,31 @@ class Constraint(msgspec.Struct, frozen=True):
 
 
 def _read_entity(cursor: Cursor) -> Entity:
-    tag = cursor.u8()
-    if tag not in (0, 1):
-        raise cursor.damage(f"unknown kind of entity {tag}")
-    return tag, cursor.uint()
+    return cursor.variant((0, 1), "kind of entity"), cursor.u16()
 
 
 def _read_keys(cursor: Cursor) -> tuple[int, ...]:
-    return tuple(cursor.uint() for _ in range(cursor.count()))
+    return tuple(cursor.u32() for _ in range(cursor.u32()))
 
 
 def read_index(cursor: Cursor) -> Index:
-    tag = cursor.u8()
-    if tag >= len(INDEX_KINDS):
-        raise cursor.damage(f"unknown kind of index {tag}")
+    id, name, kind = cursor.u32(), cursor.text32(), cursor.variant(INDEX_KINDS, "kind of index")
     others: tuple[Entity, ...] = ()
-    details: tuple[int, ...] = (tag,) if tag else ()
-    if tag == 3:
-        others = tuple(_read_entity(cursor) for _ in range(cursor.count()))
-        details = (3, *words_of_text(cursor.text()))
-    elif tag == 4:
-        details = (4, cursor.uint(), cursor.u8())
-    id, name = cursor.uint(), cursor.text()
+    details: tuple[int, ...] = () if kind == "range" else (INDEX_KINDS.index(kind),)
+    if kind == "fulltext":
+        others = tuple(_read_entity(cursor) for _ in range(cursor.u32()))
+        details += tuple(words_of_text(cursor.text32()))
+    elif kind == "vector":
+        details += (cursor.u32() if cursor.flag() else 0, cursor.u8())
     entity, keys = _read_entity(cursor), _read_keys(cursor)
-    owner_tag = cursor.u8()
-    if owner_tag not in (0, 1):
-        raise cursor.damage(f"unknown owner tag {owner_tag}")
-    owner = cursor.text() if owner_tag else None
-    return Index(INDEX_KINDS[tag], id, name, entity, keys, owner, others, details)
+    owner = cursor.text32() if cursor.flag() else None
+    return Index(kind, id, name, entity, keys, owner, others, details)
 
 
 def read_constraint(cursor: Cursor) -> tuple[Constraint, Index | None]:
     """Read a constraint, and the index that belongs to it if it is a unique or key constraint."""
-    tag = cursor.u8()
-    if tag >= len(CONSTRAINT_KINDS):
-        raise cursor.damage(f"unknown kind of constraint {tag}")
-    kind = CONSTRAINT_KINDS[tag]
-    type = cursor.text() if kind == "type" else ""
-    name, entity, keys = cursor.text(), _read_entity(cursor), _read_keys(cursor)
-    if kind not in ("unique", "key"):
-        return Constraint(kind, name, entity, keys, type), None
-    number, index = cursor.uint(), read_index(cursor)
-    return Constraint(kind, name, entity, keys, type, number), index
+    name, kind = cursor.text32(), cursor.variant(CONSTRAINT_KINDS, "kind of constraint")
+    type = cursor.text32() if kind == "type" else ""
+    entity, keys = _read_entity(cursor), _read_keys(cursor)
+    constraint = Constraint(kind, name, entity, keys, type, cursor.u32() if cursor.flag() else None)
+    return constraint, read_index(cursor) if cursor.flag() else None

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import re
+import struct
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -48,7 +49,7 @@ __all__ = [
 
 _NAME = re.compile(r"snap-[0-9a-f]{16}-[0-9a-f]{16}")
 HEAD_BYTES_MAX, EPOCHS_MAX, SECTION_BYTES_MAX = 1 << 20, 64, 1 << 30
-STATE_VERSION, STATE_BYTES, PART_BYTES_MAX = 2, 56, 768 * 1024
+STATE_VERSION, PART_BYTES_MAX = 3, 768 * 1024
 HEADER, TOKENS, NODES, RELATIONSHIPS, SCHEMA, END = range(1, 7)
 
 Progress = Callable[[int, int], None]
@@ -167,17 +168,22 @@ class Snapshot:
         offset, taken = self._take(count, what)
         return Cursor(taken, self.file, offset)
 
-    def _read_head(self) -> SnapshotHead:
-        start = self._cursor(16, "its head")
-        if start.take(8) != b"SAMYSNAP":
-            raise Damage(self.file, 0, "it does not begin with a snapshot's magic")
+    def _read_block(self, what: str, bytes_max: int) -> Cursor:
+        """Read a length and a checksum, and return a cursor over the bytes that they describe."""
+        start = self._cursor(8, what)
         length, crc = start.u32(), start.u32()
-        if length > HEAD_BYTES_MAX:
-            raise Damage(self.file, 8, f"a head of {length} bytes")
-        offset, raw = self._take(length, "its head")
-        if crc32c(raw) != crc:
-            raise Damage(self.file, offset, "the head's checksum is wrong")
-        cursor = Cursor(raw, self.file, offset)
+        if length > bytes_max:
+            raise Damage(self.file, start.offset - 8, f"{length} bytes are announced for {what}")
+        offset, content = self._take(length, what)
+        if crc32c(content) != crc:
+            raise Damage(self.file, offset, f"the checksum of {what} is wrong")
+        return Cursor(content, self.file, offset)
+
+    def _read_head(self) -> SnapshotHead:
+        if self._cursor(8, "its head").take(8) != b"SAMYSNAP":
+            raise Damage(self.file, 0, "it does not begin with a snapshot's magic")
+        cursor = self._read_block("its head", HEAD_BYTES_MAX)
+        offset = cursor.offset
         if (version := cursor.u8()) != 2:
             raise Damage(self.file, offset, f"format version {version}; this program reads 2")
         cluster, last, membership_id = (
@@ -195,85 +201,47 @@ class Snapshot:
         return SnapshotHead(cluster, last, membership_id, membership, ids_max)
 
     def _read_state(self) -> SnapshotState:
-        offset, fixed = self._take(STATE_BYTES, "the state before the graph")
+        offset, fixed = self._take(5, "the state before the graph")
         if fixed[:4] != b"SMYC":
             raise Damage(self.file, offset, "the state does not begin with SMYC")
         if fixed[4] != STATE_VERSION:
             what = f"state of version {fixed[4]}; this program reads {STATE_VERSION}"
             raise Damage(self.file, offset + 4, what)
-        cursor = Cursor(fixed[8:], self.file, offset + 8)
-        applied, has_leader, leader, count, bodies = (
-            cursor.u64(),
-            cursor.u64(),
-            Leader(cursor.u64(), cursor.u64()),
-            cursor.u64(),
-            cursor.u64(),
-        )
-        if count > EPOCHS_MAX:
-            raise Damage(self.file, offset + 40, f"{count} epochs")
-        _, rest = self._take(count * 48, "the epochs")
-        if crc32c(fixed + rest) != self._cursor(4, "the epochs").u32():
-            raise Damage(self.file, offset, "the checksum of the state before the graph is wrong")
-        cursor = Cursor(rest, self.file, offset + STATE_BYTES)
+        cursor = self._read_block("the state before the graph", HEAD_BYTES_MAX)
+        applied = cursor.u64() if cursor.flag() else None
+        leader = Leader(cursor.u64(), cursor.u64()) if cursor.flag() else None
+        if (count := cursor.u32()) > EPOCHS_MAX:
+            raise cursor.damage(f"{count} epochs")
         ranges = tuple(
-            Range(
-                Leader(cursor.u64(), cursor.u64()),
-                cursor.u64(),
-                cursor.u64(),
-                cursor.u64(),
-                cursor.u64(),
-            )
+            Range(Leader(cursor.u64(), cursor.u64()), *(cursor.u64() for _ in range(4)))
             for _ in range(count)
         )
-        return SnapshotState(
-            applied - 1 if applied else None,
-            leader if has_leader == 1 else None,
-            ranges,
-            self._read_parts(bodies) if bodies else None,
-            self._read_keys(),
-        )
+        parts = self._read_parts(cursor) if cursor.flag() else None
+        keys = read_key_table(self._read_block("the keys", self.bytes))
+        return SnapshotState(applied, leader, ranges, parts, keys)
 
-    def _take_checked(self, count: int, what: str) -> Cursor:
-        """Read bytes, and compare them with the checksum that follows them."""
-        offset, taken = self._take(count, what)
-        if crc32c(taken) != self._cursor(4, what).u32():
-            raise Damage(self.file, offset, f"the checksum of {what} is wrong")
-        return Cursor(taken, self.file, offset)
-
-    def _read_parts(self, bodies: int) -> Parts:
-        cursor = self._take_checked(48, "the parts' head")
+    def _read_parts(self, cursor: Cursor) -> Parts:
         epoch = Epoch(Leader(cursor.u64(), cursor.u64()), cursor.u64())
-        header = Header(epoch, cursor.u64(), cursor.u32(), cursor.u32() == 1, cursor.u32())
-        if bodies >= header.parts:
-            raise cursor.damage(f"{bodies} of {header.parts} parts: none is missing")
-        read = []
-        for _ in range(bodies):
-            length = self._cursor(4, "a part").u32()
-            if length > PART_BYTES_MAX:
-                raise Damage(self.file, self._stream.tell() - 4, f"a part of {length} bytes")
-            read.append(self._take_checked(length, "a part").take(length))
-        return Parts(header, tuple(read))
-
-    def _read_keys(self) -> KeyTable:
-        length = self._cursor(8, "the keys").u64()
-        if length > self.bytes:
-            raise Damage(self.file, self._stream.tell() - 8, f"keys of {length} bytes")
-        return read_key_table(self._take_checked(length, "the keys"))
+        header = Header(epoch, cursor.u64(), cursor.u32(), cursor.flag(), cursor.u32())
+        if not 0 < (count := cursor.u32()) < header.parts:
+            raise cursor.damage(f"{count} of {header.parts} parts of an incomplete entry")
+        blocks = (self._read_block("a part", PART_BYTES_MAX + 4) for _ in range(count))
+        return Parts(header, tuple(block.take(block.u32()) for block in blocks))
 
     def _read_graph_header(self) -> GraphHeader:
         offset, start = self._take(10, "the graph's magic")
         if start[:8] != b"SAMYGRPH":
             raise Damage(self.file, offset, "the graph does not begin with its magic")
-        if (version := int.from_bytes(start[8:], "little")) != 1:
+        if (version := int.from_bytes(start[8:], "little")) != 2:
             raise Damage(
-                self.file, offset + 8, f"a graph of version {version}; this program reads 1"
+                self.file, offset + 8, f"a graph of version {version}; this program reads 2"
             )
         section = self._read_section()
         if section.kind != HEADER:
             raise Damage(self.file, section.offset, "the graph's header is missing")
         cursor = Cursor(section.data, self.file, section.offset)
         fingerprint = int.from_bytes(cursor.take(16), "little")
-        return GraphHeader(fingerprint, *(cursor.uint() for _ in range(7)))
+        return GraphHeader(fingerprint, *struct.unpack("<4QI2Q", cursor.take(52)))
 
     def _read_section(self) -> _Section:
         cursor = self._cursor(9, "a section's head")
@@ -293,9 +261,7 @@ class Snapshot:
             while cursor.left:
                 match section.kind:
                     case 2:  # TOKENS
-                        kind = cursor.u8()
-                        if kind > 2:
-                            raise cursor.damage(f"unknown token kind {kind}")
+                        kind = cursor.variant(range(3), "token kind")
                         yield CreateToken(kind, tokens[kind], cursor.text())
                         tokens[kind] += 1
                     case 3:  # NODES
@@ -303,10 +269,12 @@ class Snapshot:
                     case 4:  # RELATIONSHIPS
                         yield self._read_relationship(cursor)
                     case 5:  # SCHEMA
-                        if cursor.u8() == 0:
+                        if cursor.flag():
+                            yield CreateConstraint(*read_constraint(cursor))
+                        elif cursor.flag():
                             yield CreateIndex(read_index(cursor))
                         else:
-                            yield CreateConstraint(*read_constraint(cursor))
+                            raise cursor.damage("neither an index nor a constraint")
                     case _:
                         raise cursor.damage(f"a section of the unknown kind {section.kind}")
             if progress is not None:

@@ -120,8 +120,7 @@ def salvage(
         Damage: the identity is damaged, or the entries that were saved do not fit the snapshot.
         OSError: a file cannot be read or written.
     """
-    is_member = (source / "PEERS").exists()
-    _check(source, target, is_member and not standalone)
+    _check(source, target)
     note: Progress = progress or (lambda *_: None)
     with _not_in_use(source):
         identity = read_identity(source)
@@ -137,6 +136,15 @@ def salvage(
             read_replicas(source)
         except Damage as replicas:
             damages.append(str(replicas))
+        # No single sign is enough: the log may be unreadable, and a member need not have the file PEERS.
+        knows_others = any(member.id != identity.node for member in _members(kept))
+        is_member = knows_others or not identity.initial_member or (source / "PEERS").exists()
+        if is_member and not standalone:
+            raise Refused(
+                f"{source} belongs to a member of a cluster. It has forgotten entries and votes, so it can never be"
+                " a member again. If other members have the data, use `samyama cluster replace`. If not,"
+                " --standalone makes a new cluster of one node from this directory, from which you can take backups"
+            )
         if not damages and not is_member:
             raise Refused(f"{source}: nothing is damaged that a node needs; start the node on it")
         if all(one.last is None for one in kept.values()):
@@ -150,17 +158,11 @@ def salvage(
     )
 
 
-def _check(source: Path, target: Path, lacks_consent: bool) -> None:
+def _check(source: Path, target: Path) -> None:
     if not (source / "log").is_dir() or not segment_files(source / "log"):
         raise Refused(f"{source}: this is no data directory with a log in segment files")
     if target.exists() or target.resolve().is_relative_to(source.resolve()):
         raise Refused(f"{target}: give a directory that does not exist, outside of {source}")
-    if lacks_consent:
-        raise Refused(
-            f"{source} belongs to a member of a cluster. It has forgotten entries and votes, so it can never be"
-            " a member again. If other members have the data, use `samyama cluster replace`. If not, --standalone makes"
-            " a new cluster of one node from this directory, from which you can take backups"
-        )
 
 
 @contextmanager
@@ -264,14 +266,19 @@ def _report(kept: dict[int, _Kept], system: Graph) -> Iterator[SalvagedDatabase]
         )
 
 
-def _own_member(kept: dict[int, _Kept], node: int) -> Member:
-    """Return the node as the only member of a new cluster, with the addresses that it had last."""
+def _members(kept: dict[int, _Kept]) -> list[Member]:
+    """Return the members in all memberships that are kept."""
     known = []
     # `system` has the newest addresses, so it comes last.
     for _, one in sorted(kept.items(), reverse=True):
         known += [] if one.head is None else [one.head.membership]
         known += [read_membership(e.payload) for e in one.entries if e.kind is EntryKind.membership]
-    own = [member for membership in known for member in membership.members if member.id == node]
+    return [member for membership in known for member in membership.members]
+
+
+def _own_member(kept: dict[int, _Kept], node: int) -> Member:
+    """Return the node as the only member of a new cluster, with the addresses that it had last."""
+    own = [member for member in _members(kept) if member.id == node]
     return msgspec.structs.replace(own[-1], incarnation=0) if own else Member(node, 0, "", "", "")
 
 

@@ -21,9 +21,7 @@ _CREATE_NODE, _SET_NODE_PROPERTY = 2, 6
 def initial_entries() -> list[Entry]:
     """Return the log of a new ``system``, which has the built-in roles, no users, and ``neo4j`` as group 1."""
     with tempfile.TemporaryDirectory() as directory:
-        with Database(directory) as database:
-            # This waits until `neo4j` is created.
-            database.execute("RETURN 1").consume()
+        Database(directory).close()
         return read_log(Path(directory, "log")).groups[SYSTEM].entries
 
 

@@ -58,9 +58,10 @@ def write_identity(directory: Path, identity: Identity) -> None:
 
 def write_replicas(directory: Path, last_group: int, groups: Iterable[int]) -> None:
     """Write the file ``REPLICAS`` of a node that is a member of ``groups``."""
-    records = b"".join(struct.pack("<IB?", group, 1, False) for group in sorted(groups))
+    records = [struct.pack("<IB?", group, 1, False) for group in sorted(groups)]
+    content = struct.pack("<HII", 2, last_group, len(records)) + b"".join(records)
     with (directory / "REPLICAS").open("xb") as file:
-        file.write(_with_checksum(b"SAMYREPL" + struct.pack("<HI", 1, last_group) + records))
+        file.write(_with_checksum(b"SAMYREPL" + content))
         _sync(file)
 
 
@@ -87,7 +88,7 @@ def sole_voter(member: Member) -> bytes:
 def proposal(id: LogId, number: int, effects: list[bytes]) -> bytes:
     """Return the payload of the entry ``id``, with one transaction."""
     body = struct.pack("<3I", len(effects), sum(map(len, effects)), 0) + b"".join(effects)
-    fields = (2, id.leader.term, id.leader.node, id.index - 1, number, 1, len(body), 0, 1)
+    fields = (3, id.leader.term, id.leader.node, id.index - 1, number, 1, len(body), 0, 1)
     return _with_checksum(b"SMYE" + struct.pack("<B3x4Q4I", *fields) + body)
 
 

@@ -41,7 +41,7 @@ def test_two_processes_on_one_directory(tmp_path: Path) -> None:
         )
         said = refusal(other.nodes[0])
         assert f"{there}/LOCK is held by another process" in said
-        assert "one directory belongs to one running node" in said
+        assert "still open in this one: close that first" in said
         with cluster.driver() as driver:
             driver.execute_query("CREATE (:N)")
 
@@ -172,7 +172,7 @@ def test_a_directory_of_an_earlier_format_is_refused_untouched(tmp_path: Path) -
             return {one: one.read_bytes() if one.is_file() else None for one in data.rglob("*")}
 
         before = content()
-        way_out = r"format version 2.* this program reads 3.*take a backup.*restore"
+        way_out = r"format version 2.* this program reads 4.*take a backup.*restore"
         assert re.search(way_out, refusal(node))
         with pytest.raises(OSError, match=way_out):
             samyama.open(data)

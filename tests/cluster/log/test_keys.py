@@ -4,6 +4,8 @@ checks).
 
 from __future__ import annotations
 
+import struct
+
 import pytest
 
 from samyama.inspect import Damage, ForwardKey, Keyed, KeyTable
@@ -80,21 +82,14 @@ def test_answers_count(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_keys_that_are_cut_or_too_long_are_damage() -> None:
-    raw = (
-        bytes([3])
-        + b"".join(word.to_bytes(8, "little") for word in (2, 1, 5, 4, 7))
-        + bytes([2])
-        + "ä".encode()
-        + (3).to_bytes(4, "little")
-        + b"abc"
-    )
+    raw = struct.pack("<?4Q?I2s?QI3s", True, 2, 1, 5, 4, True, 2, "ä".encode(), False, 7, 3, b"abc")
     whole = read_keyed(Cursor(raw, "here"))
     assert whole == Keyed(ForwardKey(2, 1, 5, 4), "ä", 7, is_abandoned=False, answers=b"abc")
     for wrong in (
         *(raw[:length] for length in range(len(raw))),
         raw + b"\0",
         b"\x04" + raw[1:],
-        b"\x08" + raw[1:],
+        bytes(15),
     ):
         with pytest.raises(Damage):
             read_keyed(Cursor(wrong, "here"))

@@ -213,6 +213,13 @@ def test_a_damaged_list_of_replicas_costs_nothing(source: Path) -> None:
     assert salvaged(source)[1] == WRITES
 
 
+def test_a_lost_list_of_replicas_is_refused_and_can_be_salvaged(source: Path) -> None:
+    (source / "REPLICAS").unlink()
+    with pytest.raises(OSError, match=r"REPLICAS: missing.*salvage"):
+        samyama.open(source)
+    assert salvaged(source)[1] == WRITES
+
+
 def test_a_directory_that_is_whole_or_in_use_is_refused(source: Path) -> None:
     assert "nothing is damaged" in run(source).output
     with samyama.open(source):
@@ -236,3 +243,29 @@ def test_a_member_of_a_cluster_is_only_salvaged_as_a_new_cluster(tmp_path: Path)
     assert "samyama cluster replace" in refused.output
     assert salvaged(source, "--standalone")[1] == WRITES | {"films": 6}
     assert read_identity(tmp_path / "salvaged").cluster != read_identity(source).cluster
+
+
+def test_a_member_is_recognised_without_the_file_of_its_peers(tmp_path: Path) -> None:
+    """A member that has joined later need not have that file, and an operator may remove it."""
+    with Cluster(1, spares=1) as cluster:
+        cluster.join()
+        with BoltConnection(cluster.leader().bolt, timeout_s=60) as connection:
+            connection.run("CREATE (:N {i: 0})")
+        cluster.wait_equal()
+        for node in cluster:
+            node.kill()
+            shutil.copytree(node.directory / "data", tmp_path / f"{node.id}/source")
+    for source in (tmp_path / "1/source", tmp_path / "2/source"):
+        (source / "PEERS").unlink(missing_ok=True)
+        flip(source / "REPLICAS", 12)
+        refused = run(source)
+        assert (refused.exit_code, "belongs to a member" in refused.output) == (Exit.REFUSED, True)
+        assert salvaged(source, "--standalone")[1] == {"neo4j": 1}
+
+
+def test_a_node_without_peers_and_snapshots_notices_that_its_log_is_gone(tmp_path: Path) -> None:
+    with samyama.open(tmp_path) as database:
+        database.execute_query("CREATE ()")
+    shutil.rmtree(tmp_path / "log")
+    with pytest.raises(OSError, match="holds no log any more"):
+        samyama.open(tmp_path).close()

@@ -21,6 +21,8 @@ from dataclasses import dataclass
 
 import msgspec
 
+from samyama.inspect import crc32c
+
 __all__ = [
     "HIGHEST_TERM",
     "NOISY_CONNECTIONS_MIN",
@@ -35,7 +37,7 @@ __all__ = [
 HIGHEST_TERM = 2**64 - 1
 MAGIC = b"SAMYPEER"
 TIMEOUT_S = 5.0
-PROTOCOL_WITH_PROOF = 4
+PROTOCOL_WITH_PROOF = 5
 CHALLENGE = 3
 #: Each node gets random bytes on so many connections at least.
 NOISY_CONNECTIONS_MIN = 50
@@ -57,26 +59,6 @@ class Target(msgspec.Struct, frozen=True):
         return socket.create_connection((host, int(port)), TIMEOUT_S)
 
 
-def _crc_table() -> list[int]:
-    table = []
-    for value in range(256):
-        for _ in range(8):
-            value = value >> 1 ^ (0x82F63B78 if value & 1 else 0)
-        table.append(value)
-    return table
-
-
-_TABLE = _crc_table()
-
-
-def crc32c(data: bytes) -> int:
-    """Return the checksum of the node's formats."""
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc = _TABLE[(crc ^ byte) & 0xFF] ^ crc >> 8
-    return crc ^ 0xFFFFFFFF
-
-
 def sealed(version: int, content: bytes) -> bytes:
     body = MAGIC + struct.pack("<H", version) + content
     return body + struct.pack("<I", crc32c(body))
@@ -95,7 +77,7 @@ def vote(term: int, node: int, *, is_trial: bool = False, is_transfer: bool = Tr
 def append(term: int, node: int) -> bytes:
     """The first entry of a log, from a node that says that it leads."""
     entry = struct.pack("<QQQBI", term, node, 0, 0, 0)
-    return struct.pack("<BQQBBBI", 1, term, node, 1, 0, 0, 1) + entry
+    return struct.pack("<BQQBBBI", 1, term, node, 1, 0, 0, 1) + entry + b"\0"
 
 
 def snapshot(term: int, node: int) -> bytes:
@@ -160,7 +142,7 @@ class PeerClient:
         self._read_answer(self.read(1))
 
     def hello(self, secret: bytes | None, incarnation: int = 1, channel: int = 0) -> None:
-        """Say the hello of version 4, with a proof made with this secret, or without one. Raises: Refused."""
+        """Say the hello of version 5, with a proof made with this secret, or without one. Raises: Refused."""
         version, nonce = PROTOCOL_WITH_PROOF, os.urandom(32)
         self.socket.sendall(sealed(version, nonce + bytes([secret is not None]) + bytes(8)))
         challenge = self.read(34)

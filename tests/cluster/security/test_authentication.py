@@ -267,8 +267,8 @@ def test_three_nodes_have_the_same_users(tmp_path: Path, monkeypatch: pytest.Mon
         (created,) = [event for event in events if "CREATE USER ada" in event["what"]]
         assert (created["event"], created["user"]) == ("accounts_changed", "neo4j")
         # A member vouches for its clients. Nobody else can.
-        with pytest.raises(BoltFailure, match="samyama-relayed"):
-            BoltConnection(first.bolt, auth={"scheme": "samyama-relayed", "principal": "neo4j"})
+        with pytest.raises(BoltFailure, match="samyama-forwarded"):
+            BoltConnection(first.bolt, auth={"scheme": "samyama-forwarded", "principal": "neo4j"})
         users = {node.id: ask(node, "SHOW USERS YIELD user RETURN user") for node in cluster}
         assert set(map(tuple, users.values())) == {("ada", "neo4j")}
 

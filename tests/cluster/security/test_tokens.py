@@ -298,11 +298,11 @@ def test_roles_of_a_token_hold_on_every_node(
                 session.run("CREATE (:Written)").consume()
         # Only members vouch for others.
         claimed = {
-            "scheme": "samyama-relayed-external",
+            "scheme": "samyama-forwarded-external",
             "principal": "neo4j",
             "credentials": '["admin"]',
         }
-        with pytest.raises(BoltFailure, match="samyama-relayed-external"):
+        with pytest.raises(BoltFailure, match="samyama-forwarded-external"):
             BoltConnection(follower.bolt, auth=claimed)
 
 

@@ -12,7 +12,7 @@ from samyama.cypher.errors import Problem
 
 def test_every_status_has_a_description() -> None:
     table = (ROOT / "crates" / "api" / "src" / "failure.rs").read_text("utf-8")
-    described = set(re.findall(r'"([0-9A-Z]{5})",\s+"error: ', table))
+    described = set(re.findall(r'"([0-9A-Z]{5})",\s+"[a-z]', table))
     problems = {n: p for n, p in vars(errors).items() if isinstance(p, Problem)}
     assert len(problems) > 50
     assert {n: p.gql_status for n, p in problems.items() if p.gql_status not in described} == {}

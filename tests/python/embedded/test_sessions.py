@@ -5,6 +5,7 @@ from __future__ import annotations
 import signal
 import threading
 from collections.abc import Iterator
+from types import SimpleNamespace
 
 import pytest
 
@@ -161,3 +162,35 @@ def test_ctrl_c_ends_a_statement_and_its_session_goes_on(db: samyama.Database, q
         finally:
             timer.cancel()
         assert session.run("MATCH (n) RETURN count(n)").value() == [0]
+
+
+def test_retries_that_go_on_are_logged_once_and_end_with_the_error(
+    db: samyama.Database, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    db.execute_query("CREATE DATABASE archive WAIT")
+    db.execute_query("STOP DATABASE archive WAIT")
+    pauses_s: list[float] = []
+    clock = SimpleNamespace(sleep=pauses_s.append, monotonic=lambda: sum(pauses_s))
+    monkeypatch.setattr("samyama._session.time", clock)
+    with pytest.raises(TransientError, match="stopped"):
+        db.execute_query("RETURN 1", database_="archive")
+    (warning,) = caplog.messages
+    assert warning.startswith("Retrying for up to 30 s")
+    assert "stopped" in warning
+    assert 29 < sum(pauses_s) < 30
+
+
+@pytest.mark.parametrize("removal", ["REMOVE n.pin, r.pin", "SET n.pin = null, r += {pin: null}"])
+def test_a_user_can_remove_by_name_what_the_user_may_write_and_not_read(removal: str) -> None:
+    with samyama.open() as db:
+        db.execute("CREATE ({pin: 1})-[:R {pin: 2}]->()")
+        db.execute("CREATE USER ada SET PASSWORD 'a long password'")
+        db.execute("GRANT ROLE editor TO ada")
+        db.execute("DENY READ {pin} ON GRAPH * TO editor")
+        with db.session(impersonated_user="ada") as session:
+            for _ in range(2):
+                counters = session.run(f"MATCH (n)-[r]->() {removal}").consume().counters
+                assert counters.properties_set == 0, (
+                    "the count must not tell whether there was a value"
+                )
+        assert db.execute("MATCH (n)-[r]->() RETURN n.pin, r.pin").values() == [[None, None]]

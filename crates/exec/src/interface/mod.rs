@@ -141,6 +141,32 @@ pub struct Counters {
     pub system_updates: u64,
 }
 
+impl Counters {
+    /// Returns each counter with its name in Bolt. The order is part of `docs/format/answers.md`.
+    pub fn by_name(&mut self) -> [(&'static str, &mut u64); 12] {
+        [
+            ("nodes-created", &mut self.nodes_created),
+            ("nodes-deleted", &mut self.nodes_deleted),
+            ("relationships-created", &mut self.relationships_created),
+            ("relationships-deleted", &mut self.relationships_deleted),
+            ("properties-set", &mut self.properties_set),
+            ("labels-added", &mut self.labels_added),
+            ("labels-removed", &mut self.labels_removed),
+            ("indexes-added", &mut self.indexes_added),
+            ("indexes-removed", &mut self.indexes_removed),
+            ("constraints-added", &mut self.constraints_added),
+            ("constraints-removed", &mut self.constraints_removed),
+            ("system-updates", &mut self.system_updates),
+        ]
+    }
+}
+
+impl std::ops::AddAssign for Counters {
+    fn add_assign(&mut self, mut more: Self) {
+        self.by_name().into_iter().zip(more.by_name()).for_each(|((_, sum), (_, more))| *sum += *more);
+    }
+}
+
 /// Who runs a statement, and with what.
 #[derive(Clone, Copy)]
 pub struct Caller<'a> {

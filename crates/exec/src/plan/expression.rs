@@ -117,7 +117,6 @@ pub enum Expression {
     Subplan {
         kind: SubplanKind,
         input: Arc<Operator>,
-        #[serde(default)]
         slot: Option<u32>,
     },
 }

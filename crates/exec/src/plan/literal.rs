@@ -1,14 +1,10 @@
-//! Deserializes the values of the document that can have several MessagePack types: literals
-//! and pieces of column names.
+//! Deserializes literals, which can have several MessagePack types.
 
 use std::fmt;
-use std::sync::Arc;
 
 use samyama_graph::Value;
 use serde::Deserializer;
-use serde::de::{Deserialize, Error, Visitor};
-
-use super::NamePiece;
+use serde::de::{Error, Visitor};
 
 /// Reads a literal: null, a boolean, an integer, a float or a string.
 pub(super) fn literal_value<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
@@ -43,23 +39,4 @@ pub(super) fn literal_value<'de, D: Deserializer<'de>>(deserializer: D) -> Resul
         }
     }
     deserializer.deserialize_any(Literal)
-}
-
-impl<'de> Deserialize<'de> for NamePiece {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Piece;
-        impl Visitor<'_> for Piece {
-            type Value = NamePiece;
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a text or the number of a literal")
-            }
-            fn visit_str<E: Error>(self, v: &str) -> Result<NamePiece, E> {
-                Ok(NamePiece::Text(Arc::from(v)))
-            }
-            fn visit_u64<E: Error>(self, v: u64) -> Result<NamePiece, E> {
-                usize::try_from(v).map(NamePiece::Literal).map_err(E::custom)
-            }
-        }
-        deserializer.deserialize_any(Piece)
-    }
 }

@@ -102,7 +102,8 @@ const CHUNKS_LEVELS_MAX: usize = 100;
 
 /// A piece of a column's name: text, or the number of a literal that the plan cache removed from the query
 /// text. The literal's source text is inserted there.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(untagged)]
 pub enum NamePiece {
     Text(Arc<str>),
     Literal(usize),
@@ -119,14 +120,10 @@ pub struct Notification {
     pub severity: Arc<str>,
     pub category: Arc<str>,
     pub gql_status: Arc<str>,
-    #[serde(default)]
     pub offset: i64,
-    #[serde(default = "one")]
     pub line: i64,
-    #[serde(default = "one")]
     pub column: i64,
     /// If set, the warning applies only as long as the graph does not have this name.
-    #[serde(default)]
     pub unknown: Option<UnknownName>,
 }
 
@@ -144,10 +141,6 @@ pub enum NameKind {
     Label,
     Type,
     Key,
-}
-
-fn one() -> i64 {
-    1
 }
 
 fn yes() -> bool {
@@ -180,19 +173,15 @@ struct Document {
     fits_other_literals: bool,
     #[serde(default)]
     requires: Vec<(Action, Arc<str>)>,
-    #[serde(default)]
     administration: Option<Box<Administration>>,
     #[serde(default)]
     uses_graph: bool,
     #[serde(default)]
     reads_system: bool,
-    #[serde(default)]
     batched: Option<Box<BatchedDocument>>,
-    #[serde(default)]
     database: Option<Arc<str>>,
     #[serde(default)]
     graphs: Vec<UsedGraph>,
-    #[serde(default)]
     chunks: Option<ChunkOptions>,
 }
 

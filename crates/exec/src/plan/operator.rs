@@ -22,7 +22,7 @@ pub struct Info {
 }
 
 macro_rules! operators {
-    ($($name:ident),* $(,)?) => {
+    ($($name:ident($($child:ident),*)),* $(,)?) => {
         /// An operator. Its struct documents what it does.
         #[derive(Clone, Debug, Deserialize)]
         #[serde(tag = "op")]
@@ -36,6 +36,14 @@ macro_rules! operators {
                 match self { $(Operator::$name(_) => stringify!($name),)* }
             }
 
+            /// Returns the operators from which this one reads rows, in the order in which EXPLAIN shows them.
+            pub fn children(&self) -> SmallVec<[&Operator; 2]> {
+                if let Operator::Union(union) = self {
+                    return union.inputs.iter().collect();
+                }
+                match self { $(Operator::$name(_operator) => smallvec![$(&_operator.$child),*],)* }
+            }
+
             pub fn info(&self) -> &Info {
                 match self { $(Operator::$name(operator) => &operator.info,)* }
             }
@@ -43,64 +51,20 @@ macro_rules! operators {
     };
 }
 
+// Each operator is listed with the fields that hold its children. Union has any number of them.
 operators! {
-    Argument, AllNodesScan, NodeByLabelScan, NodeByIdSeek, NodeIndexSeek, RelationshipIndexSeek, RelationshipScan, Expand, VarLengthExpand,
-    BoundRelationships, ShortestPath, Repeat, SelectPaths, Filter, Projection, Aggregation, Distinct, Sort, Skip, Limit, Unwind, Union,
-    Apply, SemiApply, OptionalApply, CartesianProduct, HashJoin, Eager, Create, Merge, Set, Delete, Foreach,
-    ProcedureCall, LoadCsv, RunOnGraph, CountStore, CreateIndex, DropIndex, CreateConstraint, DropConstraint,
-    ProduceResults,
+    Argument(), AllNodesScan(input), NodeByLabelScan(input), NodeByIdSeek(input), NodeIndexSeek(input),
+    RelationshipIndexSeek(input), RelationshipScan(input), Expand(input), VarLengthExpand(input),
+    BoundRelationships(input), ShortestPath(input), Repeat(input, body), SelectPaths(input), Filter(input),
+    Projection(input), Aggregation(input), Distinct(input), Sort(input), Skip(input), Limit(input),
+    Unwind(input), Union(), Apply(input, right), SemiApply(input, right), OptionalApply(input, right),
+    CartesianProduct(input, right), HashJoin(input, right), Eager(input), Create(input), Merge(input, right),
+    Set(input), Delete(input), Foreach(input, body), ProcedureCall(input), LoadCsv(input), RunOnGraph(input),
+    CountStore(input), CreateIndex(), DropIndex(), CreateConstraint(), DropConstraint(),
+    ProduceResults(input),
 }
 
 impl Operator {
-    /// Returns the operators from which this one reads rows, in the order in which EXPLAIN shows them.
-    pub fn children(&self) -> SmallVec<[&Operator; 2]> {
-        use Operator as O;
-        match self {
-            O::Argument(_)
-            | O::CreateIndex(_)
-            | O::DropIndex(_)
-            | O::CreateConstraint(_)
-            | O::DropConstraint(_) => smallvec![],
-            O::AllNodesScan(o) => smallvec![&o.input],
-            O::NodeByLabelScan(o) => smallvec![&o.input],
-            O::NodeByIdSeek(o) => smallvec![&o.input],
-            O::NodeIndexSeek(o) => smallvec![&o.input],
-            O::RelationshipIndexSeek(o) => smallvec![&o.input],
-            O::RelationshipScan(o) => smallvec![&o.input],
-            O::Expand(o) => smallvec![&o.input],
-            O::VarLengthExpand(o) => smallvec![&o.input],
-            O::BoundRelationships(o) => smallvec![&o.input],
-            O::ShortestPath(o) => smallvec![&o.input],
-            O::Repeat(o) => smallvec![&o.input, &o.body],
-            O::SelectPaths(o) => smallvec![&o.input],
-            O::Filter(o) => smallvec![&o.input],
-            O::Projection(o) => smallvec![&o.input],
-            O::Aggregation(o) => smallvec![&o.input],
-            O::Distinct(o) => smallvec![&o.input],
-            O::Sort(o) => smallvec![&o.input],
-            O::Skip(o) => smallvec![&o.input],
-            O::Limit(o) => smallvec![&o.input],
-            O::Unwind(o) => smallvec![&o.input],
-            O::Union(o) => o.inputs.iter().collect(),
-            O::Apply(o) => smallvec![&o.input, &o.right],
-            O::SemiApply(o) => smallvec![&o.input, &o.right],
-            O::OptionalApply(o) => smallvec![&o.input, &o.right],
-            O::CartesianProduct(o) => smallvec![&o.input, &o.right],
-            O::HashJoin(o) => smallvec![&o.input, &o.right],
-            O::Eager(o) => smallvec![&o.input],
-            O::Create(o) => smallvec![&o.input],
-            O::Merge(o) => smallvec![&o.input, &o.right],
-            O::Set(o) => smallvec![&o.input],
-            O::Delete(o) => smallvec![&o.input],
-            O::Foreach(o) => smallvec![&o.input, &o.body],
-            O::ProcedureCall(o) => smallvec![&o.input],
-            O::LoadCsv(o) => smallvec![&o.input],
-            O::RunOnGraph(o) => smallvec![&o.input],
-            O::CountStore(o) => smallvec![&o.input],
-            O::ProduceResults(o) => smallvec![&o.input],
-        }
-    }
-
     /// Returns the first child.
     pub(crate) fn input(&self) -> Option<&Operator> {
         self.children().first().copied()

@@ -43,7 +43,6 @@ impl PatternDirection {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Argument {
-    #[serde(default)]
     pub info: Info,
 }
 
@@ -51,7 +50,6 @@ pub struct Argument {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AllNodesScan {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub slot: u32,
@@ -61,7 +59,6 @@ pub struct AllNodesScan {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeByLabelScan {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub slot: u32,
@@ -73,7 +70,6 @@ pub struct NodeByLabelScan {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeByIdSeek {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub slot: u32,
@@ -88,7 +84,6 @@ pub struct NodeByIdSeek {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeIndexSeek {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub slot: u32,
@@ -96,29 +91,20 @@ pub struct NodeIndexSeek {
     /// The property keys of the index, in its order.
     pub keys: Vec<Arc<str>>,
     /// The values of the first keys.
-    #[serde(default)]
     pub equal: Vec<Expression>,
     /// Searches the index once for each distinct element of this list. Only for an index on one key, and
     /// without other predicates.
-    #[serde(default)]
     pub in_list: Option<Expression>,
     /// Lower and upper bound of the next key.
-    #[serde(default)]
     pub lower: Option<Expression>,
-    #[serde(default)]
     pub lower_included: bool,
-    #[serde(default)]
     pub upper: Option<Expression>,
-    #[serde(default)]
     pub upper_included: bool,
     /// A string with which the value of the next key must begin.
-    #[serde(default)]
     pub prefix: Option<Expression>,
     /// See [`samyama_graph::IndexRange::fragment`]. A filter has to test the rows.
-    #[serde(default)]
     pub fragment: Option<Expression>,
     /// If this is given, the nodes come in the order of their keys. Only for a range on an index with one key.
-    #[serde(default)]
     pub descending: Option<bool>,
 }
 
@@ -127,7 +113,6 @@ pub struct NodeIndexSeek {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RelationshipIndexSeek {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub relationship: u32,
@@ -137,22 +122,14 @@ pub struct RelationshipIndexSeek {
     pub type_name: Arc<str>,
     pub direction: PatternDirection,
     pub keys: Vec<Arc<str>>,
-    #[serde(default)]
     pub equal: Vec<Expression>,
-    #[serde(default)]
     pub in_list: Option<Expression>,
-    #[serde(default)]
     pub lower: Option<Expression>,
-    #[serde(default)]
     pub lower_included: bool,
-    #[serde(default)]
     pub upper: Option<Expression>,
-    #[serde(default)]
     pub upper_included: bool,
-    #[serde(default)]
     pub prefix: Option<Expression>,
     /// See [`samyama_graph::IndexRange::fragment`]. A filter has to test the rows.
-    #[serde(default)]
     pub fragment: Option<Expression>,
 }
 
@@ -162,7 +139,6 @@ pub struct RelationshipIndexSeek {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RelationshipScan {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub relationship: u32,
@@ -177,7 +153,6 @@ pub struct RelationshipScan {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Expand {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub from: u32,
@@ -186,11 +161,9 @@ pub struct Expand {
     pub types: Vec<Arc<str>>,
     pub direction: PatternDirection,
     /// `to` is already bound, and the relationship must lead to that node.
-    #[serde(default)]
     pub into: bool,
     /// Slots of relationships, or of lists of them, that the same MATCH already uses. They
     /// must not be followed again.
-    #[serde(default)]
     pub exclude: Vec<u32>,
 }
 
@@ -199,7 +172,6 @@ pub struct Expand {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct VarLengthExpand {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub from: u32,
@@ -211,19 +183,14 @@ pub struct VarLengthExpand {
     /// None means no upper bound.
     pub max: Option<u64>,
     /// As in [`Expand`].
-    #[serde(default)]
     pub into: bool,
     /// As in [`Expand`].
-    #[serde(default)]
     pub exclude: Vec<u32>,
     /// The slot that holds a relationship while `predicate` is evaluated.
-    #[serde(default)]
     pub hop: Option<u32>,
     /// A condition that every relationship of the path must fulfil.
-    #[serde(default)]
     pub predicate: Option<Expression>,
     /// The query uses only the last nodes and not the paths, so each reachable node is returned once.
-    #[serde(default)]
     pub distinct_ends: bool,
 }
 
@@ -232,7 +199,6 @@ pub struct VarLengthExpand {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BoundRelationships {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub relationship: u32,
@@ -246,17 +212,10 @@ pub struct BoundRelationships {
     pub types: Vec<Arc<str>>,
     pub direction: PatternDirection,
     /// The minimum length of the list. `max` is the maximum length; None means no upper bound.
-    #[serde(default = "one")]
     pub min: u64,
-    #[serde(default)]
     pub max: Option<u64>,
     /// As in [`Expand`].
-    #[serde(default)]
     pub exclude: Vec<u32>,
-}
-
-fn one() -> u64 {
-    1
 }
 
 /// Finds the shortest path between two bound nodes, or with `all` every shortest path. The relationships go
@@ -264,7 +223,6 @@ fn one() -> u64 {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ShortestPath {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub from: u32,
@@ -276,23 +234,17 @@ pub struct ShortestPath {
     pub max: Option<u64>,
     pub all: bool,
     /// The slot that holds a relationship while `predicate` or a condition of `some` is evaluated.
-    #[serde(default)]
     pub hop: Option<u32>,
     /// A condition that every relationship of the path must fulfil.
-    #[serde(default)]
     pub predicate: Option<Expression>,
     /// A path may end at the node where it began.
-    #[serde(default)]
     pub cycles: bool,
     /// Return the longer paths too, after the shortest ones and in the order of their lengths.
-    #[serde(default)]
     pub longer: bool,
     /// Conditions for the longer paths. Each condition must be fulfilled by at least one
     /// relationship of the path.
-    #[serde(default)]
     pub some: Vec<Expression>,
     /// Further upper bounds for the length of a path, beside `max`.
-    #[serde(default)]
     pub longest: Vec<Expression>,
 }
 
@@ -301,7 +253,6 @@ pub struct ShortestPath {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Repeat {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub body: Operator,
@@ -333,7 +284,6 @@ pub struct Repeat {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SelectPaths {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub partition: Vec<u32>,
@@ -350,18 +300,13 @@ pub struct SelectPaths {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CountStore {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub slot: u32,
     pub kind: CountKind,
-    #[serde(default)]
     pub label: Option<Arc<str>>,
-    #[serde(default)]
     pub types: Vec<Arc<str>>,
-    #[serde(default)]
     pub start_label: Option<Arc<str>>,
-    #[serde(default)]
     pub end_label: Option<Arc<str>>,
 }
 

@@ -10,7 +10,6 @@ use super::{Expression, Info, NamePiece, Operator};
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Filter {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub predicate: Expression,
@@ -20,7 +19,6 @@ pub struct Filter {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Projection {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub slots: Vec<u32>,
@@ -34,7 +32,6 @@ pub struct Aggregate {
     pub slot: u32,
     pub function: AggregateFunction,
     pub arguments: Vec<Expression>,
-    #[serde(default)]
     pub distinct: bool,
 }
 
@@ -63,7 +60,6 @@ pub enum AggregateFunction {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Aggregation {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub key_slots: Vec<u32>,
@@ -75,7 +71,6 @@ pub struct Aggregation {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Distinct {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub slots: Vec<u32>,
@@ -85,15 +80,12 @@ pub struct Distinct {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Sort {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub keys: Vec<Expression>,
     pub descending: Vec<bool>,
-    #[serde(default)]
     pub limit: Option<Expression>,
     /// The input is in the order of the first key already.
-    #[serde(default)]
     pub presorted: bool,
 }
 
@@ -101,7 +93,6 @@ pub struct Sort {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Skip {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub count: Expression,
@@ -111,12 +102,10 @@ pub struct Skip {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Limit {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub count: Expression,
     /// The input contains a write, so it runs to its end even when `count` rows have been returned.
-    #[serde(default)]
     pub exhaust: bool,
 }
 
@@ -124,7 +113,6 @@ pub struct Limit {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Unwind {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub slot: u32,
@@ -136,7 +124,6 @@ pub struct Unwind {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Union {
-    #[serde(default)]
     pub info: Info,
     pub inputs: Vec<Operator>,
     pub mappings: Vec<Vec<u32>>,
@@ -147,7 +134,6 @@ pub struct Union {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Apply {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub right: Operator,
@@ -158,11 +144,9 @@ pub struct Apply {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SemiApply {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub right: Operator,
-    #[serde(default)]
     pub anti: bool,
 }
 
@@ -171,7 +155,6 @@ pub struct SemiApply {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OptionalApply {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub right: Operator,
@@ -183,7 +166,6 @@ pub struct OptionalApply {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CartesianProduct {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub right: Operator,
@@ -195,7 +177,6 @@ pub struct CartesianProduct {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HashJoin {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub right: Operator,
@@ -208,7 +189,6 @@ pub struct HashJoin {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Eager {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
 }
@@ -218,7 +198,6 @@ pub struct Eager {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ProcedureCall {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub name: Arc<str>,
@@ -232,14 +211,12 @@ pub struct ProcedureCall {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LoadCsv {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub slot: u32,
     pub url: Expression,
     pub headers: bool,
     /// The character between two fields. A comma if not given.
-    #[serde(default)]
     pub delimiter: Option<Expression>,
 }
 
@@ -248,7 +225,6 @@ pub struct LoadCsv {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ProduceResults {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub slots: Vec<u32>,
@@ -270,7 +246,6 @@ impl AggregateFunction {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RunOnGraph {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     /// The name of the graph or, with `by_element_id`, the element id of something in it.
@@ -285,9 +260,7 @@ pub struct RunOnGraph {
     pub values: Vec<Expression>,
     pub slots: Vec<u32>,
     /// Whether the statement changes its graph.
-    #[serde(default)]
     pub writes: bool,
     /// Whether the answer is the same for every input row.
-    #[serde(default)]
     pub once: bool,
 }

@@ -37,7 +37,6 @@ pub enum EntityType {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CreateIndex {
-    #[serde(default)]
     pub info: Info,
     pub name: Option<Arc<str>>,
     pub kind: IndexType,
@@ -46,12 +45,9 @@ pub struct CreateIndex {
     pub keys: Vec<Arc<str>>,
     pub if_not_exists: bool,
     /// Further labels or types, for a full-text index.
-    #[serde(default)]
     pub others: Vec<Arc<str>>,
-    #[serde(default)]
     pub options: Option<Expression>,
     /// An expression that gives the name when the statement runs. It replaces `name`.
-    #[serde(default)]
     pub name_from: Option<Expression>,
 }
 
@@ -63,7 +59,6 @@ pub struct Described {
     pub label: Arc<str>,
     pub keys: Vec<Arc<str>>,
     /// The kind of the constraint. None for an index.
-    #[serde(default)]
     pub kind: Option<ConstraintType>,
 }
 
@@ -71,13 +66,10 @@ pub struct Described {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DropSchema {
-    #[serde(default)]
     pub info: Info,
     pub name: Arc<str>,
     pub if_exists: bool,
-    #[serde(default)]
     pub name_from: Option<Expression>,
-    #[serde(default)]
     pub described: Option<Described>,
 }
 
@@ -86,7 +78,6 @@ pub struct DropSchema {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CreateConstraint {
-    #[serde(default)]
     pub info: Info,
     pub name: Option<Arc<str>>,
     pub kind: ConstraintType,
@@ -95,10 +86,8 @@ pub struct CreateConstraint {
     pub keys: Vec<Arc<str>>,
     pub if_not_exists: bool,
     /// The required type of the property, for a type constraint.
-    #[serde(default)]
     pub value_type: Option<Arc<str>>,
     /// An expression that gives the name when the statement runs. It replaces `name`.
-    #[serde(default)]
     pub name_from: Option<Expression>,
 }
 

@@ -14,7 +14,6 @@ pub struct CreateNode {
     pub labels: Vec<Arc<str>>,
     pub properties: Option<Expression>,
     /// Expressions that give further labels when the statement runs: each gives a name or a list of names.
-    #[serde(default)]
     pub label_values: Vec<Expression>,
 }
 
@@ -35,7 +34,6 @@ pub struct CreateRelationship {
     pub start: u32,
     pub end: u32,
     pub properties: Option<Expression>,
-    #[serde(default)]
     pub type_value: Option<Expression>,
 }
 
@@ -50,7 +48,6 @@ impl CreateRelationship {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Create {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub nodes: Vec<CreateNode>,
@@ -79,7 +76,6 @@ pub enum SetItem {
     SetLabels {
         entity: Expression,
         labels: Vec<Arc<str>>,
-        #[serde(default)]
         values: Vec<Expression>,
     },
     RemoveProperty {
@@ -90,7 +86,6 @@ pub enum SetItem {
     RemoveLabels {
         entity: Expression,
         labels: Vec<Arc<str>>,
-        #[serde(default)]
         values: Vec<Expression>,
     },
 }
@@ -120,7 +115,6 @@ impl SetItem {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Merge {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub right: Operator,
@@ -130,7 +124,6 @@ pub struct Merge {
     pub on_create: Vec<SetItem>,
     /// The property values of the pattern. If one of them is null, the statement fails with the
     /// SemanticError `MergeReadOwnWrites`.
-    #[serde(default)]
     pub not_null: Vec<Expression>,
 }
 
@@ -138,7 +131,6 @@ pub struct Merge {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Set {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub items: Vec<SetItem>,
@@ -149,7 +141,6 @@ pub struct Set {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Delete {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub targets: Vec<Expression>,
@@ -161,7 +152,6 @@ pub struct Delete {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Foreach {
-    #[serde(default)]
     pub info: Info,
     pub input: Operator,
     pub slot: u32,

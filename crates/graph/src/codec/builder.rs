@@ -2,11 +2,11 @@
 //! graph in memory. The header and the tokens come first in that format, but are known last, so
 //! [`SnapshotBuilder::start`] returns them separately.
 
-use samyama_bytes::WriteBytes;
+use samyama_bytes::{WriteBytes, to_borsh};
 
-use super::effect::{put_properties, token_kind_tag};
+use super::effect::put_properties;
 use super::snapshot::{
-    END, HEADER, MAGIC, NODES, RELATIONSHIPS, SECTION_BYTES, TOKENS, VERSION, section_crc,
+    END, HEADER, Header, MAGIC, NODES, RELATIONSHIPS, SECTION_BYTES, TOKENS, VERSION, section_head,
 };
 use crate::fingerprint::{Fact, FactHasher};
 use crate::{KeyId, LabelId, NodeId, TokenKind, TypeId, Value};
@@ -80,7 +80,7 @@ impl SnapshotBuilder {
     pub fn start(&self, tokens: &[Vec<String>; 3]) -> (Vec<u8>, u128) {
         let (mut fingerprint, mut records) = (self.fingerprint, Vec::new());
         let kinds = [TokenKind::Label, TokenKind::RelationshipType, TokenKind::PropertyKey];
-        for (kind, names) in kinds.map(token_kind_tag).into_iter().zip(tokens) {
+        for (kind, names) in kinds.map(|kind| kind as u8).into_iter().zip(tokens) {
             for (id, name) in (0..).zip(names) {
                 records.push(kind);
                 records.put_text(name);
@@ -89,28 +89,26 @@ impl SnapshotBuilder {
                 fingerprint = fingerprint.wrapping_add(fact);
             }
         }
-        let mut header = Vec::new();
-        header.put_u128(fingerprint);
         // The graph counts as the result of one transaction, so that nothing takes it for the empty graph.
-        let (transaction_number, schema_epoch, next_index) = (1, 1, 0);
-        let (nodes, relationships) = self.counts();
-        for number in
-            [transaction_number, schema_epoch, nodes, relationships, next_index, nodes, relationships]
-        {
-            header.put_uint(number);
-        }
-        let mut out = MAGIC.to_vec();
-        out.put_u16(VERSION);
-        put_section(&mut out, HEADER, &header);
+        let header = Header {
+            fingerprint,
+            transaction_number: 1,
+            schema_epoch: 1,
+            next_node: self.nodes,
+            next_relationship: self.relationships,
+            next_index: 0,
+            nodes: self.nodes,
+            relationships: self.relationships,
+        };
+        let mut out = to_borsh(&(MAGIC, VERSION));
+        put_section(&mut out, HEADER, &to_borsh(&header));
         put_section(&mut out, TOKENS, &records);
         (out, fingerprint)
     }
 
     /// Returns what follows all sections.
     pub fn end() -> Vec<u8> {
-        let mut out = Vec::new();
-        put_section(&mut out, END, &[]);
-        out
+        section_head(END, &[])
     }
 
     fn note(&mut self, fact: &FactHasher) {
@@ -137,8 +135,6 @@ impl SnapshotBuilder {
 }
 
 fn put_section(out: &mut Vec<u8>, kind: u8, records: &[u8]) {
-    out.put_u8(kind);
-    out.put_u32(records.len() as u32);
-    out.put_u32(section_crc(kind, records));
+    out.put_slice(&section_head(kind, records));
     out.put_slice(records);
 }

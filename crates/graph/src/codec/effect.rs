@@ -3,17 +3,13 @@
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
 
 use super::value::{decode_value, encode_value};
-use crate::schema::Similarity;
-use crate::{
-    ConstraintDefinition, ConstraintKind, Effect, EntityKind, IndexDefinition, IndexId, IndexKind, KeyId,
-    LabelId, NodeId, RelationshipId, TokenKind, TypeId, Value,
-};
+use crate::{Effect, KeyId, LabelId, NodeId, RelationshipId, TypeId, Value};
 
 /// Appends one effect to `out`.
 pub fn encode_effect(effect: &Effect, out: &mut Vec<u8>) {
     match effect {
         Effect::CreateToken { kind, id, name } => {
-            out.extend([1, token_kind_tag(*kind)]);
+            out.extend([1, *kind as u8]);
             out.put_uint(u64::from(*id));
             out.put_text(name);
         }
@@ -40,26 +36,14 @@ pub fn encode_effect(effect: &Effect, out: &mut Vec<u8>) {
         }
         Effect::AddLabel { id, label } => put_ids(out, 8, &[id.0, u64::from(label.0)]),
         Effect::RemoveLabel { id, label } => put_ids(out, 9, &[id.0, u64::from(label.0)]),
-        Effect::CreateIndex(definition) => {
-            out.push(10);
-            put_index(out, definition);
-        }
-        Effect::DropIndex { name } => {
-            out.push(11);
-            out.put_text(name);
-        }
-        Effect::CreateConstraint { constraint, index } => {
-            out.push(12);
-            put_constraint(out, constraint, index.as_ref());
-        }
-        Effect::DropConstraint { name } => {
-            out.push(13);
-            out.put_text(name);
-        }
+        Effect::CreateIndex(definition) => out.put_borsh(&(10_u8, definition)),
+        Effect::DropIndex { name } => out.put_borsh(&(11_u8, name)),
+        Effect::CreateConstraint { constraint, index } => out.put_borsh(&(12_u8, constraint, index)),
+        Effect::DropConstraint { name } => out.put_borsh(&(13_u8, name)),
     }
 }
 
-/// Decodes one effect and moves `bytes` past it. Never panics, and never allocates memory for a length that
+/// Decodes one effect and moves `bytes` past it. Never panics, and allocates at most 1 MiB for a length that
 /// it has not checked.
 ///
 /// # Errors
@@ -67,7 +51,7 @@ pub fn encode_effect(effect: &Effect, out: &mut Vec<u8>) {
 pub fn decode_effect(bytes: &mut &[u8]) -> Result<Effect, FormatError> {
     Ok(match bytes.take_u8()? {
         1 => Effect::CreateToken {
-            kind: take_token_kind(bytes)?,
+            kind: bytes.take_borsh()?,
             id: bytes.take_small()?,
             name: bytes.take_text()?.into(),
         },
@@ -100,13 +84,10 @@ pub fn decode_effect(bytes: &mut &[u8]) -> Result<Effect, FormatError> {
         },
         8 => Effect::AddLabel { id: take_node(bytes)?, label: LabelId(bytes.take_small()?) },
         9 => Effect::RemoveLabel { id: take_node(bytes)?, label: LabelId(bytes.take_small()?) },
-        10 => Effect::CreateIndex(take_index(bytes)?),
-        11 => Effect::DropIndex { name: bytes.take_text()?.into() },
-        12 => {
-            let (constraint, index) = take_constraint(bytes)?;
-            Effect::CreateConstraint { constraint, index }
-        }
-        13 => Effect::DropConstraint { name: bytes.take_text()?.into() },
+        10 => Effect::CreateIndex(bytes.take_borsh()?),
+        11 => Effect::DropIndex { name: bytes.take_borsh()? },
+        12 => Effect::CreateConstraint { constraint: bytes.take_borsh()?, index: bytes.take_borsh()? },
+        13 => Effect::DropConstraint { name: bytes.take_borsh()? },
         tag => return malformed(format!("unknown effect tag {tag}")),
     })
 }
@@ -143,23 +124,6 @@ pub(super) fn append_properties(
     Ok(count)
 }
 
-pub(super) fn token_kind_tag(kind: TokenKind) -> u8 {
-    match kind {
-        TokenKind::Label => 0,
-        TokenKind::RelationshipType => 1,
-        TokenKind::PropertyKey => 2,
-    }
-}
-
-pub(super) fn take_token_kind(bytes: &mut &[u8]) -> Result<TokenKind, FormatError> {
-    match bytes.take_u8()? {
-        0 => Ok(TokenKind::Label),
-        1 => Ok(TokenKind::RelationshipType),
-        2 => Ok(TokenKind::PropertyKey),
-        tag => malformed(format!("unknown token kind {tag}")),
-    }
-}
-
 fn take_node(bytes: &mut &[u8]) -> Result<NodeId, FormatError> {
     bytes.take_uint().map(NodeId)
 }
@@ -170,147 +134,4 @@ fn take_relationship(bytes: &mut &[u8]) -> Result<RelationshipId, FormatError> {
 
 fn take_key(bytes: &mut &[u8]) -> Result<KeyId, FormatError> {
     bytes.take_small().map(KeyId)
-}
-
-fn put_entity(out: &mut Vec<u8>, entity: EntityKind, keys: &[KeyId]) {
-    put_one_entity(out, entity);
-    out.put_uint(keys.len() as u64);
-    keys.iter().for_each(|key| out.put_uint(u64::from(key.0)));
-}
-
-fn take_entity(bytes: &mut &[u8]) -> Result<(EntityKind, Vec<KeyId>), FormatError> {
-    let entity = take_one_entity(bytes)?;
-    let count = bytes.take_count()?;
-    let keys: Result<Vec<_>, _> = (0..count).map(|_| take_key(bytes)).collect();
-    Ok((entity, keys?))
-}
-
-fn put_one_entity(out: &mut Vec<u8>, entity: EntityKind) {
-    match entity {
-        EntityKind::Node(label) => put_ids(out, 0, &[u64::from(label.0)]),
-        EntityKind::Relationship(type_id) => put_ids(out, 1, &[u64::from(type_id.0)]),
-    }
-}
-
-fn take_one_entity(bytes: &mut &[u8]) -> Result<EntityKind, FormatError> {
-    Ok(match bytes.take_u8()? {
-        0 => EntityKind::Node(LabelId(bytes.take_small()?)),
-        1 => EntityKind::Relationship(TypeId(bytes.take_small()?)),
-        tag => return malformed(format!("unknown kind of entity {tag}")),
-    })
-}
-
-fn put_index_kind(out: &mut Vec<u8>, kind: &IndexKind) {
-    match kind {
-        IndexKind::Range => out.push(0),
-        IndexKind::Text => out.push(1),
-        IndexKind::Point => out.push(2),
-        IndexKind::Fulltext { others, analyzer } => {
-            out.push(3);
-            out.put_uint(others.len() as u64);
-            others.iter().for_each(|entity| put_one_entity(out, *entity));
-            out.put_text(analyzer);
-        }
-        IndexKind::Vector { dimensions, similarity } => {
-            out.push(4);
-            out.put_uint(u64::from(dimensions.unwrap_or(0)));
-            out.push(match similarity {
-                Similarity::Cosine => 0,
-                Similarity::Euclidean => 1,
-            });
-        }
-    }
-}
-
-fn take_index_kind(bytes: &mut &[u8]) -> Result<IndexKind, FormatError> {
-    Ok(match bytes.take_u8()? {
-        0 => IndexKind::Range,
-        1 => IndexKind::Text,
-        2 => IndexKind::Point,
-        3 => {
-            let count = bytes.take_count()?;
-            let others: Result<Vec<_>, _> = (0..count).map(|_| take_one_entity(bytes)).collect();
-            IndexKind::Fulltext { others: others?, analyzer: bytes.take_text()?.into() }
-        }
-        4 => {
-            let dimensions: u32 = bytes.take_small()?;
-            let similarity = match bytes.take_u8()? {
-                0 => Similarity::Cosine,
-                1 => Similarity::Euclidean,
-                tag => return malformed(format!("unknown similarity {tag}")),
-            };
-            IndexKind::Vector { dimensions: (dimensions > 0).then_some(dimensions), similarity }
-        }
-        tag => return malformed(format!("unknown kind of index {tag}")),
-    })
-}
-
-pub(super) fn put_index(out: &mut Vec<u8>, index: &IndexDefinition) {
-    put_index_kind(out, &index.kind);
-    out.put_uint(u64::from(index.id.0));
-    out.put_text(&index.name);
-    put_entity(out, index.entity, &index.keys);
-    match &index.owner {
-        None => out.push(0),
-        Some(owner) => {
-            out.push(1);
-            out.put_text(owner);
-        }
-    }
-}
-
-pub(super) fn take_index(bytes: &mut &[u8]) -> Result<IndexDefinition, FormatError> {
-    let kind = take_index_kind(bytes)?;
-    let id = IndexId(bytes.take_small()?);
-    let name = bytes.take_text()?.into();
-    let (entity, keys) = take_entity(bytes)?;
-    let owner = match bytes.take_u8()? {
-        0 => None,
-        1 => Some(bytes.take_text()?.into()),
-        tag => return malformed(format!("unknown owner tag {tag}")),
-    };
-    Ok(IndexDefinition { id, name, kind, entity, keys, owner })
-}
-
-/// Appends a constraint, followed by its index if constraints of this kind have one.
-pub(super) fn put_constraint(
-    out: &mut Vec<u8>,
-    constraint: &ConstraintDefinition,
-    index: Option<&IndexDefinition>,
-) {
-    match &constraint.kind {
-        ConstraintKind::Unique => out.push(0),
-        ConstraintKind::Exists => out.push(1),
-        ConstraintKind::Key => out.push(2),
-        ConstraintKind::Type(text) => {
-            out.push(3);
-            out.put_text(text);
-        }
-    }
-    out.put_text(&constraint.name);
-    put_entity(out, constraint.entity, &constraint.keys);
-    if let (Some(id), Some(index)) = (constraint.index, index) {
-        out.put_uint(u64::from(id.0));
-        put_index(out, index);
-    }
-}
-
-pub(super) fn take_constraint(
-    bytes: &mut &[u8],
-) -> Result<(ConstraintDefinition, Option<IndexDefinition>), FormatError> {
-    let kind = match bytes.take_u8()? {
-        0 => ConstraintKind::Unique,
-        1 => ConstraintKind::Exists,
-        2 => ConstraintKind::Key,
-        3 => ConstraintKind::Type(bytes.take_text()?.into()),
-        tag => return malformed(format!("unknown kind of constraint {tag}")),
-    };
-    let name = bytes.take_text()?.into();
-    let (entity, keys) = take_entity(bytes)?;
-    let (index, definition) = if kind.has_index() {
-        (Some(IndexId(bytes.take_small()?)), Some(take_index(bytes)?))
-    } else {
-        (None, None)
-    };
-    Ok((ConstraintDefinition { name, kind, entity, keys, index }, definition))
 }

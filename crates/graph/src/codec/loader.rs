@@ -43,7 +43,7 @@ impl LoadedRecords {
         let (mut all, bytes) = (LoadedRecords::default(), &mut bytes);
         while !bytes.is_empty() {
             let record = match kind {
-                TOKENS => LoadedRecord::Token(take_token_kind(bytes)?, bytes.take_text()?.into()),
+                TOKENS => LoadedRecord::Token(bytes.take_borsh()?, bytes.take_text()?.into()),
                 NODES => all.take_node(bytes)?,
                 RELATIONSHIPS => all.take_relationship(bytes)?,
                 SCHEMA => LoadedRecord::Schema(Box::new(take_schema(bytes)?)),
@@ -80,11 +80,11 @@ impl LoadedRecords {
 }
 
 fn take_schema(bytes: &mut &[u8]) -> Result<Effect, FormatError> {
-    if bytes.take_u8()? == 0 {
-        return Ok(Effect::CreateIndex(take_index(bytes)?));
+    match bytes.take_borsh()? {
+        (Some(constraint), index) => Ok(Effect::CreateConstraint { constraint, index }),
+        (None, Some(index)) => Ok(Effect::CreateIndex(index)),
+        (None, None) => malformed("neither an index nor a constraint"),
     }
-    let (constraint, index) = take_constraint(bytes)?;
-    Ok(Effect::CreateConstraint { constraint, index })
 }
 
 /// A graph that is being loaded. It has no adjacency and no indexes yet.

@@ -7,17 +7,18 @@
 //! compared with the one in the header, which also finds damage that the checksums miss.
 
 use std::io::{self, Read, Write};
-use std::sync::{Arc, mpsc};
+use std::sync::mpsc;
 
-use samyama_bytes::{FormatError, ReadBytes, WriteBytes};
+use borsh::{BorshDeserialize, BorshSerialize};
+use samyama_bytes::{ReadBytes, WriteBytes, to_borsh};
 
 use super::effect::*;
 use super::loader::{LoadedRecords, Loader};
 use crate::graph::entities::THREADS_FROM;
-use crate::{ApplyError, Graph, TokenKind, View};
+use crate::{ApplyError, Graph, IndexDefinition, TokenKind, View};
 
 pub(super) const MAGIC: &[u8; 8] = b"SAMYGRPH";
-pub(super) const VERSION: u16 = 1;
+pub(super) const VERSION: u16 = 2;
 /// A section is closed once it has grown past this size.
 pub(super) const SECTION_BYTES: usize = 1 << 20;
 /// The largest section that is written or read. A section exceeds `SECTION_BYTES` only by its last record.
@@ -39,22 +40,22 @@ pub(super) const END: u8 = 6;
 /// If `out` fails, or if one record is larger than a section may be.
 pub fn write_snapshot(view: &View, out: &mut dyn Write) -> io::Result<()> {
     let graph = &view.unrestricted();
-    let mut start = MAGIC.to_vec();
-    start.put_u16(VERSION);
-    out.write_all(&start)?;
-    let mut sections = Sections { out, buffer: Vec::new(), kind: HEADER };
-    let header = &mut sections.buffer;
-    header.put_u128(graph.fingerprint);
-    for number in [graph.transaction_number, graph.schema_epoch, graph.next_node, graph.next_relationship] {
-        header.put_uint(number);
-    }
-    header.put_uint(u64::from(graph.next_index));
-    header.put_uint(graph.node_count());
-    header.put_uint(graph.relationship_count());
+    out.write_all(&to_borsh(&(MAGIC, VERSION)))?;
+    let header = Header {
+        fingerprint: graph.fingerprint,
+        transaction_number: graph.transaction_number,
+        schema_epoch: graph.schema_epoch,
+        next_node: graph.next_node,
+        next_relationship: graph.next_relationship,
+        next_index: graph.next_index,
+        nodes: graph.node_count(),
+        relationships: graph.relationship_count(),
+    };
+    let mut sections = Sections { out, buffer: to_borsh(&header), kind: HEADER };
     sections.begin(TOKENS)?;
     for kind in [TokenKind::Label, TokenKind::RelationshipType, TokenKind::PropertyKey] {
         for name in graph.tokens.of(kind).iter() {
-            sections.buffer.push(token_kind_tag(kind));
+            sections.buffer.push(kind as u8);
             sections.buffer.put_text(name);
             sections.flush_if_full()?;
         }
@@ -63,20 +64,11 @@ pub fn write_snapshot(view: &View, out: &mut dyn Write) -> io::Result<()> {
     write_relationships(graph, &mut sections)?;
     sections.begin(SCHEMA)?;
     for index in graph.indexes() {
-        match index.owner.as_ref().and_then(|owner| graph.constraint_named(owner)) {
-            None => {
-                sections.buffer.push(0);
-                put_index(&mut sections.buffer, index);
-            }
-            Some(constraint) => {
-                sections.buffer.push(1);
-                put_constraint(&mut sections.buffer, constraint, Some(index));
-            }
-        }
+        let owner = index.owner.as_ref().and_then(|owner| graph.constraint_named(owner));
+        sections.buffer.put_borsh(&(owner, Some(index)));
     }
     for constraint in graph.constraints.iter().filter(|constraint| constraint.index.is_none()) {
-        sections.buffer.push(1);
-        put_constraint(&mut sections.buffer, constraint, None);
+        sections.buffer.put_borsh(&(Some(constraint), None::<IndexDefinition>));
     }
 
     sections.begin(END)?;
@@ -147,18 +139,18 @@ impl Sections<'_> {
         if self.buffer.len() > SECTION_BYTES_MAX {
             return Err(io::Error::other("one record of the graph is larger than a snapshot section may be"));
         }
-        let mut head = Vec::with_capacity(SECTION_HEAD_BYTES);
-        head.put_u8(self.kind);
-        head.put_u32(self.buffer.len() as u32);
-        head.put_u32(section_crc(self.kind, &self.buffer));
-        self.out.write_all(&head)?;
+        self.out.write_all(&section_head(self.kind, &self.buffer))?;
         self.out.write_all(&self.buffer)?;
         self.buffer.clear();
         Ok(())
     }
 }
 
-pub(super) fn section_crc(kind: u8, bytes: &[u8]) -> u32 {
+pub(super) fn section_head(kind: u8, bytes: &[u8]) -> Vec<u8> {
+    to_borsh(&(kind, bytes.len() as u32, section_crc(kind, bytes)))
+}
+
+fn section_crc(kind: u8, bytes: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&[kind]), bytes)
 }
 
@@ -198,7 +190,7 @@ fn read_header(input: &mut dyn Read) -> io::Result<Header> {
     if kind != HEADER {
         return Err(damaged("the header is missing"));
     }
-    Header::decode(&mut &header[..]).map_err(|error| damaged(format!("header: {error}")))
+    borsh::from_slice(&header).map_err(|error| damaged(format!("header: {error}")))
 }
 
 fn load(sections: impl Iterator<Item = io::Result<LoadedRecords>>) -> io::Result<Loader> {
@@ -266,31 +258,19 @@ fn read_section(input: &mut dyn Read) -> io::Result<(u8, Vec<u8>)> {
     Ok((kind, bytes))
 }
 
-struct Header {
-    fingerprint: u128,
-    transaction_number: u64,
-    schema_epoch: u64,
-    next_node: u64,
-    next_relationship: u64,
-    next_index: u32,
-    nodes: u64,
-    relationships: u64,
+#[derive(BorshSerialize, BorshDeserialize)]
+pub(super) struct Header {
+    pub fingerprint: u128,
+    pub transaction_number: u64,
+    pub schema_epoch: u64,
+    pub next_node: u64,
+    pub next_relationship: u64,
+    pub next_index: u32,
+    pub nodes: u64,
+    pub relationships: u64,
 }
 
 impl Header {
-    fn decode(bytes: &mut &[u8]) -> Result<Self, FormatError> {
-        Ok(Header {
-            fingerprint: bytes.take_u128()?,
-            transaction_number: bytes.take_uint()?,
-            schema_epoch: bytes.take_uint()?,
-            next_node: bytes.take_uint()?,
-            next_relationship: bytes.take_uint()?,
-            next_index: bytes.take_small()?,
-            nodes: bytes.take_uint()?,
-            relationships: bytes.take_uint()?,
-        })
-    }
-
     fn finish(self, mut graph: Graph) -> io::Result<View> {
         if (graph.node_count(), graph.relationship_count()) != (self.nodes, self.relationships) {
             return Err(damaged("it holds another number of nodes or relationships than its header says"));
@@ -307,17 +287,5 @@ impl Header {
         graph.next_relationship = self.next_relationship;
         graph.next_index = self.next_index;
         Ok(View::from_graph(graph))
-    }
-}
-
-impl View {
-    /// Returns the snapshot as one buffer, for tests and tools.
-    ///
-    /// # Errors
-    /// If a record is larger than a section may be.
-    pub fn to_snapshot_bytes(&self) -> io::Result<Arc<[u8]>> {
-        let mut bytes = Vec::new();
-        write_snapshot(self, &mut bytes)?;
-        Ok(bytes.into())
     }
 }

@@ -1,8 +1,10 @@
 //! Encodes a value as a tag byte followed by the fields of its type. Nodes, relationships and paths are
 //! encoded as references. No property can contain one, but results that one server sends to another can.
 
+use std::io::{self, Read, Write};
 use std::sync::Arc;
 
+use borsh::{BorshDeserialize, BorshSerialize};
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
 
 use crate::limits::VALUE_DEPTH_MAX;
@@ -206,4 +208,19 @@ fn decode_point(bytes: &mut &[u8]) -> Result<Point, FormatError> {
     let (x, y) = (bytes.take_f64()?, bytes.take_f64()?);
     let z = if dimensions == 3 { Some(bytes.take_f64()?) } else { None };
     Ok(Point { srid, x, y, z })
+}
+
+/// Inside a struct, a value is a byte string with the encoding above, which limits the depth and allows NaN.
+impl BorshSerialize for Value {
+    fn serialize<W: Write>(&self, out: &mut W) -> io::Result<()> {
+        let mut encoded = Vec::new();
+        encode_value(self, &mut encoded);
+        encoded.serialize(out)
+    }
+}
+
+impl BorshDeserialize for Value {
+    fn deserialize_reader<R: Read>(input: &mut R) -> io::Result<Self> {
+        Ok(decode_value(&mut &Vec::<u8>::deserialize_reader(input)?[..])?)
+    }
 }

@@ -214,6 +214,14 @@ impl Graph {
         self.seen_relationship(id).map(RelationshipRecord::ends)
     }
 
+    /// Returns a property of the node or the relationship with this id, depending on what `entity` covers.
+    pub fn entity_property(&self, entity: EntityKind, id: u64, key: KeyId) -> Value {
+        match entity {
+            EntityKind::Node(_) => self.node_property(NodeId(id), key),
+            EntityKind::Relationship(_) => self.relationship_property(RelationshipId(id), key),
+        }
+    }
+
     pub fn relationship_property(&self, id: RelationshipId, key: KeyId) -> Value {
         if self.reads_relationship_key(id, key) {
             self.relationship_properties.get(id.0, key).to_value()

@@ -55,7 +55,7 @@ impl ResolvedPrivileges {
     }
 
     /// Returns whether the privileges were resolved for exactly these names.
-    pub(crate) fn fits(&self, tokens: &Tokens) -> bool {
+    pub(crate) fn matches(&self, tokens: &Tokens) -> bool {
         self.tokens.is_same(tokens)
     }
 

@@ -43,7 +43,7 @@ impl Rights {
     pub(crate) fn resolved(&self, tokens: &Tokens) -> Arc<ResolvedPrivileges> {
         let mut kept = self.resolved.lock().unwrap_or_else(PoisonError::into_inner);
         match &*kept {
-            Some(resolved) if resolved.fits(tokens) => Arc::clone(resolved),
+            Some(resolved) if resolved.matches(tokens) => Arc::clone(resolved),
             _ => {
                 let resolved = Arc::new(ResolvedPrivileges::new(self, tokens));
                 *kept = Some(Arc::clone(&resolved));

@@ -4,15 +4,14 @@
 use std::ops::{Bound, RangeBounds};
 
 use rustc_hash::FxHashMap;
-use samyama_exec::analyzer_named;
 use samyama_exec::procedure::ProcedureContext;
-use samyama_exec::{ExecError, Read};
+use samyama_exec::{ExecError, Read, analyzer_named};
 use samyama_graph::analyzer::Analyzer;
 use samyama_graph::fulltext::texts;
 use samyama_graph::{Graph, IndexDefinition, IndexKind, KeyId, Occurrence, Value};
 
 use super::query::{Clause, Occur, Query, parse};
-use super::{Ranked, find, graph_for_index, invalid, keep_best, property, ranked_rows};
+use super::{Ranked, find, graph_for_index, invalid, keep_best, ranked_rows};
 use crate::native::{Native, Opened, rows};
 
 pub const PROCEDURES: &[Native] = &[
@@ -147,7 +146,9 @@ impl IndexSearch<'_> {
                 let start = pattern.split(['*', '?']).next().unwrap_or_default();
                 let pattern: Vec<char> = pattern.chars().collect();
                 let judge = |found: &str| {
-                    found.starts_with(start).then(|| fits(&pattern, &found.chars().collect::<Vec<_>>()))
+                    found
+                        .starts_with(start)
+                        .then(|| matches_wildcards(&pattern, &found.chars().collect::<Vec<_>>()))
                 };
                 self.unranked(field, start, &judge)
             }
@@ -320,7 +321,7 @@ impl IndexSearch<'_> {
     fn has_phrase(&self, id: u64, field: Option<usize>, phrase: &[String]) -> bool {
         let keys = self.index.keys.iter().enumerate().filter(|(place, _)| field.is_none_or(|f| f == *place));
         keys.into_iter().any(|(_, key)| {
-            let value = property(self.graph, self.index.entity, id, *key);
+            let value = self.graph.entity_property(self.index.entity, id, *key);
             texts(&value)
                 .into_iter()
                 .any(|text| self.of_texts.words(text).windows(phrase.len()).any(|window| window == phrase))
@@ -329,7 +330,7 @@ impl IndexSearch<'_> {
 }
 
 /// Returns whether a word matches a pattern with `*` and `?`.
-fn fits(pattern: &[char], word: &[char]) -> bool {
+fn matches_wildcards(pattern: &[char], word: &[char]) -> bool {
     let (mut p, mut w, mut star) = (0, 0, None);
     while w < word.len() {
         match pattern.get(p) {
@@ -391,7 +392,7 @@ mod tests {
             ("q?ck", "quick", false),
             ("*", "", true),
         ] {
-            assert_eq!(fits(&chars(pattern), &chars(word)), wanted, "{pattern} on {word}");
+            assert_eq!(matches_wildcards(&chars(pattern), &chars(word)), wanted, "{pattern} on {word}");
         }
         assert!(within(&chars("kitten"), &chars("sitten"), 1));
         assert!(!within(&chars("kitten"), &chars("sitting"), 2));

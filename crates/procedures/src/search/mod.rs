@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{ExecError, Lookup, Read};
-use samyama_graph::{EntityKind, Graph, IndexDefinition, IndexKind, KeyId, NodeId, RelationshipId, Value};
+use samyama_graph::{EntityKind, Graph, IndexDefinition, IndexKind, NodeId, RelationshipId, Value};
 
 use crate::native::{Opened, rows};
 
@@ -36,13 +36,6 @@ fn invalid(message: impl Into<String>) -> ExecError {
 
 fn failed(why: String) -> ExecError {
     ExecError { code: "Neo.ClientError.Procedure.ProcedureCallFailed", ..invalid(why) }
-}
-
-fn property(graph: &Graph, entity: EntityKind, id: u64, key: KeyId) -> Value {
-    match entity {
-        EntityKind::Node(_) => graph.node_property(NodeId(id), key),
-        EntityKind::Relationship(_) => graph.relationship_property(RelationshipId(id), key),
-    }
 }
 
 /// Returns the index with this name. Fails if there is none, or if it is not of the kind

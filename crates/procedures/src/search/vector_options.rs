@@ -7,7 +7,7 @@ use samyama_exec::ExecError;
 use samyama_graph::compare::{Comparison, compare, equals};
 use samyama_graph::{EntityKind, Graph, KeyId, Value};
 
-use super::{invalid, property};
+use super::invalid;
 
 /// Compares a property with an operand. It is false where Cypher's operator is false or null.
 type Test = fn(&Value, &Value) -> bool;
@@ -66,7 +66,7 @@ impl Options {
     /// Returns whether an entity passes the filter.
     pub(super) fn accepts(&self, graph: &Graph, entity: EntityKind, id: u64) -> bool {
         self.conditions.iter().all(|(key, test, operand)| {
-            key.is_some_and(|key| test(&property(graph, entity, id, key), operand))
+            key.is_some_and(|key| test(&graph.entity_property(entity, id, key), operand))
         })
     }
 }

@@ -7,12 +7,12 @@ use std::io;
 use bytes::Bytes;
 use openraft::entry::EntryPayload;
 use openraft::{Entry, LogId as OpenLogId, Membership, Vote as OpenVote};
-use samyama_bytes::{ReadBytes, WriteBytes};
+use samyama_bytes::{ReadBytes, to_borsh};
 
 use super::types::*;
+use crate::Leadership;
 use crate::log::{EntryKind, LogEntry, LogId, Vote};
 use crate::types::MemberRecord;
-use crate::{Leadership, NodeAddress};
 
 const MEMBERSHIP_VERSION: u8 = 2;
 
@@ -69,22 +69,8 @@ pub(crate) fn open_entry<T: Runtime>(entry: LogEntry) -> io::Result<OEntry<T>> {
 /// Encodes a membership as `version u8 | configs | nodes`. Each config is a set of voters. Each node is its
 /// id, its incarnation and three addresses.
 pub(crate) fn encode_membership(membership: &Membership<u64, MemberRecord>) -> Bytes {
-    let mut out = Vec::new();
-    out.put_u8(MEMBERSHIP_VERSION);
-    let configs = membership.get_joint_config();
-    out.put_u32(configs.len() as u32);
-    for config in configs {
-        out.put_u32(config.len() as u32);
-        config.iter().for_each(|id| out.put_u64(*id));
-    }
-    let nodes: Vec<_> = membership.nodes().collect();
-    out.put_u32(nodes.len() as u32);
-    for (id, MemberRecord { address, incarnation }) in nodes {
-        out.put_u64(*id);
-        out.put_u64(*incarnation);
-        [&address.peer, &address.bolt, &address.http].into_iter().for_each(|text| out.put_text32(text));
-    }
-    out.into()
+    let nodes: BTreeMap<_, _> = membership.nodes().collect();
+    to_borsh(&(MEMBERSHIP_VERSION, membership.get_joint_config(), nodes)).into()
 }
 
 /// Decodes a membership.
@@ -100,25 +86,7 @@ pub(crate) fn decode_membership(bytes: &Bytes) -> io::Result<Membership<u64, Mem
             format!("membership format {version}; this program reads {MEMBERSHIP_VERSION}"),
         ));
     }
-    let mut configs = Vec::new();
-    for _ in 0..input.take_count32(4)? {
-        let mut config = BTreeSet::new();
-        for _ in 0..input.take_count32(8)? {
-            config.insert(input.take_u64()?);
-        }
-        configs.push(config);
-    }
-    let mut nodes = BTreeMap::new();
-    for _ in 0..input.take_count32(16)? {
-        let id = input.take_u64()?;
-        let incarnation = input.take_u64()?;
-        let address = NodeAddress {
-            peer: input.take_text32()?.to_owned(),
-            bolt: input.take_text32()?.to_owned(),
-            http: input.take_text32()?.to_owned(),
-        };
-        nodes.insert(id, MemberRecord { address, incarnation });
-    }
+    let (configs, nodes): (Vec<BTreeSet<u64>>, BTreeMap<u64, MemberRecord>) = input.take_borsh()?;
     Membership::new(configs, nodes)
         .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))
 }

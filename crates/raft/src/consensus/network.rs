@@ -228,7 +228,7 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
         }
         let (vote, committed) = (vote::<T>(&rpc.vote), rpc.leader_commit.as_ref().map(log_id::<T>));
         let lease = &self.network.leases.own;
-        lease.note_told(committed.map_or(0, |id| id.index));
+        lease.note_commit_sent(committed.map_or(0, |id| id.index));
         let begun = lease.begin_request(vote.leader);
         let request = Request::Append {
             vote,
@@ -300,7 +300,10 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<Cfg<T>>, StreamingError<Cfg<T>>> {
-        self.network.leases.own.note_told(snapshot.meta.last_log_id.as_ref().map_or(0, |id| id.index()));
+        self.network
+            .leases
+            .own
+            .note_commit_sent(snapshot.meta.last_log_id.as_ref().map_or(0, |id| id.index()));
         let sending = std::pin::pin!(self.send_snapshot(vote::<T>(&sender), snapshot, option.hard_ttl()));
         let cancel = std::pin::pin!(cancel);
         match futures_util::future::select(sending, cancel).await {

@@ -14,7 +14,7 @@ use std::io::{self, Read, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::snapshot_head::{SnapshotHead, decode_head, encode_head};
+use super::snapshot_head::{SnapshotHead, read_head, write_head};
 use crate::disk::{Disk, DiskFile};
 use crate::threads::{Mutex, MutexGuard};
 use crate::{Decode, StagedState};
@@ -119,8 +119,7 @@ impl SnapshotStore {
         let temporary = format!("{name}.tmp");
         let file = self.create(&temporary)?;
         let mut out = Sequential { file: Arc::clone(&file), offset: 0, buffer: Vec::new(), unsynced: 0 };
-        let written = out
-            .write_all(&encode_head(head, &self.cluster))
+        let written = write_head(head, &self.cluster, &mut out)
             .and_then(|()| content(&mut out))
             .and_then(|()| out.finish())
             .and_then(|()| self.publish(&temporary, &name));
@@ -186,8 +185,8 @@ impl SnapshotStore {
     }
 
     /// Reads the header of the file `name`, and checks that it fits this cluster and the name.
-    fn decode_head(&self, name: &str, input: &mut dyn Read) -> io::Result<SnapshotHead> {
-        let (cluster, head) = decode_head(input)?;
+    fn read_head(&self, name: &str, input: &mut dyn Read) -> io::Result<SnapshotHead> {
+        let (cluster, head) = read_head(input)?;
         let damaged = |what: String| Err(io::Error::new(io::ErrorKind::InvalidData, what));
         if cluster != self.cluster {
             return damaged("it belongs to another cluster".into());
@@ -239,7 +238,7 @@ impl SnapshotFile {
     /// When the snapshot is damaged.
     pub(crate) fn head(&self) -> io::Result<SnapshotHead> {
         let mut input = SnapshotInput::of(&self.content)?;
-        self.store.decode_head(&self.name, &mut input).map_err(|error| self.refuse(input.offset, error))
+        self.store.read_head(&self.name, &mut input).map_err(|error| self.refuse(input.offset, error))
     }
 
     /// Reads and verifies the state in the snapshot.
@@ -248,7 +247,7 @@ impl SnapshotFile {
     /// When the snapshot is damaged.
     pub(crate) fn decode(&self, decode: Decode) -> io::Result<StagedState> {
         let mut input = SnapshotInput::of(&self.content)?;
-        let head = self.store.decode_head(&self.name, &mut input);
+        let head = self.store.read_head(&self.name, &mut input);
         let decoded = head.and_then(|_| decode(&mut input));
         decoded.map_err(|error| self.refuse(input.offset, error))
     }
@@ -353,7 +352,7 @@ impl Receiving {
 
     fn read(&self, decode: Decode) -> io::Result<SnapshotHead> {
         let mut input = SnapshotInput::of(&self.content)?;
-        let head = self.store.decode_head(&self.name, &mut input);
+        let head = self.store.read_head(&self.name, &mut input);
         let decoded = head.and_then(|head| decode(&mut input).map(|_| head));
         decoded.map_err(|error| {
             let (file, offset) = (self.store.disk.describe(&self.name), input.offset);

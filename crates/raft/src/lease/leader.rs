@@ -82,7 +82,7 @@ impl Lease {
     }
 
     /// Notes that others are about to be told that the log is committed up to this index.
-    pub(crate) fn note_told(&self, committed: LogIndex) {
+    pub(crate) fn note_commit_sent(&self, committed: LogIndex) {
         if self.told.load(Ordering::Relaxed) < committed {
             self.told.fetch_max(committed, Ordering::SeqCst);
         }

@@ -63,7 +63,7 @@ fn a_lease_lasts_as_long_as_a_majority_is_bound() {
     pass(1);
     assert_eq!(lease.read_index(), None, "node 2 is bound for 110 ms on its clock, which may be 100 ms here");
     promise(&lease, 4);
-    lease.note_told(17);
+    lease.note_commit_sent(17);
     assert_eq!(lease.read_index(), Some(17), "others may have seen that entry");
 }
 

@@ -2,13 +2,13 @@
 //! keeps a current one, recovery computes one, and each segment begins with the one of every group. All three
 //! use [`Checkpoint::note`].
 
-use samyama_bytes::{FormatError, ReadBytes, WriteBytes};
+use borsh::{BorshDeserialize, BorshSerialize};
 
 use super::format::LogRecord;
 use super::types::{LogId, Vote};
 use crate::LogIndex;
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct Checkpoint {
     pub vote: Option<Vote>,
     /// A snapshot covers all entries up to and including this one.
@@ -51,25 +51,5 @@ impl Checkpoint {
             }
             LogRecord::Seal | LogRecord::Forget => {}
         }
-    }
-
-    pub(super) fn write(&self, out: &mut Vec<u8>) {
-        out.put_u8(u8::from(self.vote.is_some()));
-        if let Some(vote) = &self.vote {
-            vote.put(out);
-        }
-        for id in [&self.purged, &self.committed, &self.last] {
-            LogId::put_optional(id.as_ref(), out);
-        }
-    }
-
-    /// Reads what [`Self::write`] has written.
-    pub(super) fn read(bytes: &mut &[u8]) -> Result<Checkpoint, FormatError> {
-        Ok(Checkpoint {
-            vote: if bytes.take_u8()? == 0 { None } else { Some(Vote::take(bytes)?) },
-            purged: LogId::take_optional(bytes)?,
-            committed: LogId::take_optional(bytes)?,
-            last: LogId::take_optional(bytes)?,
-        })
     }
 }

@@ -27,7 +27,7 @@ use bytes::Bytes;
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes};
 
 use super::checkpoint::Checkpoint;
-use super::types::{EntryKind, LogEntry, LogId, Vote};
+use super::types::{LogEntry, LogId, Vote};
 use crate::GroupId;
 
 pub(super) const HEAD_BYTES: usize = 32;
@@ -109,41 +109,33 @@ impl LogRecord {
     fn write_payload(&self, out: &mut Vec<u8>) {
         match self {
             LogRecord::Entry(entry) => {
-                entry.id.put(out);
-                out.put_u8(entry.kind as u8);
+                out.put_borsh(&(entry.id, entry.kind));
                 out.put_slice(&entry.payload);
             }
-            LogRecord::Vote(vote) => vote.put(out),
-            LogRecord::TruncateAfter(last) => {
-                if let Some(last) = last {
-                    last.put(out);
-                }
+            LogRecord::Vote(vote) => out.put_borsh(vote),
+            LogRecord::TruncateAfter(Some(id)) | LogRecord::PurgeUpTo(id) | LogRecord::Committed(id) => {
+                out.put_borsh(id)
             }
-            LogRecord::PurgeUpTo(id) | LogRecord::Committed(id) => id.put(out),
-            LogRecord::State { state, is_repeated } => {
-                out.put_u8(u8::from(*is_repeated));
-                state.write(out);
-            }
-            LogRecord::Seal | LogRecord::Forget => {}
+            LogRecord::State { state, is_repeated } => out.put_borsh(&(is_repeated, state)),
+            LogRecord::TruncateAfter(None) | LogRecord::Seal | LogRecord::Forget => {}
         }
     }
 
     fn read_payload(kind: RecordKind, mut bytes: &[u8]) -> Result<LogRecord, FormatError> {
-        let bytes = &mut bytes;
         Ok(match kind {
             RecordKind::Entry => {
-                let (id, kind) = (LogId::take(bytes)?, EntryKind::take(bytes)?);
+                let (id, kind) = bytes.take_borsh()?;
                 LogRecord::Entry(LogEntry { id, kind, payload: Bytes::copy_from_slice(bytes) })
             }
-            RecordKind::Vote => LogRecord::Vote(Vote::take(bytes)?),
+            RecordKind::Vote => LogRecord::Vote(bytes.take_borsh()?),
             RecordKind::TruncateAfter if bytes.is_empty() => LogRecord::TruncateAfter(None),
-            RecordKind::TruncateAfter => LogRecord::TruncateAfter(Some(LogId::take(bytes)?)),
-            RecordKind::PurgeUpTo => LogRecord::PurgeUpTo(LogId::take(bytes)?),
-            RecordKind::Committed => LogRecord::Committed(LogId::take(bytes)?),
+            RecordKind::TruncateAfter => LogRecord::TruncateAfter(Some(bytes.take_borsh()?)),
+            RecordKind::PurgeUpTo => LogRecord::PurgeUpTo(bytes.take_borsh()?),
+            RecordKind::Committed => LogRecord::Committed(bytes.take_borsh()?),
             RecordKind::Seal => LogRecord::Seal,
             RecordKind::State => {
-                let is_repeated = bytes.take_u8()? != 0;
-                LogRecord::State { state: Checkpoint::read(bytes)?, is_repeated }
+                let (is_repeated, state) = bytes.take_borsh()?;
+                LogRecord::State { state, is_repeated }
             }
             RecordKind::Forget => LogRecord::Forget,
         })

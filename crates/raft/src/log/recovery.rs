@@ -264,7 +264,7 @@ impl Reading {
             bytes: self.newest.torn as u64,
         });
         let io_error = |source| DamageError::Io { file: file_name.clone(), source };
-        let (file, begun) = self.settle(disk, &name, owner, options).map_err(io_error)?;
+        let (file, begun) = self.open_tail(disk, &name, owner, options).map_err(io_error)?;
         let groups = self.replay.finish(&self.contents.groups);
         let Begun { offset, sequence } = begun;
         let position = WritePosition { file, offset, sequence, contents: self.contents };
@@ -272,7 +272,7 @@ impl Reading {
     }
 
     /// Does the disk work of [`Reading::finish`]. Returns the file and the place where writing continues.
-    fn settle(
+    fn open_tail(
         &mut self,
         disk: &dyn Disk,
         name: &str,

@@ -20,14 +20,14 @@ use rocksdb::{
     BoundColumnFamily, DBRecoveryMode, DBWithThreadMode, Direction, IteratorMode, MultiThreaded, Options,
     WriteBatch, WriteOptions,
 };
-use samyama_bytes::{FormatError, ReadBytes, WriteBytes};
+use samyama_bytes::{FormatError, ReadBytes, WriteBytes, to_borsh};
 
 use super::backend::{EntryReader, Gauges, RaftLogBackend, Recovered, RecoveredGroup, WriteError};
 use super::format::LogRecord;
 use super::rocks_room::FreeSpace;
 use super::rocks_witness::Witness;
-use super::types::{EntryKind, LogEntry, LogId, Vote};
-use crate::{GroupId, Leadership, LogIndex};
+use super::types::{LogEntry, LogId, Vote};
+use crate::{GroupId, LogIndex};
 
 type Db = DBWithThreadMode<MultiThreaded>;
 
@@ -70,9 +70,7 @@ fn entry_key(index: LogIndex) -> [u8; 9] {
 
 fn encode_entry(entry: &LogEntry) -> Vec<u8> {
     let mut out = Vec::with_capacity(entry.payload.len() + 17);
-    out.put_u64(entry.id.leader.term);
-    out.put_u64(entry.id.leader.node);
-    out.put_u8(entry.kind as u8);
+    out.put_borsh(&(entry.id.leader, entry.kind));
     out.put_slice(&entry.payload);
     out
 }
@@ -80,8 +78,8 @@ fn encode_entry(entry: &LogEntry) -> Vec<u8> {
 fn decode_entry(key: &[u8], mut value: &[u8]) -> Result<LogEntry, FormatError> {
     let mut index = [0; 8];
     index.copy_from_slice(key.get(1..9).unwrap_or(&[0; 8]));
-    let leader = Leadership { term: value.take_u64()?, node: value.take_u64()? };
-    let (id, kind) = (LogId { leader, index: u64::from_be_bytes(index) }, EntryKind::take(&mut value)?);
+    let (leader, kind) = value.take_borsh()?;
+    let id = LogId { leader, index: u64::from_be_bytes(index) };
     Ok(LogEntry { id, kind, payload: Bytes::copy_from_slice(value) })
 }
 
@@ -152,9 +150,9 @@ impl RocksLog {
     fn recover(&self, family: &str, memory_bytes_max: usize) -> io::Result<RecoveredGroup> {
         let family = self.db.cf_handle(family).ok_or_else(|| other("a column family is missing"))?;
         let state = |key: &str| self.db.get_cf(&family, key).map_err(other);
-        let id = |bytes: Vec<u8>| LogId::take(&mut &bytes[..]).map_err(other);
+        let id = |bytes: Vec<u8>| borsh::from_slice::<LogId>(&bytes).map_err(other);
         let mut group = RecoveredGroup {
-            vote: state("vote")?.map(|bytes| Vote::take(&mut &bytes[..]).map_err(other)).transpose()?,
+            vote: state("vote")?.map(|bytes| borsh::from_slice::<Vote>(&bytes).map_err(other)).transpose()?,
             committed: state("committed")?.map(id).transpose()?,
             ..RecoveredGroup::default()
         };
@@ -184,19 +182,13 @@ impl RocksLog {
 
     fn put(&self, batch: &mut WriteBatch, group: GroupId, record: &LogRecord) -> io::Result<()> {
         let family = self.family(group)?;
-        let put_id = |batch: &mut WriteBatch, key: &str, id: &LogId| {
-            let mut bytes = Vec::new();
-            id.put(&mut bytes);
-            batch.put_cf(&family, key, bytes);
-        };
+        let put_id = |batch: &mut WriteBatch, key: &str, id: &LogId| batch.put_cf(&family, key, to_borsh(id));
         match record {
             LogRecord::Entry(entry) => {
                 batch.put_cf(&family, entry_key(entry.id.index), encode_entry(entry));
             }
             LogRecord::Vote(vote) => {
-                let mut bytes = Vec::new();
-                vote.put(&mut bytes);
-                batch.put_cf(&family, "vote", bytes);
+                batch.put_cf(&family, "vote", to_borsh(vote));
                 batch.put(format!("{GROUP_KEY}{group}"), b"");
             }
             LogRecord::TruncateAfter(keep) => {

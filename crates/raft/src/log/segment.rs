@@ -110,7 +110,7 @@ fn encode_header(first_sequence: u64, owner: &[u8; 24], checkpoint: &Checkpoint)
     let mut content = Vec::with_capacity(HEADER_BYTES as usize);
     content.put_u64(first_sequence);
     content.put_slice(owner);
-    checkpoint.write(&mut content);
+    content.put_borsh(checkpoint);
     let length = HEADER_BYTES as usize - ENVELOPE_BYTES;
     assert!(content.len() <= length, "a segment header has no room for {} bytes", content.len());
     content.resize(length, 0);
@@ -139,5 +139,5 @@ pub(super) fn decode_header(
     if content.take_slice(owner.len()).map_err(inconsistent)? != owner {
         return Err("it belongs to another cluster or node".into());
     }
-    Checkpoint::read(&mut content).map_err(inconsistent)
+    content.take_borsh().map_err(inconsistent)
 }

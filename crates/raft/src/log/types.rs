@@ -1,59 +1,31 @@
 //! The types of what the log holds. They are independent of openraft, so nothing of openraft's formats
-//! reaches the disk. Records, segment headers, snapshots and messages between nodes contain them in the form
-//! that `put` writes here.
+//! reaches the disk. Records, segment headers, snapshots and messages between nodes contain them in the Borsh
+//! encoding.
 
+use std::io::{self, Read};
+
+use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
-use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
+use samyama_bytes::FormatError;
 
 use crate::{Leadership, LogIndex};
 
 /// The index of an entry, and the leadership under which it was appended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize)]
 pub struct LogId {
     pub leader: Leadership,
+    #[borsh(deserialize_with = "read_index")]
     pub index: LogIndex,
 }
 
-impl Leadership {
-    pub(crate) fn put(&self, out: &mut Vec<u8>) {
-        out.put_u64(self.term);
-        out.put_u64(self.node);
-    }
-
-    pub(crate) fn take(bytes: &mut &[u8]) -> Result<Leadership, FormatError> {
-        Ok(Leadership { term: bytes.take_u64()?, node: bytes.take_u64()? })
-    }
-}
-
-impl LogId {
-    pub(crate) fn put(&self, out: &mut Vec<u8>) {
-        self.leader.put(out);
-        out.put_u64(self.index);
-    }
-
-    pub(crate) fn take(bytes: &mut &[u8]) -> Result<LogId, FormatError> {
-        let (leader, index) = (Leadership::take(bytes)?, bytes.take_u64()?);
-        // No log gets this far, and everything that computes with indexes relies on that.
-        if index > i64::MAX.cast_unsigned() {
-            return malformed(format!("the log index {index}"));
-        }
-        Ok(LogId { leader, index })
-    }
-
-    pub(crate) fn put_optional(id: Option<&LogId>, out: &mut Vec<u8>) {
-        out.put_u8(u8::from(id.is_some()));
-        if let Some(id) = id {
-            id.put(out);
-        }
-    }
-
-    pub(crate) fn take_optional(bytes: &mut &[u8]) -> Result<Option<LogId>, FormatError> {
-        if bytes.take_u8()? == 0 { Ok(None) } else { LogId::take(bytes).map(Some) }
-    }
+/// Refuses an index that no log can reach, because everything that computes with indexes relies on that.
+fn read_index(input: &mut impl Read) -> io::Result<LogIndex> {
+    LogIndex::try_from(i64::deserialize_reader(input)?)
+        .map_err(|_| FormatError("a log index of 2^63 or more".into()).into())
 }
 
 /// What an entry contains.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub enum EntryKind {
     /// The first entry of a new leader. It has no payload.
     Blank,
@@ -63,19 +35,8 @@ pub enum EntryKind {
     Membership,
 }
 
-impl EntryKind {
-    pub(crate) fn take(bytes: &mut &[u8]) -> Result<EntryKind, FormatError> {
-        match bytes.take_u8()? {
-            0 => Ok(EntryKind::Blank),
-            1 => Ok(EntryKind::Normal),
-            2 => Ok(EntryKind::Membership),
-            kind => malformed(format!("a log entry of the unknown kind {kind}")),
-        }
-    }
-}
-
 /// One entry of the Raft log.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct LogEntry {
     pub id: LogId,
     pub kind: EntryKind,
@@ -83,19 +44,8 @@ pub struct LogEntry {
 }
 
 /// The candidate for whom this node voted. `committed` is true if that candidate is known to have won.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct Vote {
     pub leader: Leadership,
     pub committed: bool,
-}
-
-impl Vote {
-    pub(crate) fn put(&self, out: &mut Vec<u8>) {
-        self.leader.put(out);
-        out.put_u8(u8::from(self.committed));
-    }
-
-    pub(crate) fn take(bytes: &mut &[u8]) -> Result<Vote, FormatError> {
-        Ok(Vote { leader: Leadership::take(bytes)?, committed: bytes.take_u8()? != 0 })
-    }
 }

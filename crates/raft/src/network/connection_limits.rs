@@ -110,7 +110,7 @@ impl ConnectionSlots {
 
 impl ConnectionSlot {
     /// Moves the connection to the places of proven nodes. Returns false if there is none for it.
-    pub(crate) fn settle(&mut self, peer: MemberId, channel: Channel, is_member: bool) -> bool {
+    pub(crate) fn promote(&mut self, peer: MemberId, channel: Channel, is_member: bool) -> bool {
         let mut state = self.places.0.lock();
         let found = state.unproven.iter().position(|other| other.number == self.number);
         let Some(waiting) = found.and_then(|found| state.unproven.remove(found)) else { return false };
@@ -165,7 +165,7 @@ mod tests {
         let places = Arc::new(ConnectionSlots::default());
         let at = |last| IpAddr::V4(Ipv4Addr::new(10, 0, 0, last));
         let mut member = places.arrive(at(1));
-        assert!(member.settle(1, Channel::Append, true));
+        assert!(member.promote(1, Channel::Append, true));
         let mut other = places.arrive(at(2));
         let mut strangers: Vec<_> = (0..5_000).map(|_| places.arrive(at(3))).collect();
         let open = strangers.iter_mut().filter_map(|place| (!is_closed(place)).then_some(())).count();
@@ -178,7 +178,7 @@ mod tests {
         assert_eq!(places.0.lock().unproven.len(), UNPROVEN_MAX);
         assert!(!is_closed(&mut member), "who has proven itself stays");
         let mut late = places.arrive(at(1));
-        assert!(late.settle(2, Channel::Append, true), "and a member still gets in");
+        assert!(late.promote(2, Channel::Append, true), "and a member still gets in");
         drop((strangers, crowd, other));
         assert!(places.0.lock().unproven.is_empty());
     }
@@ -188,7 +188,7 @@ mod tests {
         let places = Arc::new(ConnectionSlots::default());
         let arrive = |id, is_member| {
             let mut place = places.arrive(IpAddr::V4(Ipv4Addr::LOCALHOST));
-            place.settle(id, Channel::Append, is_member).then_some(place)
+            place.promote(id, Channel::Append, is_member).then_some(place)
         };
         let Some(mut old) = arrive(1, true) else { panic!("a member has a place") };
         let Some(mut new) = arrive(1, true) else { panic!("a member has a place") };

@@ -9,7 +9,7 @@
 use std::io;
 
 use bytes::{Bytes, BytesMut};
-use samyama_bytes::{ReadBytes, WriteBytes};
+use samyama_bytes::WriteBytes;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::GroupId;
@@ -70,9 +70,9 @@ pub(crate) async fn read_frame(
         return Ok(None);
     }
     input.read_exact(&mut head[1..]).await?;
-    let mut fields = &head[..];
-    let (len, crc, group) = (fields.take_u32()? as usize, fields.take_u32()?, GroupId(fields.take_u32()?));
-    let ([kind, version, _, _], request) = (fields.take_array()?, fields.take_u64()?);
+    let (len, crc, group, [kind, version, _, _], request): (u32, u32, _, [u8; 4], _) =
+        borsh::from_slice(&head)?;
+    let len = len as usize;
     if !(HEAD_BYTES - 4..=bytes_max).contains(&len) {
         return Err(bad(format!("a frame of {len} bytes")));
     }

@@ -13,7 +13,8 @@
 use std::io;
 use std::sync::Arc;
 
-use samyama_bytes::{ENVELOPE_BYTES, FormatError, ReadBytes, SealError, WriteBytes, open_sealed, sealed};
+use borsh::{BorshDeserialize, BorshSerialize};
+use samyama_bytes::{ENVELOPE_BYTES, ReadBytes, SealError, WriteBytes, open_sealed, sealed, to_borsh};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::Channel;
@@ -26,7 +27,7 @@ use crate::membership::{ClusterMembership, PeerRejection};
 use crate::{ClusterId, MemberId};
 
 /// The version of the protocol between nodes that this program speaks.
-pub const PEER_PROTOCOL_VERSION: u16 = 4;
+pub const PEER_PROTOCOL_VERSION: u16 = 5;
 pub(super) const MAGIC: &[u8; 8] = b"SAMYPEER";
 pub(super) const WELCOME: u8 = 0;
 pub(super) const REFUSED: u8 = 1;
@@ -61,6 +62,7 @@ pub(super) fn refused(text: impl Into<String>) -> io::Error {
 }
 
 /// What the caller says about itself and about whom it wants to reach.
+#[derive(BorshSerialize, BorshDeserialize)]
 pub(super) struct Introduction {
     pub(super) cluster: ClusterId,
     pub(super) from: MemberId,
@@ -73,23 +75,6 @@ impl Introduction {
     pub(super) fn of(me: &Identity, to: MemberId, channel: Channel) -> Introduction {
         let channel = channel as u8;
         Introduction { cluster: me.cluster, from: me.node, to, incarnation: me.incarnation, channel }
-    }
-
-    pub(super) fn encode(&self) -> Vec<u8> {
-        let mut out = self.cluster.to_vec();
-        [self.from, self.to, self.incarnation].into_iter().for_each(|number| out.put_u64(number));
-        out.put_u8(self.channel);
-        out
-    }
-
-    pub(super) fn decode(mut bytes: &[u8]) -> Result<Introduction, FormatError> {
-        Ok(Introduction {
-            cluster: bytes.take_array()?,
-            from: bytes.take_u64()?,
-            to: bytes.take_u64()?,
-            incarnation: bytes.take_u64()?,
-            channel: bytes.take_u8()?,
-        })
     }
 }
 
@@ -141,7 +126,7 @@ impl Credentials {
         };
         let binding = stream.binding()?;
         let exchange = Exchange { version: PEER_PROTOCOL_VERSION, is_proof_wanted, caller, called, binding };
-        let introduction = Introduction::of(self.cluster_membership.identity(), to, channel).encode();
+        let introduction = to_borsh(&Introduction::of(self.cluster_membership.identity(), to, channel));
         let proof = exchange.prove(&key, HandshakeSide::Caller, &[&introduction]);
         say(stream, &[introduction.as_slice(), &proof].concat()).await?;
         self.read_answer(stream, to, &exchange, &introduction).await
@@ -186,7 +171,7 @@ impl Credentials {
         text: &str,
     ) -> io::Result<()> {
         if verdict == REMOVED {
-            self.cluster_membership.note_told(text);
+            self.cluster_membership.note_removal(text);
         }
         if verdict != WELCOME {
             return Err(refused(text));
@@ -245,7 +230,7 @@ impl Credentials {
         let exchange = Exchange { version: PEER_PROTOCOL_VERSION, is_proof_wanted, caller, called, binding };
         let mut accepted = keys.accepted(is_proof_wanted).into_iter();
         let key = accepted.find(|key| exchange.is_proven(key, HandshakeSide::Caller, &[introduction], proof));
-        let read = Introduction::decode(introduction)?;
+        let read: Introduction = borsh::from_slice(introduction)?;
         // What this node said to another one may have been sent back to it.
         let is_reflected = read.from == self.cluster_membership.identity().node && read.to != read.from;
         let Some(key) = key.filter(|_| !is_reflected) else {

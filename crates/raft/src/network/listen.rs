@@ -80,7 +80,7 @@ async fn welcome(stream: TcpStream, mut place: ConnectionSlot, reception: PeerLi
         reception.streams.accept(from, stream);
         return Ok(());
     }
-    if !place.settle(from, channel, reception.credentials.cluster_membership.is_member(from)) {
+    if !place.promote(from, channel, reception.credentials.cluster_membership.is_member(from)) {
         return Err(too_many());
     }
     let done = converse(stream, from, channel, &mut place, &reception).await;

@@ -73,10 +73,10 @@ impl Exchange {
         text.put_slice(&self.caller);
         text.put_slice(&self.called);
         for part in said {
-            text.put_bytes32(part);
+            text.put_borsh(part);
         }
         if let Some(binding) = &self.binding {
-            text.put_bytes32(binding);
+            text.put_borsh(&&binding[..]);
         }
         text
     }

@@ -145,9 +145,8 @@ impl<T: Runtime> Reconciler<T> {
             |(_, open): &(&GroupId, &OpenReplica<T>)| open.member.log().status().flushed_index > 0;
         let begun: Vec<GroupId> = self.open.iter().filter(has_begun).map(|(group, _)| *group).collect();
         self.record(|records| {
-            // A directory that is older than the file may have had any of the listed groups.
-            let decided = records.last_group.unwrap_or(wanted.last_group);
-            records.last_group = Some(decided.max(wanted.last_group));
+            let decided = records.last_group;
+            records.last_group = decided.max(wanted.last_group);
             for (group, one) in &wanted.groups {
                 let is_initial_member =
                     group.0 > decided && (one.has_seed || one.initial_members.contains_key(&node));
@@ -288,7 +287,7 @@ impl<T: Runtime> Reconciler<T> {
     }
 
     fn is_missing(&self, group: GroupId, wanted: &WantedGroup) -> bool {
-        let is_decided = self.records.last_group.is_some_and(|last| group.0 <= last);
+        let is_decided = group.0 <= self.records.last_group;
         let is_absent = matches!(self.phase(group), None | Some(Phase::Removed));
         is_decided && is_absent && !wanted.is_stopped && wanted.includes(self.node.id())
     }

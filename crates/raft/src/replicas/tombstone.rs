@@ -16,30 +16,16 @@ use std::sync::Arc;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use openraft::{ReadPolicy, ServerState};
-use samyama_bytes::FormatError;
 
 use super::{ANSWER_TIMEOUT, ReplicaManager};
 use crate::consensus::convert::{log_id, vote};
-use crate::log::LogId;
 use crate::member::change::Change;
 use crate::member::state::MemberState;
 use crate::messages::reports::ConfirmedMembers;
 use crate::messages::{Request, Response};
 use crate::network::{Channel, GroupRequest};
-use crate::replica_records::Tombstone;
 use crate::runtime::Runtime;
-use crate::{GroupId, Leadership, MemberId};
-
-impl Tombstone {
-    pub(crate) fn put(&self, out: &mut Vec<u8>) {
-        self.vote.put(out);
-        self.removed_by.put(out);
-    }
-
-    pub(crate) fn take(input: &mut &[u8]) -> Result<Self, FormatError> {
-        Ok(Tombstone { vote: Leadership::take(input)?, removed_by: LogId::take(input)? })
-    }
-}
+use crate::{GroupId, MemberId};
 
 impl ConfirmedMembers {
     pub(super) fn contains(&self, node: MemberId) -> bool {

@@ -10,7 +10,7 @@ pub const UNKNOWN_ERROR: &str = "Neo.DatabaseError.General.UnknownError";
 pub const UNKNOWN_STATUS: &str = "50N00";
 
 /// Returns the message for a client whose statement certainly changed nothing.
-pub fn told_unchanged(id: PanicId) -> String {
+pub fn unchanged_message(id: PanicId) -> String {
     format!(
         "Samyama has met a bug of its own in this statement. Nothing of it was done, the graph is unchanged, and the node goes on. \
          The node's log says where, under {id}: please report that with the statement."
@@ -25,6 +25,6 @@ pub fn error_unchanged(id: PanicId) -> ExecError {
         gql_status: UNKNOWN_STATUS,
         error_type: "",
         detail: "",
-        message: told_unchanged(id),
+        message: unchanged_message(id),
     }
 }

@@ -42,15 +42,16 @@ mod table;
 
 use std::sync::Arc;
 
-use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
+use borsh::{BorshDeserialize, BorshSerialize};
+use samyama_bytes::{FormatError, malformed, to_borsh};
 use samyama_graph::Value;
 
-use crate::limits::{ANSWERS_BYTES_MAX, CLIENT_KEY_BYTES_MAX};
+use crate::limits::ANSWERS_BYTES_MAX;
 
 pub use self::table::{AppliedTransaction, ForwardKeyStatus, KeyTable};
 
 /// A key that a member has drawn for one write that it forwards.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct ForwardKey {
     /// The id of that member.
     pub node: u64,
@@ -73,30 +74,14 @@ impl ForwardKey {
 
     /// Encodes the key for the options of a forwarded request.
     pub fn to_value(self) -> Value {
-        let words = [self.node, self.incarnation, self.sequence, self.resolved_below];
-        Value::from(words.map(|word| Value::Integer(word.cast_signed())).to_vec())
+        Value::Bytes(to_borsh(&self).into())
     }
 
     /// Returns None if `value` is not a forwarding key.
     pub fn from_value(value: &Value) -> Option<Self> {
-        let Value::List(words) = value else { return None };
-        let [
-            Value::Integer(node),
-            Value::Integer(incarnation),
-            Value::Integer(sequence),
-            Value::Integer(resolved_below),
-        ] = words.as_slice()
-        else {
-            return None;
-        };
-        let [node, incarnation, sequence, resolved_below] =
-            [node, incarnation, sequence, resolved_below].map(|word| word.cast_unsigned());
-        Some(Self { node, incarnation, sequence, resolved_below })
+        if let Value::Bytes(bytes) = value { borsh::from_slice(bytes).ok() } else { None }
     }
 }
-
-/// The length of what [`owned_key`] puts before a key: 16 bytes in hexadecimal, and a colon.
-const OWNER_BYTES: usize = 33;
 
 /// Returns the text under which the log knows the idempotency key of a user. It has a hash in place of the user's
 /// name, because names have any length. Without authentication there is no user, and the text is the key.
@@ -108,7 +93,7 @@ pub fn owned_key(user: Option<&str>, key: &Arc<str>) -> Arc<str> {
 }
 
 /// The keys of a transaction.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct TransactionKeys {
     pub forward: Option<ForwardKey>,
     pub client: Option<Arc<str>>,
@@ -121,7 +106,7 @@ impl TransactionKeys {
 }
 
 /// What an entry says of a transaction that has keys.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct Keyed {
     pub keys: TransactionKeys,
     /// Whether the entry carries the key alone, without effects, so that no transaction with this forwarding key
@@ -133,73 +118,14 @@ pub struct Keyed {
     pub answers: Arc<[u8]>,
 }
 
-const HAS_FORWARD: u8 = 1;
-const HAS_CLIENT: u8 = 2;
-const IS_ABANDONED: u8 = 4;
-
 impl Keyed {
-    /// Appends the form in which an entry holds it (`docs/format/entry.md`).
-    pub fn encode(&self, out: &mut Vec<u8>) {
-        let TransactionKeys { forward, client } = &self.keys;
-        let flag = |is_set: bool, flag: u8| if is_set { flag } else { 0 };
-        out.push(
-            flag(forward.is_some(), HAS_FORWARD)
-                | flag(client.is_some(), HAS_CLIENT)
-                | flag(self.is_abandoned, IS_ABANDONED),
-        );
-        if let Some(key) = forward {
-            for word in [key.node, key.incarnation, key.sequence, key.resolved_below] {
-                out.put_u64(word);
-            }
-        }
-        if let Some(key) = client {
-            assert!(key.len() <= OWNER_BYTES + CLIENT_KEY_BYTES_MAX, "the session has checked its length");
-            out.put_u64(self.stamp_ms);
-            put_client_key(key, out);
-        }
-        out.put_bytes32(&self.answers);
-    }
-
     /// Decodes all of `bytes`.
-    pub fn decode(mut bytes: &[u8]) -> Result<Self, FormatError> {
-        let rest = &mut bytes;
-        let flags = rest.take_u8()?;
-        if flags > HAS_FORWARD | HAS_CLIENT | IS_ABANDONED {
-            return malformed(format!("unknown flags {flags}"));
-        }
-        let mut keys = TransactionKeys::default();
-        let mut stamp_ms = 0;
-        if flags & HAS_FORWARD != 0 {
-            keys.forward = Some(ForwardKey {
-                node: rest.take_u64()?,
-                incarnation: rest.take_u64()?,
-                sequence: rest.take_u64()?,
-                resolved_below: rest.take_u64()?,
-            });
-        }
-        if flags & HAS_CLIENT != 0 {
-            stamp_ms = rest.take_u64()?;
-            keys.client = Some(take_client_key(rest)?);
-        }
-        let answers: Arc<[u8]> = Arc::from(rest.take_bytes32()?);
-        if !rest.is_empty() || keys.is_empty() || answers.len() > ANSWERS_BYTES_MAX {
+    pub fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
+        let keyed: Self = borsh::from_slice(bytes).or_else(|error| malformed(error.to_string()))?;
+        if keyed.keys.is_empty() || keyed.answers.len() > ANSWERS_BYTES_MAX {
             return malformed("there is no key, or the answers have the wrong length");
         }
-        Ok(Keyed { keys, is_abandoned: flags & IS_ABANDONED != 0, stamp_ms, answers })
-    }
-}
-
-/// Appends an idempotency key: its length in one byte, then the text.
-fn put_client_key(key: &str, out: &mut Vec<u8>) {
-    out.put_u8(key.len() as u8);
-    out.put_slice(key.as_bytes());
-}
-
-fn take_client_key(bytes: &mut &[u8]) -> Result<Arc<str>, FormatError> {
-    let length = bytes.take_u8()?;
-    match std::str::from_utf8(bytes.take_slice(length.into())?) {
-        Ok(key) => Ok(Arc::from(key)),
-        Err(error) => malformed(format!("a key that is not UTF-8: {error}")),
+        Ok(keyed)
     }
 }
 
@@ -218,8 +144,7 @@ mod tests {
         ] {
             let stamp_ms = if keys.client.is_some() { 7 } else { 0 };
             let keyed = Keyed { keys, is_abandoned: false, stamp_ms, answers: Arc::from([1, 2, 3]) };
-            let mut bytes = Vec::new();
-            keyed.encode(&mut bytes);
+            let mut bytes = to_borsh(&keyed);
             assert_eq!(Keyed::decode(&bytes), Ok(keyed));
             for length in 0..bytes.len() {
                 assert!(Keyed::decode(&bytes[..length]).is_err(), "it is cut to {length} bytes");

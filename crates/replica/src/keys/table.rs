@@ -7,11 +7,12 @@ use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use std::sync::Arc;
 
+use borsh::{BorshDeserialize, BorshSerialize};
 use imbl::OrdMap;
-use samyama_bytes::{FormatError, ReadBytes, WriteBytes, checked, malformed, put_checksum};
+use samyama_bytes::{read_block, write_block};
 use samyama_raft::LogIndex;
 
-use super::{ForwardKey, Keyed, TransactionKeys, put_client_key, take_client_key};
+use super::{ForwardKey, Keyed, TransactionKeys};
 use crate::limits::{
     CLIENT_KEY_AGE_MS_MIN, CLIENT_KEYS_BYTES_MAX, CLIENT_KEYS_MAX, FORWARD_KEYS_BYTES_MAX, FORWARD_KEYS_MAX,
     FORWARDING_NODES_MAX,
@@ -21,7 +22,7 @@ use crate::limits::{
 const KEY_BYTES: usize = 128;
 
 /// The transaction that was applied with a key.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct AppliedTransaction {
     /// The log index at which it was applied.
     pub index: LogIndex,
@@ -45,7 +46,7 @@ pub enum ForwardKeyStatus {
 }
 
 /// The keys of one forwarding node.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 struct Forwarding {
     /// The newest incarnation that the log knows. Keys of older ones are stale.
     incarnation: u64,
@@ -54,13 +55,14 @@ struct Forwarding {
     /// The number of the node's last transaction. The table drops the node with the lowest one first.
     number: u64,
     /// The memory that `kept` takes, roughly.
+    #[borsh(skip)]
     bytes: usize,
     /// The applied transactions, by the sequence number of their key.
     kept: BTreeMap<u64, AppliedTransaction>,
 }
 
 /// The transaction that was applied with an idempotency key, and the time on the leader's clock.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 struct ClientApplied {
     applied: AppliedTransaction,
     stamp_ms: u64,
@@ -117,14 +119,18 @@ impl KeyTable {
         }
     }
 
+    fn insert_client(&mut self, key: Arc<str>, client: ClientApplied) {
+        self.client_bytes += KEY_BYTES + key.len() + client.applied.answers.len();
+        self.by_age.insert(client.applied.number, Arc::clone(&key));
+        self.clients.insert(key, client);
+    }
+
     fn note_client(&mut self, key: Arc<str>, client: ClientApplied) {
         if self.clients.contains_key(&key) {
             return;
         }
-        self.client_bytes += KEY_BYTES + key.len() + client.applied.answers.len();
-        self.by_age.insert(client.applied.number, Arc::clone(&key));
         let now_ms = client.stamp_ms;
-        self.clients.insert(key, client);
+        self.insert_client(key, client);
         // The writer cannot know the size of an answer before the statement has run, and admits several at a time. So
         // the table may go somewhat beyond its limits, but it never drops a key early.
         while (self.clients.len() > CLIENT_KEYS_MAX || self.client_bytes > CLIENT_KEYS_BYTES_MAX)
@@ -204,88 +210,20 @@ impl Forwarding {
 impl KeyTable {
     /// Writes the table as a snapshot holds it (`docs/format/snapshot_state.md`).
     pub fn write(&self, out: &mut dyn Write) -> io::Result<()> {
-        let mut bytes = Vec::new();
-        bytes.put_u64(self.forwarding.len() as u64);
-        for (node, forwarding) in &self.forwarding {
-            let Forwarding { incarnation, resolved_below, number, kept, .. } = forwarding;
-            for word in [*node, *incarnation, *resolved_below, *number, kept.len() as u64] {
-                bytes.put_u64(word);
-            }
-            for (sequence, applied) in kept {
-                bytes.put_u64(*sequence);
-                put_applied(&mut bytes, applied);
-            }
-        }
-        bytes.put_u64(self.clients.len() as u64);
-        for (key, client) in &self.clients {
-            bytes.put_u64(client.stamp_ms);
-            put_client_key(key, &mut bytes);
-            put_applied(&mut bytes, &client.applied);
-        }
-        let mut length = Vec::new();
-        length.put_u64(bytes.len() as u64);
-        out.write_all(&length)?;
-        put_checksum(&mut bytes);
-        out.write_all(&bytes)
+        write_block(&(&self.forwarding, self.clients.iter().collect::<Vec<_>>()), out)
     }
 
     /// Reads what [`Self::write`] has written, and checks its CRC.
     pub fn read(input: &mut dyn Read) -> io::Result<Self> {
-        let mut length = [0; 8];
-        input.read_exact(&mut length)?;
-        let length = (&length[..]).take_u64()?;
-        let mut bytes = Vec::new();
-        // The CRC follows the content.
-        (&mut *input).take(length.saturating_add(4)).read_to_end(&mut bytes)?;
-        let content = checked(&bytes).filter(|content| content.len() as u64 == length);
-        let mut content = content.ok_or_else(|| bad("the CRC of its keys does not fit"))?;
-        Self::decode(&mut content).map_err(|error| bad(&format!("its keys cannot be read: {error}")))
-    }
-
-    fn decode(bytes: &mut &[u8]) -> Result<Self, FormatError> {
-        let mut table = Self::default();
-        for _ in 0..bytes.take_u64()? {
-            let (node, incarnation) = (bytes.take_u64()?, bytes.take_u64()?);
-            let (resolved_below, number, kept) = (bytes.take_u64()?, bytes.take_u64()?, bytes.take_u64()?);
-            let mut forwarding = Forwarding { incarnation, resolved_below, number, ..Forwarding::default() };
-            for _ in 0..kept {
-                let sequence = bytes.take_u64()?;
-                let applied = take_applied(bytes)?;
-                forwarding.bytes += KEY_BYTES + applied.answers.len();
-                forwarding.kept.insert(sequence, applied);
-            }
-            table.forwarding.insert(node, forwarding);
+        let (forwarding, clients): (_, Vec<_>) = read_block(input, "the table of keys", usize::MAX)?;
+        let mut table = Self { forwarding, ..Self::default() };
+        for forwarding in table.forwarding.values_mut() {
+            forwarding.bytes =
+                forwarding.kept.values().map(|applied| KEY_BYTES + applied.answers.len()).sum();
         }
-        for _ in 0..bytes.take_u64()? {
-            let stamp_ms = bytes.take_u64()?;
-            let key = take_client_key(bytes)?;
-            let applied = take_applied(bytes)?;
-            table.client_bytes += KEY_BYTES + key.len() + applied.answers.len();
-            table.by_age.insert(applied.number, Arc::clone(&key));
-            table.clients.insert(key, ClientApplied { applied, stamp_ms });
-        }
-        if bytes.is_empty() { Ok(table) } else { malformed(format!("{} bytes too many", bytes.len())) }
+        clients.into_iter().for_each(|(key, client)| table.insert_client(key, client));
+        Ok(table)
     }
-}
-
-fn put_applied(out: &mut Vec<u8>, applied: &AppliedTransaction) {
-    out.put_u64(applied.index);
-    out.put_u64(applied.number);
-    out.put_u8(u8::from(applied.is_abandoned));
-    out.put_bytes32(&applied.answers);
-}
-
-fn take_applied(bytes: &mut &[u8]) -> Result<AppliedTransaction, FormatError> {
-    Ok(AppliedTransaction {
-        index: bytes.take_u64()?,
-        number: bytes.take_u64()?,
-        is_abandoned: bytes.take_u8()? != 0,
-        answers: Arc::from(bytes.take_bytes32()?),
-    })
-}
-
-fn bad(what: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("snapshot content: {what}"))
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use borsh::{BorshDeserialize, BorshSerialize};
 use parking_lot::Mutex;
 use samyama_base::watch;
 use samyama_graph::View;
@@ -57,7 +58,7 @@ impl Published {
 }
 
 /// The transactions of one epoch of a writer that were applied.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct AppliedRange {
     pub epoch: WriterEpoch,
     /// The number of the first of these transactions.
@@ -71,7 +72,7 @@ pub struct AppliedRange {
 
 /// The record that shows what became of proposed transactions. It is part of the replicated state and of
 /// snapshots.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct Outcomes {
     /// The leader of the last applied entry.
     pub last_leader: Option<Leadership>,

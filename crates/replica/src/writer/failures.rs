@@ -5,7 +5,7 @@ use samyama_api::Failure;
 use samyama_base::panics::PanicId;
 
 use super::Refusal;
-use crate::engine::contained::{UNKNOWN_ERROR, UNKNOWN_STATUS, told_unchanged};
+use crate::engine::contained::{UNKNOWN_ERROR, UNKNOWN_STATUS, unchanged_message};
 use crate::limits::{CLIENT_KEY_AGE_MS_MIN, CLIENT_KEYS_BYTES_MAX, CLIENT_KEYS_MAX};
 
 /// Returns the failure for a job that the writer has refused.
@@ -94,7 +94,7 @@ pub fn no_leader() -> Failure {
 
 /// Returns the failure for a request that has panicked and has certainly changed nothing.
 pub fn panicked(id: PanicId) -> Failure {
-    Failure::new(UNKNOWN_ERROR, UNKNOWN_STATUS, told_unchanged(id))
+    Failure::new(UNKNOWN_ERROR, UNKNOWN_STATUS, unchanged_message(id))
 }
 
 /// Returns the failure for a write to a database that an administrator has made read-only.

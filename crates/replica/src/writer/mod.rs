@@ -2,6 +2,7 @@
 //!
 //! - `run.rs` is the task. It takes the jobs that have queued, lets the core run them, seals one entry,
 //!   proposes it and goes on. It never waits for disk or network.
+//! - `outcomes.rs` answers the jobs of an entry when its outcome is known.
 //! - `core.rs` is the writer without its surroundings: jobs go in, entries and answers come out.
 //! - `steps.rs` runs the statements of explicit transactions and their COMMIT.
 //! - `pool.rs` moves statements that take too long for the writer to other threads.
@@ -24,6 +25,7 @@ mod in_flight;
 mod job;
 mod keys;
 mod locks;
+mod outcomes;
 mod panicked;
 mod pool;
 mod run;

@@ -1,5 +1,4 @@
-//! The task around the writer: it takes jobs, proposes entries, and answers jobs when their entries are
-//! applied.
+//! The task around the writer: it takes jobs, proposes entries, and opens and closes with leadership.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -9,21 +8,21 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use samyama_base::failpoints::{self, Place};
 use samyama_base::watch;
-use samyama_raft::{Applied, Leadership, LogIndex, ProposeError};
+use samyama_raft::{Leadership, LogIndex};
 use tokio::sync::mpsc;
 
 use super::core::Core;
 use super::epoch::{PendingActions, PoolRun, Waiter};
-use super::in_flight::{Arrival, InFlight, InFlightEntry, Outcome, Proposal};
-use super::job::{Answer, Job, JobKind, Receivers, Refusal, Reply, refuse};
+use super::in_flight::{InFlight, Proposal};
+use super::job::{Job, JobKind, Receivers, Refusal, Reply, refuse};
 use crate::engine::{self, Failed, RunOn, Statement, WriteResult};
 use crate::entry::{EntryHeader, WriterEpoch};
 use crate::host::Host;
 use crate::limits::{
     ENTRIES_IN_FLIGHT_MAX, ENTRIES_IN_FLIGHT_USUAL, ENTRY_BYTES_TARGET, ENTRY_BYTES_WORTH_IT, LEADER_WAIT,
-    PARTS_IN_FLIGHT_MAX, RESOLVE_TIMEOUT, WRITER_PAUSE, WRITER_TICK, WRITER_TURN_STATEMENTS_MAX,
+    PARTS_IN_FLIGHT_MAX, WRITER_TICK, WRITER_TURN_STATEMENTS_MAX,
 };
-use crate::state::{ReplicaState, TransactionOutcome};
+use crate::state::ReplicaState;
 
 /// Holds a value while the writer may be open: from the moment when this node leads and has applied its whole
 /// log, until it stops leading. The value is the leadership and the index that was applied at that moment.
@@ -54,7 +53,7 @@ pub struct Bounds {
 }
 
 /// What the writer's task is told.
-enum Message {
+pub(super) enum Message {
     Job(Job),
     /// The session of this transaction has given it up.
     End(u64),
@@ -142,11 +141,11 @@ impl WriterHandle {
 }
 
 /// A payload that is ready to be proposed: an entry, or a part of one.
-struct Sealed {
+pub(super) struct Sealed {
     header: EntryHeader,
     payload: Bytes,
     /// The jobs that wait for the entry. If the entry has several parts, they are all with the last one.
-    waiters: Vec<Waiter>,
+    pub(super) waiters: Vec<Waiter>,
 }
 
 /// The state of the writer's task.
@@ -154,28 +153,28 @@ pub(super) struct Writer {
     pub(super) host: Arc<dyn Host>,
     pub(super) log: Arc<dyn ProposalLog>,
     ready: ReadyReceiver,
-    replica: Arc<ReplicaState>,
+    pub(super) replica: Arc<ReplicaState>,
     pub(super) core: Core,
     receiver: mpsc::UnboundedReceiver<Message>,
     /// The other end of `receiver`, for results from the pool and for messages of the writer to itself. It is
     /// weak, so that the writer ends when the last [`WriterHandle`] is dropped.
-    pool: mpsc::WeakUnboundedSender<Message>,
+    pub(super) pool: mpsc::WeakUnboundedSender<Message>,
     /// Parts of an entry that is too large to be proposed at once. While there are any, no statement runs,
     /// because its own entry would only wait behind them.
-    sealed: VecDeque<Sealed>,
+    pub(super) sealed: VecDeque<Sealed>,
     pub(super) in_flight: InFlight,
-    bounds: Bounds,
+    pub(super) bounds: Bounds,
     /// The epoch that is open now, or was the last one.
     pub(super) last_epoch: Option<WriterEpoch>,
     /// Whether the log may contain an entry of the last epoch.
-    appended: bool,
+    pub(super) appended: bool,
     /// Whether the last entry had more than one transaction.
     is_busy: bool,
     /// After a refused proposal, the writer does not open before this moment.
-    closed_until: Option<Instant>,
+    pub(super) closed_until: Option<Instant>,
     /// The number of panics of the writer's own code since the last commit.
     pub(super) panics_in_a_row: u32,
-    metrics: Arc<WriterMetrics>,
+    pub(super) metrics: Arc<WriterMetrics>,
 }
 
 impl Writer {
@@ -365,130 +364,9 @@ impl Writer {
         }
     }
 
-    /// Answers statements that have no effects in any entry. They may have seen changes that are not applied
-    /// yet, so they wait for the newest entry on its way. If there is none, they are answered at once.
-    fn resolve_dependents(&mut self) {
-        let Some(open) = &mut self.core.open else { return };
-        if open.dependents.is_empty() {
-            return;
-        }
-        let dependents = std::mem::take(&mut open.dependents);
-        if let Some(newest) = self.sealed.back_mut() {
-            newest.waiters.extend(dependents);
-            return;
-        }
-        if let Some(newest) = self.in_flight.newest_mut() {
-            newest.waiters.extend(dependents);
-            return;
-        }
-        let leader = open.head.epoch().leader;
-        let index = self.replica.published().index;
-        for waiter in dependents {
-            if waiter.outcome.is_none() {
-                self.core.again(waiter);
-            } else if let Some(abandoned) = answer(waiter, index, leader, false) {
-                self.core.end(abandoned);
-            }
-        }
-    }
-
-    /// Handles the outcome of a proposal.
-    fn arrived(&mut self, arrival: Arrival) {
-        match self.in_flight.note(arrival, self.host.now()) {
-            None => {}
-            Some((epoch, waiters, ProposeError::NoRoom(why))) => {
-                self.refuse_writes(epoch, waiters, &Refusal::NoRoom(why));
-            }
-            Some((epoch, waiters, ProposeError::Panicked(id))) => {
-                self.refuse_writes(epoch, waiters, &Refusal::Panicked(id));
-            }
-            Some((epoch, waiters, _)) => {
-                tracing::info!(?epoch, "a proposal was refused: the writer opens again in a moment");
-                self.closed_until = Some(self.host.now() + WRITER_PAUSE);
-                self.take_back(epoch, waiters);
-            }
-        }
-        while let Some((entry, outcome)) = self.in_flight.resolved() {
-            self.resolve(entry, outcome);
-        }
-    }
-
-    /// Handles the outcome of an entry that was appended to the log.
-    fn resolve(&mut self, entry: InFlightEntry, outcome: Outcome) {
-        let epoch = entry.header.epoch;
-        self.appended = true;
-        match outcome {
-            Ok((index, Applied::Done)) => {
-                if entry.header.count > 0 {
-                    self.panics_in_a_row = 0;
-                }
-                for waiter in entry.waiters {
-                    self.core.applied(&waiter);
-                    if waiter.outcome.is_none() {
-                        self.core.again(waiter);
-                    } else if let Some(abandoned) = answer(waiter, index, epoch.leader, true) {
-                        self.core.end(abandoned);
-                    }
-                }
-            }
-            Ok((index, Applied::Fenced)) => {
-                tracing::info!(index, ?epoch, "an entry was fenced: the writer opens again");
-                self.take_back(epoch, entry.waiters);
-            }
-            Err(error) => {
-                tracing::warn!(?epoch, %error, "the outcome of a proposal is not known here");
-                self.metrics.unknown_outcomes.fetch_add(1, Ordering::Relaxed);
-                self.close(epoch);
-                self.await_outcomes(epoch, entry.waiters, RESOLVE_TIMEOUT);
-            }
-        }
-    }
-
-    /// Gives up entries that are not committed in time, because this node is cut off or the other members
-    /// have failed.
-    ///
-    /// Such an entry may still be committed, so its clients are told that the outcome is unknown. The writer
-    /// closes, and opens again when everything that it has proposed is resolved.
-    fn give_up_overdue(&mut self) {
-        for (header, waiters) in self.in_flight.tick(self.host.now(), self.bounds.commit_timeout) {
-            let epoch = header.epoch;
-            tracing::warn!(
-                ?epoch,
-                first = header.first,
-                "a proposal is not committed in time: it is given up"
-            );
-            self.metrics.unknown_outcomes.fetch_add(1, Ordering::Relaxed);
-            self.close(epoch);
-            self.await_outcomes(epoch, waiters, Duration::ZERO);
-        }
-    }
-
-    /// Takes back an entry that certainly has no effect and never will have one. The writer closes, and the
-    /// statements run again.
-    fn take_back(&mut self, epoch: WriterEpoch, waiters: Vec<Waiter>) {
-        self.metrics.refused_entries.fetch_add(1, Ordering::Relaxed);
-        self.close(epoch);
-        for job in waiters.into_iter().rev().filter_map(Waiter::into_job) {
-            self.core.queue.push_front(job);
-        }
-    }
-
-    /// Takes back an entry whose writes would be refused again, because the disk is full or because applying
-    /// them panics. The writes are refused. Statements without effects need neither the disk nor the state
-    /// machine, so they run again.
-    fn refuse_writes(&mut self, epoch: WriterEpoch, mut waiters: Vec<Waiter>, why: &Refusal) {
-        waiters.extend(self.drop_sealed());
-        let (without_effects, writes): (Vec<Waiter>, Vec<Waiter>) =
-            waiters.into_iter().partition(|waiter| waiter.number.is_none());
-        self.take_back(epoch, without_effects);
-        for waiter in writes {
-            refuse(waiter.job, why.clone());
-        }
-    }
-
     /// Closes the writer, if this epoch is still the current one. Statements that were not proposed go back
     /// into the queue.
-    fn close(&mut self, epoch: WriterEpoch) {
+    pub(super) fn close(&mut self, epoch: WriterEpoch) {
         if self.core.open.as_ref().is_none_or(|open| open.head.epoch() != epoch) {
             return;
         }
@@ -502,38 +380,6 @@ impl Writer {
     /// certainly never does. Returns the jobs that wait for it.
     pub(super) fn drop_sealed(&mut self) -> Vec<Waiter> {
         std::mem::take(&mut self.sealed).into_iter().flat_map(|sealed| sealed.waiters).collect()
-    }
-
-    /// Finds out what became of transactions whose proposal has no outcome. Answers their clients, or runs a
-    /// statement again if it certainly has no effect.
-    fn await_outcomes(&self, epoch: WriterEpoch, waiters: Vec<Waiter>, timeout: Duration) {
-        if waiters.is_empty() {
-            return;
-        }
-        let (replica, sender) = (Arc::clone(&self.replica), self.pool.clone());
-        self.host.spawn(Box::pin(async move {
-            for waiter in waiters {
-                let outcome = match waiter.number.or(waiter.followed_by) {
-                    Some(number) => replica.resolve(epoch, number, timeout).await,
-                    None => TransactionOutcome::Never,
-                };
-                match outcome {
-                    TransactionOutcome::Applied(index) => {
-                        if let (Some(id), Some(sender)) =
-                            (answer(waiter, index, epoch.leader, true), sender.upgrade())
-                        {
-                            drop(sender.send(Message::End(id)));
-                        }
-                    }
-                    TransactionOutcome::Never => {
-                        if let (Some(job), Some(sender)) = (waiter.into_job(), sender.upgrade()) {
-                            drop(sender.send(Message::Job(job)));
-                        }
-                    }
-                    TransactionOutcome::Open => refuse(waiter.job, Refusal::Unknown),
-                }
-            }
-        }));
     }
 
     /// Opens or closes the writer as leadership requires.
@@ -617,23 +463,5 @@ async fn or_never(sleep: Option<impl Future<Output = ()>>) {
     match sleep {
         Some(sleep) => sleep.await,
         None => std::future::pending().await,
-    }
-}
-
-/// Answers a statement. If its session has gone away, returns the id of its open transaction, which the
-/// caller has to end.
-#[must_use]
-fn answer(waiter: Waiter, index: LogIndex, leader: Leadership, proven: bool) -> Option<u64> {
-    let Waiter { job: Job { kind, reply, .. }, outcome: Some(outcome), transaction, .. } = waiter else {
-        return None;
-    };
-    debug_assert!(
-        !matches!(kind, JobKind::Commit { .. }) || transaction.is_none(),
-        "a committed transaction is not given back"
-    );
-    let answer = Reply::Answer(Box::new(Answer { outcome, index, leader, proven, transaction }));
-    match reply.send(answer) {
-        Err(Reply::Answer(unread)) => unread.transaction.map(|transaction| transaction.id()),
-        _ => None,
     }
 }

@@ -21,7 +21,7 @@ use rustc_hash::FxBuildHasher;
 use samyama_base::failpoints::{self, Place};
 use samyama_base::panics;
 use samyama_exec::{ErrorKind, Plan};
-use samyama_replica::engine::contained::told_unchanged;
+use samyama_replica::engine::contained::unchanged_message;
 use tokio::sync::oneshot;
 
 use super::frontend::{CompileError, CompileRequest, Frontend};
@@ -252,7 +252,7 @@ impl SharedPlanner {
                 failpoints::pass(Place::Planner);
                 decoded(self.frontend.compile(job.number, &job.request))
             });
-            let compiled = compiled.unwrap_or_else(|id| Err(CompileError::internal(told_unchanged(id))));
+            let compiled = compiled.unwrap_or_else(|id| Err(CompileError::internal(unchanged_message(id))));
             let is_interrupted = self.end(job.number);
             if compiled.is_err() && is_interrupted && !job.ticket.is_abandoned.load(Ordering::Relaxed) {
                 self.compile_slowly(job);

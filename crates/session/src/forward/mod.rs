@@ -94,7 +94,7 @@ impl Forwarder {
         };
         let introduction = Introduction {
             version,
-            user_agent: Arc::from("samyama-relay"),
+            user_agent: Arc::from("samyama-forward"),
             utc_patch: utc_datetimes,
             auth: credentials(&key.principal),
         };

@@ -259,7 +259,7 @@ impl ClientSession {
         };
         if let BatchOutcome::Committed(result, index, leader) = &outcome {
             done.has_begun |= result.counters != Counters::default();
-            add(&mut done.counters, &result.counters);
+            done.counters += result.counters;
             done.index = done.index.max(*index);
             done.leader = Some(*leader);
         }
@@ -438,19 +438,4 @@ fn status(started: bool, committed: bool, id: Option<&str>, error: Option<&str>)
         ("errorMessage", text(error)),
     ];
     Map::from_pairs(pairs.map(|(key, value)| (Arc::from(key), value))).into()
-}
-
-pub(super) fn add(sum: &mut Counters, more: &Counters) {
-    sum.nodes_created += more.nodes_created;
-    sum.nodes_deleted += more.nodes_deleted;
-    sum.relationships_created += more.relationships_created;
-    sum.relationships_deleted += more.relationships_deleted;
-    sum.properties_set += more.properties_set;
-    sum.labels_added += more.labels_added;
-    sum.labels_removed += more.labels_removed;
-    sum.indexes_added += more.indexes_added;
-    sum.indexes_removed += more.indexes_removed;
-    sum.constraints_added += more.constraints_added;
-    sum.constraints_removed += more.constraints_removed;
-    sum.system_updates += more.system_updates;
 }

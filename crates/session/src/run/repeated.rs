@@ -44,7 +44,7 @@ impl RepeatedTransaction {
     pub fn run(&mut self, pending: &Pending) -> Result<Running, Failure> {
         let digest = digest(&pending.admitted);
         match self.answers.pop_if(|answered| answered.digest == digest) {
-            Some(answered) => Ok(pending.told_again(answered, self.index)),
+            Some(answered) => Ok(pending.replayed(answered, self.index)),
             None => Err(failures::key_misused(&self.key)),
         }
     }

@@ -125,7 +125,7 @@ impl Pending {
     }
 
     /// Makes a result of the first answer that was given under the same key.
-    pub fn told_again(&self, answered: StoredResult, index: LogIndex) -> Running {
+    pub fn replayed(&self, answered: StoredResult, index: LogIndex) -> Running {
         let recalled = answered.recalled.with_uuid(Arc::clone(&self.admitted.settings.database.uuid));
         let rows = Rows::recalled(answered.rows, recalled);
         Running { repeated: true, ..self.done(rows, answered.counters, index) }

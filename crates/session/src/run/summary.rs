@@ -66,8 +66,8 @@ impl Summary<'_> {
             put(&words.stats, stats.into());
         }
         match (self.plan.mode(), &self.profile) {
-            (PlanMode::Explain, _) => put(&Arc::from("plan"), self.told(self.plan.describe())),
-            (PlanMode::Profile, Some(profile)) => put(&Arc::from("profile"), self.told(profile.clone())),
+            (PlanMode::Explain, _) => put(&Arc::from("plan"), self.redacted(self.plan.describe())),
+            (PlanMode::Profile, Some(profile)) => put(&Arc::from("profile"), self.redacted(profile.clone())),
             _ => {}
         }
         let notifications = self.notifications.iter().filter(|n| shown(n, self.settings));
@@ -89,7 +89,7 @@ impl Summary<'_> {
     }
 
     /// Returns a description of the plan with only what the client may know.
-    fn told(&self, plan: Value) -> Value {
+    fn redacted(&self, plan: Value) -> Value {
         // The numbers of rows that the planner expects are worked out from the whole graph.
         let sees_all = |published: &Published| self.security.sees_all_of(&published.view);
         if self.settings.database.replica.with_published(sees_all) { plan } else { without_estimates(plan) }
@@ -238,59 +238,28 @@ fn level_name(level: ReadLevel, words: &Words) -> &Arc<str> {
 /// Returns the counters in the summary of a result.
 pub(super) fn counters_of(summary: &Map) -> Counters {
     let Some(Value::Map(stats)) = summary.get("stats") else { return Counters::default() };
-    let count = |key: &str| match stats.get(key) {
-        Some(Value::Integer(count)) => count.cast_unsigned(),
-        _ => 0,
-    };
-    Counters {
-        nodes_created: count("nodes-created"),
-        nodes_deleted: count("nodes-deleted"),
-        relationships_created: count("relationships-created"),
-        relationships_deleted: count("relationships-deleted"),
-        properties_set: count("properties-set"),
-        labels_added: count("labels-added"),
-        labels_removed: count("labels-removed"),
-        indexes_added: count("indexes-added"),
-        indexes_removed: count("indexes-removed"),
-        constraints_added: count("constraints-added"),
-        constraints_removed: count("constraints-removed"),
-        system_updates: count("system-updates"),
+    let mut counters = Counters::default();
+    for (name, counter) in counters.by_name() {
+        if let Some(Value::Integer(count)) = stats.get(name) {
+            *counter = count.cast_unsigned();
+        }
     }
+    counters
 }
 
 /// Returns the counters that are not zero, or None if all are.
 pub(super) fn stats(counters: &Counters, words: &Words) -> Option<Map> {
-    let frequent = [
-        (&words.nodes_created, counters.nodes_created),
-        (&words.relationships_created, counters.relationships_created),
-        (&words.properties_set, counters.properties_set),
-        (&words.labels_added, counters.labels_added),
-    ];
-    let rare = [
-        ("nodes-deleted", counters.nodes_deleted),
-        ("relationships-deleted", counters.relationships_deleted),
-        ("labels-removed", counters.labels_removed),
-        ("indexes-added", counters.indexes_added),
-        ("indexes-removed", counters.indexes_removed),
-        ("constraints-added", counters.constraints_added),
-        ("constraints-removed", counters.constraints_removed),
-    ];
-    let has_updates = frequent.iter().any(|(_, n)| *n > 0) || rare.iter().any(|(_, n)| *n > 0);
-    if !has_updates && counters.system_updates == 0 {
+    if *counters == Counters::default() {
         return None;
     }
-    let mut stats = Map::with_capacity(6);
-    for (key, n) in frequent.into_iter().filter(|(_, n)| *n > 0) {
-        stats.insert(Arc::clone(key), Value::Integer(n as i64));
+    let (mut stats, mut all) = (Map::with_capacity(6), *counters);
+    for (key, (_, count)) in words.counters.iter().zip(all.by_name()).filter(|(_, (_, count))| **count > 0) {
+        stats.insert(Arc::clone(key), Value::Integer(*count as i64));
     }
-    for (key, n) in rare.into_iter().filter(|(_, n)| *n > 0) {
-        stats.insert(Arc::from(key), Value::Integer(n as i64));
-    }
-    if has_updates {
+    if (Counters { system_updates: 0, ..all }) != Counters::default() {
         stats.insert(Arc::clone(&words.contains_updates), Value::Boolean(true));
     }
     if counters.system_updates > 0 {
-        stats.insert(Arc::from("system-updates"), Value::Integer(counters.system_updates as i64));
         stats.insert(Arc::from("contains-system-updates"), Value::Boolean(true));
     }
     Some(stats)

@@ -3,15 +3,19 @@
 
 use std::sync::Arc;
 
+use samyama_exec::Counters;
 use samyama_graph::Value;
 
 macro_rules! words {
     ($($name:ident = $text:expr),* $(,)?) => {
-        pub struct Words { $(pub $name: Arc<str>),* }
+        pub struct Words { pub counters: [Arc<str>; 12], $(pub $name: Arc<str>),* }
 
         thread_local! {
             /// Cloning one of these only counts a reference, which is faster than an allocation.
-            pub static WORDS: Words = Words { $($name: Arc::from($text)),* };
+            pub static WORDS: Words = Words {
+                counters: Counters::default().by_name().map(|(name, _)| Arc::from(name)),
+                $($name: Arc::from($text)),*
+            };
         }
     };
 }
@@ -21,8 +25,7 @@ words! {
     t_first = "t_first", t_last = "t_last", type_ = "type", bookmark = "bookmark", db = "db", stats = "stats",
     statuses = "statuses", gql_status = "gql_status", status_description = "status_description",
     diagnostic_record = "diagnostic_record", index = "_samyama_index", level = "_samyama_level", term = "_samyama_term",
-    leader = "_samyama_leader", contains_updates = "contains-updates", nodes_created = "nodes-created",
-    relationships_created = "relationships-created", properties_set = "properties-set", labels_added = "labels-added",
+    leader = "_samyama_leader", contains_updates = "contains-updates",
     // Values of summaries.
     read = "r", read_write = "rw", write = "w", schema = "s",
     linearizable = "linearizable", lease = "lease", stale = "stale", bookmarked = "bookmark", bounded = "bounded",

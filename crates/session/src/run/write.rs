@@ -166,7 +166,7 @@ impl ClientSession {
         let client_key = pending.admitted.settings.client_key.as_deref();
         let is_it = answers.len() == 1 && client_key.is_none_or(|_| answers[0].digest == digest);
         match answers.pop() {
-            Some(answered) if is_it => Ok(pending.told_again(answered, applied.index)),
+            Some(answered) if is_it => Ok(pending.replayed(answered, applied.index)),
             _ => Err(failures::key_misused(client_key.unwrap_or_default())),
         }
     }

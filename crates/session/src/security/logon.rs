@@ -20,10 +20,10 @@ use crate::failures;
 
 /// The authentication scheme of a member that forwards for a client whose name it has checked. Only members may use
 /// it.
-pub const FORWARDED: &str = "samyama-relayed";
+pub const FORWARDED: &str = "samyama-forwarded";
 /// The same for a client who has logged on with a token. The credentials are the roles that the token gives, as a
 /// list in JSON.
-pub const FORWARDED_EXTERNAL: &str = "samyama-relayed-external";
+pub const FORWARDED_EXTERNAL: &str = "samyama-forwarded-external";
 
 /// How long a node that does not know a password asks the other members whether the user was changed.
 pub const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(500);
@@ -226,19 +226,19 @@ impl Security {
         if let Some(stored) = stored.clone().filter(|stored| self.passwords.is_remembered(password, stored)) {
             return Ok(stored);
         }
-        let mut fits = self.passwords.fits(password, stored.as_ref()).await;
-        if !fits && self.system.catch_up(CATCH_UP_TIMEOUT).await {
+        let mut matches = self.passwords.verify(password, stored.as_ref()).await;
+        if !matches && self.system.catch_up(CATCH_UP_TIMEOUT).await {
             let newer = self.stored_hash(name);
             if newer != stored {
-                fits = self.passwords.fits(password, newer.as_ref()).await;
+                matches = self.passwords.verify(password, newer.as_ref()).await;
                 stored = newer;
             }
         }
-        failures.note(fits, Instant::now());
-        if !fits {
+        failures.note(matches, Instant::now());
+        if !matches {
             self.throttle.note(client.address);
         }
-        stored.filter(|_| fits).ok_or_else(failures::wrong_credentials)
+        stored.filter(|_| matches).ok_or_else(failures::wrong_credentials)
     }
 }
 

@@ -20,10 +20,10 @@ use rand::RngExt;
 use samyama_base::panics;
 use tokio::sync::oneshot;
 
-/// The memory, passes and writers of a new hash. OWASP recommends these as the least for argon2id.
-const COSTS: Costs = Costs { memory_kib: 19 * 1024, passes: 2, writers: 1 };
+/// The memory, passes and lanes of a new hash. OWASP recommends these as the least for argon2id.
+const COSTS: Costs = Costs { memory_kib: 19 * 1024, passes: 2, lanes: 1 };
 /// The costs of the hash under which a right password is remembered. It takes some microseconds.
-const QUICK_COSTS: Costs = Costs { memory_kib: 8, passes: 1, writers: 1 };
+const QUICK_COSTS: Costs = Costs { memory_kib: 8, passes: 1, lanes: 1 };
 /// A stored hash with higher costs is refused. An administrator can store any hash, and checking one must not use
 /// up the memory of the node.
 const MEMORY_KIB_MAX: u32 = 256 * 1024;
@@ -34,7 +34,7 @@ const HASH_BYTES: usize = 32;
 const REMEMBERED_FOR: Duration = Duration::from_secs(60);
 /// The largest number of passwords that are remembered.
 const REMEMBERED_MAX: usize = 10_000;
-/// How much the threads step back for others. With 10, such a thread gets a tenth of the time of a normal one when
+/// The nice value of the threads. With 10, such a thread gets a tenth of the time of a normal one when
 /// all cores are busy.
 #[cfg(target_os = "linux")]
 const NICENESS: i32 = 10;
@@ -43,7 +43,7 @@ const NICENESS: i32 = 10;
 struct Costs {
     memory_kib: u32,
     passes: u32,
-    writers: u32,
+    lanes: u32,
 }
 
 /// A stored hash, as its text says it: `$argon2id$v=19$m=19456,t=2,p=1$SALT$HASH` (the PHC format).
@@ -61,7 +61,7 @@ impl Stored {
         let ["", "argon2id", "v=19", costs, salt, hash] = parts.as_slice() else { return None };
         let mut costs = costs.split(',');
         let mut next = |name: &str| costs.next()?.strip_prefix(name)?.parse::<u32>().ok();
-        let costs = Costs { memory_kib: next("m=")?, passes: next("t=")?, writers: next("p=")? };
+        let costs = Costs { memory_kib: next("m=")?, passes: next("t=")?, lanes: next("p=")? };
         if costs.memory_kib > MEMORY_KIB_MAX || costs.passes > PASSES_MAX {
             return None;
         }
@@ -70,9 +70,9 @@ impl Stored {
     }
 
     fn to_text(&self) -> String {
-        let Costs { memory_kib, passes, writers } = self.costs;
+        let Costs { memory_kib, passes, lanes } = self.costs;
         let (salt, hash) = (STANDARD_NO_PAD.encode(&self.salt), STANDARD_NO_PAD.encode(&self.hash));
-        format!("$argon2id$v=19$m={memory_kib},t={passes},p={writers}${salt}${hash}")
+        format!("$argon2id$v=19$m={memory_kib},t={passes},p={lanes}${salt}${hash}")
     }
 }
 
@@ -84,7 +84,7 @@ fn compute(
     costs: Costs,
     bytes: usize,
 ) -> Result<Vec<u8>, argon2::Error> {
-    let params = Params::new(costs.memory_kib, costs.passes, costs.writers, Some(bytes))?;
+    let params = Params::new(costs.memory_kib, costs.passes, costs.lanes, Some(bytes))?;
     let mut hash = vec![0; bytes];
     Argon2::new_with_secret(key, Algorithm::Argon2id, Version::V0x13, params)?
         .hash_password_into(password, salt, &mut hash)?;
@@ -99,7 +99,7 @@ fn hash_now(password: &str) -> Result<Arc<str>, argon2::Error> {
 
 /// Returns whether the password belongs to the stored hash. Without a stored hash it does not, and finding that
 /// out takes as long as for a user who exists.
-fn fits_now(password: &str, stored: Option<&str>) -> bool {
+fn verify_now(password: &str, stored: Option<&str>) -> bool {
     let known = stored.and_then(Stored::parse);
     let is_known = known.is_some();
     let Stored { costs, salt, hash } = known.unwrap_or_else(|| Stored {
@@ -139,7 +139,7 @@ impl Passwords {
         for _ in 0..(cores / 4).max(1) {
             let waiting = Arc::clone(&waiting);
             panics::spawn_thread("samyama-passwords", move || {
-                step_back();
+                lower_priority();
                 loop {
                     let next = waiting.lock().recv();
                     let Ok(work) = next else { return };
@@ -178,42 +178,42 @@ impl Passwords {
     /// Returns whether the password was found to belong to the stored hash a short time ago. This takes some
     /// microseconds.
     pub fn is_remembered(&self, password: &str, stored: &str) -> bool {
-        let Some(mark) = self.mark(password, stored) else { return false };
-        self.remembered.lock().get(&mark).is_some_and(|until| Instant::now() < *until)
+        let Some(cache_key) = self.cache_key(password, stored) else { return false };
+        self.remembered.lock().get(&cache_key).is_some_and(|until| Instant::now() < *until)
     }
 
     /// Returns whether the password belongs to the stored hash. For None it never does.
     ///
     /// A right password is remembered even if the client has stopped waiting. On a busy machine a check can take
     /// longer than a client waits, and that client would otherwise never get in.
-    pub async fn fits(self: &Arc<Self>, password: &Arc<str>, stored: Option<&Arc<str>>) -> bool {
+    pub async fn verify(self: &Arc<Self>, password: &Arc<str>, stored: Option<&Arc<str>>) -> bool {
         let (this, password, stored) = (Arc::clone(self), Arc::clone(password), stored.cloned());
         self.run(move || this.check_and_remember(&password, stored.as_deref())).await.unwrap_or(false)
     }
 
     fn check_and_remember(&self, password: &str, stored: Option<&str>) -> bool {
-        let fits = fits_now(password, stored);
-        if fits && let Some(mark) = stored.and_then(|stored| self.mark(password, stored)) {
+        let matches = verify_now(password, stored);
+        if matches && let Some(cache_key) = stored.and_then(|stored| self.cache_key(password, stored)) {
             let now = Instant::now();
             let mut remembered = self.remembered.lock();
             if remembered.len() >= REMEMBERED_MAX {
                 remembered.retain(|_, until| now < *until);
             }
             if remembered.len() < REMEMBERED_MAX {
-                remembered.insert(mark, now + REMEMBERED_FOR);
+                remembered.insert(cache_key, now + REMEMBERED_FOR);
             }
         }
-        fits
+        matches
     }
 
     /// Returns the quick hash under which a password is remembered together with the stored hash.
-    fn mark(&self, password: &str, stored: &str) -> Option<Vec<u8>> {
+    fn cache_key(&self, password: &str, stored: &str) -> Option<Vec<u8>> {
         compute(password.as_bytes(), stored.as_bytes(), &self.key, QUICK_COSTS, HASH_BYTES).ok()
     }
 }
 
 /// Lowers the priority of this thread.
-fn step_back() {
+fn lower_priority() {
     // On other systems this would concern the whole process.
     #[cfg(target_os = "linux")]
     if let Err(error) = rustix::process::nice(NICENESS) {
@@ -226,18 +226,18 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_password_fits_its_own_hash_only() {
+    async fn a_password_matches_its_own_hash_only() {
         let passwords = Passwords::start().expect("threads start");
         let (right, wrong): (Arc<str>, Arc<str>) = ("correct horse".into(), "correct horsf".into());
         let stored = passwords.hash(&right).await.expect("there is memory");
         assert!(stored.starts_with("$argon2id$v=19$m=19456,t=2,p=1$"), "{stored}");
         assert_ne!(stored, passwords.hash(&right).await.expect("there is memory"), "salts are random");
-        assert!(!passwords.fits(&wrong, Some(&stored)).await && !passwords.is_remembered(&right, &stored));
-        assert!(passwords.fits(&right, Some(&stored)).await && passwords.is_remembered(&right, &stored));
+        assert!(!passwords.verify(&wrong, Some(&stored)).await && !passwords.is_remembered(&right, &stored));
+        assert!(passwords.verify(&right, Some(&stored)).await && passwords.is_remembered(&right, &stored));
         assert!(!passwords.is_remembered(&wrong, &stored));
-        assert!(!passwords.fits(&right, None).await);
+        assert!(!passwords.verify(&right, None).await);
         // The answer would be true if the bytes that stand for a missing hash were compared.
-        assert!(!passwords.fits(&right, Some(&"no hash".into())).await);
+        assert!(!passwords.verify(&right, Some(&"no hash".into())).await);
     }
 
     #[tokio::test]
@@ -248,7 +248,9 @@ mod tests {
         let until = Instant::now() + Duration::from_secs(60);
         while !passwords.is_remembered(&right, &stored) {
             assert!(Instant::now() < until, "every finished check was thrown away");
-            drop(tokio::time::timeout(Duration::from_millis(2), passwords.fits(&right, Some(&stored))).await);
+            drop(
+                tokio::time::timeout(Duration::from_millis(2), passwords.verify(&right, Some(&stored))).await,
+            );
         }
     }
 
@@ -256,7 +258,7 @@ mod tests {
     fn hashes_of_the_reference_implementation_are_understood() {
         // Made by `echo -n password | argon2 somesalt -id -t 2 -k 65536 -p 1 -l 32 -e`.
         let stored = "$argon2id$v=19$m=65536,t=2,p=1$c29tZXNhbHQ$CTFhFdXPJO1aFaMaO6Mm5c8y7cJHAph8ArZWb2GRPPc";
-        assert!(fits_now("password", Some(stored)) && !fits_now("passwore", Some(stored)));
+        assert!(verify_now("password", Some(stored)) && !verify_now("passwore", Some(stored)));
         assert_eq!(Stored::parse(stored).map(|stored| stored.to_text()).as_deref(), Some(stored));
         for wrong in [
             stored.replace("argon2id", "argon2i"),

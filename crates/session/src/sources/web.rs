@@ -117,7 +117,7 @@ impl Web {
             self.admit(url, &at)?;
             let left = end.saturating_duration_since(Instant::now()).max(Duration::from_millis(1));
             let request = self.agent.get(&at).config().timeout_global(Some(left)).build();
-            let response = request.call().map_err(|error| unreadable(url, self.told(error)))?;
+            let response = request.call().map_err(|error| unreadable(url, self.describe(error)))?;
             if !response.status().is_redirection() {
                 return self.body(url, response);
             }
@@ -165,7 +165,7 @@ impl Web {
         Ok(Box::new(Bounded { reader: body.into_reader(), left: self.bytes_max, too_large, late }))
     }
 
-    fn told(&self, error: ureq::Error) -> String {
+    fn describe(&self, error: ureq::Error) -> String {
         match error {
             ureq::Error::Timeout(_) => self.late(),
             error => error.to_string(),

@@ -95,7 +95,7 @@ class Context:
         ``unknown`` is the kind and the name if the warning holds only as long as the graph does not
         have this name.
         """
-        if self.is_told_enough:
+        if self.has_max_notifications:
             return
         line = self.text.count("\n", 0, node.start) + 1
         column = node.start - self.text.rfind("\n", 0, node.start)
@@ -115,7 +115,7 @@ class Context:
             self.notifications.append(notification)
 
     @property
-    def is_told_enough(self) -> bool:
+    def has_max_notifications(self) -> bool:
         """Whether the limit of warnings is reached, so that the search for more can stop."""
         return len(self.notifications) >= NOTIFICATIONS_MAX
 

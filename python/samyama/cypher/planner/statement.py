@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Set
 
-import msgspec
-
 from samyama.cypher import ast
 from samyama.cypher import plan as p
 from samyama.cypher.catalog import Catalog
@@ -82,8 +80,8 @@ def plan_statement(
         reads_system=context.reads_system,
         fits_other_literals=not statement.stripped.are_compared,
         database=statement.database,
-        graphs=[p.UsedGraph(*graph) for graph in analysis.graphs] or msgspec.UNSET,
-        chunks=chunks or msgspec.UNSET,
+        graphs=[p.UsedGraph(*graph) for graph in analysis.graphs],
+        chunks=chunks,
     )
 
 

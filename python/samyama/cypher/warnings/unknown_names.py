@@ -84,7 +84,7 @@ def warn_of_unknown_names(context: Context, nodes: Nodes) -> None:
         return
     written = {use for kind in WRITTEN for node in nodes.of(kind) for use in _written(node)}
     for kind, name, place in missing:
-        if context.is_told_enough:
+        if context.has_max_notifications:
             return
         if (kind, name) not in written:
             _tell(context, kind, name, place, known[kind])

@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use samyama_graph::{EntityKind, Graph, IndexRange, KeyId, RelationshipId, TypeId, Value};
+use samyama_graph::{EntityKind, RelationshipId, Value};
 
-use super::seek::{Predicates, fulfils, ordered_index};
+use super::seek::{Predicates, find, ordered_index};
 use crate::expression::Context;
 use crate::operators::walk::write_relationship;
 use crate::operators::{RowOperator, Source};
@@ -26,29 +26,6 @@ pub(crate) struct RelationshipIndexSeek {
     pub(crate) found: Vec<(RelationshipId, bool)>,
 }
 
-/// Appends the relationships that fulfil the predicates. If the index was dropped after the plan
-/// was made, scans the type.
-fn find(graph: &Graph, type_id: TypeId, keys: &[KeyId], range: &IndexRange, out: &mut Vec<u64>) {
-    let values = |id: RelationshipId| -> Vec<_> {
-        keys.iter().map(|key| graph.relationship_property(id, *key)).collect()
-    };
-    match ordered_index(graph, EntityKind::Relationship(type_id), keys) {
-        Some(index) => {
-            let before = out.len();
-            graph.index_seek(index, range, out);
-            if range.equal.iter().any(|value| matches!(value, Value::List(_) | Value::Map(_))) {
-                let found = out.split_off(before);
-                out.extend(found.into_iter().filter(|id| fulfils(&values(RelationshipId(*id)), range)));
-            }
-        }
-        None => {
-            let mut all = Vec::new();
-            graph.relationships_from(Some(type_id), RelationshipId(0), usize::MAX, &mut all);
-            out.extend(all.into_iter().filter(|id| fulfils(&values(*id), range)).map(|id| id.0));
-        }
-    }
-}
-
 impl RelationshipIndexSeek {
     fn open(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         self.found.clear();
@@ -63,9 +40,9 @@ impl RelationshipIndexSeek {
         let Some(type_id) = graph.relationship_type(&self.type_name) else { return Ok(()) };
         let keys: Option<Vec<_>> = self.keys.iter().map(|key| graph.property_key(key)).collect();
         let Some(keys) = keys else { return Ok(()) };
-        let mut ids = Vec::new();
+        let (entity, mut ids) = (EntityKind::Relationship(type_id), Vec::new());
         for range in &ranges {
-            find(graph, type_id, &keys, range, &mut ids);
+            find(graph, entity, ordered_index(graph, entity, &keys), &keys, range, &mut ids);
         }
         for id in ids.into_iter().map(RelationshipId).rev() {
             let is_loop = graph.relationship(id).is_some_and(|ends| ends.start == ends.end);

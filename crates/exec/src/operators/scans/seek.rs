@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use samyama_graph::compare::{Comparison, compare, equals};
 use samyama_graph::{
-    Bound, EntityKind, Equivalent, Graph, IndexId, IndexKind, IndexRange, KeyId, NodeId, Value,
+    Bound, EntityKind, Equivalent, Graph, IndexId, IndexKind, IndexRange, KeyId, NodeId, RelationshipId,
+    Value,
 };
 use smallvec::{SmallVec, smallvec};
 
@@ -117,27 +118,7 @@ impl IndexSeek {
         let index = ordered_index(graph, EntityKind::Node(label), &keys);
         self.known_index = index.map(|index| (index, graph.schema_epoch()));
         for range in &ranges {
-            match index {
-                Some(index) => {
-                    let before = self.found.len();
-                    graph.index_seek(index, range, &mut self.found);
-                    if range.equal.iter().any(|value| matches!(value, Value::List(_) | Value::Map(_))) {
-                        // The index also finds lists and maps that contain nulls. They are not
-                        // equal under Cypher's `=`.
-                        let rest = self.found.split_off(before);
-                        self.found.extend(
-                            rest.into_iter().filter(|id| node_fulfils(graph, NodeId(*id), &keys, range)),
-                        );
-                    }
-                }
-                None => {
-                    let mut all = Vec::new();
-                    graph.nodes_with_label_from(label, NodeId(0), usize::MAX, &mut all);
-                    self.found.extend(
-                        all.into_iter().filter(|id| node_fulfils(graph, *id, &keys, range)).map(|id| id.0),
-                    );
-                }
-            }
+            find(graph, EntityKind::Node(label), index, &keys, range, &mut self.found);
         }
         Ok(())
     }
@@ -160,13 +141,39 @@ pub(crate) fn ordered_index(graph: &Graph, entity: EntityKind, keys: &[KeyId]) -
         .map(|i| i.id)
 }
 
-fn node_fulfils(graph: &Graph, id: NodeId, keys: &[KeyId], range: &IndexRange) -> bool {
-    let values: Vec<_> = keys.iter().map(|key| graph.node_property(id, *key)).collect();
-    fulfils(&values, range)
+/// Appends the ids of the entities that are in the range. Without an index, it scans the label or the type.
+pub(super) fn find(
+    graph: &Graph,
+    entity: EntityKind,
+    index: Option<IndexId>,
+    keys: &[KeyId],
+    range: &IndexRange,
+    out: &mut Vec<u64>,
+) {
+    let before = out.len();
+    match (index, entity) {
+        (Some(index), _) => graph.index_seek(index, range, out),
+        (None, EntityKind::Node(label)) => {
+            let mut all = Vec::new();
+            graph.nodes_with_label_from(label, NodeId(0), usize::MAX, &mut all);
+            out.extend(all.iter().map(|id| id.0));
+        }
+        (None, EntityKind::Relationship(type_id)) => {
+            let mut all = Vec::new();
+            graph.relationships_from(Some(type_id), RelationshipId(0), usize::MAX, &mut all);
+            out.extend(all.iter().map(|id| id.0));
+        }
+    }
+    // An index also finds lists and maps that contain nulls. They are not equal under Cypher's `=`.
+    if index.is_none() || range.equal.iter().any(|value| matches!(value, Value::List(_) | Value::Map(_))) {
+        let values = |id| keys.iter().map(|key| graph.entity_property(entity, id, *key)).collect::<Vec<_>>();
+        let candidates = out.split_off(before);
+        out.extend(candidates.into_iter().filter(|id| fulfils(&values(*id), range)));
+    }
 }
 
 /// Returns whether the values of an index's keys fulfil the predicates under Cypher's comparisons.
-pub(crate) fn fulfils(values: &[Value], range: &IndexRange) -> bool {
+fn fulfils(values: &[Value], range: &IndexRange) -> bool {
     if values.iter().any(Value::is_null) {
         return false;
     }

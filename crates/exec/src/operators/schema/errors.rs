@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use samyama_graph::{
     ApplyError, ConstraintDefinition, ConstraintKind, Effect, EntityKind, Graph, IndexDefinition, KeyId,
-    NodeId, RelationshipId, Value, Violation, simple_type,
+    Value, Violation, simple_type,
 };
 
 use super::names::{constraint_kind, kind_name, provider};
@@ -165,17 +165,10 @@ fn entity_words(graph: &Graph, entity: EntityKind) -> (&'static str, &'static st
     }
 }
 
-fn stored(graph: &Graph, entity: EntityKind, id: u64, key: KeyId) -> Value {
-    match entity {
-        EntityKind::Node(_) => graph.node_property(NodeId(id), key),
-        EntityKind::Relationship(_) => graph.relationship_property(RelationshipId(id), key),
-    }
-}
-
 /// Returns whether the user may know that the entity exists and has values for the keys of the constraint.
 /// Messages say nothing about other entities, although their values count for the constraint.
 fn is_shown(graph: &Graph, constraint: &ConstraintDefinition, id: u64) -> bool {
-    constraint.keys.iter().all(|key| !stored(graph, constraint.entity, id, *key).is_null())
+    constraint.keys.iter().all(|key| !graph.entity_property(constraint.entity, id, *key).is_null())
 }
 
 /// Returns a value as Neo4j shows it in these messages: `'x'`, `['a', 'b']`, `1.5`.
@@ -193,7 +186,7 @@ fn values_of(graph: &Graph, constraint: &ConstraintDefinition, id: u64) -> Strin
         .keys
         .iter()
         .map(|key| {
-            let value = shown(&stored(graph, constraint.entity, id, *key));
+            let value = shown(&graph.entity_property(constraint.entity, id, *key));
             format!("`{}` = {value}", graph.property_key_name(*key))
         })
         .collect();
@@ -206,7 +199,7 @@ fn rule_text(graph: &Graph, constraint: &ConstraintDefinition, violation: &Viola
     let (id, key) = (violation.entity, graph.property_key_name(violation.key));
     match &constraint.kind {
         ConstraintKind::Type(text) => {
-            let value = stored(graph, constraint.entity, id, violation.key);
+            let value = graph.entity_property(constraint.entity, id, violation.key);
             let found = match simple_type(&value) {
                 Some(name) => name.to_owned(),
                 None => value.type_name().to_uppercase(),

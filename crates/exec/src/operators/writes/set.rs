@@ -113,18 +113,16 @@ fn set_property(
     check_storable(&value)?;
     let is_removal = value.is_null();
     let before = match context.graph().property_key(key) {
+        None if is_removal => return Ok(()),
         None => Value::Null,
         Some(key) => match entity {
             Entity::Node(id) => context.graph().node_property(id, key),
             Entity::Relationship(id) => context.graph().relationship_property(id, key),
         },
     };
-    if is_removal && before.is_null() {
-        return Ok(());
-    }
-    context.statement.counters.properties_set += 1;
-    // If the value stays the same, there is no effect for the log.
-    if identical(&before, &value) {
+    context.statement.counters.properties_set += u64::from(!(is_removal && before.is_null()));
+    // If the value stays the same, there is no effect for the log. But null may stand for a value that the user may not read.
+    if identical(&before, &value) && !(is_removal && context.graph().is_restricted()) {
         return Ok(());
     }
     let key = context.key_or_new(key)?;

@@ -102,7 +102,8 @@ fn equal_vectors_score_one_and_opposite_ones_zero() {
 
 #[test]
 fn searches_are_right_before_during_and_after_the_build() {
-    let bytes = indexed(Similarity::Cosine, |id| point(id, -0.5)).freeze().to_snapshot_bytes().unwrap();
+    let mut bytes = Vec::new();
+    crate::write_snapshot(&indexed(Similarity::Cosine, |id| point(id, -0.5)).freeze(), &mut bytes).unwrap();
     let view = read_snapshot(&mut &bytes[..]).unwrap();
     let mut builder = view.request_vector_builds().pop().expect("the index is large enough");
     assert_eq!((view.index_progress(INDEX), check(&view, -0.5, |_| true)), (0.0, LEN));

@@ -29,11 +29,10 @@ impl Frontend for Counting {
         } else {
             json!({"op": "AutoParameter", "index": 0})
         };
-        let projection =
-            json!({"op": "Projection", "input": {"op": "Argument"}, "slots": [0], "expressions": [value]});
+        let projection = json!({"op": "Projection", "info": {}, "input": {"op": "Argument", "info": {}}, "slots": [0], "expressions": [value]});
         let plan = json!({
             "version": 1, "kind": "r", "mode": "run", "slots": 1, "columns": [{"name": column}], "parameters": [],
-            "root": {"op": "ProduceResults", "input": projection, "slots": [0]},
+            "root": {"op": "ProduceResults", "info": {}, "input": projection, "slots": [0]},
             "cacheable": !request.text.contains("rand"),
             "notifications": warnings(&request.text),
         });

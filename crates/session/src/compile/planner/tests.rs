@@ -32,7 +32,7 @@ impl Frontend for Endless {
         }
         let plan = json!({
             "version": 1, "kind": "r", "mode": "run", "slots": 1, "columns": [], "parameters": [],
-            "root": {"op": "ProduceResults", "input": {"op": "Argument"}, "slots": []},
+            "root": {"op": "ProduceResults", "info": {}, "input": {"op": "Argument", "info": {}}, "slots": []},
         });
         Ok(rmp_serde::to_vec_named(&plan).expect("JSON fits into MessagePack"))
     }

@@ -22,7 +22,6 @@ use crate::forward::Seen;
 use crate::forward::zones::BundledZones;
 use crate::limits::{GRAPH_PULL_ROWS, TRANSCRIPT_BYTES_MAX, TRANSCRIPT_STATEMENTS_MAX};
 use crate::node::{NodeContext, Unsent};
-use crate::run::batches::add;
 use crate::run::summary::counters_of;
 
 /// How often a thread that waits for rows looks whether its statement is to end.
@@ -371,7 +370,7 @@ impl PartServer {
         let has_more = match reply? {
             PullReply::HasMore => true,
             PullReply::Done(summary) => {
-                add(&mut self.counters.lock(), &counters_of(&summary));
+                *self.counters.lock() += counters_of(&summary);
                 false
             }
         };
