@@ -113,16 +113,16 @@ fn no_prefix_and_no_flipped_byte_panics() {
 fn nested(operators: usize, expressions: usize) -> Vec<u8> {
     let mut bytes = b"\x87\xa7version\x01\xa4kind\xa1r\xa4mode\xa3run\xa5slots\x01".to_vec();
     bytes.extend(
-        b"\xa7columns\x90\xaaparameters\x90\xa4root\x83\xa2op\xaeProduceResults\xa5slots\x90\xa5input",
+        b"\xa7columns\x90\xaaparameters\x90\xa4root\x84\xa2op\xaeProduceResults\xa4info\x80\xa5slots\x90\xa5input",
     );
     for _ in 0..operators {
-        bytes.extend(b"\x82\xa2op\xa5Eager\xa5input");
+        bytes.extend(b"\x83\xa2op\xa5Eager\xa4info\x80\xa5input");
     }
-    bytes.extend(b"\x83\xa2op\xa6Filter\xa9predicate");
+    bytes.extend(b"\x84\xa2op\xa6Filter\xa4info\x80\xa9predicate");
     for _ in 0..expressions {
         bytes.extend(b"\x83\xa2op\xa5Unary\xa8operator\xa3not\xa7operand");
     }
-    bytes.extend(b"\x82\xa2op\xa7Literal\xa5value\xc0\xa5input\x81\xa2op\xa8Argument");
+    bytes.extend(b"\x82\xa2op\xa7Literal\xa5value\xc0\xa5input\x82\xa2op\xa8Argument\xa4info\x80");
     bytes
 }
 

@@ -77,8 +77,8 @@ impl Identity {
         let names = disk.list()?;
         let has_log = has_log(disks)?;
         let has_snapshot = disks.snapshots.list()?.iter().any(|name| name.starts_with("snap-"));
-        // Peers are met and snapshots are written only when there is a log.
-        let had_log = has_snapshot || names.iter().any(|name| name == "PEERS");
+        // Peers are met, snapshots are written and other groups are opened only when there is a log.
+        let had_log = has_snapshot || names.iter().any(|name| name == "PEERS" || name == "groups");
         if names.iter().any(|name| name == "IDENTITY") {
             let identity = Self::decode(&read_whole(disk, "IDENTITY")?)
                 .map_err(|what| refuse(format!("{}: {what}", disk.describe("IDENTITY"))))?;
@@ -90,13 +90,16 @@ impl Identity {
                     config.node_id
                 )));
             }
-            // The directory has no log yet, and the configuration may have been corrected since the first
-            // attempt.
-            let is_blank = !has_log && !had_log;
-            let first = Identity::first(config, identity.incarnation);
-            if is_blank && first != identity && (identity.initial_member || config.joins.is_some()) {
-                write_atomically(disk, "IDENTITY", &first.encode())?;
-                return Ok(first);
+            if !has_log && !had_log {
+                // The configuration may have been corrected since the first attempt. The incarnation is new, so that the
+                // peers refuse this node if it has had a log after all.
+                let is_configured = identity.initial_member || config.joins.is_some();
+                let blank = if is_configured {
+                    Identity::first(config, incarnation)
+                } else {
+                    Identity { incarnation, ..identity }
+                };
+                return write_atomically(disk, "IDENTITY", &blank.encode()).map(|()| blank);
             }
             if config.joins.is_some_and(|joins| joins != identity.cluster) {
                 return Err(refuse(format!(
@@ -105,7 +108,7 @@ impl Identity {
                     identity.cluster_text()
                 )));
             }
-            if had_log && !has_log {
+            if !has_log {
                 return Err(log_lost(disks));
             }
             return Ok(identity);

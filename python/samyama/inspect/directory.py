@@ -162,7 +162,7 @@ def _verify_log(verdict: Verdict, progress: Progress | None) -> None:
     verdict.log = log = read_log(directory, owner=owner, progress=note)
     if log.damage is not None:
         verdict.damages.append(log.damage)
-    elif not any(directory.iterdir()) and _had_log(verdict.directory):
+    elif not (log.segments or (directory / "CURRENT").exists()) and _had_log(verdict.directory):
         verdict.damages.append(Damage(directory, 0, "it is empty, and the node has had a log"))
     parts: defaultdict[int, Collector] = defaultdict(Collector)
     for segment in log.segments:

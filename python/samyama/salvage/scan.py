@@ -30,6 +30,7 @@ class GroupRecords:
     #: False if records are missing that may have changed ``last``.
     is_last_certain: bool = True
     committed: LogId | None = None
+    purged: LogId | None = None
     term: int = 0
 
     def entries_after(self, base: LogId | None) -> list[Entry]:
@@ -58,14 +59,19 @@ class GroupRecords:
                     self.following[None] = entry
                 elif self.is_last_certain or self.last == LogId(id.leader, id.index - 1):
                     self.following[self.last] = entry
+                elif self.purged is not None and id.index == self.purged.index + 1:
+                    # What a snapshot covers is committed, so no missing record has replaced it.
+                    self.following[self.purged] = entry
                 self.last, self.is_last_certain = id, True
                 self.term = max(self.term, id.leader.term)
             case Kind.vote, Vote(leader=leader):
                 self.term = max(self.term, leader.term)
             case Kind.truncation, (LogId() | None) as keep:
                 self._end_with(keep)
-            case Kind.purge, LogId() as id if self.last is None or self.last.index < id.index:
-                self.last = id
+            case Kind.purge, LogId() as id:
+                self.purged = id
+                if self.last is None or self.last.index < id.index:
+                    self.last = id
             case Kind.commit, LogId() as id:
                 self.committed = id
             case Kind.state, State(checkpoint=state, is_repeated=is_repeated):

@@ -13,6 +13,7 @@ from click.testing import CliRunner, Result
 
 import samyama
 from samyama.cli.log import command
+from samyama.cli.root import main
 from samyama.exits import Exit
 from samyama.inspect import (
     Entry,
@@ -263,9 +264,41 @@ def test_a_member_is_recognised_without_the_file_of_its_peers(tmp_path: Path) ->
         assert salvaged(source, "--standalone")[1] == {"neo4j": 1}
 
 
-def test_a_node_without_peers_and_snapshots_notices_that_its_log_is_gone(tmp_path: Path) -> None:
-    with samyama.open(tmp_path) as database:
+@pytest.mark.parametrize("also_lost", ["REPLICAS", "groups"])
+def test_a_node_without_peers_and_snapshots_notices_that_its_log_is_gone(
+    tmp_path: Path, also_lost: str
+) -> None:
+    data = tmp_path / "data"
+    with samyama.open(data) as database:
         database.execute_query("CREATE ()")
-    shutil.rmtree(tmp_path / "log")
+    (segment,) = data.glob("log/*.wal")
+    segment.rename(segment.with_suffix(".other"))
+    assert "has had a log" in str(verify(data).damages[0])
+    (data / also_lost).rename(tmp_path / also_lost)
     with pytest.raises(OSError, match="holds no log any more"):
-        samyama.open(tmp_path).close()
+        samyama.open(data).close()
+
+
+def test_a_directory_of_which_only_the_identity_is_left_is_another_disk_to_its_peers(
+    source: Path, tmp_path: Path
+) -> None:
+    (blank := tmp_path / "blank").mkdir()
+    shutil.copy(source / "IDENTITY", blank)
+    samyama.open(blank).close()
+    assert read_identity(blank).incarnation != read_identity(source).incarnation
+
+
+def test_a_database_that_begins_with_a_snapshot_survives_earlier_damage(tmp_path: Path) -> None:
+    (nodes := tmp_path / "nodes.csv").write_text(":ID\n1\n")
+    with Cluster(1) as cluster, BoltConnection(cluster.leader().bolt, timeout_s=60) as connection:
+        (node,) = cluster.nodes
+        connection.run("CREATE (:N {i: 0, text: '<neo4j 0>'})")
+        arguments = ["--nodes", str(nodes), "--to", f"bolt://{node.bolt}", "--database", "films"]
+        imported = CliRunner().invoke(main, ["import", *arguments])
+        assert imported.exit_code == 0, imported.output
+        connection.run("UNWIND range(0, 4) AS i CREATE (:N {i: i})", db="films")
+        node.kill()
+        source = Path(shutil.copytree(node.directory / "data", tmp_path / "source"))
+    file, record = place(source, "<neo4j 0>")
+    flip(file, record + 100)
+    assert salvaged(source)[1] == {"films": 5, "neo4j": 0}

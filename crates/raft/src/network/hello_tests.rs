@@ -233,6 +233,6 @@ async fn a_node_of_another_protocol_version_is_refused_with_both_versions() {
     assert!(
         !is_accepted
             && String::from_utf8_lossy(&answer)
-                .contains("peer protocol 3 was offered and this node speaks 5")
+                .contains("peer protocol 4 was offered and this node speaks 5")
     );
 }
