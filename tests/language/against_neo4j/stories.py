@@ -18,12 +18,16 @@ __all__ = ["compare"]
 
 #: Some statements would take Neo4j hours.
 TIMEOUT_MS = 5_000
+#: Neo4j Community has neither roles nor several databases. The first administrator would also switch authentication on here.
+NOT_COMPARED = ("composite_databases", "databases", "privileges", "roles", "users")
 
 
 def compare(
     script: Script, samyama: BoltConnection, neo4j: BoltConnection, known: KnownDifferences
 ) -> Iterator[Difference | None]:
     """For each statement how its answers differ, or None."""
+    if script.path.stem in NOT_COMPARED:
+        return
     for connection in (samyama, neo4j):
         _empty(connection)
     number = 0
