@@ -119,7 +119,7 @@ class _Scan:
         data, end, is_whole, seen = file.read_bytes(), 0, True, {SYSTEM}
         if number != self.due:
             self.skip_records()
-        self.due = number
+        self.due, is_sealed = number, False
         # The records can be read without the header.
         with suppress(Damage):
             self.groups[SYSTEM].note_state(read_header(file, number, data, self.owner).began_with)
@@ -131,15 +131,17 @@ class _Scan:
                 self.skip_records()
                 is_whole = False
             self.due, end = record.sequence + 1, record.offset + record.extent
+            is_sealed = record.kind is Kind.seal
             # A segment begins with the state of every group that exists.
             is_new = is_whole and record.group not in seen and record.kind is not Kind.state
             if is_new or record.kind is Kind.forget:
                 self.groups[record.group] = GroupRecords()
             seen.add(record.group)
             self.groups.setdefault(record.group, GroupRecords(is_last_certain=False)).note(record)
-            if is_whole and record.kind is Kind.seal:
+            if is_whole and is_sealed:
                 self.groups = {group: one for group, one in self.groups.items() if group in seen}
-        self.is_end_readable = end > 0 and len(data.rstrip(b"\0")) <= end
+        # A sealed segment may have had a successor that is lost.
+        self.is_end_readable = not is_sealed and end > 0 and len(data.rstrip(b"\0")) <= end
 
 
 def _records(data: bytes, seed: int, segment: int) -> Iterator[Record]:

@@ -11,7 +11,7 @@ import pytest
 
 import samyama
 from samyama.exits import Exit
-from samyama.inspect import Damage, read_identity, verify
+from samyama.inspect import Damage, read_identity, read_peers, verify
 from samyama.salvage import salvage
 from samyama.testing import Cluster, Node, StartFailed, wait_until
 
@@ -58,6 +58,26 @@ def test_another_nodes_directory(tmp_path: Path) -> None:
             "belongs to node 2, and this is node 1 (node.id): give the node its own directory"
             in said
         )
+
+
+def test_a_wiped_disk_is_refused_by_a_first_member_that_has_never_met_it(tmp_path: Path) -> None:
+    with closing(Cluster(3, directory=tmp_path)) as cluster:
+        first, wiped, late = cluster.nodes
+        first.start()
+        wiped.start()
+        wiped.wait_ready(60)
+        wiped.kill()
+        late.start()
+        wait_until(
+            "it to hear of the other", lambda: wiped.id in read_peers(late.directory / "data"), 60
+        )
+        first.kill()
+        shutil.rmtree(wiped.directory / "data")
+        late.kill()
+        late.start()
+        wiped.start()
+        wait_until("a refusal", lambda: "was here before with another disk" in wiped.log_text(), 60)
+        assert wiped.status("system").applied_index == 0
 
 
 def test_a_reused_id_with_a_wiped_disk(tmp_path: Path) -> None:

@@ -25,6 +25,7 @@ from samyama.inspect import (
     snapshots_of,
     verify,
 )
+from samyama.salvage import salvage
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection
 
@@ -207,6 +208,15 @@ def test_a_replaced_neo4j_is_saved_although_system_lists_the_one_before(tmp_path
     assert (group_of(source), len(replay(source).graph.nodes)) == (2, 1)
     damage_system(source, "clerk")
     assert salvaged(source)[1] == {"salvaged2": 1}
+
+
+def test_a_damaged_log_that_ends_with_a_seal_may_have_lost_more(
+    source: Path, tmp_path: Path
+) -> None:
+    file, record = place(source, "<films 6>")
+    flip(file, record + 100)
+    max(source.glob("log/*.wal")).unlink()
+    assert all(one.may_lose_more for one in salvage(source, tmp_path / "new").databases)
 
 
 def test_a_damaged_list_of_replicas_costs_nothing(source: Path) -> None:

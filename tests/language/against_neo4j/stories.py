@@ -18,7 +18,7 @@ __all__ = ["compare"]
 
 #: Some statements would take Neo4j hours.
 TIMEOUT_MS = 5_000
-#: Neo4j Community has neither roles nor several databases. The first administrator would also switch authentication on here.
+#: Neo4j Community has neither roles nor several databases. An administrator would also switch our authentication on.
 NOT_COMPARED = ("composite_databases", "databases", "privileges", "roles", "users")
 
 

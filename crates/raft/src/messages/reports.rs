@@ -33,6 +33,8 @@ pub struct NodeReport {
     /// How much later than planned its timers have fired in the last seconds, on average.
     pub lag_us: u32,
     pub replicas: BTreeMap<GroupId, ReplicaReport>,
+    /// The incarnations of the other members, as far as it knows them.
+    pub incarnations: Vec<(MemberId, u64)>,
 }
 
 /// Makes the report of this node, once its replicas are kept. The member of the system group answers with it.
