@@ -103,7 +103,7 @@ def command(
     Example: samyama import --nodes Person=people.csv --relationships KNOWS=knows.parquet --to data
     """
     if importlib.util.find_spec("pyarrow") is None:
-        raise click.UsageError("this command needs pyarrow: pip install 'samyama-db[arrow]'")
+        raise click.UsageError("this command needs pyarrow: pip install pyarrow")
     from samyama.importer.files import Dialect
     from samyama.importer.seed import build_seed
     from samyama.importer.sources import parse_source

@@ -98,7 +98,7 @@ pub enum Parallelism {
 }
 
 /// The column runtime takes plans up to this depth, which fit on the stack of any thread.
-const CHUNKS_LEVELS_MAX: usize = 100;
+const CHUNKS_LEVELS_MAX: usize = if cfg!(debug_assertions) { 24 } else { 100 };
 
 /// A piece of a column's name: text, or the number of a literal that the plan cache removed from the query
 /// text. The literal's source text is inserted there.
