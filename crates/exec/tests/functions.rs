@@ -6,7 +6,7 @@ mod common;
 use std::sync::Arc;
 
 use common::*;
-use samyama_exec::expression::functions::{all, element_id, id_of_element_id};
+use samyama_exec::expression::functions::{all, element_id};
 use samyama_exec::plan::{BinaryOperator as B, ComparisonOperator as C, Expression as E};
 use samyama_exec::{Access, Parameters};
 use samyama_graph::{Date, DateTime, Duration, LocalTime, NodeId, Time, Value, Zone};
@@ -317,8 +317,4 @@ fn element_ids_name_kind_and_database() {
         panic!("a node has one")
     };
     assert_eq!(&*text, "4:uuid:7");
-    assert_eq!(id_of_element_id(&text, '4', "uuid"), Some(7));
-    for (text, kind) in [("4:uuid:7", '5'), ("4:other:7", '4'), ("4:uuid:-7", '4'), ("7", '4'), ("", '4')] {
-        assert_eq!(id_of_element_id(text, kind, "uuid"), None, "{text}");
-    }
 }

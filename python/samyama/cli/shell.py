@@ -93,9 +93,7 @@ def command(
         raise click.UsageError("give a URI or --path, not both")
     try:
         if path is not None:
-            if path != "MEMORY" and not Path(path, "IDENTITY").expanduser().exists():
-                click.echo(f"samyama shell: {path} has no database; creating a new one.", err=True)
-            connection = connect_embedded(None if path == "MEMORY" else path)
+            connection = connect_embedded(None if path == "MEMORY" else _checked(path))
         else:
             connection = connect_remote(uri or URI_DEFAULT)
     except ValueError as error:
@@ -140,3 +138,13 @@ def command(
         sys.exit(failed.exit)
     finally:
         connection.close()
+
+
+def _checked(path: str) -> str:
+    """Return the path, and say so if a database will be created there. Raises: OSError: it has other files."""
+    names = {one.name for one in Path(path).expanduser().glob("*")} - {"lost+found"}
+    if not names:
+        click.echo(f"samyama shell: {path} has no database; creating a new one.", err=True)
+    elif not names & {"IDENTITY", "LOCK"}:
+        raise OSError(f"{path} is no database, and not empty: give a new or an empty directory")
+    return path

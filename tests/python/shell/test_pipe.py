@@ -30,6 +30,12 @@ def test_statements_come_through_standard_input() -> None:
     assert (done.returncode, done.stdout, done.stderr) == (0, "x\n1\n", "")
 
 
+def test_a_new_database_is_announced_and_never_created_among_other_files(tmp_path: Path) -> None:
+    assert "creating a new one" in shell("--path", str(tmp_path / "graph"), "-c", "RETURN 1").stderr
+    refused = shell("--path", str(tmp_path), "-c", "RETURN 1")
+    assert (refused.returncode, [one.name for one in tmp_path.iterdir()]) == (4, ["graph"])
+
+
 def test_what_is_said_goes_to_standard_error() -> None:
     done = shell(*MEMORY, "--summary", "-c", "CREATE (:A) RETURN 1 AS one")
     assert done.stdout == "one\n1\n"

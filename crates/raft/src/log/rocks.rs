@@ -311,6 +311,8 @@ mod tests {
 
     use super::super::{NodeLog, WriteProgress};
     use super::*;
+    use crate::Leadership;
+    use crate::log::EntryKind;
 
     const OWNER: [u8; 24] = [7; 24];
 

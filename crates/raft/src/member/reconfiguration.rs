@@ -95,8 +95,10 @@ pub(crate) async fn serve<T: Runtime>(
                 let outcome = take(&inner, &change).await;
                 match &outcome {
                     Ok(()) => tracing::info!("done: {change}"),
-                    // This is repeated many times a second while a new member receives a large snapshot.
-                    Err(error @ ChangeError::NotNow(_)) => tracing::debug!("{change}: {error}"),
+                    // The caller repeats these, many times a second while a new member receives a large snapshot.
+                    Err(error @ (ChangeError::NotNow(_) | ChangeError::NotLeader { .. })) => {
+                        tracing::debug!("{change}: {error}")
+                    }
                     Err(error) => tracing::warn!("{change}: {error}"),
                 }
                 *inner.watched.change.lock() = None;

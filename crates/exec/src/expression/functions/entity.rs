@@ -216,10 +216,3 @@ pub fn element_id(value: &Value, database_uuid: &str) -> Option<Value> {
         _ => None,
     }
 }
-
-/// Returns the id in an element id. `kind` is '4' for nodes and '5' for relationships. Returns None if the
-/// element id has another kind or another database.
-pub fn id_of_element_id(text: &str, kind: char, database_uuid: &str) -> Option<u64> {
-    let rest = text.strip_prefix(kind)?.strip_prefix(':')?;
-    rest.strip_prefix(database_uuid)?.strip_prefix(':')?.parse().ok()
-}
