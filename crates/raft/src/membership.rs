@@ -10,7 +10,7 @@
 //!   that added the member.
 //!
 //! The incarnation of a node that is not in the log yet is stored in the file `PEERS` when this node first
-//! meets it, or hears of it from another member.
+//! meets it. A new cluster gets its first database only when all members have met each other.
 //!
 //! If the last committed membership does not contain a node, and the node's id is not higher than the highest
 //! id ever used, the node was removed for good. It is told so when it connects. It can neither vote nor be
@@ -218,18 +218,6 @@ impl ClusterMembership {
             Some(known) if known == incarnation => Ok(()),
             Some(_) => Err(PeerRejection::Other(KnownPeers::another_disk(id))),
             None => self.met.check(id, incarnation).map_err(PeerRejection::Other),
-        }
-    }
-
-    /// Stores incarnations that another member knows, so that this node refuses a wiped member that it has never met.
-    pub(crate) fn learn(&self, incarnations: &[(MemberId, u64)]) {
-        for &(id, incarnation) in incarnations {
-            if self.is_member(id)
-                && self.incarnation(id).is_none()
-                && let Err(error) = self.met.check(id, incarnation)
-            {
-                tracing::warn!(member = id, error, "the incarnation of a member could not be stored");
-            }
         }
     }
 

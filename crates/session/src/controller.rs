@@ -27,7 +27,8 @@ pub async fn keep_placement(node_context: Arc<NodeContext>, seed: Option<String>
     let mut leader = raft.leader();
     loop {
         leader.mark_seen();
-        if raft.leader_now() == Some(node_context.settings.node)
+        if (node_context.catalog().is_initialised() || have_all_met(&node_context).await)
+            && raft.leader_now() == Some(node_context.settings.node)
             && !node_context.catalog().is_placed_on(&raft.status().members)
         {
             let done = run_command(
@@ -46,6 +47,16 @@ pub async fn keep_placement(node_context: Arc<NodeContext>, seed: Option<String>
             return;
         }
     }
+}
+
+/// Calls all members, and returns whether each has met all others. Until then nothing may be written, because a member whose disk
+/// is wiped could form a majority with one that has never met it (decision 0354).
+async fn have_all_met(node_context: &NodeContext) -> bool {
+    let members = node_context.system().raft.status().members;
+    let Some(replicas) = node_context.replicas() else { return members.len() == 1 };
+    let reports = replicas.ask_for_reports().await;
+    !members.is_empty()
+        && members.iter().all(|member| reports.0.get(&member.id).is_some_and(|report| report.has_met_all))
 }
 
 /// Runs an internal procedure as a transaction of `system`, on the writer of this node.

@@ -429,7 +429,7 @@ pub fn not_initialised() -> Failure {
     Failure::new(
         DATABASE_UNAVAILABLE,
         "08N09",
-        "This node knows no databases yet: a majority of the members has to run first.",
+        "This node knows no databases yet: all members of a new cluster have to run and reach each other once.",
     )
 }
 #[cfg(test)]

@@ -11,9 +11,10 @@ import pytest
 
 import samyama
 from samyama.exits import Exit
-from samyama.inspect import Damage, read_identity, read_peers, verify
+from samyama.inspect import Damage, read_identity, verify
 from samyama.salvage import salvage
 from samyama.testing import Cluster, Node, StartFailed, wait_until
+from samyama.testing.bolt import BoltConnection, BoltFailure
 
 pytestmark = pytest.mark.cluster
 
@@ -60,18 +61,24 @@ def test_another_nodes_directory(tmp_path: Path) -> None:
         )
 
 
-def test_a_wiped_disk_is_refused_by_a_first_member_that_has_never_met_it(tmp_path: Path) -> None:
-    with closing(Cluster(3, directory=tmp_path)) as cluster:
+def test_a_new_cluster_has_no_database_until_all_its_members_have_met(tmp_path: Path) -> None:
+    with closing(
+        Cluster(3, directory=tmp_path, settings={"reads": {"timeout_ms": 1000}})
+    ) as cluster:
         first, wiped, late = cluster.nodes
         first.start()
-        wiped.start()
-        wiped.wait_ready(60)
-        wiped.kill()
-        late.start()
-        wait_until(
-            "it to hear of the other", lambda: wiped.id in read_peers(late.directory / "data"), 60
-        )
+        for other in (wiped, late):
+            other.start()
+            leader = cluster.leader(database="system")
+            with (
+                BoltConnection(leader.bolt, timeout_s=60) as connection,
+                pytest.raises(BoltFailure, match="all members of a new cluster"),
+            ):
+                connection.run("CREATE ()")
+            other.kill()
+        cluster.start()
         first.kill()
+        wiped.kill()
         shutil.rmtree(wiped.directory / "data")
         late.kill()
         late.start()

@@ -33,8 +33,8 @@ pub struct NodeReport {
     /// How much later than planned its timers have fired in the last seconds, on average.
     pub lag_us: u32,
     pub replicas: BTreeMap<GroupId, ReplicaReport>,
-    /// The incarnations of the other members, as far as it knows them.
-    pub incarnations: Vec<(MemberId, u64)>,
+    /// Whether it knows the incarnation of every other member, and so would refuse any of them with a new disk.
+    pub has_met_all: bool,
 }
 
 /// Makes the report of this node, once its replicas are kept. The member of the system group answers with it.

@@ -1,5 +1,5 @@
 //! What each node tells the others about its replicas. Reports are for people, for routing, and for choosing the next step
-//! of a move. They may be out of date, so nothing that could lose data rests on them but incarnations, which never change.
+//! of a move. They may be out of date, so nothing that could lose data rests on them but `has_met_all`, which stays true.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -42,9 +42,8 @@ impl<T: Runtime> ReplicaManager<T> {
         };
         let replicas = states.into_iter().map(report).collect();
         let members = &self.environment.cluster_membership;
-        let incarnations =
-            members.others().into_iter().filter_map(|id| Some((id, members.incarnation(id)?))).collect();
-        NodeReport { lag_us: self.environment.heartbeats.lag.mean_us(), replicas, incarnations }
+        let has_met_all = members.others().into_iter().all(|id| members.incarnation(id).is_some());
+        NodeReport { lag_us: self.environment.heartbeats.lag.mean_us(), replicas, has_met_all }
     }
 
     pub(super) async fn ask_for_reports(&self) -> Arc<Reports> {
@@ -52,10 +51,7 @@ impl<T: Runtime> ReplicaManager<T> {
             let call = self.system.inner.call(node, Channel::Read, &Request::Report, ANSWER_TIMEOUT);
             async move {
                 match call.await.map(Response::decode) {
-                    Ok(Ok(Response::Report(report))) => {
-                        self.environment.cluster_membership.learn(&report.incarnations);
-                        Some((node, report))
-                    }
+                    Ok(Ok(Response::Report(report))) => Some((node, report)),
                     _ => None,
                 }
             }

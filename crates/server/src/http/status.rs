@@ -204,7 +204,7 @@ async fn unusable(node_context: &NodeContext, named: DatabaseLookup) -> Option<S
     let quarantined = |why| format!("the copy here is quarantined, because {why}");
     let database = match named {
         DatabaseLookup::Open(database) => database,
-        DatabaseLookup::Unknown => return Some("the cluster is being initialised".into()),
+        DatabaseLookup::Unknown => return Some("a new cluster waits until all its members have met".into()),
         DatabaseLookup::Opening(_) => return Some("this node is opening or receiving it".into()),
         DatabaseLookup::Quarantined(_, why) => return Some(quarantined(why)),
         DatabaseLookup::Elsewhere(_) | DatabaseLookup::Stopped | DatabaseLookup::Missing => return None,
