@@ -178,6 +178,9 @@ def _say(members: Members, what: str) -> None:
     voters = [str(member.id) for member in leader.members if member.voter]
     count = len(voters)
     click.echo(f"voters: {', '.join(voters)}")
+    if count == 2:
+        why = "or it begins a new, empty database when it loses its disk"
+        click.echo(f"a node that began alone now needs the setting cluster.join, {why}", err=True)
     if count % 2 == 0:
         spare = (count - 1) // 2
         click.echo(

@@ -87,6 +87,26 @@ def test_a_new_cluster_has_no_database_until_all_its_members_have_met(tmp_path: 
         assert wiped.status("system").applied_index == 0
 
 
+def test_the_first_node_of_a_grown_cluster_does_not_begin_anew_if_it_has_cluster_join() -> None:
+    with Cluster(1, spares=1) as cluster:
+        first, second = cluster.nodes[0], cluster.join()
+        first.environment["SAMYAMA_CLUSTER__JOIN"] = f'["{second.http}"]'
+        first.kill()
+        cluster.start()
+        first.kill()
+        shutil.rmtree(first.directory / "data")
+        assert "ids are used once" in refusal(first)
+
+
+def test_a_password_is_not_called_wrong_before_the_cluster_has_users() -> None:
+    with closing(Cluster(3, settings={"security": {"authentication": "on"}})) as cluster:
+        (node := cluster.nodes[0]).start()
+        wait_until("it to listen", lambda: "the node runs" in node.log_text(), 60)
+        auth = {"scheme": "basic", "principal": "neo4j", "credentials": "a long password"}
+        with pytest.raises(BoltFailure, match="all members of a new cluster"):
+            BoltConnection(node.bolt, auth=auth, timeout_s=60)
+
+
 def test_a_reused_id_with_a_wiped_disk(tmp_path: Path) -> None:
     with Cluster(3, directory=tmp_path) as cluster:
         with cluster.driver() as driver:

@@ -143,6 +143,9 @@ impl Security {
             "none" | "" => return Err(self.refused(&name, client, failures::not_logged_on())),
             other => return Err(self.refused(&name, client, failures::unknown_scheme(other))),
         }
+        if !self.catalog.load().is_initialised() {
+            return Err(failures::not_initialised());
+        }
         let password = auth.credentials.clone().unwrap_or_default();
         match self.check_password(&name, &password, client).await {
             Ok(_) => {
