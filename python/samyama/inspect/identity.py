@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from uuid import UUID
 
@@ -13,7 +15,7 @@ from samyama.inspect.damage import Damage
 
 __all__ = ["Identity", "read_identity", "read_peers", "read_replicas"]
 
-IDENTITY_BYTES, IDENTITY_VERSION = 47, 4
+IDENTITY_VERSION = 4
 _TOMBSTONE_BYTES = 40
 _PHASES = ("initial_member", "member", "removed", "quarantined")
 
@@ -38,8 +40,9 @@ class Identity(msgspec.Struct, frozen=True):
         return self.cluster + self.node.to_bytes(8, "little")
 
 
-def _checked(file: Path, magic: bytes, version: int) -> Cursor:
-    """Check magic, version and checksum, and return a cursor over the content between them."""
+@contextmanager
+def _checked(file: Path, magic: bytes, version: int) -> Iterator[Cursor]:
+    """Check magic, version and checksum, and yield a cursor over the content, which must be read to its end."""
     raw = file.read_bytes()
     if len(raw) < 12 or raw[:8] != magic:
         raise Damage(file, 0, f"it does not begin with {magic.decode()}")
@@ -52,15 +55,14 @@ def _checked(file: Path, magic: bytes, version: int) -> Cursor:
             " of Samyama that wrote it, and restore that into a new directory"
         )
         raise Damage(file, 8, what)
-    return cursor
+    yield cursor
+    cursor.expect_end("its content")
 
 
 def read_identity(directory: Path) -> Identity:
     """Read the identity of a node's data directory. Raises: Damage; FileNotFoundError."""
-    cursor = _checked(directory / "IDENTITY", b"SAMYNODE", IDENTITY_VERSION)
-    if cursor.left != IDENTITY_BYTES - 14:
-        raise cursor.damage("it has another length than an identity")
-    return Identity(cursor.take(16), cursor.u64(), cursor.u64(), cursor.flag())
+    with _checked(directory / "IDENTITY", b"SAMYNODE", IDENTITY_VERSION) as cursor:
+        return Identity(cursor.take(16), cursor.u64(), cursor.u64(), cursor.flag())
 
 
 def read_peers(directory: Path) -> dict[int, int]:
@@ -68,8 +70,8 @@ def read_peers(directory: Path) -> dict[int, int]:
     file = directory / "PEERS"
     if not file.exists():
         return {}
-    cursor = _checked(file, b"SAMYKNWN", IDENTITY_VERSION)
-    return {cursor.u64(): cursor.u64() for _ in range(cursor.u32())}
+    with _checked(file, b"SAMYKNWN", IDENTITY_VERSION) as cursor:
+        return {cursor.u64(): cursor.u64() for _ in range(cursor.u32())}
 
 
 def read_replicas(directory: Path) -> dict[int, str]:
@@ -82,14 +84,14 @@ def read_replicas(directory: Path) -> dict[int, str]:
         if any(directory.glob("log/*")):
             raise Damage(file, 0, "it is not there, and the node has a log")
         return {}
-    cursor = _checked(file, b"SAMYREPL", 2)
-    cursor.u32()
-    phases = {}
-    for _ in range(cursor.u32()):
-        group = cursor.u32()
-        phases[group] = cursor.variant(_PHASES, "phase of a replica")
-        if phases[group] == "quarantined":
-            cursor.take(cursor.u32())
-        if cursor.flag():
-            cursor.take(_TOMBSTONE_BYTES)
+    with _checked(file, b"SAMYREPL", 2) as cursor:
+        cursor.u32()
+        phases = {}
+        for _ in range(cursor.u32()):
+            group = cursor.u32()
+            phases[group] = cursor.variant(_PHASES, "phase of a replica")
+            if phases[group] == "quarantined":
+                cursor.take(cursor.u32())
+            if cursor.flag():
+                cursor.take(_TOMBSTONE_BYTES)
     return phases

@@ -17,6 +17,7 @@ from samyama.cli.root import main
 from samyama.exits import Exit
 from samyama.inspect import (
     Entry,
+    crc32c,
     group_of,
     read_identity,
     read_log,
@@ -222,6 +223,18 @@ def test_a_damaged_log_that_ends_with_a_seal_may_have_lost_more(
 def test_a_damaged_list_of_replicas_costs_nothing(source: Path) -> None:
     flip(source / "REPLICAS", 12)
     assert salvaged(source)[1] == WRITES
+
+
+@pytest.mark.parametrize("name", ["IDENTITY", "PEERS", "REPLICAS"])
+def test_trailing_bytes_are_damage_for_the_node_and_for_verify(source: Path, name: str) -> None:
+    no_peers = b"SAMYKNWN\x04\x00" + bytes(4)
+    content = (no_peers if name == "PEERS" else (source / name).read_bytes()[:-4]) + b"\0"
+    (source / name).write_bytes(content + crc32c(content).to_bytes(4, "little"))
+    with pytest.raises(OSError, match=name):
+        samyama.open(source)
+    (damage,) = verify(source).damages
+    assert name in str(damage)
+    assert "1 bytes are left" in str(damage)
 
 
 def test_a_lost_list_of_replicas_is_refused_and_can_be_salvaged(source: Path) -> None:
