@@ -405,3 +405,12 @@ fn a_large_snapshot_is_loaded_whole_or_refused_by_either_thread() {
     }
     assert!(error_of(&large_snapshot(1 << 20).0).ends_with("node 1048576 does not exist"));
 }
+
+#[test]
+fn an_index_id_without_a_successor_is_refused() {
+    let mut draft = prepared();
+    let first = draft.indexes().next().expect("an index").clone();
+    let last = IndexDefinition { id: IndexId(u32::MAX), name: Arc::from("last"), ..first };
+    assert!(matches!(draft.apply(&Effect::CreateIndex(last)), Err(ApplyError::Inconsistent(_))));
+    assert_eq!(draft.indexes().count(), 6);
+}

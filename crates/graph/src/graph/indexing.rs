@@ -57,9 +57,9 @@ impl Graph {
         constraint: Option<&ConstraintDefinition>,
     ) -> Result<(), ApplyError> {
         self.check_name(&definition.name)?;
-        if definition.keys.is_empty() || definition.id.0 < self.next_index {
+        if definition.keys.is_empty() || !(self.next_index..u32::MAX).contains(&definition.id.0) {
             return Err(ApplyError::Inconsistent(format!(
-                "index `{}` has no keys, or a used id",
+                "index `{}` has no keys, or an id that is used or too large",
                 definition.name
             )));
         }
