@@ -1142,9 +1142,8 @@ class Plan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     #: The database that the statement names with USE.
     database: str | None = None
     #: The graphs that USE names further on. The plan is right only if all of them are its own database.
-    #: Nearly all plans have none, and leave the field out.
     graphs: list[UsedGraph] = []
-    #: A plan without this field runs row by row. So does one that writes, that has more than 128
+    #: With None, the plan runs row by row. So does one that writes, that has more than 128
     #: slots, or that nests more than 100 levels deep.
     chunks: Chunks | None = None
 

@@ -8,7 +8,7 @@ use std::io;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
-use samyama_bytes::{FormatError, to_borsh};
+use samyama_bytes::{FormatError, ReadBytes, to_borsh};
 
 use self::reports::{ConfirmedMembers, NodeReport};
 use crate::log::{LogEntry, LogId, Vote};
@@ -164,8 +164,7 @@ pub enum Response {
 
 /// Bytes after the message are ignored, so that a later version can add fields.
 fn decode<M: BorshDeserialize>(mut message: &[u8]) -> io::Result<M> {
-    M::deserialize(&mut message)
-        .map_err(|error| FormatError(format!("a message from a peer: {error}")).into())
+    message.take_borsh().map_err(|error| FormatError(format!("a message from a peer: {error}")).into())
 }
 
 impl Request {

@@ -41,8 +41,9 @@ impl RelationshipIndexSeek {
         let keys: Option<Vec<_>> = self.keys.iter().map(|key| graph.property_key(key)).collect();
         let Some(keys) = keys else { return Ok(()) };
         let (entity, mut ids) = (EntityKind::Relationship(type_id), Vec::new());
+        let index = ordered_index(graph, entity, &keys);
         for range in &ranges {
-            find(graph, entity, ordered_index(graph, entity, &keys), &keys, range, &mut ids);
+            find(graph, entity, index, &keys, range, &mut ids);
         }
         for id in ids.into_iter().map(RelationshipId).rev() {
             let is_loop = graph.relationship(id).is_some_and(|ends| ends.start == ends.end);
