@@ -35,5 +35,7 @@ SETTINGS = {
     "storage.log": "RocksDB needs an engine of its own. `make test-rocksdb` tests it.",
     "load.csv_web_*": "They need a web server. The rows then take the same way as those of a file.",
     "security.web_origins": "It only decides whether a WebSocket is opened.",
+    "shares.percent_by_*": "They give single names other values of the percentages that are drawn.",
+    "shares.bytes_by_database": "It names databases, and refuses growth at the same place as limits.memory_bytes_max.",
     "oidc.*": "They need an identity provider, and only decide who a client is.",
 }

@@ -54,6 +54,12 @@ DRAWN: dict[str, tuple[int, int] | list[Any] | None] = {
     "log.slow_query_parameters": WHOLE,
     "security.authentication": WHOLE,
     "security.audit_file": ["audit.jsonl"],
+    "security.audit_file_bytes_max": WHOLE,
+    "security.staleness_max_ms": WHOLE,
+    "shares.processor_percent": WHOLE,
+    # With less, the clients of the campaign would not fit into the smallest limits.
+    "shares.user_percent": (50, 100),
+    "shares.database_percent": (50, 100),
     "tls.peers": WHOLE,
 }
 

@@ -105,6 +105,8 @@ pub enum PullReply {
 #[derive(Clone, Debug)]
 pub struct CommitReply {
     pub bookmark: Arc<str>,
+    /// The members that have not confirmed a change of users, privileges or databases.
+    pub members_not_reached: Vec<u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -133,11 +135,22 @@ pub trait RecordSink: Send {
     fn flush_if_full(&mut self) -> impl Future<Output = std::io::Result<()>> + Send;
 }
 
-/// The database behind a Bolt server. There is one backend per server.
+/// The memory for what one client has sent ahead, or has not sent completely.
+pub trait ReceiveMemory: Send + Sync {
+    /// Sets how many bytes the connection holds. Returns false, and changes nothing, if they are not left.
+    fn hold(&self, bytes: usize) -> bool;
+}
+
+/// The database behind a connection.
 pub trait Backend: Send + Sync + 'static {
     type Session: Session;
 
     fn connect(&self, info: ConnectionInfo) -> Self::Session;
+
+    /// Returns None if that memory has no limit.
+    fn receive_memory(&self) -> Option<Arc<dyn ReceiveMemory>> {
+        None
+    }
 }
 
 /// The database's side of one connection. The server calls the methods one after the other. Only the function

@@ -23,6 +23,7 @@ pub struct Config {
     pub storage: Storage,
     pub reads: Reads,
     pub limits: LimitsSection,
+    pub shares: SharesSection,
     pub load: Load,
     pub procedures: ProceduresSection,
     pub log: LogSection,
@@ -215,6 +216,19 @@ pub struct LimitsSection {
     pub commit_timeout_ms: u64,
 }
 
+/// How much of a node one user or database may take.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SharesSection {
+    pub user_percent: u64,
+    pub database_percent: u64,
+    pub processor_percent: u64,
+    pub percent_by_user: BTreeMap<String, u64>,
+    pub percent_by_database: BTreeMap<String, u64>,
+    /// The key `*` stands for all databases that are not named.
+    pub bytes_by_database: BTreeMap<String, u64>,
+}
+
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LogSection {
@@ -243,6 +257,8 @@ pub struct SecuritySection {
     pub initial_password_file: String,
     /// Empty if the events go to the node's log.
     pub audit_file: String,
+    pub audit_file_bytes_max: u64,
+    pub staleness_max_ms: u64,
     /// The sites whose pages may connect to Bolt, besides those of the cluster itself. `*` stands for all. If there are
     /// none, the pages of all sites may connect where they have to log on.
     pub web_origins: Vec<String>,

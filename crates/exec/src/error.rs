@@ -21,7 +21,7 @@ pub enum ErrorKind {
 }
 
 /// An error with everything that a client receives.
-#[derive(Clone, Debug, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct ExecError {
     pub kind: ErrorKind,

@@ -31,10 +31,10 @@ pub use error::{ErrorKind, ExecError};
 pub use execution::{Execution, Finished};
 pub use interface::procedure;
 pub use interface::resources::{
-    CompiledText, Constituents, FileSource, GraphQuery, GraphRows, InnerOutcome, InnerTransactions,
-    QueryCompiler, Resources, SharedMemory, SpareCores, SpillFile, SpillSpace,
+    CompiledText, Constituents, FileSource, GraphQuery, GraphRows, Growth, InnerOutcome, InnerTransactions,
+    QueryCompiler, Resources, Scheduler, SharedMemory, SpareCores, SpillFile, SpillSpace,
 };
-pub use interface::security::{ExternalUser, SecurityContext};
+pub use interface::security::{Authorization, ExternalUser, SecurityContext};
 pub use interface::waits::{CompletedWaits, Downloads};
 pub use interface::{Access, Caller, CancelFlag, ClockAndSeed, Counters, Limits, WaitLimits};
 pub use operators::schema::{analyzer_named, names as schema_names};

@@ -3,6 +3,7 @@
 //! Each call runs on a Python thread of its own (`samyama.procedures.host`), and sends requests to the thread of its
 //! statement. So Python never holds a reference to the graph, and the statement can end while the function still runs.
 
+use std::any::Any;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -18,7 +19,6 @@ use samyama_graph::{Map, Value};
 use samyama_procedures::NamedQuery;
 use samyama_replica::entities::GraphEntities;
 use samyama_session::failures::interned;
-use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::convert::{Collected, Opaque, from_procedure, rows_to_python};
 use crate::interpreter;
@@ -27,9 +27,6 @@ use crate::interpreter;
 const CANCEL_POLL_INTERVAL_S: f64 = 0.02;
 
 const STREAM_BATCH_BYTES: usize = 256 * 1024;
-
-/// Limits the calls that are open at one time, because each has a thread.
-static OPEN_CALLS: Semaphore = Semaphore::const_new(256);
 
 /// Returns the registry of all built-in procedures, of both languages.
 pub fn built_in(py: Python<'_>) -> PyResult<ProcedureRegistry> {
@@ -75,7 +72,7 @@ struct PythonCall {
     held_bytes: Arc<AtomicUsize>,
     /// The name and the arguments, as long as the rows can depend on nothing else.
     pure_call: Option<String>,
-    _permit: SemaphorePermit<'static>,
+    _permit: Option<Box<dyn Any + Send + Sync>>,
 }
 
 /// What a function asks for. `samyama.procedures.Context` explains the requests.
@@ -146,7 +143,8 @@ impl Procedure for PythonProcedure {
         }
         // The calls of users must not keep a command from running. It runs to its end, so the pool limits these.
         let is_command = self.declaration.is_internal && self.declaration.mode.may_write();
-        let _permit = OPEN_CALLS.try_acquire_many(u32::from(!is_command)).map_err(|_| too_many_calls())?;
+        let scheduler = context.caller().resources.scheduler.as_ref().filter(|_| !is_command);
+        let _permit = scheduler.map(|one| one.reserve_call().ok_or_else(too_many_calls)).transpose()?;
         let reply = Some(HostReply::table(&[], &[arguments.to_vec()], context));
         Ok(Box::new(PythonCall {
             call: in_python(context, |py| self.start.call0(py))?,

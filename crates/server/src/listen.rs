@@ -11,32 +11,29 @@ use samyama_bolt::{ConnectionError, ServerConfig, serve_connection, serve_stream
 use samyama_config::Config;
 use samyama_raft::network::{Acceptor, MaybeTls, PeerStream};
 use samyama_session::forward::zones::BundledZones;
-use samyama_session::memory::MemoryManager;
-use samyama_session::node::{ConnectionMetrics, NodeContext};
+use samyama_session::node::NodeContext;
+use samyama_session::security::{Actor, Event, Security};
+use samyama_session::shares::connections::{ClientConnection, Connections};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::mpsc;
 use tracing::Instrument;
 
 use crate::encryption::{AcceptedStream, Encryption, Unopened, end_with};
 use crate::files;
 use crate::limits::{KEEPALIVE_AFTER, KEEPALIVE_INTERVAL};
-use crate::statements::MeteredBackend;
+use crate::statements::{ConnectionBackend, MeteredBackend};
 use crate::web_pages::WebPages;
 
 /// What every Bolt connection needs.
 pub struct BoltListener {
     backend: Arc<MeteredBackend>,
-    connections: Arc<ConnectionMetrics>,
+    connections: Arc<Connections>,
     bolt: Arc<ServerConfig>,
     encryption: Arc<Encryption>,
-    /// One permit for each connection that may be open.
-    places: Arc<Semaphore>,
-    /// Whether there are fewer places than configured, because the process may not open enough sockets.
-    is_short_of_files: bool,
+
     node_context: Arc<NodeContext>,
-    /// Limits how often refused connections are logged.
-    refusals: LogThrottle,
+
     /// Limits how often connections that end with an error are logged.
     endings: LogThrottle,
 }
@@ -57,19 +54,23 @@ impl BoltListener {
         let scheme = if encryption.serves_plain() { "http" } else { "https" };
         let mut bolt = ServerConfig::new(format!("{scheme}://{}/", config.advertised().http), limits);
         bolt.zones = Arc::new(BundledZones);
-        bolt.memory = Arc::<MemoryManager>::clone(&node_context.memory);
+
         bolt.pages = Arc::new(WebPages::new(config.security.web_origins.clone(), Arc::clone(&node_context)));
         let connections_max = files::connections_max(config, files_max);
-        node_context.connections.most.store(connections_max as u64, Ordering::Relaxed);
+        let why_full = why_full(connections_max < config.limits.connections_max);
         Self {
             backend,
-            connections: Arc::clone(&node_context.connections),
+            connections: Connections::new(
+                &node_context.shares,
+                &node_context.connections,
+                connections_max as u64,
+                why_full,
+            ),
             bolt: Arc::new(bolt),
             encryption,
-            places: Arc::new(Semaphore::new(connections_max)),
+
             node_context,
-            is_short_of_files: connections_max < config.limits.connections_max,
-            refusals: LogThrottle::default(),
+
             endings: LogThrottle::default(),
         }
     }
@@ -78,33 +79,33 @@ impl BoltListener {
     /// its clients.
     fn serve(self: &Arc<Self>, stream: PeerStream, forwarded_by: Option<u64>) {
         notice_lost_peers(stream.socket());
-        let Ok(place) = Arc::clone(&self.places).try_acquire_owned() else {
-            self.connections.refused.fetch_add(1, Ordering::Relaxed);
-            if let Some(suppressed) = self.refusals.due() {
-                tracing::warn!(suppressed, "a connection was refused: {}", why_full(self.is_short_of_files));
-            }
-            return;
-        };
+
         samyama_base::polling::watch(stream.socket());
         let bolt_listener = Arc::clone(self);
-        bolt_listener.connections.open.fetch_add(1, Ordering::Relaxed);
+
         // At log level debug, each line about the connection names it by this span. At other levels the span
         // is off and costs nothing.
         let address = stream.socket().peer_addr().ok();
         let peer = address.map(|peer| peer.to_string()).unwrap_or_default();
         let span = tracing::debug_span!("connection", peer, forwarded_by);
+        let connection = self.connections.arrive(address);
         let serving = async move {
-            let throttle = &bolt_listener.node_context.security.throttle;
-            if forwarded_by.is_none() {
-                throttle.pause(address).await;
-            }
+            let Security { throttle, audit, .. } = &bolt_listener.node_context.security;
             let serving = pin!(async {
+                if forwarded_by.is_none() {
+                    throttle.pause(address).await;
+                }
                 failpoints::pass(Place::Connection);
-                bolt_listener.speak(stream, forwarded_by).await
+                bolt_listener.speak(stream, forwarded_by, Arc::clone(&connection)).await
             });
             // A panic can be contained here: everything that a connection holds is its own and is released
             // when it is dropped, as if its client had gone away.
-            match panics::contained_future(serving).await {
+            let Some(served) = connection.slot.unless_closed(panics::contained_future(serving)).await else {
+                return tracing::debug!(
+                    "a connection was closed: its user is gone, or too many have not logged on"
+                );
+            };
+            match served {
                 Err(id) => {
                     tracing::warn!(client = peer, "a connection was closed: a bug of Samyama, see {id}")
                 }
@@ -117,6 +118,9 @@ impl BoltListener {
                 Ok(Err(ConnectionError::Io(error))) => tracing::debug!(%error, "a connection broke off"),
                 Ok(Err(error)) => {
                     throttle.note(address);
+                    if let ConnectionError::Page(why) = &error {
+                        audit.note(Event::LogonFailed, Actor::new("", address), why);
+                    }
                     match bolt_listener.endings.due() {
                         Some(suppressed) => {
                             tracing::info!(client = peer, suppressed, %error, "a connection was ended")
@@ -125,16 +129,20 @@ impl BoltListener {
                     }
                 }
             }
-            bolt_listener.connections.open.fetch_sub(1, Ordering::Relaxed);
-            drop(place);
         };
         tokio::spawn(serving.instrument(span));
     }
 
     /// Speaks Bolt with a client, inside TLS if the client begins it. Members have done that already if they have to:
     /// they forward over connections that were opened on the peer port.
-    async fn speak(&self, stream: PeerStream, forwarded_by: Option<u64>) -> Result<(), ConnectionError> {
-        let (backend, bolt) = (Arc::clone(&self.backend), Arc::clone(&self.bolt));
+    async fn speak(
+        &self,
+        stream: PeerStream,
+        forwarded_by: Option<u64>,
+        connection: Arc<ClientConnection>,
+    ) -> Result<(), ConnectionError> {
+        let backend = Arc::new(ConnectionBackend { shared: Arc::clone(&self.backend), connection });
+        let bolt = Arc::clone(&self.bolt);
         let opened = match stream {
             MaybeTls::Tls(stream) => AcceptedStream::Encrypted(stream),
             MaybeTls::Plain(stream) if forwarded_by.is_some() || self.encryption.is_off() => {
@@ -193,7 +201,7 @@ pub async fn clients(listener: TcpListener, bolt_listener: Arc<BoltListener>) {
         if bolt_listener.node_context.lifecycle.is_draining() {
             continue;
         }
-        bolt_listener.connections.accepted.fetch_add(1, Ordering::Relaxed);
+        bolt_listener.node_context.connections.accepted.fetch_add(1, Ordering::Relaxed);
         // Small answers must not wait until there is more to send.
         drop(stream.set_nodelay(true));
         bolt_listener.serve(MaybeTls::Plain(stream), None);
@@ -206,7 +214,7 @@ pub async fn members(
     bolt_listener: Arc<BoltListener>,
 ) {
     while let Some((from, stream)) = streams.recv().await {
-        bolt_listener.connections.forwarded_in.fetch_add(1, Ordering::Relaxed);
+        bolt_listener.node_context.connections.forwarded_in.fetch_add(1, Ordering::Relaxed);
         // The stream was accepted by the runtime of consensus.
         match stream.move_here() {
             Ok(stream) => bolt_listener.serve(stream, Some(from)),

@@ -115,7 +115,7 @@ impl Node {
         let catalog = SharedCatalog::new();
         let machine = reconciler::machine(Arc::clone(&replica)).with_catalog(Arc::clone(&catalog));
         let inbound = Arc::new(Inbound::default());
-        let serving = serving_runtime(lifecycle.end_node(), config.node.poll_time())?;
+        let serving = serving_runtime(lifecycle.end_node(), config)?;
         let mut http = None;
         // HTTP is there while the log is read, which can take minutes: probes would end a node that is silent.
         let SystemLog { consensus, process: raft, thread } =
@@ -310,6 +310,7 @@ async fn serve(
     );
     let bolt_listener = Arc::new(bolt_listener);
     tokio::spawn(Arc::clone(&encryption).follow());
+    tokio::spawn(Arc::clone(&node_context).maintain_security());
     if let Some(tokens) = &node_context.security.tokens {
         tokio::spawn(Arc::clone(tokens).follow());
     }
@@ -449,13 +450,15 @@ fn about_directory(directory: &str, error: io::Error) -> io::Error {
 }
 
 /// Creates the serving runtime, with a thread for each core.
-fn serving_runtime(end_node: EndNode, poll_time: Duration) -> io::Result<Runtime> {
+fn serving_runtime(end_node: EndNode, config: &Config) -> io::Result<Runtime> {
+    // Each connection can have a long write. Those of one user must not take the threads of reads.
+    let writes_max = config.limits.connections_max.min(usize::MAX / 2);
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let mut builder = Builder::new_multi_thread();
-    let poller = Poller::for_runtime(&mut builder, poll_time)?;
+    let poller = Poller::for_runtime(&mut builder, config.node.poll_time())?;
     builder
         .worker_threads(cores)
-        .max_blocking_threads(2 * POOL_THREADS_MAX + COMPOSITES_MAX + STREAMS_WAITING_MAX)
+        .max_blocking_threads(writes_max + 2 * POOL_THREADS_MAX + COMPOSITES_MAX + STREAMS_WAITING_MAX)
         .thread_name("samyama-serve")
         .on_thread_start(move || {
             panics::belong_to(Some(Arc::clone(&end_node)));

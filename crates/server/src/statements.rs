@@ -5,6 +5,7 @@
 //! slowly. The values of parameters are the user's data, so they are only logged if the configuration says
 //! so.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::io;
@@ -15,22 +16,22 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use samyama_api::{
-    Auth, Backend, CommitReply, ConnectionInfo, Failure, PipelinedStatement, PullReply, RecordSink,
-    RouteRequest, RoutingTable, RunReply, Session, TransactionOptions,
+    Auth, Backend, CommitReply, ConnectionInfo, Failure, PipelinedStatement, PullReply, ReceiveMemory,
+    RecordSink, RouteRequest, RoutingTable, RunReply, Session, TransactionOptions,
 };
 use samyama_base::clock::now_ns;
 use samyama_base::histogram::Histogram;
 use samyama_base::shards::{SHARDS, own_shard};
 use samyama_graph::entity_records::Entities;
 use samyama_graph::{Map, Value};
+use samyama_session::admit::is_from_session;
 use samyama_session::admit::options::TransactionSettings;
 use samyama_session::compile::plan_cache::PlanSource;
 use samyama_session::node::NodeContext;
 use samyama_session::node::slow_statements::SlowStatement;
 use samyama_session::run::{ContainedSession, SessionFactory};
-
-/// The longest part of a query's text that is logged, in characters.
-const TEXT_CHARS_MAX: usize = 2_000;
+use samyama_session::security::redaction::{of_admitted, of_refused, password_position};
+use samyama_session::shares::connections::ClientConnection;
 
 /// Counters over the statements of all clients of this node.
 #[derive(Default)]
@@ -122,16 +123,27 @@ impl MeteredBackend {
     }
 }
 
-impl Backend for MeteredBackend {
+/// The backend of one connection.
+pub struct ConnectionBackend {
+    pub shared: Arc<MeteredBackend>,
+    pub connection: Arc<ClientConnection>,
+}
+
+impl Backend for ConnectionBackend {
     type Session = MeteredSession;
 
+    fn receive_memory(&self) -> Option<Arc<dyn ReceiveMemory>> {
+        Some(Arc::<ClientConnection>::clone(&self.connection))
+    }
+
     fn connect(&self, info: ConnectionInfo) -> MeteredSession {
+        let MeteredBackend { inner, metrics, slow } = &*self.shared;
         let (peer, forwarded_by) = (info.peer, info.forwarded_by);
         MeteredSession {
-            session: ContainedSession::new(self.inner.connect(info)),
-            node_context: Arc::clone(&self.inner.node_context),
-            metrics: Arc::clone(&self.metrics),
-            slow: self.slow,
+            session: ContainedSession::new(inner.connect(info, Arc::clone(&self.connection))),
+            node_context: Arc::clone(&inner.node_context),
+            metrics: Arc::clone(metrics),
+            slow: *slow,
             peer,
             forwarded_by,
             transaction: false,
@@ -212,19 +224,15 @@ impl MeteredSession {
             Some(PlanSource::Compiled) => "compiled",
             None => "unknown",
         };
-        if statement.plan.is_none() && statement.query.to_ascii_lowercase().contains("password") {
-            // It has failed before it was known where the password is.
-            tracing::warn!(
-                elapsed_ms = statement.spent.as_millis() as u64,
-                "slow query with a password, which failed"
-            );
-            return;
-        }
-        let parameters = self.slow.parameters.then(|| format!("{:?}", statement.parameters));
-        let mut query: String = statement.query.chars().take(TEXT_CHARS_MAX).collect();
-        if query.len() < statement.query.len() {
-            query.push('…');
-        }
+        let is_admitted = statement.plan.is_some();
+        let query = if is_admitted { of_admitted(&statement.query) } else { of_refused(&statement.query) };
+        let parameters = (self.slow.parameters
+            && is_admitted
+            && password_position(&statement.query).is_none())
+        .then(|| {
+            statement.parameters.iter().filter(|(name, _)| !is_from_session(name)).collect::<BTreeMap<_, _>>()
+        })
+        .map(|parameters| of_admitted(&format!("{parameters:?}")));
         self.node_context.slow.note(SlowStatement {
             at_ms: (now_ns() / 1_000_000) as i64,
             elapsed_ms: statement.spent.as_millis() as i64,

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use samyama_base::clock::now_ns;
 use samyama_base::log_throttle::LogThrottle;
-use samyama_exec::{CancelFlag, CompletedWaits, Parameters, Plan, Resources, SecurityContext};
+use samyama_exec::{CancelFlag, CompletedWaits, Parameters, Plan, SecurityContext};
 use samyama_graph::Value;
 use samyama_replica::engine::{Program, Statement};
 use samyama_replica::keys::TransactionKeys;
@@ -82,7 +82,7 @@ pub async fn run_command(
         cancel: CancelFlag::default(),
         exclusive_timeout: COMMAND_TIMEOUT,
         transaction_ns: now_ns(),
-        resources: Arc::new(Resources { memory: None, ..state.into_resources() }),
+        resources: Arc::new(state.into_resources()),
         security: SecurityContext::default(),
         keys: TransactionKeys::default(),
         takes_key: false,

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use samyama_api::Failure;
@@ -384,6 +385,27 @@ pub fn user_gone(name: &str) -> Failure {
     let what =
         format!("The user `{name}` was dropped, renamed or suspended since this connection was opened.");
     Failure::new(UNAUTHORIZED, FORBIDDEN_STATUS, what)
+}
+
+/// Returns the failure for a transaction whose user has lost a privilege. It may not need that one, so drivers try it again.
+pub fn rights_changed() -> Failure {
+    let what = "Run the transaction again: its user has lost a privilege since it began. Nothing of it was committed.";
+    Failure::new("Neo.TransientError.Transaction.Outdated", FORBIDDEN_STATUS, what)
+}
+
+/// Returns the failure of a node whose lease on its copy of `system` has ended.
+pub fn users_outdated(staleness_max: Duration) -> Failure {
+    let what = format!(
+        "This node refuses users, because they may have been changed: it has not heard from the leader of `system` within \
+         security.staleness_max_ms ({}), or not since its start. Use another node.",
+        staleness_max.as_millis()
+    );
+    Failure::new(UNAVAILABLE, FORBIDDEN_STATUS, what)
+}
+
+/// Returns whether a request was refused because of who has sent it.
+pub fn is_about_security(failure: &Failure) -> bool {
+    failure.gql_status == FORBIDDEN_STATUS || failure.code.starts_with("Neo.ClientError.Security.")
 }
 
 pub fn cannot_impersonate(name: &str) -> Failure {

@@ -21,5 +21,6 @@ pub mod procedures;
 mod resources;
 pub mod run;
 pub mod security;
+pub mod shares;
 mod sources;
 mod spill;

@@ -16,10 +16,7 @@ pub const TRANSCRIPT_STATEMENTS_MAX: usize = 256;
 pub const TRANSCRIPT_BYTES_MAX: usize = 1024 * 1024;
 
 /// The largest number of idle connections for forwarding that are kept to each member.
-pub const FORWARD_POOL_MAX: usize = 64;
-
-/// The largest number of users for whom idle connections are kept.
-pub const FORWARD_USERS_MAX: usize = 256;
+pub const FORWARD_POOL_MAX: usize = 96;
 
 /// A read that has more rows than this moves from the serving thread to the pool.
 pub const INLINE_READ_ROWS_MAX: usize = 2_000;
@@ -44,8 +41,8 @@ pub const GRAPH_PULL_ROWS: u64 = 1_000;
 /// stack.
 pub const STREAMS_WAITING_MAX: usize = 1_024;
 
-/// The number of pool threads for long reads. The runtime has as many threads again for long writes.
-pub const POOL_THREADS_MAX: usize = 16;
+/// The number of pool threads for long reads.
+pub const POOL_THREADS_MAX: usize = 24;
 
 /// The largest number of compilations that wait for a thread of the planner.
 pub const COMPILATIONS_WAITING_MAX: usize = 1_024;
@@ -74,3 +71,21 @@ pub const THREAD_PLAN_KEY_BYTES_MAX: usize = 4 * 1024;
 
 /// The least length of a new password. Neo4j has the same by default.
 pub const PASSWORD_CHARACTERS_MIN: usize = 8;
+
+/// The largest number of open calls of Python procedures. Each has a thread.
+pub const PYTHON_CALLS_MAX: usize = 256;
+
+/// The largest number of texts that users who are held to a share have at the planner. Further ones wait in turns.
+pub const COMPILATIONS_OF_USERS_MAX: usize = 32;
+
+/// Administrators may pass each limit on connections, transactions and threads by this many.
+pub const ADMINISTRATOR_RESERVE: u64 = 8;
+
+/// This many clients can try to log on when all connections are taken.
+pub const LOGON_RESERVE: u64 = 32;
+
+/// The largest size of the metadata of a transaction, which administrators must be able to list.
+pub const METADATA_BYTES_MAX: usize = 16 * 1024;
+
+/// The connections of a user who is gone stay open for this long, so that clients get the outcomes of their last commits.
+pub const CLOSE_GRACE: Duration = Duration::from_secs(2);

@@ -7,39 +7,28 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use samyama_base::os_usage::file_system;
-use samyama_config::Config;
 use samyama_exec::{ExecError, SpillFile, SpillSpace};
+
+use crate::shares::quota::{Permit, Quota};
+use crate::shares::tenant::Tenant;
 
 /// Queries leave this much of the disk free, because a node stops if its log cannot grow.
 const RESERVED_BYTES: u64 = 1 << 30;
 
-/// The space that all queries of a node share.
+/// The space that the queries of one session may use.
 #[derive(Clone)]
 pub struct Space {
-    directory: Arc<Path>,
-    bytes_max: u64,
-    used_bytes: Arc<AtomicU64>,
-}
-
-impl Space {
-    /// Returns None if the node keeps nothing on disk, or if queries may not use the disk.
-    pub fn new(config: &Config) -> Option<Self> {
-        let (directory, bytes_max) = (&config.node.data_directory, config.limits.spill_bytes_max);
-        (!directory.is_empty() && bytes_max > 0).then(|| Space {
-            directory: Path::new(directory).into(),
-            bytes_max,
-            used_bytes: Arc::default(),
-        })
-    }
+    pub directory: Arc<Path>,
+    pub quota: Arc<Quota>,
+    pub tenant: Arc<Tenant>,
 }
 
 impl SpillSpace for Space {
     fn create(&self) -> Result<Box<dyn SpillFile>, ExecError> {
         let file = tempfile::tempfile_in(&self.directory).map_err(refusal)?;
-        Ok(Box::new(Blocks { file, space: self.clone(), bytes: 0, blocks: Vec::new() }))
+        Ok(Box::new(Blocks { file, space: self.clone(), bytes: 0, blocks: Vec::new(), permits: Vec::new() }))
     }
 }
 
@@ -56,18 +45,19 @@ struct Blocks {
     bytes: u64,
     /// The offset, the length and the checksum of each block.
     blocks: Vec<(u64, usize, u32)>,
+    permits: Vec<Permit>,
 }
 
 impl SpillFile for Blocks {
     fn write(&mut self, block: &[u8]) -> Result<(), ExecError> {
         let (offset, length) = (self.bytes, block.len() as u64);
         self.bytes += length;
-        if self.space.used_bytes.fetch_add(length, Ordering::Relaxed) + length > self.space.bytes_max {
-            return Err(refusal(format!(
-                "limits.spill_bytes_max ({} bytes) is used up",
-                self.space.bytes_max
-            )));
-        }
+        let Space { quota, tenant, .. } = &self.space;
+        self.permits.push(quota.try_acquire(tenant, length).ok_or_else(|| {
+            let mut error = refusal(format!("limits.spill_bytes_max ({} bytes) is used up", quota.capacity));
+            error.message.extend(tenant.describe_shares());
+            error
+        })?);
         if file_system(&self.space.directory).is_some_and(|disk| disk.free_bytes < RESERVED_BYTES + length) {
             return Err(refusal("the disk is nearly full"));
         }
@@ -84,11 +74,5 @@ impl SpillFile for Blocks {
         } else {
             Err(refusal("the disk returned damaged data"))
         }
-    }
-}
-
-impl Drop for Blocks {
-    fn drop(&mut self) {
-        self.space.used_bytes.fetch_sub(self.bytes, Ordering::Relaxed);
     }
 }

@@ -52,6 +52,6 @@ def create_first_user(context: Context, name: str, password: str, must_change: b
     """Creates an administrator with this hash of a password, unless there is any user."""
     query = """
         MATCH (role:Role {name: 'admin'}) WHERE NOT EXISTS { (:User) }
-        CREATE (:User {name: $name, password: $password, passwordChangeRequired: $must_change, suspended: false})
-          -[:HAS_ROLE]->(role)"""
+        CREATE (:User {id: randomUUID(), name: $name, password: $password,
+          passwordChangeRequired: $must_change, suspended: false})-[:HAS_ROLE]->(role)"""
     context.run(query, name=name, password=password, must_change=must_change)

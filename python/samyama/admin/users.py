@@ -2,6 +2,7 @@
 
 import re
 from typing import Any
+from uuid import uuid4
 
 from samyama.admin.command import (
     ARGUMENT_ERROR,
@@ -29,6 +30,11 @@ def find_user(context: Context, name: str) -> dict[str, Any] | None:
 
 def _update(context: Context, name: str, changes: dict[str, Any]) -> None:
     context.run("MERGE (user:User {name: $name}) SET user += $changes", name=name, changes=changes)
+
+
+def _ending_sessions(user: dict[str, Any]) -> dict[str, int]:
+    """Returns the change that ends a user's sessions, also on a member that only sees the user active again."""
+    return {"sessionEpoch": user.get("sessionEpoch", 0) + 1}
 
 
 def _delete(context: Context, name: str, verb: str) -> None:
@@ -78,7 +84,9 @@ def define_user(
         )
     changes: dict[str, Any] = {"home": None} if removes_home_database else {}
     if operation.verb == "create":
-        changes |= {"passwordChangeRequired": True, "suspended": False}
+        changes |= {"id": str(uuid4()), "passwordChangeRequired": True, "suspended": False}
+    elif before and is_suspended:
+        changes |= _ending_sessions(before)
     given = {
         "password": password,
         "passwordChangeRequired": must_change_password,
@@ -116,12 +124,12 @@ def drop_user(context: Context, *, name: str, if_exists: bool) -> int:
 @command("RenameUser")
 def rename_user(context: Context, *, name: str, to: str, if_exists: bool) -> int:
     operation = Operation("rename", "user", name, to)
-    if not find_user(context, name):
+    if not (user := find_user(context, name)):
         if if_exists:
             return 0
         raise operation.failed(f"The user '{name}' does not exist.", NO_SUCH_USER)
     if find_user(context, to):
         raise operation.failed(f"User '{to}' already exists.", USER_EXISTS)
     _check_name(to)
-    _update(context, name, {"name": to})
+    _update(context, name, {"name": to} | _ending_sessions(user))
     return 1

@@ -26,6 +26,7 @@ __all__ = [
     "Reads",
     "Security",
     "Settings",
+    "Shares",
     "Storage",
     "Tls",
     "choices",
@@ -332,6 +333,51 @@ class Limits(_Section, frozen=True):
     ] = 5_000
 
 
+_Percent = Annotated[int, Meta(ge=1, le=100)]
+_DatabaseName = Annotated[str, Meta(pattern=r"^(?!system)[a-z][a-z0-9.-]*$")]
+_DatabaseNameOrAll = Annotated[str, Meta(pattern=r"^((?!system)[a-z][a-z0-9.-]*|\*)$")]
+
+
+class Shares(_Section, frozen=True):
+    user_percent: Annotated[
+        _Percent,
+        Meta(
+            description="A user may take this part of what the other users leave of a node's connections, transactions,"
+            " threads, memory and spill space. Administrators (SERVER MANAGEMENT) have no such limit."
+        ),
+    ] = 75
+    database_percent: Annotated[
+        _Percent,
+        Meta(
+            description="The same for a database, if there are several, and also for the memory of its graph. Keep it"
+            " above user_percent, so that one user cannot take all of it."
+        ),
+    ] = 90
+    processor_percent: Annotated[
+        _Percent,
+        Meta(
+            description="While other users are active, the statements of one user get at most this part of the cores."
+        ),
+    ] = 50
+    percent_by_user: Annotated[
+        dict[str, _Percent],
+        Meta(
+            description="Replaces user_percent and processor_percent for single users: `{ reports = 10 }`."
+        ),
+    ] = {}
+    percent_by_database: Annotated[
+        dict[_DatabaseName, _Percent],
+        Meta(description="Replaces database_percent for single databases: `{ trial = 5 }`."),
+    ] = {}
+    bytes_by_database: Annotated[
+        dict[_DatabaseNameOrAll, Bytes],
+        Meta(
+            description="A database of this size (metric samyama_graph_bytes) may not grow, which also bounds"
+            ' its snapshots: `{ trial = 50_000_000 }`. `"*"` stands for all other databases.'
+        ),
+    ] = {}
+
+
 class Load(_Section, frozen=True):
     csv_directory: Annotated[
         str,
@@ -406,10 +452,25 @@ class Security(_Section, frozen=True):
     audit_file: Annotated[
         str,
         Meta(
-            description="Logons and changes of users, privileges and the cluster are written here, as lines of JSON."
-            " Empty: into the node's log."
+            description="Logons, refusals and changes of users, privileges and the cluster are written here,"
+            " as lines of JSON. Empty: into the node's log."
         ),
     ] = ""
+    audit_file_bytes_max: Annotated[
+        Bytes,
+        Meta(
+            description="At this size the audit file is renamed to end in `.1`, in place of the last such file."
+        ),
+    ] = 1024 * 1024 * 1024
+    staleness_max_ms: Annotated[
+        int,
+        Meta(
+            ge=1_000,
+            le=365 * 86_400_000,
+            description="A member that has not heard from the leader of `system` for this long refuses users,"
+            " because they may have been dropped. Raise it for stale reads through longer partitions.",
+        ),
+    ] = 30_000
     web_origins: Annotated[
         list[str],
         Meta(
@@ -484,6 +545,9 @@ class Settings(_Section, frozen=True):
     storage: Annotated[Storage, Meta(description="The log on disk.")] = Storage()
     reads: Annotated[Reads, Meta(description="What reads promise.")] = Reads()
     limits: Annotated[Limits, Meta(description="Bounds; reaching one is a named error.")] = Limits()
+    shares: Annotated[
+        Shares, Meta(description="How much of a node one user or database may take.")
+    ] = Shares()
     load: Annotated[Load, Meta(description="What queries may read besides the graph.")] = Load()
     procedures: Annotated[
         Procedures, Meta(description="Procedures of one's own that queries may CALL.")

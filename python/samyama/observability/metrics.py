@@ -168,6 +168,12 @@ METRICS = (
         of="`members` (that forward), `clients`",
     ),
     _gauge("Graph", "graph_nodes", "nodes", "Nodes."),
+    _gauge(
+        "Graph",
+        "graph_bytes",
+        "bytes",
+        "Size of the data without indexes, as shares.bytes_by_database counts it.",
+    ),
     _gauge("Graph", "graph_relationships", "relationships", "Relationships."),
     _counter(
         "Graph",

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import json
 import re
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -13,6 +12,7 @@ from typing import Any
 import neo4j
 import pytest
 from neo4j.exceptions import AuthError, ClientError, Forbidden
+from tests.cluster.security.tenants import PASSWORD, audit, secured
 
 from samyama.cluster.client import fetch_text
 from samyama.testing import Cluster, Node, wait_until
@@ -20,7 +20,6 @@ from samyama.testing.bolt import BoltConnection, BoltFailure
 
 pytestmark = pytest.mark.cluster
 
-PASSWORD = "the first password"
 ADMIN = ("neo4j", PASSWORD)
 WHO = "SHOW CURRENT USER YIELD user RETURN user"
 PREFIX = "Neo.ClientError.Security."
@@ -29,12 +28,7 @@ PREFIX = "Neo.ClientError.Security."
 def with_authentication(size: int, directory: Path, *, links: bool = False) -> Cluster:
     """Make a cluster in which clients have to log on. It is not started yet."""
     log = {"slow_query_ms": 1, "slow_query_parameters": True}
-    audit = {"authentication": "on", "audit_file": "audit.jsonl"}
-    settings = {"security": audit, "log": log}
-    cluster = Cluster(size, settings=settings, directory=directory, links=links)
-    for node in cluster:
-        node.environment["SAMYAMA_INITIAL_PASSWORD"] = PASSWORD
-    return cluster
+    return secured(size, directory, links=links, log=log)
 
 
 @pytest.fixture(scope="module")
@@ -59,11 +53,6 @@ def refusal(node: Node, auth: tuple[str, str] | None, query: str = "RETURN 1") -
         ask(node, query, auth)
     assert refused.value.code is not None
     return refused.value.code.removeprefix(PREFIX)
-
-
-def audit(node: Node) -> list[dict[str, Any]]:
-    lines = (node.directory / "audit.jsonl").read_text("utf-8").splitlines()
-    return [json.loads(line) for line in lines]
 
 
 def test_the_queries_of_procedures_have_the_privileges_of_their_caller(node: Node) -> None:

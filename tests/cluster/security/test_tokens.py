@@ -182,20 +182,24 @@ def test_http_accepts_tokens(node: Node, provider: Provider) -> None:
     assert code(provider.token("olga", -1, groups=["db admins"])) == 401
 
 
-def test_a_token_that_expires_ends_no_transaction(node: Node, provider: Provider) -> None:
+def test_no_open_transaction_keeps_an_expired_token_alive(node: Node, provider: Provider) -> None:
     auth = bearer(provider.token("tim", 3, groups=["authors"]))
     with neo4j.GraphDatabase.driver(node.bolt_uri, auth=auth) as own, own.session() as session:
         transaction = session.begin_transaction()
         transaction.run("CREATE (:InTime)").consume()
-        wait_until("the end of the token", lambda: not own.verify_authentication(auth))
-        transaction.run("CREATE (:InTime)").consume()
-        transaction.commit()
+        with own.session() as other:
+            empty = other.begin_transaction()
+            wait_until("the end of the token", lambda: not own.verify_authentication(auth))
+            with pytest.raises(TokenExpired):
+                empty.run(WHO).consume()
+        with pytest.raises(TokenExpired):
+            transaction.commit()
         for _ in range(2):
             with pytest.raises(TokenExpired):
                 session.run(WHO).consume()
         with pytest.raises(TokenExpired):
             session.begin_transaction().run(WHO).consume()
-    assert ask(node, "MATCH (n:InTime) RETURN count(n)") == [2]
+    assert ask(node, "MATCH (n:InTime) RETURN count(n)") == [0]
 
 
 def test_drivers_renew_tokens_by_themselves(node: Node, provider: Provider) -> None:

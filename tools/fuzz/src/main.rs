@@ -11,7 +11,7 @@ use std::sync::{Arc, LazyLock};
 
 use samyama_bolt::client::RecordReader;
 use samyama_bolt::message::Request;
-use samyama_bolt::packstream::{Interner, write_record};
+use samyama_bolt::packstream::{Decoder, Interner, write_record};
 use samyama_bolt::{Dialect, ProtocolLimits, Version};
 use samyama_exec::fuzz as exec;
 use samyama_graph::entity_records::NoEntities;
@@ -83,14 +83,9 @@ fn text(bytes: &[u8]) -> String {
 /// Reads the bytes as a request of a client, and as a record of another member, which is then written again.
 fn packstream(bytes: &[u8]) {
     for (version, from_member) in [(Version::new(4, 4), false), (Version::new(5, 8), true)] {
-        drop(Request::read(
-            bytes,
-            version,
-            from_member,
-            &ProtocolLimits::default(),
-            &mut Interner::new(),
-            &BundledZones,
-        ));
+        let (limits, mut interner) = (ProtocolLimits::default(), Interner::new());
+        let mut decoder = Decoder::new(bytes, limits.nesting_depth_max, &mut interner, &BundledZones);
+        drop(Request::read(&mut decoder, version, from_member, &limits));
     }
     if let Ok(row) = RecordReader::new(Arc::new(BundledZones)).read(bytes) {
         for dialect in [Dialect::of(Version::new(4, 4), false), Dialect::of(Version::new(5, 8), true)] {

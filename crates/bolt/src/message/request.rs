@@ -8,7 +8,7 @@ use samyama_graph::{Map, Value};
 use super::options::{Pull, read_commit, read_options, read_route};
 use super::tag;
 use crate::limits::ProtocolLimits;
-use crate::packstream::{DecodeError, Decoder, Interner, Zones};
+use crate::packstream::{DecodeError, Decoder};
 use crate::state::RequestKind;
 use crate::version::Version;
 
@@ -69,14 +69,11 @@ impl Request {
     /// cannot continue. `from_member` is true if another member forwards for its client; it may send data that
     /// clients may not.
     pub fn read(
-        message: &[u8],
+        decoder: &mut Decoder<'_, '_>,
         version: Version,
         from_member: bool,
         limits: &ProtocolLimits,
-        interner: &mut Interner,
-        zones: &dyn Zones,
     ) -> Result<Request, DecodeError> {
-        let mut decoder = Decoder::new(message, limits.nesting_depth_max, interner, zones);
         let (tag, fields) = decoder.structure()?;
         let (kind, fields_expected) = known(tag, version, from_member)
             .ok_or_else(|| DecodeError::Field(format!("0x{tag:02X} is not a message of Bolt {version}")))?;
@@ -85,7 +82,7 @@ impl Request {
             let text = format!("{name} has {fields_expected} fields in Bolt {version}, not {fields}");
             return Err(DecodeError::Field(text));
         }
-        match read_fields(kind, &mut decoder, limits, from_member)
+        match read_fields(kind, decoder, limits, from_member)
             .and_then(|request| decoder.finish().map(|()| request))
         {
             Err(error) if error.concerns_one_value() => {

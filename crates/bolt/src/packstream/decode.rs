@@ -16,6 +16,13 @@ use super::zones::Zones;
 /// For how many elements memory is reserved before they have been read.
 const LIST_CAPACITY_FIRST: usize = 1024;
 
+/// The memory that a list or dictionary takes without its elements.
+const CONTAINER_BYTES: usize = 64;
+/// The memory that an element, a key or a value takes beside its bytes in the message.
+const ELEMENT_BYTES: usize = 32;
+/// Memory is reserved again whenever the values have grown by this. A message before authentication may not need more.
+const RESERVATION_STEP_BYTES: usize = 16 << 10;
+
 /// The reason why bytes cannot be decoded as a message.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum DecodeError {
@@ -45,6 +52,8 @@ pub enum DecodeError {
     /// Something exceeds a limit of the server. The text names the limit.
     #[error("{0}")]
     BeyondLimit(String),
+    #[error("the message has more values than there is memory for")]
+    OutOfMemory,
 }
 
 impl DecodeError {
@@ -65,18 +74,40 @@ pub struct Decoder<'a, 'c> {
     pub(super) zones: &'c dyn Zones,
     /// Whether nodes, relationships and paths are accepted. A server refuses them.
     pub(super) takes_entities: bool,
+    decoded_bytes: usize,
+    reserve: Option<&'c mut (dyn FnMut(usize) -> bool + Send)>,
 }
 
 impl<'a, 'c> Decoder<'a, 'c> {
     /// Creates a decoder for what a client has sent to a server.
     pub fn new(input: &'a [u8], depth_max: usize, interner: &'c mut Interner, zones: &'c dyn Zones) -> Self {
-        Self { input, at: 0, depth: 0, depth_max, interner, zones, takes_entities: false }
+        Self {
+            input,
+            at: 0,
+            depth: 0,
+            depth_max,
+            interner,
+            zones,
+            takes_entities: false,
+            decoded_bytes: 0,
+            reserve: None,
+        }
     }
 
     /// Makes the decoder accept nodes, relationships and paths, for what a server has sent to a client.
     pub fn with_entities(mut self) -> Self {
         self.takes_entities = true;
         self
+    }
+
+    /// Makes the decoder call `reserve` with [`Decoder::decoded_bytes`] before it allocates them, and fail if that returns false.
+    pub fn with_memory(self, reserve: &'c mut (dyn FnMut(usize) -> bool + Send)) -> Self {
+        Self { reserve: Some(reserve), ..self }
+    }
+
+    /// Returns an estimate of the memory that the values so far take beside their bytes in the message.
+    pub fn decoded_bytes(&self) -> usize {
+        self.decoded_bytes
     }
 
     pub fn remaining(&self) -> &'a [u8] {
@@ -256,11 +287,18 @@ impl<'a, 'c> Decoder<'a, 'c> {
     }
 
     /// Checks that a declared length is possible: a list of n elements takes at least n more bytes, a
-    /// dictionary of n pairs at least 2n.
-    fn check_fits(&self, declared: usize, bytes_each: usize) -> Result<usize, DecodeError> {
+    /// dictionary of n pairs at least 2n. Reserves the memory for them.
+    fn check_fits(&mut self, declared: usize, bytes_each: usize) -> Result<usize, DecodeError> {
         let remaining = self.input.len() - self.at;
         if declared.saturating_mul(bytes_each) > remaining {
             return Err(DecodeError::LengthBeyondInput { at: self.at, declared, remaining });
+        }
+        let steps_before = self.decoded_bytes / RESERVATION_STEP_BYTES;
+        self.decoded_bytes += CONTAINER_BYTES + declared * bytes_each * ELEMENT_BYTES;
+        if self.decoded_bytes / RESERVATION_STEP_BYTES > steps_before
+            && self.reserve.as_mut().is_some_and(|reserve| !reserve(self.decoded_bytes))
+        {
+            return Err(DecodeError::OutOfMemory);
         }
         Ok(declared)
     }

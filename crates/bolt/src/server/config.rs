@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use super::received::{ReceiveMemory, Unlimited};
 use crate::limits::ProtocolLimits;
 use crate::packstream::{UtcOnly, Zones};
 
@@ -27,8 +26,7 @@ pub struct ServerConfig {
     pub limits: ProtocolLimits,
     /// Decides which web pages may connect.
     pub pages: Arc<dyn PagePolicy>,
-    /// The memory for what clients send ahead, or have not sent completely.
-    pub memory: Arc<dyn ReceiveMemory>,
+
     /// The number in the next connection id.
     connections: AtomicU64,
 }
@@ -43,7 +41,7 @@ impl ServerConfig {
             zones: Arc::new(UtcOnly),
             limits,
             pages: Arc::new(NoPages),
-            memory: Arc::new(Unlimited),
+
             connections: AtomicU64::new(1),
         }
     }

@@ -84,7 +84,12 @@ where
     B: Backend,
 {
     let (reader, writer) = split(stream);
-    let mut input = InputBuffer::new(reader, Arc::clone(&config), caller.forwarded_by.is_some());
+    let mut input = InputBuffer::new(
+        reader,
+        Arc::clone(&config),
+        backend.receive_memory(),
+        caller.forwarded_by.is_some(),
+    );
     input.version = agreement.version;
     let mut connection = Connection::new(input, writer, caller, backend, config, agreement);
     let result = connection.serve().await;

@@ -301,6 +301,11 @@ where
         let reply = call!(self, |session| session.commit(forward))?;
         let mut summary = Summary::begin(&mut self.messages, tag::SUCCESS, self.dialect);
         summary.text("bookmark", &reply.bookmark);
+        if !reply.members_not_reached.is_empty() {
+            let mut members = summary.key("members_not_reached");
+            members.list(reply.members_not_reached.len());
+            reply.members_not_reached.iter().for_each(|id| members.integer(id.cast_signed()));
+        }
         summary.end();
         Ok(())
     }

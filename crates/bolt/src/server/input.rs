@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
-use samyama_api::PipelinedStatement;
+use samyama_api::{PipelinedStatement, ReceiveMemory};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::time::Sleep;
 
@@ -18,7 +18,7 @@ use super::web_socket::Misuse;
 use crate::chunk::{Dechunker, MessageTooLong};
 use crate::limits::{ANNOUNCED_MAX, BUFFER_BYTES_KEPT, FORWARD_BYTES_MAX};
 use crate::message::Request;
-use crate::packstream::Interner;
+use crate::packstream::{DecodeError, Decoder, Interner};
 use crate::version::Version;
 
 /// The size of one read when the bytes are only discarded.
@@ -35,6 +35,15 @@ pub(super) enum End {
     OutOfMemory,
 }
 
+/// A request that waits for its turn.
+struct Queued {
+    request: Request,
+    /// The size of its message.
+    bytes: usize,
+    /// The memory that it takes beside that. A null in a list has one byte in a message, and many more as a value.
+    decoded_bytes: usize,
+}
+
 pub(super) struct InputBuffer<R> {
     reader: R,
     dechunker: Dechunker,
@@ -46,11 +55,11 @@ pub(super) struct InputBuffer<R> {
     /// Whether the client has authenticated. Before that, messages must be short and only one is decoded at a
     /// time.
     pub authenticated: bool,
-    /// Requests that wait, each with the size of its message in bytes.
-    queue: VecDeque<(Request, usize)>,
+    queue: VecDeque<Queued>,
     /// When bytes were last read.
     received: Instant,
     queued_bytes: usize,
+    queued_decoded_bytes: usize,
     /// Counts the bytes of waiting requests and of messages that have not arrived completely.
     memory: Received,
     resets_queued: usize,
@@ -78,12 +87,17 @@ pub(super) async fn discard<R: AsyncRead + Unpin>(reader: &mut R, bytes_max: usi
 }
 
 impl<R: AsyncRead + Unpin> InputBuffer<R> {
-    pub fn new(reader: R, config: Arc<ServerConfig>, from_member: bool) -> Self {
+    pub fn new(
+        reader: R,
+        config: Arc<ServerConfig>,
+        memory: Option<Arc<dyn ReceiveMemory>>,
+        from_member: bool,
+    ) -> Self {
         Self {
             reader,
             dechunker: Dechunker::new(),
             interner: Interner::new(),
-            memory: Received::new(Arc::clone(&config.memory)),
+            memory: Received::new(memory),
             received: Instant::now(),
             config,
             version: Version::new(0, 0),
@@ -91,6 +105,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
             authenticated: false,
             queue: VecDeque::new(),
             queued_bytes: 0,
+            queued_decoded_bytes: 0,
             resets_queued: 0,
             end: None,
             ticker: None,
@@ -102,7 +117,8 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
         if self.queue.is_empty() {
             self.decode();
         }
-        let (request, bytes) = self.queue.pop_front()?;
+        let Queued { request, bytes, decoded_bytes } = self.queue.pop_front()?;
+        self.queued_decoded_bytes -= decoded_bytes;
         self.queued_bytes -= bytes;
         self.resets_queued -= usize::from(matches!(request, Request::Reset));
         Some(request)
@@ -115,7 +131,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
             return Vec::new();
         }
         let mut announced = Vec::new();
-        let mut requests = self.queue.iter().map(|(request, _)| request);
+        let mut requests = self.queue.iter().map(|queued| &queued.request);
         while let (Some(run), Some(Request::Pull(_) | Request::Discard(_))) =
             (requests.next(), requests.next())
         {
@@ -157,6 +173,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
     pub async fn fill(&mut self) {
         if self.queue.is_empty() {
             self.dechunker.shrink(BUFFER_BYTES_KEPT);
+            self.queue.shrink_to(BUFFER_BYTES_KEPT / size_of::<Queued>());
             // The connection may now be idle for hours, and must not keep the memory of its last request.
             self.count_memory();
         }
@@ -165,10 +182,13 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
         self.count_memory();
     }
 
+    fn held_bytes(&self) -> usize {
+        self.queued_bytes + self.queued_decoded_bytes + self.dechunker.pending_bytes()
+    }
+
     /// Counts the memory of what has arrived, and ends the connection if there is none left for it.
     fn count_memory(&mut self) {
-        let held = self.queued_bytes + self.dechunker.pending_bytes();
-        if !self.memory.hold(held) && self.end.is_none() {
+        if !self.memory.hold(self.held_bytes()) && self.end.is_none() {
             self.end = Some(End::OutOfMemory);
         }
     }
@@ -229,6 +249,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
             } else {
                 limits.message_bytes_max_before_authentication
             };
+            let held = self.held_bytes();
             let message = match self.dechunker.next_message(bytes_max) {
                 Ok(Some(message)) => message,
                 Ok(None) => return,
@@ -240,16 +261,23 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
                 }
             };
             let bytes = message.len();
-            let (interner, zones) = (&mut self.interner, &*self.config.zones);
-            match Request::read(message, self.version, self.from_member, limits, interner, zones) {
+            let mut reserve = |decoded| self.authenticated && self.memory.hold(held + decoded);
+            let decoder =
+                Decoder::new(message, limits.nesting_depth_max, &mut self.interner, &*self.config.zones);
+            let mut decoder = decoder.with_memory(&mut reserve);
+            let read = Request::read(&mut decoder, self.version, self.from_member, limits);
+            let decoded_bytes = size_of::<Queued>() + decoder.decoded_bytes();
+            match read {
                 Ok(mut request) => {
                     if let Request::Run { options, .. } = &mut request {
                         options.received = Some(self.received);
                     }
                     self.resets_queued += usize::from(matches!(request, Request::Reset));
                     self.queued_bytes += bytes;
-                    self.queue.push_back((request, bytes));
+                    self.queued_decoded_bytes += decoded_bytes;
+                    self.queue.push_back(Queued { request, bytes, decoded_bytes });
                 }
+                Err(DecodeError::OutOfMemory) if self.authenticated => self.end = Some(End::OutOfMemory),
                 Err(error) => {
                     self.end = Some(End::Broken(error.to_string()));
                     return;

@@ -19,5 +19,4 @@ mod web_socket;
 
 pub use config::{ConnectionError, PagePolicy, ServerConfig};
 pub use connection::{serve_connection, serve_stream};
-pub use received::ReceiveMemory;
 pub use web_socket::AnyStream;

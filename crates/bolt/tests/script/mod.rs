@@ -128,7 +128,7 @@ impl Session for ScriptSession {
 
     async fn commit(&mut self, _: Value) -> Result<CommitReply, Failure> {
         self.in_transaction = false;
-        Ok(CommitReply { bookmark: Arc::from("b") })
+        Ok(CommitReply { bookmark: Arc::from("b"), members_not_reached: Vec::new() })
     }
 
     async fn rollback(&mut self) -> Result<(), Failure> {

@@ -170,10 +170,16 @@ impl<'a> Context<'a> {
     }
 
     /// Returns an error if the statement was cancelled or has used up its time. Called at every batch, and
-    /// about every thousand iterations of a loop.
+    /// about every thousand iterations of a loop. A statement that has used more than its share of the processor pauses here.
     pub fn check(&self) -> Result<(), ExecError> {
         if self.cancel.is_raised() || self.stop.as_ref().is_some_and(CancelFlag::is_raised) {
             return Err(ExecError::cancelled());
+        }
+        if let Some(scheduler) = self.caller.resources.scheduler.as_ref().filter(|_| self.limits.may_wait) {
+            let pause = scheduler.checkpoint();
+            if !pause.is_zero() {
+                self.wait_limits().wait(pause)?;
+            }
         }
         if self.limits.deadline.is_none() && self.limits.budget.is_none() {
             return Ok(());

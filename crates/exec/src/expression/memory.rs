@@ -12,7 +12,7 @@
 use std::cell::Cell;
 use std::sync::Arc;
 
-use samyama_graph::{Copied, Value};
+use samyama_graph::{Copied, Graph, Map, Value};
 
 use super::shared_memory::{BYTES_FREE, Share};
 use crate::ExecError;
@@ -79,8 +79,13 @@ impl<'a> Memory<'a> {
     }
 
     /// Returns an error if the graph may not grow by `bytes`, and its indexes by `index_bytes`.
-    pub(crate) fn ensure_growth(&self, bytes: usize, index_bytes: usize) -> Result<(), ExecError> {
-        self.share.as_ref().map_or(Ok(()), |share| share.grow(bytes, index_bytes))
+    pub(crate) fn ensure_growth(
+        &self,
+        graph: &Graph,
+        bytes: usize,
+        index_bytes: usize,
+    ) -> Result<(), ExecError> {
+        self.share.as_ref().map_or(Ok(()), |share| share.grow(graph, bytes, index_bytes))
     }
 
     /// Counts the next charges for `operator`. Returns the operator that was set before, so that
@@ -182,16 +187,19 @@ pub fn value_bytes(value: &Value) -> usize {
         Value::String(s) => s.len() + 16,
         Value::Bytes(b) => b.len() + 16,
         Value::List(items) => 40 + items.iter().map(value_bytes).sum::<usize>(),
-        Value::Map(map) => 40 + map.iter().map(|(k, v)| k.len() + 32 + value_bytes(v)).sum::<usize>(),
+        Value::Map(map) => 40 + map_bytes(map),
         Value::Path(path) => 48 + path.steps.len() * size_of::<samyama_graph::PathStep>(),
-        Value::VirtualRelationship(one) => {
-            120 + one.properties.iter().map(|(k, v)| k.len() + 32 + value_bytes(v)).sum::<usize>()
-        }
+        Value::VirtualRelationship(one) => 120 + map_bytes(&one.properties),
         Value::Copied(copied) => copied_bytes(copied),
         Value::DateTime(_) | Value::Duration(_) | Value::Point(_) => 56,
         _ => 0,
     };
     size_of::<Value>() + heap
+}
+
+/// Estimates the memory of the entries of a map.
+pub fn map_bytes(map: &Map) -> usize {
+    map.iter().map(|(key, value)| key.len() + 32 + value_bytes(value)).sum()
 }
 
 /// Estimates the memory of a copy. The names of labels and types are shared by all rows.

@@ -41,8 +41,9 @@ pub(crate) use elements::Elements;
 pub(crate) use evaluate::apply_binary;
 pub(crate) use logic::compare as compare_values;
 pub use logic::{is_true, truth};
-pub use memory::{Memory, value_bytes};
+pub use memory::{Memory, map_bytes, value_bytes};
 pub(crate) use memory::{check_depth, check_new};
+pub use shared_memory::growth_of;
 pub use tokens::{KeyRef, LabelRef, TokenCache, TypeRef};
 
 pub(crate) use entity::{as_list, deleted_node, deleted_relationship, entity_properties, property_by_name};

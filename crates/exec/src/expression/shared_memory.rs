@@ -8,10 +8,10 @@ use std::cell::Cell;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use samyama_graph::{Effect, Value};
+use samyama_graph::{Effect, Graph, Value};
 
 use super::value_bytes;
-use crate::interface::resources::SharedMemory;
+use crate::interface::resources::{Growth, SharedMemory};
 use crate::{ExecError, WaitLimits};
 
 /// Nothing is taken for the first bytes of a statement, so that short statements do not all write one counter.
@@ -58,7 +58,7 @@ impl<'a> Share<'a> {
 
     fn wait_for(&self, bytes: usize) -> Result<(), ExecError> {
         if !self.wait_limits.may_wait {
-            return Err(if self.may_move { ExecError::budget_spent() } else { self.refusal() });
+            return Err(if self.may_move { ExecError::budget_spent() } else { self.memory.refusal() });
         }
         let others = self.memory.waiting().fetch_add(1, Ordering::Relaxed);
         let until = Instant::now() + TIMEOUT / (others as u32 + 1);
@@ -70,25 +70,26 @@ impl<'a> Share<'a> {
         }
         self.memory.waiting().fetch_sub(1, Ordering::Relaxed);
         waited?;
-        if is_taken { Ok(()) } else { Err(self.refusal()) }
-    }
-
-    fn refusal(&self) -> ExecError {
-        self.memory.note_refusal();
-        ExecError::shared_memory_used(self.memory.bytes_max())
+        if is_taken { Ok(()) } else { Err(self.memory.refusal()) }
     }
 
     /// Asks whether an effect may add `bytes` to the graph and `index_bytes` to its indexes. The latter do not add up, because they
     /// are not written to the log, and the server measures them once they are in use.
-    pub(crate) fn grow(&self, bytes: usize, index_bytes: usize) -> Result<(), ExecError> {
+    pub(crate) fn grow(&self, graph: &Graph, bytes: usize, index_bytes: usize) -> Result<(), ExecError> {
         let growth = self.growth.get() + bytes;
         let (counted, is_first) = (bytes + index_bytes, self.growth.get() == 0);
         // Later questions are about the whole next step, so the server measures for them.
         let next = if is_first { index_bytes } else { index_bytes.max(GROWTH_STEP_BYTES) };
         let allowed = match self.growth_allowed.get().checked_sub(counted) {
             Some(left @ 1..) => left,
-            _ if self.memory.may_grow(growth + next) => GROWTH_STEP_BYTES,
-            _ => return Err(ExecError::graph_may_not_grow(self.memory.bytes_max(), counted)),
+            _ => {
+                self.memory.check_growth(Growth {
+                    graph_bytes: graph.size_bytes(),
+                    statement_bytes: growth + next,
+                    next_bytes: counted,
+                })?;
+                GROWTH_STEP_BYTES
+            }
         };
         self.growth_allowed.set(allowed);
         self.growth.set(growth);
@@ -106,7 +107,7 @@ impl Drop for Share<'_> {
 
 /// Estimates what an effect adds to the memory of the graph, without its indexes. It is 0 for effects that only remove something,
 /// and for names, users and roles, which are few. `docs/operations/memory.md` has the measured figures.
-pub(crate) fn growth_of(effect: &Effect) -> usize {
+pub fn growth_of(effect: &Effect) -> usize {
     let property = |value: &Value| 16 + value_bytes(value);
     match effect {
         Effect::CreateNode { properties, .. } => {

@@ -24,6 +24,8 @@ pub struct Resources {
     pub memory: Option<Arc<dyn SharedMemory>>,
     /// None if a statement has only its own thread.
     pub cores: Option<&'static dyn SpareCores>,
+    /// None if the statement shares the processor with nobody.
+    pub scheduler: Option<Arc<dyn Scheduler>>,
     /// None if statements may not write rows to disk.
     pub spill: Option<Arc<dyn SpillSpace>>,
     pub files: Option<Arc<dyn FileSource>>,
@@ -131,6 +133,18 @@ pub trait SpareCores: Sync {
     fn share(&self, helpers: usize, help: &(dyn Fn(usize) + Sync), own: &mut dyn FnMut()) -> Vec<Duration>;
 }
 
+/// Keeps the statements of a session within their share of the processor and of threads.
+pub trait Scheduler: Send + Sync {
+    /// Begins to measure the processor time of this thread, on which a statement starts.
+    fn begin_run(&self);
+    /// Charges the time that this thread has used since the last call. Returns how long the statement should pause.
+    fn checkpoint(&self) -> Duration;
+    /// Charges the rest of the time.
+    fn end_run(&self);
+    /// Reserves a thread for a call of a Python procedure, until the result is dropped. Returns None if none is left.
+    fn reserve_call(&self) -> Option<Box<dyn Any + Send + Sync>>;
+}
+
 /// The disk space for rows that do not fit into memory.
 pub trait SpillSpace: Send + Sync {
     /// # Errors
@@ -149,17 +163,27 @@ pub trait SpillFile {
     fn read(&self, block: usize) -> Result<Vec<u8>, ExecError>;
 }
 
+/// How much a statement wants to add to a graph.
+#[derive(Clone, Copy, Debug)]
+pub struct Growth {
+    /// The size of the graph, with the changes of the transaction so far.
+    pub graph_bytes: u64,
+    /// What the statement has added, with what it may add before it asks again.
+    pub statement_bytes: usize,
+    /// What its next change adds.
+    pub next_bytes: usize,
+}
+
 /// The memory that all statements of a process share. The server implements it.
 pub trait SharedMemory: Send + Sync {
     /// Takes `bytes` until they are given back. Returns false, and takes nothing, if they are not left.
     fn take(&self, bytes: usize) -> bool;
     fn give_back(&self, bytes: usize);
-    /// Returns whether the graph may grow. `bytes` is what the statement has added so far.
-    fn may_grow(&self, bytes: usize) -> bool;
-    /// Notes that a statement fails because `take` gave it nothing.
-    fn note_refusal(&self);
+    /// # Errors
+    /// The graph may not grow by that much.
+    fn check_growth(&self, growth: Growth) -> Result<(), ExecError>;
+    /// Counts a statement that fails because `take` gave it nothing, and returns its error.
+    fn refusal(&self) -> ExecError;
     /// Returns the number of statements that wait for memory. The statements count themselves.
     fn waiting(&self) -> &AtomicUsize;
-    /// Returns the limit of the whole process.
-    fn bytes_max(&self) -> u64;
 }

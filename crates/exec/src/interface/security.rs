@@ -1,14 +1,16 @@
 //! The user on whose behalf a statement runs. Every privilege that a plan requires is checked here.
 
 use std::borrow::Cow;
+use std::fmt::Debug;
 use std::sync::Arc;
 
 use samyama_graph::{Graph, Requirement, Rights, View};
+use serde::{Deserialize, Serialize};
 
 use crate::{ExecError, Plan};
 
 /// A user whom a token names. The database may know a user of the same name, or not.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExternalUser {
     pub name: Arc<str>,
     /// The roles that the user has because of the token. Sorted and unique.
@@ -23,11 +25,24 @@ impl ExternalUser {
     }
 }
 
+/// The decision that has admitted a statement. It is checked again when the statement starts and when it commits.
+pub trait Authorization: Debug + Send + Sync {
+    /// `head` is the graph on which the writer is about to commit. In `system` it may have changes that are not applied yet.
+    ///
+    /// # Errors
+    /// The user is gone or has lost a privilege, or this node can no longer tell.
+    fn check(&self, head: Option<&Graph>) -> Result<(), ExecError>;
+}
+
 /// The user of a statement, and what the user may do. The default may do everything.
 #[derive(Clone, Debug, Default)]
 pub struct SecurityContext {
     /// The name of the user. None if nobody has to log on.
     pub user: Option<Arc<str>>,
+    /// Tells the user from earlier and later ones with the same name. None if nobody has to log on.
+    pub user_id: Option<Arc<str>>,
+    /// None if the rights cannot be taken away.
+    pub authorization: Option<Arc<dyn Authorization>>,
     /// What the user may do. None means everything.
     pub rights: Option<Arc<Rights>>,
     /// The user as the token says it. None if the user has not logged on with one.
@@ -51,6 +66,14 @@ impl SecurityContext {
     /// Returns whether the user may see all of a graph.
     pub fn sees_all_of(&self, graph: &Graph) -> bool {
         self.rights.as_ref().is_none_or(|rights| rights.show_all_of(graph))
+    }
+
+    /// Checks that the user still has these rights.
+    ///
+    /// # Errors
+    /// See [`Authorization::check`].
+    pub fn check_current(&self, head: Option<&Graph>) -> Result<(), ExecError> {
+        self.authorization.as_ref().map_or(Ok(()), |authorization| authorization.check(head))
     }
 
     /// Checks that the user may run a plan.

@@ -2,6 +2,7 @@
 //! all effects follow.
 
 use super::draft::{label_fact, property_fact, relationship_fact};
+use super::size::property_bytes;
 use crate::fingerprint::{Fact, FactHasher};
 use crate::index::schema_catalog::Numbers;
 use crate::limits::IDS_MAX;
@@ -197,12 +198,12 @@ impl Graph {
         }
         let old = self.store_for(fact).get(id, key).to_value();
         if !old.is_null() {
-            self.note(property_fact(fact, id, key, &old), false);
+            self.note_property(fact, id, key, &old, false);
         }
         if value.is_null() {
             self.store_for(fact).remove(id, Some(key));
         } else {
-            self.note(property_fact(fact, id, key, &value), true);
+            self.note_property(fact, id, key, &value, true);
             self.store_for(fact).insert(id, std::iter::once((key, value)));
         }
         Ok(())
@@ -340,9 +341,15 @@ impl Graph {
         Ok(list)
     }
 
+    fn note_property(&mut self, fact: Fact, id: u64, key: KeyId, value: &Value, is_there: bool) {
+        self.note(property_fact(fact, id, key, value), is_there);
+        let change = if is_there { u64::saturating_add } else { u64::saturating_sub };
+        self.property_bytes = change(self.property_bytes, property_bytes(value));
+    }
+
     fn note_properties(&mut self, fact: Fact, id: u64, properties: &Properties, is_there: bool) {
         for (key, value) in properties {
-            self.note(property_fact(fact, id, *key, value), is_there);
+            self.note_property(fact, id, *key, value, is_there);
         }
     }
 }

@@ -39,6 +39,12 @@ impl Rights {
         about.peek().is_some() && about.all(|privilege| !privilege.is_denied)
     }
 
+    /// Returns whether these rights have every grant of `earlier`, and no denial that it has not.
+    pub fn include(&self, earlier: &Rights) -> bool {
+        earlier.privileges.iter().all(|one| one.is_denied || self.privileges.contains(one))
+            && self.privileges.iter().all(|one| !one.is_denied || earlier.privileges.contains(one))
+    }
+
     /// Returns what the user may see and change in a graph with these names.
     pub(crate) fn resolved(&self, tokens: &Tokens) -> Arc<ResolvedPrivileges> {
         let mut kept = self.resolved.lock().unwrap_or_else(PoisonError::into_inner);

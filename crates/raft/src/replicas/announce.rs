@@ -9,11 +9,11 @@ use futures_util::future::{BoxFuture, join_all};
 use openraft::AsyncRuntime;
 
 use super::{ANSWER_TIMEOUT, Replicas};
-use crate::LogIndex;
 use crate::member::state::MemberState;
 use crate::messages::{Request, Response};
 use crate::network::Channel;
 use crate::runtime::Runtime;
+use crate::{LogIndex, MemberId};
 
 impl<T: Runtime> MemberState<T> {
     /// Answers [`Request::Applied`].
@@ -29,12 +29,17 @@ impl<T: Runtime> MemberState<T> {
 
 impl<T: Runtime> Replicas<T> {
     /// Waits until every other member of the cluster has applied the system group up to `index`. A node that is down, cut off or
-    /// far behind is waited for at most a second.
-    pub fn announce(&self, index: LogIndex) -> BoxFuture<'static, ()> {
+    /// far behind is waited for at most a second. Returns the members that have not confirmed it.
+    pub fn announce(&self, index: LogIndex) -> BoxFuture<'static, Vec<MemberId>> {
         let system = Arc::clone(&self.0.system.inner);
         Box::pin(async move {
             let ask = |node| system.call(node, Channel::Read, &Request::Applied { index }, ANSWER_TIMEOUT);
-            join_all(system.cluster_membership.others().into_iter().map(ask)).await;
+            let others: Vec<_> = system.cluster_membership.others().into_iter().collect();
+            let answers = join_all(others.iter().copied().map(ask)).await;
+            let unconfirmed = others.into_iter().zip(answers).filter_map(|(node, answer)| {
+                (!matches!(answer.map(Response::decode), Ok(Ok(Response::ReadIndex { .. })))).then_some(node)
+            });
+            unconfirmed.collect()
         })
     }
 }

@@ -61,6 +61,8 @@ impl SystemNode {
 
     fn into_user(self) -> User {
         User {
+            id: self.get("id", string).unwrap_or_else(|| self.text("name")),
+            session_epoch: self.get("sessionEpoch", number).unwrap_or(0),
             password: self.get("password", string),
             must_change_password: self.flag("passwordChangeRequired"),
             is_suspended: self.flag("suspended"),

@@ -47,6 +47,10 @@ pub struct SystemCatalog {
 
 #[derive(Debug)]
 pub struct User {
+    /// No other user has this id, before or after. It stays when the user is renamed.
+    pub id: Arc<str>,
+    /// Grows when the user is suspended or renamed, which ends all sessions of earlier epochs.
+    pub session_epoch: u64,
     /// The hash of the password in the PHC format (`$argon2id$...`).
     pub password: Option<Arc<str>>,
     /// Whether the user may do nothing but choose a new password.

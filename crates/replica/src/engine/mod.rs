@@ -105,6 +105,15 @@ impl Statement {
         Caller { resources: &self.resources, security: &self.security, waits: &self.waits }
     }
 
+    /// Runs `work`, and charges its processor time to the statement's user.
+    fn metered<T>(&self, work: impl FnOnce() -> T) -> T {
+        let Some(scheduler) = &self.resources.scheduler else { return work() };
+        scheduler.begin_run();
+        let result = work();
+        scheduler.end_run();
+        result
+    }
+
     fn limits(&self, run_on: RunOn) -> Limits {
         let (deadline, budget, may_wait) = match run_on {
             RunOn::SharedThreadUntil(budget) => (self.deadline, Some(budget), false),
@@ -167,10 +176,13 @@ pub fn run_write(
     draft: &mut Draft,
     run_on: RunOn,
 ) -> Result<WriteResult, Failed> {
+    let check = |dirty| statement.security.check_current(None).map_err(|error| Failed { error, dirty });
+    check(false)?;
     draft.act_for(statement.security.rights.as_ref());
     let result = panics::contained(|| {
         failpoints::pass(if matches!(run_on, RunOn::Pool) { Place::WriteOnPool } else { Place::Write });
-        execute_write(host, statement, draft, run_on)
+        let result = statement.metered(|| execute_write(host, statement, draft, run_on))?;
+        check(true).map(|()| result)
     });
     // Whatever has happened, the next statement on this draft may be that of another user.
     draft.act_for(None);
@@ -256,6 +268,7 @@ pub fn run_read(
     sink: impl FnMut(Batch) -> bool,
 ) -> Result<ReadDone, ExecError> {
     require_loaded(view)?;
+    statement.security.check_current(None)?;
     let timed = match (statement.was_long(), run_on) {
         // The work on a serving thread would be thrown away again.
         (Some(was_long), RunOn::SharedThreadUntil(_)) if was_long.load(Ordering::Relaxed) => {
@@ -266,7 +279,7 @@ pub fn run_read(
     };
     let result = panics::contained(|| {
         failpoints::pass(if matches!(run_on, RunOn::Pool) { Place::ReadOnPool } else { Place::Read });
-        execute_read(statement, &statement.security.sees(view), run_on, sink)
+        statement.metered(|| execute_read(statement, &statement.security.sees(view), run_on, sink))
     });
     if let Some((was_long, began)) = timed {
         was_long.store(began.elapsed() > INLINE_READ_BUDGET / 2, Ordering::Relaxed);

@@ -84,7 +84,7 @@ impl ForwardKey {
 }
 
 /// Returns the text under which the log knows the idempotency key of a user. It has a hash in place of the user's
-/// name, because names have any length. Without authentication there is no user, and the text is the key.
+/// id, which can have any length. Without authentication there is no user, and the text is the key.
 pub fn owned_key(user: Option<&str>, key: &Arc<str>) -> Arc<str> {
     let Some(user) = user else { return Arc::clone(key) };
     let hash = ring::digest::digest(&ring::digest::SHA256, user.as_bytes());

@@ -27,6 +27,7 @@ pub fn of_refusal(refusal: &Refusal) -> Failure {
             "50N05",
             "Transactions waited for each other; this one was ended so that the others go on. Run it again.",
         ),
+        Refusal::Unauthorized(error) => Failure::new(error.code, error.gql_status, error.message.clone()),
         Refusal::TimedOut => timed_out_waiting(),
         Refusal::Cancelled => Failure::terminated(),
         Refusal::Overloaded => Failure::new(

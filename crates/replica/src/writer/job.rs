@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use samyama_base::panics::{self, PanicId};
-use samyama_exec::{ExecError, ReadSet};
+use samyama_exec::{Authorization, ExecError, ReadSet};
 use samyama_graph::{Draft, Effect};
 use samyama_raft::{Leadership, LogIndex};
 use tokio::sync::oneshot;
@@ -35,6 +35,10 @@ pub struct Transaction {
     pub(super) client_key: Option<Arc<str>>,
     /// What its statements were answered so far (`crate::answer`). It is kept only with an idempotency key.
     pub(super) answers: Vec<u8>,
+    /// The decisions that have admitted its statements. All of them must still hold at COMMIT.
+    pub(super) authorizations: Vec<Arc<dyn Authorization>>,
+    /// An estimate of the memory that its changes take.
+    pub changes_bytes: usize,
 }
 
 impl Transaction {
@@ -235,6 +239,8 @@ pub enum Refusal {
     },
     /// The disk is full. The text says what to do.
     NoRoom(Arc<str>),
+    /// The user no longer has the rights with which the transaction has run.
+    Unauthorized(ExecError),
     /// An administrator has made the database read-only.
     ReadOnly,
     /// The job before it did not run to its end, or has to run again. Nothing of this one takes effect.

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use samyama_exec::expression::growth_of;
 use samyama_exec::{ExecError, ReadSet};
 use samyama_graph::{Draft, Effect};
 
@@ -35,6 +36,8 @@ impl Core {
             spoilt: false,
             client_key,
             answers: Vec::new(),
+            authorizations: Vec::new(),
+            changes_bytes: 0,
         })
     }
 
@@ -110,7 +113,11 @@ impl Core {
         todo: &mut PendingActions,
     ) {
         let Some(open) = &mut self.open else { return self.restore(job, transaction) };
-        let mut result = match result {
+        let authorization = job.statement().and_then(|statement| statement.security.authorization.clone());
+        let authorized = authorization.as_ref().map_or(Ok(()), |one| one.check(Some(open.head.draft())));
+        transaction.authorizations.extend(authorization);
+        transaction.authorizations.dedup_by(|one, other| Arc::ptr_eq(one, other));
+        let mut result = match authorized.and(result) {
             Ok(result) => result,
             Err(error) => {
                 // A failed statement ends its transaction.
@@ -156,6 +163,8 @@ impl Core {
         }
         transaction.reads.extend(&result.reads);
         transaction.effects.extend(effects.iter().cloned());
+        transaction.changes_bytes +=
+            effects.iter().map(|one| size_of::<Effect>() + growth_of(one)).sum::<usize>();
         if !effects.is_empty() && job.statement().is_none_or(|statement| statement.may_lock()) {
             let seen = (&transaction.reads, &transaction.before);
             open.locks.add(transaction.id, seen, effects.into(), self.host.now());
@@ -198,7 +207,11 @@ impl Core {
             KeyStatus::New if self.replica.is_read_only() && !transaction.effects.is_empty() => {
                 Some(Refusal::ReadOnly)
             }
-            KeyStatus::New => None,
+            KeyStatus::New => {
+                let mut checks =
+                    transaction.authorizations.iter().map(|one| one.check(Some(open.head.draft())));
+                checks.find_map(Result::err).map(Refusal::Unauthorized)
+            }
             // If the client runs the transaction again, it gets the answer of the one that has the key.
             KeyStatus::OnHead | KeyStatus::Applied(_) => Some(taken_key()),
             KeyStatus::Refused(refusal) => Some(refusal),

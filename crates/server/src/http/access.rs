@@ -5,6 +5,7 @@
 //!   the address of this node.
 //! - Metrics, health and the console's files are for everybody. If clients have to log on, everything else needs a
 //!   user (HTTP Basic, or Bearer with a token) with the privilege SHOW SERVERS, and changes need SERVER MANAGEMENT.
+//! - A node whose lease on its copy of `system` has ended shows users only `/status`, which operators need to repair the cluster.
 
 use std::net::SocketAddr;
 
@@ -15,19 +16,20 @@ use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::header::{AUTHORIZATION, HOST, HeaderName, HeaderValue, ORIGIN, WWW_AUTHENTICATE};
 use hyper::{Request, Response, StatusCode};
-use samyama_api::Auth;
+use samyama_api::{Auth, Failure};
 use samyama_graph::Action;
 use samyama_raft::MembershipState;
-use samyama_session::security::principal::Principal;
-use samyama_session::security::{CATCH_UP_TIMEOUT, Identity, LogonOrigin};
+use samyama_session::failures;
+use samyama_session::security::{Actor, CATCH_UP_TIMEOUT, Event, Identity, LogonOrigin};
 
-use super::routes::Route;
+use super::routes::{GetRoute, Route};
 use super::{Handlers, text};
 use crate::web_pages::is_own_name;
 
 /// The parts of a request that tell who asks.
 pub struct RequestOrigin {
     is_change: bool,
+    needs_lease: bool,
     /// None if no user is needed.
     action: Option<Action>,
     host: Option<String>,
@@ -44,6 +46,7 @@ impl RequestOrigin {
         };
         Self {
             is_change: matches!(route, Route::Post(_)),
+            needs_lease: !matches!(route, Route::Get(Some(GetRoute::Status))),
             action: route.action(),
             host: header(HOST),
             origin: header(ORIGIN),
@@ -55,10 +58,14 @@ impl RequestOrigin {
     /// Returns the name of the user who asks, which is empty if nobody has to log on. Returns the answer to the
     /// request if it is refused.
     pub async fn check(&self, handlers: &Handlers) -> Result<String, Response<Full<Bytes>>> {
+        let (system, security) = (handlers.node_context.system(), &handlers.node_context.security);
+        let audit = |event, user: &str, why: &str| {
+            security.audit.note(event, Actor::new(user, self.peer), &format!("HTTP: {why}"))
+        };
         if let Some(why) = self.not_trusted(handlers) {
+            audit(Event::LogonFailed, "", why);
             return Err(text(StatusCode::FORBIDDEN, format!("{why}\n")));
         }
-        let (system, security) = (handlers.node_context.system(), &handlers.node_context.security);
         let requires_logon = security.requires_logon();
         // A node that waits to be added to a cluster knows no users. It has no data either, and whoever adds it has
         // to read its status.
@@ -68,30 +75,44 @@ impl RequestOrigin {
         };
         let header = self.authorization.as_deref();
         let Some(auth) = header.and_then(|header| basic(header).or_else(|| bearer(header))) else {
-            return Err(log_on("this page needs the name and the password of a user, or a token"));
+            let why = "this page needs the name and the password of a user, or a token";
+            audit(Event::LogonFailed, "", why);
+            return Err(log_on(why));
         };
         let client = LogonOrigin { address: self.peer, is_forwarded: false };
         let logged_on = security.log_on(&auth, client).await;
-        let principal = logged_on.map_err(|failure| log_on(&failure.message))?.principal;
+        let principal = logged_on.map_err(|failure| log_on(&failure.message))?;
         let name = principal.name().to_owned();
-        let mut checked = Self::check_privilege(action, handlers, principal.clone());
+        let identity = Identity::new(&security.authority, principal, false);
+        let mut checked = self.check_privilege(action, handlers, &identity);
         // The user may have got the privilege on another node a moment ago.
-        if checked.is_err() && system.catch_up(CATCH_UP_TIMEOUT).await {
-            checked = Self::check_privilege(action, handlers, principal);
+        if checked.is_err() && security.authority.catch_up(CATCH_UP_TIMEOUT).await {
+            checked = self.check_privilege(action, handlers, &identity);
         }
-        checked.map_err(|why| text(StatusCode::FORBIDDEN, format!("{why}\n")))?;
-        Ok(name)
+        let Err(Failure { code, message, .. }) = checked else { return Ok(name) };
+        audit(Event::Forbidden, &name, &message);
+        let status = if code == failures::UNAVAILABLE {
+            StatusCode::SERVICE_UNAVAILABLE
+        } else {
+            StatusCode::FORBIDDEN
+        };
+        Err(text(status, format!("{message}\n")))
     }
 
-    fn check_privilege(action: Action, handlers: &Handlers, principal: Principal) -> Result<(), String> {
-        let (system, security) = (handlers.node_context.system(), &handlers.node_context.security);
-        let security_context = Identity::new(principal, false).security_context(security, &system.name, None);
-        let security_context = security_context.map_err(|failure| failure.message)?;
-        if security_context.must_change_password {
-            return Err(samyama_session::failures::credentials_expired().message);
+    fn check_privilege(
+        &self,
+        action: Action,
+        handlers: &Handlers,
+        identity: &Identity,
+    ) -> Result<(), Failure> {
+        if self.needs_lease {
+            handlers.node_context.security.authority.check_lease()?;
         }
-
-        security_context.demand(&action.into()).map_err(|error| error.message)
+        let context = identity.administration_context(&handlers.node_context.system().name)?;
+        if context.must_change_password {
+            return Err(failures::credentials_expired());
+        }
+        context.demand(&action.into()).map_err(|error| failures::of_execution(&error, false))
     }
 
     /// Returns why the request is not trusted, whoever asks. Returns None if it is.

@@ -10,7 +10,6 @@ use samyama_base::{os_usage, panics};
 use samyama_raft::{MemberStatus, RaftStatus, Role};
 use samyama_replica::state::Published;
 use samyama_session::database::Database;
-use samyama_session::limits::{POOL_THREADS_MAX, STREAMS_WAITING_MAX};
 use samyama_session::memory::MemoryManager;
 use samyama_session::node::lifecycle::Lifecycle;
 
@@ -180,6 +179,7 @@ fn writer(page: &mut MetricsPage<'_>) {
 
 fn graph_and_queries(page: &mut MetricsPage<'_>, handlers: &Handlers) {
     page.each("graph_nodes", |of| of.published.view.node_count());
+    page.each("graph_bytes", |of| of.published.view.size_bytes());
     page.each("graph_relationships", |of| of.published.view.relationship_count());
     page.each("graph_transactions_total", |of| of.published.view.transaction_number());
     page.each_labelled("plan_cache_lookups_total", |of| {
@@ -199,16 +199,10 @@ fn graph_and_queries(page: &mut MetricsPage<'_>, handlers: &Handlers) {
     page.each("plan_cache_evictions_total", |of| of.database.plans.evictions());
     let node_context = &handlers.node_context;
     page.value("planner_queue_length", node_context.planner.queue_length());
-    page.value(
-        "pool_threads_busy",
-        POOL_THREADS_MAX.saturating_sub(node_context.pool.available_permits()) as u64,
-    );
-    page.value("transactions_open", node_context.transactions_open.load(Ordering::Relaxed) as u64);
-    page.value("results_unsent_bytes", node_context.unsent_bytes.load(Ordering::Relaxed) as u64);
-    page.value(
-        "results_waiting",
-        STREAMS_WAITING_MAX.saturating_sub(node_context.streams_waiting.available_permits()) as u64,
-    );
+    page.value("pool_threads_busy", node_context.shares.read_threads.used());
+    page.value("transactions_open", node_context.shares.transactions.used());
+    page.value("results_unsent_bytes", node_context.shares.unsent_bytes.load(Ordering::Relaxed) as u64);
+    page.value("results_waiting", node_context.shares.streams_waiting.used());
 }
 
 fn clients(page: &mut MetricsPage<'_>, handlers: &Handlers) {

@@ -11,7 +11,7 @@ mod routes;
 mod seed;
 mod status;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -38,10 +38,10 @@ use samyama_replica::catalog::DEFAULT_DATABASE;
 use samyama_session::database::Database;
 use samyama_session::node::NodeContext;
 use samyama_session::node::databases::DatabaseLookup;
-use samyama_session::security::Event;
+use samyama_session::security::{Actor, Event};
+use samyama_session::shares::address_slots::AddressSlots;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::task::AbortHandle;
 
 use self::access::RequestOrigin;
 use self::exposition::Exposition;
@@ -50,9 +50,12 @@ use crate::encryption::{AcceptedStream, Encryption, Unopened, end_with};
 use crate::starting::Starting;
 use crate::statements::StatementMetrics;
 
-/// The largest number of HTTP connections at a time. A further one takes the place of the oldest, so that a
+/// The largest number of HTTP connections at a time. A further one takes the place of another, so that a
 /// health probe always gets through. What a request has begun goes on without its connection.
-const CONNECTIONS_MAX: usize = 64;
+const CONNECTIONS_MAX: u64 = 64;
+
+/// The largest size of the headers of a request. Tokens and cookies take a few kilobytes.
+const HEAD_BYTES_MAX: usize = 64 * 1024;
 
 /// A connection that sends no request for this long is closed.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
@@ -100,18 +103,13 @@ impl HttpState {
 pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
     let acceptor = Acceptor::new(listener, "an HTTP connection");
     let refusals = Arc::new(LogThrottle::default());
-    let mut open: VecDeque<AbortHandle> = VecDeque::new();
+    let slots = Arc::new(AddressSlots::default());
     loop {
         let stream = acceptor.next().await;
-        open.retain(|connection| !connection.is_finished());
-        if open.len() >= CONNECTIONS_MAX
-            && let Some(oldest) = open.pop_front()
-        {
-            oldest.abort();
-        }
+        let slot = slots.arrive(stream.peer_addr().ok(), CONNECTIONS_MAX);
         let (http_state, refusals) = (Arc::clone(&http_state), Arc::clone(&refusals));
         let serving = async move {
-            if let Err(error) = serve_client(stream, &http_state).await {
+            if let Some(Err(error)) = slot.unless_closed(serve_client(stream, &http_state)).await {
                 let suppressed = matches!(error, Unopened::Refused(_)).then(|| refusals.due()).flatten();
                 match suppressed {
                     Some(suppressed) => tracing::info!(suppressed, %error, "an HTTP connection was ended"),
@@ -119,7 +117,7 @@ pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
                 }
             }
         };
-        open.push_back(tokio::spawn(serving).abort_handle());
+        tokio::spawn(serving);
     }
 }
 
@@ -181,7 +179,7 @@ async fn serve_requests(
         }
     });
     let mut http = http1::Builder::new();
-    http.timer(TokioTimer::new()).header_read_timeout(HEAD_TIMEOUT);
+    http.timer(TokioTimer::new()).header_read_timeout(HEAD_TIMEOUT).max_buf_size(HEAD_BYTES_MAX);
     let served = http.serve_connection(TokioIo::new(stream), service).await;
     served.err().is_none_or(|error| !error.is_parse())
 }
@@ -220,7 +218,7 @@ async fn answer(
             let path = request.uri().path().to_owned();
             let response = admin::answer(handlers, route, &variable, request).await;
             let what = format!("POST {path}: {}", response.status());
-            handlers.node_context.security.audit.note(Event::Administration, &user, peer, &what);
+            handlers.node_context.security.audit.note(Event::Administration, Actor::new(&user, peer), &what);
             response
         }
         Route::OtherMethod => {

@@ -22,7 +22,10 @@ pub const SETTINGS: &str = r#"{
                "uncommitted_bytes_max": 1048576, "commit_timeout_ms": 5000},
     "load": {"csv_directory": "", "csv_web_allowed": [], "csv_web_bytes_max": 1048576, "csv_web_timeout_ms": 1000}, "procedures": {"file": ""}, "log": {"level": "error", "format": "text",
     "slow_query_ms": 0, "slow_query_parameters": false},
-    "security": {"authentication": "auto", "initial_password_file": "", "audit_file": "", "web_origins": []},
+    "security": {"authentication": "auto", "initial_password_file": "", "audit_file": "", "audit_file_bytes_max": 1048576,
+                 "staleness_max_ms": 30000, "web_origins": []},
+    "shares": {"user_percent": 75, "database_percent": 90, "processor_percent": 50, "percent_by_user": {}, "percent_by_database": {},
+               "bytes_by_database": {}},
     "oidc": {"issuer": "", "audience": "", "keys_file": "", "keys_url": "", "user_claim": "sub", "groups_claim": "", "group_roles": {}}
 }"#;
 

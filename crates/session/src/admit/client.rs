@@ -5,18 +5,18 @@ use std::time::Instant;
 
 use samyama_api::{Auth, ConnectionInfo, Failure, RouteRequest, RoutingTable};
 use samyama_graph::Map;
-use samyama_replica::catalog::DEFAULT_DATABASE;
+use samyama_replica::catalog::{DEFAULT_DATABASE, SYSTEM};
 
 use super::databases::{Databases, SessionDatabase};
 use super::options::TransactionSettings;
-use super::security_context;
 use crate::compile::plan_cache::Prepared;
 use crate::failures::{self, of_compilation};
 use crate::node::NodeContext;
 use crate::node::interrupt::Interrupt;
 use crate::node::sessions::SessionRegistration;
 use crate::security::principal::Principal;
-use crate::security::{Event, Identity, LoggedOn};
+use crate::security::{Actor, Event, Identity};
+use crate::shares::connections::ClientConnection;
 
 /// The part of a session that resolves and admits statements. It knows nothing of results, nor of how statements run.
 pub struct ClientContext {
@@ -28,6 +28,8 @@ pub struct ClientContext {
     pub(crate) identity: Identity,
     /// What the client has sent to log on, if it was not checked because authentication is off.
     pub(crate) unchecked: Option<Auth>,
+    /// The user whom the last transaction has asked to impersonate, for the audit log.
+    impersonated: Option<String>,
     /// Ends what the session is doing, from another task.
     pub(crate) interrupt: Arc<Interrupt>,
     /// The entry of this session in the registry.
@@ -41,15 +43,22 @@ impl ClientContext {
         node_context: &Arc<NodeContext>,
         info: Arc<ConnectionInfo>,
         principal: Principal,
+        connection: Option<Arc<ClientConnection>>,
     ) -> Self {
         let interrupt = Arc::new(Interrupt::default());
-        let registration = node_context.registry.enter(Arc::clone(&info), Arc::clone(&interrupt));
+        let registration = node_context.registry.enter(Arc::clone(&info), Arc::clone(&interrupt), connection);
+        registration.note_user(&principal);
         Self {
-            databases: Databases::new(Arc::clone(node_context), registration.own_transaction()),
+            databases: Databases::new(
+                Arc::clone(node_context),
+                registration.own_transaction(),
+                principal.clone(),
+            ),
             registration,
             node_context: Arc::clone(node_context),
-            identity: Identity::new(principal, info.forwarded_by.is_some()),
+            identity: Identity::new(&node_context.security.authority, principal, info.forwarded_by.is_some()),
             unchecked: None,
+            impersonated: None,
             info,
             interrupt,
             written_at: Instant::now(),
@@ -57,17 +66,31 @@ impl ClientContext {
     }
 
     pub(crate) async fn authenticate(&mut self, auth: Auth) -> Result<(), Failure> {
-        self.become_client(Principal::Nobody.into());
-
-        let logging_on = Box::pin(self.node_context.security.log_on(&auth, self.origin()));
-        let logged_on = self.interrupt.guard(logging_on).await??;
-        self.unchecked = matches!(logged_on.principal, Principal::Claimed(_)).then_some(auth);
-        self.become_client(logged_on);
+        self.become_client(Principal::Nobody);
+        let (security, origin) = (&self.node_context.security, self.origin());
+        let refused =
+            |failure| security.refused(auth.principal.as_deref().unwrap_or_default(), origin, failure);
+        if security.requires_logon() && !origin.is_forwarded && self.node_context.catalog().is_initialised() {
+            self.authorize(|| security.authority.check_lease()).await.map_err(refused)?;
+        }
+        let principal = self.interrupt.guard(Box::pin(security.log_on(&auth, origin))).await??;
+        if let Some(connection) = self.registration.connection() {
+            let tenant = self.node_context.shares.tenant(&self.node_context.catalog(), &principal, SYSTEM);
+            connection.assign(&tenant).map_err(refused)?;
+        }
+        self.unchecked = matches!(principal, Principal::Claimed(_)).then_some(auth);
+        self.become_client(principal);
         Ok(())
     }
 
     pub(crate) async fn route(&mut self, request: RouteRequest) -> Result<RoutingTable, Failure> {
         check_member(&self.node_context)?;
+        self.note_impersonated(request.impersonated_user.as_deref());
+        if self.identity.principal().user().is_some() {
+            let system = &self.node_context.system().name;
+            self.authorize(|| self.identity.security_context(system, request.impersonated_user.as_ref()))
+                .await?;
+        }
         // A driver names the database of this answer in all transactions of its session.
         if request.database.is_none() && self.acting_user(request.impersonated_user.as_ref()).is_some() {
             Box::pin(self.catch_up_with_system(None)).await?;
@@ -78,16 +101,21 @@ impl ClientContext {
         crate::admit::routing::table(&self.node_context, &request.routing, &name)
     }
 
-    pub(crate) fn become_client(&mut self, logged_on: LoggedOn) {
-        self.registration.note_user(logged_on.principal.name());
-        self.identity.replace(logged_on);
+    pub(crate) fn become_client(&mut self, principal: Principal) {
+        self.registration.note_user(&principal);
+        self.databases = Databases::new(
+            Arc::clone(&self.node_context),
+            self.registration.own_transaction(),
+            principal.clone(),
+        );
+        self.identity =
+            Identity::new(&self.node_context.security.authority, principal, self.identity.is_forwarded());
     }
 
     /// Returns whether the client's password was not checked, and authentication has been switched on since.
     pub(crate) fn has_to_log_on(&self, settings: &TransactionSettings) -> bool {
         let is_unauthorized = |failure: Failure| failure.code == failures::UNAUTHORIZED;
-        self.unchecked.is_some()
-            && security_context(&self.node_context, &self.identity, settings).is_err_and(is_unauthorized)
+        self.unchecked.is_some() && self.security_context(settings).is_err_and(is_unauthorized)
     }
 
     /// Logs on with what the client has sent while authentication was off.
@@ -98,15 +126,31 @@ impl ClientContext {
         }
     }
 
-    /// Writes into the audit log that a statement was refused because its user has no privilege for it.
+    pub(crate) fn note_impersonated(&mut self, user: Option<&str>) {
+        // The name is not checked yet, and may be long.
+        self.impersonated = user.map(|name| format!("{name:.256}"));
+    }
+
+    /// Writes an event of this client into the audit log.
+    pub(crate) fn audit(&self, event: Event, what: &str) {
+        let actor = Actor::new(self.identity.principal().name(), self.info.peer);
+        self.node_context.security.audit.note(event, actor.impersonating(self.impersonated.as_deref()), what);
+    }
+
+    /// Writes a failure into the audit log if it is a refusal of this client's user.
     pub(crate) fn note_refusal(&self, failure: &Failure) {
-        if failure.code == failures::FORBIDDEN {
-            let (user, address) = (self.identity.principal().name(), self.info.peer);
-            self.node_context.security.audit.note(Event::Forbidden, user, address, &failure.message);
+        if failures::is_about_security(failure) {
+            self.audit(Event::Forbidden, &failure.message);
         }
     }
 
-    /// Fails if nothing new may begin on this connection, because the client's token has expired, or because the
+    /// Waits before a statement while its user has had more than a share of the processor.
+    pub(crate) async fn wait_for_turn(&self, database: &SessionDatabase) -> Result<(), Failure> {
+        let Some(start) = database.scheduler.start_time() else { return Ok(()) };
+        self.interrupt.guard(Box::pin(tokio::time::sleep_until(start.into()))).await
+    }
+
+    /// Fails if nothing new may begin on this connection, because the client has to log on again, or because the
     /// node has failed, is stopping, or is not a member of its cluster.
     pub(crate) fn check_in(&self) -> Result<(), Failure> {
         if let Some(why) = self.node_context.lifecycle.failure() {
@@ -118,9 +162,7 @@ impl ClientContext {
         if self.node_context.is_stopping() && self.info.forwarded_by.is_none() {
             return Err(failures::stopping());
         }
-        if self.identity.has_expired() {
-            return Err(failures::token_expired());
-        }
+        self.identity.check_logon()?;
         check_member(&self.node_context)
     }
 
@@ -136,6 +178,11 @@ impl ClientContext {
         if let Some(prepared) = remembered {
             return Ok(prepared);
         }
+        let (tenant, compilations) = (&database.tenant, &self.node_context.shares.compilations);
+        let _permit = match tenant.user.is_some() && !tenant.is_administrator {
+            true => Some(self.interrupt.guard(Box::pin(compilations.acquire(tenant))).await?),
+            false => None,
+        };
         let published = database.published();
         let preparing = Box::pin(plans.prepare(query, parameters, &published.view));
         self.interrupt.guard(preparing).await?.map_err(|error| of_compilation(&error))

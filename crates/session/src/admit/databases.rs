@@ -14,6 +14,11 @@ use crate::node::NodeContext;
 use crate::node::databases::DatabaseLookup;
 use crate::node::sessions::OwnTransaction;
 use crate::resources::SessionState;
+use crate::security::principal::Principal;
+use crate::shares::memory::{Charge, TenantMemory};
+use crate::shares::processor::TenantScheduler;
+use crate::shares::tenant::Tenant;
+use crate::spill::Space;
 
 /// Returns the database that a client means.
 ///
@@ -67,6 +72,12 @@ pub struct SessionDatabase {
     /// The name of the database.
     pub name: Arc<str>,
     pub resources: Arc<Resources>,
+    /// Who pays for the statements.
+    pub tenant: Arc<Tenant>,
+    pub memory: Arc<TenantMemory>,
+    pub scheduler: Arc<TenantScheduler>,
+    /// The version of the catalog from which `tenant` was derived.
+    catalog_version: u128,
 }
 
 impl Deref for SessionDatabase {
@@ -78,7 +89,22 @@ impl Deref for SessionDatabase {
 }
 
 impl SessionDatabase {
-    fn new(node_context: &Arc<NodeContext>, database: &Arc<Database>, own: OwnTransaction) -> Arc<Self> {
+    fn new(
+        node_context: &Arc<NodeContext>,
+        database: &Arc<Database>,
+        own: OwnTransaction,
+        principal: &Principal,
+    ) -> Arc<Self> {
+        let (shares, catalog) = (&node_context.shares, node_context.catalog());
+        let tenant = shares.tenant(&catalog, principal, &database.name);
+        let (memory, scheduler) = (TenantMemory::new(shares, &tenant), TenantScheduler::new(shares, &tenant));
+        let directory =
+            node_context.settings.data_directory.as_deref().filter(|_| shares.spill_bytes.capacity > 0);
+        let spill = directory.map(|path| Space {
+            directory: path.into(),
+            quota: Arc::clone(&shares.spill_bytes),
+            tenant: Arc::clone(&tenant),
+        });
         let state = SessionState {
             node_context: Arc::clone(node_context),
             database: Arc::clone(database),
@@ -87,8 +113,22 @@ impl SessionDatabase {
         Arc::new(Self {
             database: Arc::clone(database),
             name: Arc::from(&*database.name),
-            resources: Arc::new(state.into_resources()),
+            resources: Arc::new(Resources {
+                memory: Some(Arc::<TenantMemory>::clone(&memory)),
+                scheduler: Some(Arc::<TenantScheduler>::clone(&scheduler)),
+                spill: spill.map(|space| Arc::new(space) as _),
+                ..state.into_resources()
+            }),
+            tenant,
+            memory,
+            scheduler,
+            catalog_version: catalog.version,
         })
+    }
+
+    /// Charges memory that the session keeps to its user and this database.
+    pub fn charge(&self, bytes: usize) -> Result<Charge, Failure> {
+        self.memory.charge(bytes).map_err(|error| failures::of_execution(&error, false))
     }
 
     /// Returns whether both are the same database.
@@ -101,25 +141,27 @@ impl SessionDatabase {
 pub struct Databases {
     node_context: Arc<NodeContext>,
     own: OwnTransaction,
+    principal: Principal,
     /// The database of the last transaction. Most sessions use only one.
-    last: Mutex<Arc<SessionDatabase>>,
+    last: Mutex<Option<Arc<SessionDatabase>>>,
 }
 
 impl Databases {
     /// `own` is the open transaction of the session.
-    pub fn new(node_context: Arc<NodeContext>, own: OwnTransaction) -> Self {
-        let last = Mutex::new(SessionDatabase::new(&node_context, node_context.system(), own.clone()));
-        Self { node_context, own, last }
+    pub fn new(node_context: Arc<NodeContext>, own: OwnTransaction, principal: Principal) -> Self {
+        Self { node_context, own, principal, last: Mutex::default() }
     }
 
     /// Returns the database that the client means. None stands for the default database.
     pub fn find(&self, name: Option<&str>) -> Result<Arc<SessionDatabase>, Failure> {
         let database = find(&self.node_context, name.unwrap_or(DEFAULT_DATABASE))?;
         let mut last = self.last.lock();
-        if !Arc::ptr_eq(&last.database, &database) {
-            *last = SessionDatabase::new(&self.node_context, &database, self.own.clone());
-        }
-        Ok(Arc::clone(&last))
+        last.take_if(|last| {
+            !Arc::ptr_eq(&last.database, &database)
+                || last.catalog_version != self.node_context.catalog().version
+        });
+        let new = || SessionDatabase::new(&self.node_context, &database, self.own.clone(), &self.principal);
+        Ok(Arc::clone(last.get_or_insert_with(new)))
     }
 }
 

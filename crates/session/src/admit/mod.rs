@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 use samyama_api::{Failure, TransactionOptions};
 use samyama_bolt::limits::QUERY_BYTES_MAX;
+use samyama_exec::expression::map_bytes;
 use samyama_exec::plan::Administration;
 use samyama_exec::{Parameters, Plan, PlanKind, PlanMode, SecurityContext};
 use samyama_graph::Map;
@@ -25,8 +26,8 @@ use self::client::ClientContext;
 use self::options::TransactionSettings;
 use crate::compile::plan_cache::Prepared;
 use crate::failures;
-use crate::node::NodeContext;
 use crate::security::Identity;
+use crate::shares::memory::Charge;
 
 /// A statement that may run.
 #[derive(Clone)]
@@ -39,6 +40,8 @@ pub struct Admitted {
     pub settings: Arc<TransactionSettings>,
     /// The user on whose behalf it runs.
     pub security: SecurityContext,
+    /// The memory of its text, parameters and options.
+    pub charge: Arc<Charge>,
     /// Prevents other modules from constructing this type.
     _private: (),
 }
@@ -70,25 +73,23 @@ pub enum Execution {
     Command,
 }
 
-/// Returns what a session may do under these settings.
-pub fn security_context(
-    node_context: &NodeContext,
-    identity: &Identity,
-    settings: &TransactionSettings,
-) -> Result<SecurityContext, Failure> {
-    identity.security_context(&node_context.security, &settings.database.name, settings.impersonated.as_ref())
-}
-
 impl ClientContext {
+    /// Returns what the session may do under these settings.
+    pub(crate) fn security_context(
+        &self,
+        settings: &TransactionSettings,
+    ) -> Result<SecurityContext, Failure> {
+        self.identity.security_context(&settings.database.name, settings.impersonated.as_ref())
+    }
+
     /// Runs a check of what the user may do. This node may not have applied a change yet that allows it, such as a
     /// GRANT or a new password. So after a refusal it catches up with the leader, and checks once more.
     pub(crate) async fn authorize<T>(&self, check: impl Fn() -> Result<T, Failure>) -> Result<T, Failure> {
         match check() {
-            Err(refusal)
-                if [failures::FORBIDDEN, failures::CREDENTIALS_EXPIRED].contains(&&*refusal.code) =>
-            {
-                let catching_up =
-                    Box::pin(self.node_context.system().catch_up(self.node_context.settings.read_timeout));
+            Err(refusal) if failures::is_about_security(&refusal) => {
+                let catching_up = Box::pin(
+                    self.node_context.security.authority.catch_up(self.node_context.settings.read_timeout),
+                );
                 if self.interrupt.guard(catching_up).await? { check() } else { Err(refusal) }
             }
             checked => checked,
@@ -98,7 +99,7 @@ impl ClientContext {
     /// Returns what the user of a statement may do now. A read calls this once it has its view: the statement may have
     /// been admitted before this node had applied a REVOKE, and must not see newer data with the older privileges.
     pub(crate) fn security_now(&self, admitted: &Admitted) -> Result<SecurityContext, Failure> {
-        let security = security_context(&self.node_context, &self.identity, &admitted.settings)?;
+        let security = self.security_context(&admitted.settings)?;
         security.check(&admitted.prepared.plan).map_err(|error| failures::of_execution(&error, false))?;
         Ok(security)
     }
@@ -132,6 +133,9 @@ impl ClientContext {
         if self.has_to_log_on(&settings) {
             return Err(failures::not_logged_on());
         }
+        let bytes = query.len() + map_bytes(parameters) + given.map_or(0, options::memory_bytes);
+        let charge = Arc::new(settings.database.charge(bytes)?);
+        self.wait_for_turn(&settings.database).await?;
         let mut prepared = self.prepare(&settings.database, query, parameters).await?;
         // The home database of a stale read may be an old one. Only the plan tells that this statement is a write.
         if let Some(given) = given
@@ -167,11 +171,10 @@ impl ClientContext {
                 return Err(failures::not_initialised());
             }
         }
-        let checked =
-            self.authorize(|| check(&prepared, parameters, &settings, &self.identity, &self.node_context));
+        let checked = self.authorize(|| check(&prepared, parameters, &settings, &self.identity));
         let security = checked.await?;
         let (query, parameters) = (Arc::clone(query), Arc::clone(parameters));
-        let mut admitted = Admitted { prepared, query, parameters, settings, security, _private: () };
+        let mut admitted = Admitted { prepared, query, parameters, settings, security, charge, _private: () };
         if changes_system(&admitted.prepared.plan) && !self.identity.is_forwarded() {
             admitted = self.interrupt.guard(Box::pin(self.hash_passwords(admitted))).await??;
         }
@@ -185,7 +188,6 @@ fn check(
     parameters: &Arc<Map>,
     settings: &TransactionSettings,
     identity: &Identity,
-    node_context: &NodeContext,
 ) -> Result<SecurityContext, Failure> {
     let plan = &prepared.plan;
 
@@ -205,17 +207,16 @@ fn check(
     if !identity.is_forwarded() && parameters.iter().any(|(name, _)| is_from_session(name)) {
         return Err(failures::invalid("The name of a parameter must not begin with the character 0."));
     }
-    let mut security = security_context(node_context, identity, settings)?;
+    let mut security = identity.security_context(&settings.database.name, settings.impersonated.as_ref())?;
     let refused = |error| failures::of_execution(&error, false);
     let command = plan.administration().filter(|_| plan.mode() != PlanMode::Explain);
     if security.must_change_password && command.is_none_or(|command| command.old_password.is_none()) {
         return Err(failures::credentials_expired());
     }
     // START and STOP are privileges on the database that the command names. Those on the DBMS are the same for all databases.
-    if let (Some(Administration { database: Some(name), .. }), Some(user)) = (command, &security.user) {
+    if let (Some(Administration { database: Some(name), .. }), Some(_)) = (command, &security.user) {
         let name = name.given_string(&prepared.bind(parameters), "name").map_err(refused)?.to_lowercase();
-        let rights = node_context.catalog().rights(user, security.external.as_deref(), &name);
-        security.rights = Some(Arc::new(rights.ok_or_else(|| failures::user_gone(user))?));
+        security = identity.administration_context(&name.into())?;
     }
     security.check(plan).map_err(refused)?;
     if command.is_some() {
@@ -256,7 +257,7 @@ impl Admitted {
     /// Returns the idempotency key as the log knows it, which is together with its user.
     pub(crate) fn owned_key(&self) -> Option<Arc<str>> {
         let key = self.settings.client_key.as_ref()?;
-        Some(owned_key(self.security.user.as_deref(), key))
+        Some(owned_key(self.security.user_id.as_deref(), key))
     }
 
     /// Returns the same statement with another text and other parameters, which contain no passwords.

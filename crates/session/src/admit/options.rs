@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use samyama_api::{Failure, TransactionOptions};
 use samyama_config::ReadLevel;
+use samyama_exec::expression::map_bytes;
 use samyama_graph::{Map, Value};
 use samyama_raft::LogIndex;
 use samyama_replica::limits::CLIENT_KEY_BYTES_MAX;
@@ -17,6 +18,7 @@ use crate::database::bookmark::{
 };
 use crate::failures::{DATABASE_UNAVAILABLE, invalid};
 use crate::node::Settings;
+use crate::node::sessions::check_metadata;
 
 const READ_KEY: &str = "samyama.read";
 const IDEMPOTENCY_KEY: &str = "samyama.idempotency_key";
@@ -105,6 +107,7 @@ pub fn check(
     databases: &Databases,
     node_settings: &Settings,
 ) -> Result<TransactionSettings, Failure> {
+    check_metadata(&options.metadata)?;
     let database = databases.find(options.database.as_deref())?;
     let level = read_level(&options.metadata, node_settings.level)?;
     let is_replaced =
@@ -144,6 +147,16 @@ pub fn check(
         forward: forward_note(&options.forward)?,
         database,
     })
+}
+
+/// Estimates the memory that options take.
+pub fn memory_bytes(options: &TransactionOptions) -> usize {
+    let strings = options
+        .bookmarks
+        .iter()
+        .chain(&options.notifications_disabled)
+        .chain(&options.notifications_minimum_severity);
+    map_bytes(&options.metadata) + strings.map(|text| 32 + text.len()).sum::<usize>()
 }
 
 /// Returns the time at which `timeout` is over. Returns None if there is no limit.

@@ -6,12 +6,13 @@ use std::sync::Arc;
 use samyama_api::Failure;
 use samyama_exec::plan::{Administration, Expression};
 use samyama_exec::{Parameters, PlanMode};
-use samyama_graph::Value;
+use samyama_graph::{Map, Value};
 
 use super::Admitted;
 use super::client::ClientContext;
 use crate::failures::{self, of_execution};
 use crate::limits::PASSWORD_CHARACTERS_MIN;
+use crate::security::redaction::MASK;
 use crate::security::{HashingFailed, LogonOrigin};
 
 /// The parameters in which a command gets the hash of the new password, and the stored hash that the old password has matched.
@@ -34,6 +35,9 @@ impl ClientContext {
         } else {
             self.hashes(command, &given, admitted.security.user.as_ref()).await?
         };
+        // A parameter that the command does not use may be a password under a misspelt name.
+        let used = given.named.iter().filter(|(name, _)| plan.parameters().contains(name));
+        given.named = Arc::new(Map::from_pairs(used.map(|(name, value)| (Arc::clone(name), value.clone()))));
         let named = Arc::make_mut(&mut given.named);
         for password in command.password.iter().chain(&command.old_password) {
             match password {
@@ -49,7 +53,7 @@ impl ClientContext {
         }
         let mut text: Vec<char> = admitted.query.chars().collect();
         for (start, end) in command.secrets.iter().rev() {
-            text.splice(start..end, "'******'".chars());
+            text.splice(start..end, MASK.chars());
         }
         Ok(admitted.without_passwords(text.into_iter().collect(), given))
     }
@@ -87,7 +91,7 @@ impl ClientContext {
                 checked => stored = Some(checked?),
             }
         }
-        Ok([Some(security.passwords.hash(&new).await.map_err(|error| not_hashed(&error))?), stored])
+        Ok([Some(security.hash(&new, self.origin()).await.map_err(|error| not_hashed(&error))?), stored])
     }
 }
 

@@ -20,7 +20,6 @@ use crate::compile::plan_cache::Prepared;
 use crate::failures::{self, of_read};
 use crate::node::databases::DatabaseLookup;
 use crate::node::databases::waiting::{self, Awaited};
-use crate::security::principal::Principal;
 
 /// How often a session looks whether the members of a new database are known.
 const MEMBERS_POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -133,11 +132,7 @@ impl ClientContext {
 
     /// Returns the name of the client's user, or of the one as whom it acts.
     pub(crate) fn acting_user<'a>(&'a self, impersonated: Option<&'a Arc<str>>) -> Option<&'a Arc<str>> {
-        match (impersonated, self.identity.principal()) {
-            (Some(user), _) | (None, Principal::User(user)) => Some(user),
-            (None, Principal::External(user)) => Some(&user.name),
-            _ => None,
-        }
+        impersonated.or_else(|| Some(&self.identity.principal().user()?.name))
     }
 
     /// Returns the home database of the client's user, or of the one as whom it acts. Returns None if that user

@@ -123,10 +123,10 @@ impl Database {
     }
 
     /// Waits until this node has applied everything that was acknowledged before this call, for example the creation of
-    /// a user on another node. Returns false if that could not be found out in time, or if nothing can be new.
+    /// a user on another node. Returns false if that could not be found out in time.
     pub async fn catch_up(&self, timeout: Duration) -> bool {
         if self.read_index_now().is_some() {
-            return false;
+            return true;
         }
         match tokio::time::timeout(timeout, self.read_index()).await {
             Ok(Ok(point)) => self.replica.wait_for(point, timeout).await,

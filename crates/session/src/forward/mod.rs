@@ -10,7 +10,7 @@ mod connection;
 mod seen;
 pub mod zones;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,26 +19,23 @@ use samyama_api::{Auth, ConnectionInfo};
 use samyama_base::failpoints::{self, Place};
 use samyama_base::watch;
 use samyama_bolt::Version;
-use samyama_bolt::client::Introduction;
+use samyama_bolt::client::{ClientError, Introduction};
 use samyama_raft::network::PeerStream;
 use samyama_raft::{MemberId, RaftProcess};
 
-use crate::limits::{FORWARD_POOL_MAX, FORWARD_SILENCE_MAX, FORWARD_USERS_MAX};
+use crate::limits::{FORWARD_POOL_MAX, FORWARD_SILENCE_MAX};
+use crate::security::FORWARDED;
 use crate::security::principal::Principal;
-use crate::security::{FORWARDED, FORWARDED_EXTERNAL};
 
 pub use self::connection::{ForwardConnection, ForwardError};
 pub use self::seen::Seen;
 
-/// Returns how this member tells the leader who its client is. The leader believes the name and the roles of a user.
+/// Returns how this member tells the leader who its client is. The leader believes it.
 fn credentials(principal: &Principal) -> Auth {
-    let (scheme, roles) = match principal {
-        Principal::User(_) => (FORWARDED, None),
-        Principal::External(user) => (FORWARDED_EXTERNAL, Some(serde_json::json!(user.roles).to_string())),
-        _ => ("none", None),
-    };
+    let logon = principal.user().map(|user| serde_json::to_string(user).unwrap_or_default());
+    let scheme = if logon.is_some() { FORWARDED } else { "none" };
     let name = Some(principal.name()).filter(|name| !name.is_empty());
-    Auth { scheme: scheme.into(), principal: name.map(Arc::from), credentials: roles.map(Arc::from) }
+    Auth { scheme: scheme.into(), principal: name.map(Arc::from), credentials: logon.map(Arc::from) }
 }
 
 /// A connection to another member.
@@ -46,7 +43,7 @@ type PeerClient = samyama_bolt::client::Client<PeerStream>;
 
 /// Connections that can stand in for each other: to the same member, for the same user, in the same version of Bolt, and
 /// with the same form of date-times.
-#[derive(Clone, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq)]
 struct PoolKey {
     node: MemberId,
     principal: Principal,
@@ -59,8 +56,8 @@ pub struct Forwarder {
     /// None if nothing is kept on disk. Then there are no other members.
     raft: Option<RaftProcess>,
     connect_timeout: Duration,
-    /// The idle connections. They are logged on, and nothing is open on them.
-    pool: Mutex<HashMap<PoolKey, Vec<PeerClient>>>,
+    /// The idle connections to each member, least recently used first. They are logged on, and nothing is open on them.
+    pool: Mutex<HashMap<MemberId, VecDeque<(PeerClient, PoolKey)>>>,
 }
 
 impl Forwarder {
@@ -85,8 +82,12 @@ impl Forwarder {
         let version = Version::new(info.version.0, info.version.1);
         let (principal, utc_datetimes) = (principal.clone(), info.utc_datetimes);
         let key = PoolKey { node, principal, version, utc_datetimes };
-        let idle = self.pool.lock().get_mut(&key).and_then(Vec::pop);
-        if let Some(client) = idle {
+        let idle = self
+            .pool
+            .lock()
+            .get_mut(&node)
+            .and_then(|idle| idle.remove(idle.iter().rposition(|(_, of)| *of == key)?));
+        if let Some((client, _)) = idle {
             return Ok(ForwardConnection::new(client, key, bookmark_prefix, leader));
         }
         let Some(raft) = &self.raft else {
@@ -107,6 +108,7 @@ impl Forwarder {
                 client.set_silence_max(FORWARD_SILENCE_MAX);
                 Ok(ForwardConnection::new(client, key, bookmark_prefix, leader))
             }
+            Ok(Err(ClientError::Refused(failure))) => Err(ForwardError::Answered(failure)),
             Ok(Err(error)) => Err(ForwardError::Lost(error.to_string())),
             Err(_) => Err(ForwardError::Lost("it does not answer".into())),
         }
@@ -116,21 +118,16 @@ impl Forwarder {
     pub fn give_back(&self, forward: ForwardConnection) {
         let Some((client, key)) = forward.into_idle() else { return };
         let mut pool = self.pool.lock();
-        if pool.len() >= FORWARD_USERS_MAX && !pool.contains_key(&key) {
-            pool.retain(|_, idle| !idle.is_empty());
-            // One of the others has to go. Which one does not matter.
-            let other = pool.keys().next().filter(|_| pool.len() >= FORWARD_USERS_MAX).cloned();
-            other.and_then(|other| pool.remove(&other));
+        let idle = pool.entry(key.node).or_default();
+        if idle.len() >= FORWARD_POOL_MAX {
+            idle.pop_front();
         }
-        let idle = pool.entry(key).or_default();
-        if idle.len() < FORWARD_POOL_MAX {
-            idle.push(client);
-        }
+        idle.push_back((client, key));
     }
 
     /// Drops the idle connections to a member after one of them has broken, because the others are most
     /// likely dead as well.
     pub fn forget(&self, node: MemberId) {
-        self.pool.lock().retain(|key, _| key.node != node);
+        self.pool.lock().remove(&node);
     }
 }

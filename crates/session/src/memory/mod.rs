@@ -9,13 +9,11 @@
 
 pub mod meter;
 
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use samyama_bolt::ReceiveMemory;
-use samyama_exec::SharedMemory;
 
 use self::meter::Meter;
 
@@ -79,17 +77,17 @@ impl Figures {
 
 /// Keeps the budget of memory of one process.
 pub struct MemoryManager {
-    bytes_max: u64,
+    pub(crate) bytes_max: u64,
     meter: Meter,
     figures: Mutex<Figures>,
-    /// Whether the graph may not grow, by the last measurement.
-    is_tight: AtomicBool,
+    /// See [`MemoryManager::headroom`].
+    headroom: AtomicI64,
     /// The largest number of nodes and relationships since `DELETIONS_PERCENT` was reached.
     entities_peak: AtomicU64,
     /// Whether there are fewer now.
     may_refill: AtomicBool,
     /// The number of statements that wait for memory.
-    waiting: AtomicUsize,
+    pub(crate) waiting: AtomicUsize,
     refused: AtomicU64,
     growth_refused: AtomicU64,
 }
@@ -117,7 +115,7 @@ impl MemoryManager {
             bytes_max,
             meter: Meter::new(),
             figures: Mutex::default(),
-            is_tight: AtomicBool::new(false),
+            headroom: AtomicI64::new(0),
             entities_peak: AtomicU64::new(0),
             may_refill: AtomicBool::new(false),
             waiting: AtomicUsize::new(0),
@@ -132,9 +130,10 @@ impl MemoryManager {
     fn measured<T>(&self, look: impl FnOnce(&mut Figures) -> T) -> T {
         let mut figures = self.figures.lock();
         figures.measure(self.meter.bytes());
-        let is_tight = figures.used() > self.growth_bytes_max();
-        self.is_tight.store(is_tight, Ordering::Relaxed);
-        look(&mut figures)
+        let result = look(&mut figures);
+        let headroom = self.growth_bytes_max().checked_signed_diff(figures.used()).unwrap_or(i64::MAX);
+        self.headroom.store(headroom, Ordering::Relaxed);
+        result
     }
 
     /// Returns how much may be used for the graph to be allowed to grow.
@@ -165,20 +164,40 @@ impl MemoryManager {
         })
     }
 
-    /// Like [`MemoryManager::take`], for somebody who does not ask again.
-    pub fn take_or_refuse(&self, bytes: usize) -> bool {
-        let is_taken = self.take(bytes);
-        self.refused.fetch_add(u64::from(!is_taken), Ordering::Relaxed);
-        is_taken
-    }
-
     pub fn give_back(&self, bytes: usize) {
         self.figures.lock().give_back(bytes as u64);
     }
 
     /// Returns whether writes that make the graph grow are refused, by the last measurement.
     pub fn is_full(&self) -> bool {
-        self.is_tight.load(Ordering::Relaxed)
+        self.headroom() < 0
+    }
+
+    /// Returns how many more bytes can be used before graphs may not grow, by the last measurement. It can be negative.
+    pub(crate) fn headroom(&self) -> i64 {
+        self.headroom.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn measure_headroom(&self) -> i64 {
+        self.measured(|_| ());
+        self.headroom()
+    }
+
+    /// Returns whether a graph may grow. `bytes` is what the statement has added so far.
+    pub(crate) fn may_grow(&self, bytes: usize) -> bool {
+        if bytes < GROWTH_UNMEASURED_BYTES && !self.is_full() {
+            return true;
+        }
+        // What the statement has added is in use already. As much again is needed to write it to the log.
+        let may_grow =
+            self.measured(|figures| figures.used().saturating_add(bytes as u64) <= self.growth_bytes_max());
+        self.growth_refused.fetch_add(u64::from(!may_grow), Ordering::Relaxed);
+        may_grow
+    }
+
+    /// Counts a request that has failed for lack of memory.
+    pub fn note_refusal(&self) {
+        self.refused.fetch_add(1, Ordering::Relaxed);
     }
 
     pub fn figures(&self) -> MemoryFigures {
@@ -220,49 +239,6 @@ pub async fn keep_counting(manager: Arc<MemoryManager>, count: impl Fn() -> u64)
 fn return_freed_memory() {
     // If no thread can be started now, it is tried again later.
     drop(std::thread::Builder::new().name("samyama-return".into()).spawn(|| drop(vec![0_u8; 64])));
-}
-
-impl SharedMemory for MemoryManager {
-    fn take(&self, bytes: usize) -> bool {
-        MemoryManager::take(self, bytes)
-    }
-
-    fn give_back(&self, bytes: usize) {
-        MemoryManager::give_back(self, bytes);
-    }
-
-    fn may_grow(&self, bytes: usize) -> bool {
-        if bytes < GROWTH_UNMEASURED_BYTES && !self.is_tight.load(Ordering::Relaxed) {
-            return true;
-        }
-        // What the statement has added is in use already. As much again is needed to write it to the log.
-        let may_grow =
-            self.measured(|figures| figures.used().saturating_add(bytes as u64) <= self.growth_bytes_max());
-        self.growth_refused.fetch_add(u64::from(!may_grow), Ordering::Relaxed);
-        may_grow
-    }
-
-    fn note_refusal(&self) {
-        self.refused.fetch_add(1, Ordering::Relaxed);
-    }
-
-    fn waiting(&self) -> &AtomicUsize {
-        &self.waiting
-    }
-
-    fn bytes_max(&self) -> u64 {
-        self.bytes_max
-    }
-}
-
-impl ReceiveMemory for MemoryManager {
-    fn take(&self, bytes: usize) -> bool {
-        self.take_or_refuse(bytes)
-    }
-
-    fn give_back(&self, bytes: usize) {
-        MemoryManager::give_back(self, bytes);
-    }
 }
 
 #[cfg(test)]
@@ -316,10 +292,10 @@ mod tests {
         let manager = MemoryManager::new(u64::MAX / 2);
         assert!(manager.take(1 << 30));
         assert!(!manager.take(usize::MAX));
-        assert!(SharedMemory::may_grow(&*manager, 1 << 30));
+        assert!(manager.may_grow(1 << 30));
         let small = MemoryManager::new(1);
-        assert!(!small.take_or_refuse(1));
-        assert!(!SharedMemory::may_grow(&*small, 1), "the process uses more than that already");
-        assert_eq!((small.figures().refused, small.figures().growth_refused), (1, 1));
+        assert!(!small.take(1));
+        assert!(!small.may_grow(1), "the process uses more than that already");
+        assert_eq!(small.figures().growth_refused, 1);
     }
 }

@@ -9,7 +9,7 @@ pub mod slow_statements;
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -21,10 +21,9 @@ use samyama_exec::Resources;
 use samyama_exec::procedure::{Procedure, ProcedureRegistry};
 use samyama_graph::Value;
 use samyama_raft::replicas::{ReplicaHost, Replicas, Reports};
-use samyama_raft::{GroupId, MemberId, MembershipState, RaftProcess, RaftStatus, Tokio};
+use samyama_raft::{GroupId, LogIndex, MemberId, MembershipState, RaftProcess, RaftStatus, Tokio};
 use samyama_replica::catalog::{DatabaseRecord, SharedCatalog, SystemCatalog};
 use samyama_replica::engine::cores::CORES;
-use tokio::sync::Semaphore;
 use tokio::sync::futures::Notified;
 
 use self::databases::seeds::Seeds;
@@ -35,11 +34,11 @@ use self::sessions::SessionRegistry;
 use self::slow_statements::SlowStatements;
 use crate::compile::planner::Planner;
 use crate::database::Database;
-use crate::limits::{COMPOSITES_MAX, POOL_THREADS_MAX, STREAMS_WAITING_MAX};
 use crate::memory::MemoryManager;
 use crate::security::Security;
+use crate::shares::Shares;
+use crate::shares::connections::ConnectionMetrics;
 use crate::sources::Sources;
-use crate::spill::Space;
 
 /// A row of a procedure, with its values by the names of their columns.
 pub type Row = Vec<(&'static str, Value)>;
@@ -60,19 +59,11 @@ pub struct NodeContext {
     pub planner: Planner,
     /// Knows who the clients are.
     pub security: Security,
-    /// Permits for long reads, which run on pool threads.
-    pub pool: Arc<Semaphore>,
-    /// Permits for statements on composite databases, which mostly wait for other statements.
-    pub composites: Arc<Semaphore>,
-    /// Permits for pool threads that wait until their clients read on. They are counted apart from those that
-    /// compute.
-    pub streams_waiting: Semaphore,
+    /// Divides the resources among users and databases.
+    pub shares: Arc<Shares>,
     /// Keeps the memory of the process below its limit.
     pub memory: Arc<MemoryManager>,
-    /// The size of the rows that were made for clients and have not been sent yet.
-    pub unsent_bytes: Arc<AtomicUsize>,
-    /// The number of open explicit transactions.
-    pub transactions_open: AtomicUsize,
+
     /// Lets administration commands run one after the other, because any two of them conflict.
     pub(crate) command_lock: Arc<tokio::sync::Mutex<()>>,
     /// Whether the node is being stopped. Its own clients cannot begin anything new then.
@@ -99,7 +90,7 @@ pub struct Settings {
     /// How long a statement may keep the other writes of its database waiting.
     pub exclusive_write_timeout: Duration,
     pub query_memory_bytes_max: usize,
-    pub transactions_max: usize,
+
     /// The address at which clients reach this node.
     pub own_address: OwnAddress,
     /// Every setting with its value as a string, for SHOW SETTINGS.
@@ -122,9 +113,9 @@ impl NodeContext {
         databases.system.plans.define_procedures(Arc::clone(&declarations));
         let resources = Resources {
             procedures,
-            memory: Some(Arc::<MemoryManager>::clone(&memory)),
+
             cores: Some(&*CORES),
-            spill: Space::new(config).map(|space| Arc::new(space) as _),
+
             files: Some(Arc::new(Sources::new(&config.load).map_err(io::Error::other)?)),
             ..Resources::default()
         };
@@ -138,7 +129,7 @@ impl NodeContext {
                 query_timeout: (timeout_ms > 0).then(|| Duration::from_millis(timeout_ms)),
                 exclusive_write_timeout: Duration::from_millis(config.limits.exclusive_write_timeout_ms),
                 query_memory_bytes_max: config.limits.query_memory_bytes_max,
-                transactions_max: config.limits.transactions_max,
+
                 own_address: OwnAddress::new(config),
                 listed: config.listed.clone(),
                 data_directory: (!directory.is_empty()).then(|| directory.into()),
@@ -151,12 +142,8 @@ impl NodeContext {
             slow: SlowStatements::default(),
             planner,
             security: Security::start(config, Arc::clone(&databases.system), Arc::clone(&databases.catalog))?,
-            pool: Arc::new(Semaphore::new(POOL_THREADS_MAX)),
-            composites: Arc::new(Semaphore::new(COMPOSITES_MAX)),
-            streams_waiting: Semaphore::new(STREAMS_WAITING_MAX),
+            shares: Shares::new(config, Arc::clone(&memory)),
             memory,
-            unsent_bytes: Arc::default(),
-            transactions_open: AtomicUsize::new(0),
             stopping: AtomicBool::new(false),
             raft,
             replicas: OnceLock::new(),
@@ -203,13 +190,20 @@ impl NodeContext {
         self.replicas.get()
     }
 
-    /// Waits until the other nodes know the catalog, if it has changed since it had the version `before`.
-    pub async fn announce_catalog(&self, before: Option<u128>) {
-        if let (Some(replicas), Some(before)) = (self.replicas(), before)
-            && before != self.catalog().version
-        {
-            replicas.announce(self.system().replica.with_published(|published| published.index)).await;
+    /// Waits until all members have applied `system` up to `index`. Returns those that have not confirmed that in time.
+    pub async fn announce_catalog(&self, index: LogIndex) -> Vec<MemberId> {
+        let Some(replicas) = self.replicas() else { return Vec::new() };
+        let is_applied = self.system().wait_for_bookmark(index, self.settings.read_timeout).await;
+        let mut members = replicas.announce(index).await;
+        members.extend((!is_applied).then_some(self.settings.node));
+        if !members.is_empty() {
+            tracing::warn!(
+                ?members,
+                index,
+                "some members have not confirmed a change of users, privileges or databases"
+            );
         }
+        members
     }
 
     /// Returns what the nodes have last reported about their replicas.
@@ -296,6 +290,16 @@ impl NodeContext {
         self.raft.as_ref().map_or([0; _], RaftProcess::recent_sync_times)
     }
 
+    /// Renews the lease on `system`, ends the sessions of users who are gone, and maintains the audit log, until the runtime ends.
+    pub async fn maintain_security(self: Arc<Self>) {
+        let Security { authority, audit, .. } = &self.security;
+        tokio::join!(
+            authority.keep_lease(),
+            self.registry.follow_users(self.shared_catalog()),
+            audit.maintain()
+        );
+    }
+
     /// Notes that the node is being stopped.
     pub fn begin_to_stop(&self) {
         self.stopping.store(true, Ordering::Release);
@@ -311,59 +315,4 @@ impl NodeContext {
             raft.shutdown().await;
         }
     }
-
-    /// Counts rows that are on their way to a client, until the returned value is dropped. Returns None if
-    /// the process has no memory left for them.
-    pub fn unsent(&self, bytes: usize) -> Option<Unsent> {
-        if !self.memory.take_or_refuse(bytes) {
-            return None;
-        }
-        self.unsent_bytes.fetch_add(bytes, Ordering::Relaxed);
-        Some(Unsent { sum: Arc::clone(&self.unsent_bytes), memory: Arc::clone(&self.memory), bytes })
-    }
-
-    /// Counts one more open transaction, until the returned value is dropped. Returns None if as many are
-    /// open as allowed.
-    pub fn admit_transaction(self: &Arc<Self>) -> Option<Admission> {
-        if self.transactions_open.fetch_add(1, Ordering::Relaxed) >= self.settings.transactions_max {
-            self.transactions_open.fetch_sub(1, Ordering::Relaxed);
-            return None;
-        }
-        Some(Admission(Arc::clone(self)))
-    }
-}
-
-/// A place among the open transactions. Dropping it gives the place back.
-pub struct Admission(Arc<NodeContext>);
-
-impl Drop for Admission {
-    fn drop(&mut self) {
-        self.0.transactions_open.fetch_sub(1, Ordering::Relaxed);
-    }
-}
-
-/// Counts rows on their way to a client until it is dropped.
-pub struct Unsent {
-    sum: Arc<AtomicUsize>,
-    memory: Arc<MemoryManager>,
-    bytes: usize,
-}
-
-impl Drop for Unsent {
-    fn drop(&mut self) {
-        self.sum.fetch_sub(self.bytes, Ordering::Relaxed);
-        self.memory.give_back(self.bytes);
-    }
-}
-
-/// Counters of Bolt connections.
-#[derive(Default)]
-pub struct ConnectionMetrics {
-    pub open: AtomicU64,
-    /// How many may be open.
-    pub most: AtomicU64,
-    pub accepted: AtomicU64,
-    pub refused: AtomicU64,
-    /// Connections that other members have opened for their clients.
-    pub forwarded_in: AtomicU64,
 }

@@ -7,17 +7,24 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
-use samyama_api::ConnectionInfo;
+use samyama_api::{ConnectionInfo, Failure};
 use samyama_base::clock::now_ns;
 use samyama_exec::expression::functions::to_text;
+use samyama_exec::expression::map_bytes;
 use samyama_graph::{DateTime, Duration, Map, Value, Zone};
+use samyama_replica::catalog::SharedCatalog;
 
 use super::Row;
 use super::interrupt::Interrupt;
+use crate::failures::invalid;
+use crate::limits::{CLOSE_GRACE, METADATA_BYTES_MAX};
+use crate::security::principal::Principal;
+use crate::security::redaction;
+use crate::shares::connections::ClientConnection;
 
 /// All sessions of this node.
 #[derive(Default)]
@@ -32,8 +39,9 @@ struct SessionActivity {
     connection: u64,
     info: Arc<ConnectionInfo>,
     connected_ns: i128,
-    /// The name of the client, which may be empty.
-    user: Mutex<Arc<str>>,
+    principal: Mutex<Principal>,
+    /// None for a session without a socket.
+    socket: Option<Arc<ClientConnection>>,
     /// Ends what the session does, from another task.
     interrupt: Arc<Interrupt>,
     /// What the session runs or has open now.
@@ -84,22 +92,44 @@ impl OwnTransaction {
         self.0.lock().as_ref().map(|current| Arc::clone(&current.metadata)).unwrap_or_default()
     }
 
-    pub fn add_metadata(&self, more: &Map) {
+    /// # Errors
+    /// The metadata would be too large.
+    pub fn add_metadata(&self, more: &Map) -> Result<(), Failure> {
         if let Some(current) = self.0.lock().as_mut() {
-            let metadata = Arc::make_mut(&mut current.metadata);
+            check_metadata(more)?;
+            let mut metadata = Map::clone(&current.metadata);
             more.iter().for_each(|(key, value)| metadata.insert(Arc::clone(key), value.clone()));
+            check_metadata(&metadata)?;
+            current.metadata = Arc::new(metadata);
         }
+        Ok(())
+    }
+}
+
+/// # Errors
+/// The metadata of a transaction are too large.
+pub fn check_metadata(metadata: &Map) -> Result<(), Failure> {
+    match map_bytes(metadata) {
+        0..=METADATA_BYTES_MAX => Ok(()),
+        bytes => Err(invalid(format!(
+            "The metadata of the transaction would take {bytes} bytes; {METADATA_BYTES_MAX} are allowed."
+        ))),
     }
 }
 
 impl SessionRegistration {
+    /// Returns None for a session without a socket.
+    pub fn connection(&self) -> Option<&ClientConnection> {
+        self.doing.socket.as_deref()
+    }
+
     pub fn own_transaction(&self) -> OwnTransaction {
         OwnTransaction(Arc::clone(&self.doing.current))
     }
 
     /// Notes who has logged on.
-    pub fn note_user(&self, name: &str) {
-        *self.doing.user.lock() = Arc::from(name);
+    pub fn note_user(&self, principal: &Principal) {
+        *self.doing.principal.lock() = principal.clone();
     }
 
     /// Notes that an explicit transaction begins.
@@ -158,12 +188,21 @@ impl SessionRegistry {
         self: &Arc<Self>,
         info: Arc<ConnectionInfo>,
         interrupt: Arc<Interrupt>,
+        socket: Option<Arc<ClientConnection>>,
     ) -> SessionRegistration {
         let connection = self.next_connection.fetch_add(1, Ordering::Relaxed) + 1;
         let (current, numbers) = (Arc::default(), Mutex::default());
-        let user = Mutex::new(Arc::from(""));
-        let doing =
-            SessionActivity { connection, info, connected_ns: now_ns(), user, interrupt, current, numbers };
+        let principal = Mutex::default();
+        let doing = SessionActivity {
+            connection,
+            info,
+            connected_ns: now_ns(),
+            principal,
+            socket,
+            interrupt,
+            current,
+            numbers,
+        };
         let doing = Arc::new(doing);
         self.open.lock().insert(connection, Arc::clone(&doing));
         SessionRegistration { registry: Arc::clone(self), doing }
@@ -203,6 +242,30 @@ impl SessionRegistry {
         self.open.lock().values().cloned().collect()
     }
 
+    /// Ends the transactions and connections of users who are dropped, suspended or renamed, until the runtime ends. This only
+    /// frees what they hold: their statements and commits are refused without it.
+    pub async fn follow_users(&self, catalog: &SharedCatalog) {
+        let (mut changes, mut before) = (catalog.changes(), Arc::clone(&catalog.load()));
+        while changes.changed().await.is_ok() {
+            let now = Arc::clone(&catalog.load());
+            for session in self.sessions() {
+                let Principal::User(user) = session.principal.lock().clone() else { continue };
+                // A member that forwards may know a user before this node does.
+                if user.is_current(&catalog.load())
+                    || session.info.forwarded_by.is_some() && !user.is_current(&before)
+                {
+                    continue;
+                }
+                // The session may be the one that has renamed its user, and is still sending the answer.
+                if !user.is_renamed(&catalog.load()) {
+                    session.interrupt.raise();
+                }
+                tokio::spawn(close_later(Arc::downgrade(&session), Principal::User(user)));
+            }
+            before = now;
+        }
+    }
+
     /// Returns the number of this node's clients that wait for something or have a transaction open. Clients
     /// of other members do not count, because they can go on elsewhere.
     pub fn busy_clients(&self) -> usize {
@@ -235,7 +298,7 @@ impl SessionRegistry {
                 ("connectionId", connection_id(doing).into()),
                 ("clientAddress", client_address(doing).into()),
                 ("username", user(doing)),
-                ("currentQuery", Value::String(Arc::clone(&current.query))),
+                ("currentQuery", redaction::of_admitted(&current.query).into()),
                 ("startTime", to_text(&start).into()),
                 ("elapsedTime", Value::Duration(elapsed.into())),
                 ("status", status.into()),
@@ -285,8 +348,17 @@ impl SessionRegistry {
     }
 }
 
+/// Closes the connection of a session after [`CLOSE_GRACE`], unless another user has logged on there meanwhile.
+async fn close_later(session: Weak<SessionActivity>, gone: Principal) {
+    tokio::time::sleep(CLOSE_GRACE).await;
+    if let Some(session) = session.upgrade().filter(|session| *session.principal.lock() == gone) {
+        session.interrupt.raise();
+        session.socket.iter().for_each(|socket| socket.slot.close());
+    }
+}
+
 fn user(doing: &SessionActivity) -> Value {
-    Value::String(Arc::clone(&doing.user.lock()))
+    doing.principal.lock().name().into()
 }
 
 fn connection_id(doing: &SessionActivity) -> String {

@@ -6,6 +6,7 @@ use samyama_graph::{Action, Value};
 use samyama_procedures::native::{Native, Opened, rows};
 
 use super::{listed, session};
+use crate::failures::as_error;
 
 pub const PROCEDURES: &[Native] = &[
     Native {
@@ -53,6 +54,6 @@ fn set_metadata(arguments: &[Value], context: &mut dyn ProcedureContext) -> Open
     let [Value::Map(more)] = arguments else {
         return Err(ExecError::type_error("InvalidArgumentValue", "tx.setMetaData takes a Map"));
     };
-    session(context)?.transaction.add_metadata(more);
+    session(context)?.transaction.add_metadata(more).map_err(as_error)?;
     rows(Vec::new())
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use samyama_api::{Backend, ConnectionInfo};
+use samyama_api::ConnectionInfo;
 
 use super::ClientSession;
 use super::pipeline::Pipeline;
@@ -10,8 +10,8 @@ use super::results::Results;
 use crate::admit::client::ClientContext;
 use crate::forward::Forwarder;
 use crate::node::NodeContext;
-use crate::security::LoggedOn;
 use crate::security::principal::Principal;
+use crate::shares::connections::ClientConnection;
 
 /// Connects the Bolt server to the databases of this node.
 pub struct SessionFactory {
@@ -22,19 +22,27 @@ pub struct SessionFactory {
 impl SessionFactory {
     /// Makes a session for the program in which the database is embedded. It may do everything.
     pub fn connect_program(&self, info: ConnectionInfo) -> ClientSession {
-        self.session(Arc::new(info), Principal::Program)
+        self.session(Arc::new(info), Principal::Program, None)
     }
 
     /// Makes a session for a client that has logged on in another one.
-    pub fn connect_as(&self, info: Arc<ConnectionInfo>, logged_on: LoggedOn) -> ClientSession {
-        let mut session = self.session(info, Principal::Nobody);
-        session.client.become_client(logged_on);
-        session
+    pub fn connect_as(&self, info: Arc<ConnectionInfo>, principal: Principal) -> ClientSession {
+        self.session(info, principal, None)
     }
 
-    fn session(&self, info: Arc<ConnectionInfo>, principal: Principal) -> ClientSession {
+    /// Makes a session for a client with a socket, who has yet to log on.
+    pub fn connect(&self, info: ConnectionInfo, connection: Arc<ClientConnection>) -> ClientSession {
+        self.session(Arc::new(info), Principal::Nobody, Some(connection))
+    }
+
+    fn session(
+        &self,
+        info: Arc<ConnectionInfo>,
+        principal: Principal,
+        connection: Option<Arc<ClientConnection>>,
+    ) -> ClientSession {
         ClientSession {
-            client: ClientContext::new(&self.node_context, info, principal),
+            client: ClientContext::new(&self.node_context, info, principal, connection),
             forwarder: Arc::clone(&self.forwarder),
             open: None,
             ended: None,
@@ -44,13 +52,5 @@ impl SessionFactory {
 
             has_forwarded_command: false,
         }
-    }
-}
-
-impl Backend for SessionFactory {
-    type Session = ClientSession;
-
-    fn connect(&self, info: ConnectionInfo) -> ClientSession {
-        self.session(Arc::new(info), Principal::Nobody)
     }
 }

@@ -40,6 +40,7 @@ use crate::admit::options::from_now;
 use crate::failures::{self, of_execution, of_read, of_refusal};
 use crate::forward::ForwardConnection;
 use crate::node::sessions::transaction_id;
+use crate::shares::memory::Charge;
 
 type BatchRows = Vec<Vec<Value>>;
 
@@ -49,6 +50,7 @@ struct BatchesResult {
     rows: BatchRows,
     /// The size of these rows.
     bytes: usize,
+    charge: Option<Charge>,
     counters: Counters,
     /// The log index of the last committed batch. Before the first one, that of the view on which part 1
     /// runs.
@@ -115,6 +117,7 @@ impl ClientSession {
         let mut done = BatchesResult {
             rows: Vec::new(),
             bytes: 0,
+            charge: None,
             counters: Counters::default(),
             index: published.index,
             leader: published.leader,
@@ -150,8 +153,12 @@ impl ClientSession {
         // its next rows has the time of one transaction.
         let outer = self.part(pending, Arc::clone(&batched.outer), None, &done.cancel);
         let outer = Statement { deadline: None, ..outer };
-        let opening =
-            Stream::start(&self.client.node_context, &self.client.node_context.pool, Arc::new(outer), view);
+        let opening = Stream::start(
+            &self.client.node_context,
+            &pending.admitted.settings.database,
+            Arc::new(outer),
+            view,
+        );
         let mut outer =
             self.client.interrupt.guard(opening).await?.map_err(|error| of_execution(&error, timeout))?;
         let (mut waiting, mut is_broken, mut is_over) = (BatchRows::new(), false, false);
@@ -227,6 +234,7 @@ impl ClientSession {
             }
             (BatchOutcome::Failed(failure), OnError::Fail) => return Err(failure.into()),
             (BatchOutcome::Failed(failure), on_error) => {
+                self.client.note_refusal(&failure);
                 *is_broken = on_error == OnError::Break;
                 self.keep_failed(pending, batched, rows, Some(&failure.message), done)?;
             }
@@ -241,6 +249,9 @@ impl ClientSession {
         statement: Arc<Statement>,
         done: &mut BatchesResult,
     ) -> Result<BatchOutcome, AttemptError<Failure>> {
+        // ON ERROR CONTINUE must not go on without the rights.
+        statement.security.check_current(None).map_err(|error| of_execution(&error, false))?;
+        self.client.wait_for_turn(&pending.admitted.settings.database).await?;
         let reply = pending.admitted.settings.database.writer.run(JobKind::Write { statement }).await;
         let outcome = match reply {
             Reply::Answer(answer) => match self.outcome(pending, *answer).await? {
@@ -283,7 +294,7 @@ impl ClientSession {
         let call = self.part(pending, Arc::clone(plan), None, &done.cancel);
         let call = Arc::new(Statement { deadline: None, resources: Arc::new(resources), ..call });
         let mut stream = interrupt
-            .guard(Stream::start(node_context, &node_context.pool, call, view))
+            .guard(Stream::start(node_context, &settings.database, call, view))
             .await?
             .map_err(failed)?;
         loop {
@@ -302,7 +313,10 @@ impl ClientSession {
                     let outcome = match self.commit_batch(pending, Arc::new(statement), done).await? {
                         _ if interrupt.is_raised() => return Err(Failure::terminated().into()),
                         BatchOutcome::Committed(..) => InnerOutcome::Committed,
-                        BatchOutcome::Failed(failure) => InnerOutcome::RolledBack(failure.message),
+                        BatchOutcome::Failed(failure) => {
+                            self.client.note_refusal(&failure);
+                            InnerOutcome::RolledBack(failure.message)
+                        }
                     };
                     // If the procedure has ended meanwhile, its stream says why.
                     drop(reply.send(outcome));
@@ -363,6 +377,8 @@ impl ClientSession {
             );
             return Err(of_execution(&ExecError::memory_limit(what), false));
         }
+        done.charge = None;
+        done.charge = Some(pending.admitted.settings.database.charge(done.bytes)?);
         done.rows.extend(rows);
         Ok(())
     }

@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use samyama_api::Failure;
+use samyama_exec::Notification;
+use samyama_raft::MemberId;
 use tokio::sync::OwnedMutexGuard;
 
 use super::ClientSession;
@@ -19,8 +21,7 @@ const COMMAND_LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 /// What has to be known from before a command ran.
 pub(super) struct StartedCommand {
     admitted: Admitted,
-    /// The version of the catalog.
-    catalog_before: u128,
+
     awaited: Option<Awaited>,
     lock: Option<OwnedMutexGuard<()>>,
 }
@@ -37,39 +38,28 @@ impl ClientSession {
             lock = self.client.interrupt.guard(locking).await?.ok();
         }
         let awaited = self.client.awaited_database(admitted).map_err(|error| of_execution(&error, false))?;
-        Ok(Box::new(StartedCommand {
-            admitted: admitted.clone(),
-            catalog_before: node_context.catalog().version,
-            awaited,
-            lock,
-        }))
+        Ok(Box::new(StartedCommand { admitted: admitted.clone(), awaited, lock }))
     }
 
     /// The member that has run a command audits it and announces it. In a transaction, the announcement and WAIT follow its commit.
     pub(super) async fn finish_command(
         &mut self,
         command: Box<StartedCommand>,
-        state: &ResultState,
+        state: &mut ResultState,
     ) -> Result<(), Failure> {
-        let StartedCommand { admitted, catalog_before, awaited, lock } = *command;
+        let StartedCommand { admitted, awaited, lock } = *command;
         drop(lock);
         let client = &self.client;
         if let ResultState::Running(running) = state {
             if running.counters.system_updates > 0 {
-                let user = admitted.security.user.as_deref().unwrap_or(client.identity.principal().name());
-                client.node_context.security.audit.note(
-                    Event::AccountsChanged,
-                    user,
-                    client.info.peer,
-                    &admitted.query,
-                );
+                client.audit(Event::AccountsChanged, &admitted.query);
             }
-            match &mut self.open {
-                Some(open) => open.catalog_before = open.catalog_before.or(Some(catalog_before)),
-                None => client.node_context.announce_catalog(Some(catalog_before)).await,
+            // A command that has changed nothing may repeat one that was not announced.
+            if self.open.is_none() {
+                running.warning = not_reached(&client.node_context.announce_catalog(running.index).await);
             }
         } else {
-            self.has_forwarded_command = true;
+            self.has_forwarded_command = self.open.is_none();
         }
         match (awaited, &mut self.open) {
             (Some(awaited), Some(open)) => open.awaited.push(awaited),
@@ -93,4 +83,25 @@ impl ClientSession {
             .await;
         }
     }
+}
+
+/// Returns the warning that names the members on which a change may not hold yet, if there are any.
+fn not_reached(members: &[MemberId]) -> Option<Box<Notification>> {
+    let ids = members.iter().map(ToString::to_string).reduce(|all, id| format!("{all}, {id}"))?;
+    let description = format!(
+        "Members that have not confirmed this change: {ids}. They follow when they are back. With authentication, they refuse \
+         all users after security.staleness_max_ms at the latest."
+    );
+    Some(Box::new(Notification {
+        code: "Samyama.ClientNotification.Cluster.MembersNotReached".into(),
+        title: "The change is committed, and may not hold on all members yet.".into(),
+        description: description.into(),
+        severity: "WARNING".into(),
+        category: "TOPOLOGY".into(),
+        gql_status: "01000".into(),
+        offset: 0,
+        line: 1,
+        column: 1,
+        unknown: None,
+    }))
 }

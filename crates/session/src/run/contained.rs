@@ -48,9 +48,24 @@ impl ContainedSession {
         self.0.abandon(qid);
     }
 
+    /// Like [`ContainedSession::unwound`], and writes a refusal into the audit log. That is left to the session to which the
+    /// client itself is connected, so a refusal has one line also if it was forwarded or is part of a composite query.
+    fn outcome<T>(
+        &mut self,
+        done: Result<Result<T, Failure>, PanicId>,
+        may_commit: bool,
+    ) -> Result<T, Failure> {
+        self.unwound(done, may_commit).inspect_err(|failure| {
+            let client = &self.0.client;
+            if client.registration.connection().is_some() && !client.identity.is_forwarded() {
+                client.note_refusal(failure);
+            }
+        })
+    }
+
     /// Turns a panic into a failure. With `may_commit`, the call may have committed something before it
     /// panicked.
-    fn outcome<T>(
+    fn unwound<T>(
         &mut self,
         done: Result<Result<T, Failure>, PanicId>,
         may_commit: bool,
@@ -65,7 +80,7 @@ impl ContainedSession {
 impl Session for ContainedSession {
     async fn authenticate(&mut self, auth: Auth) -> Result<(), Failure> {
         let done = contained_future(pin!(self.0.authenticate(auth))).await;
-        self.outcome(done, false)
+        self.unwound(done, false)
     }
 
     async fn route(&mut self, request: RouteRequest) -> Result<RoutingTable, Failure> {

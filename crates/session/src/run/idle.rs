@@ -78,6 +78,9 @@ impl ClientSession {
     /// Fails if what was open has been ended, or if the open transaction has to end now. Each request that
     /// uses it calls this first.
     pub(super) fn check_open(&mut self) -> Result<(), Failure> {
+        if self.open.is_some() || self.ended.as_ref().is_some_and(Failure::is_terminated) {
+            self.client.identity.check_logon()?;
+        }
         if let Some(why) = self.ended.take() {
             return Err(why);
         }

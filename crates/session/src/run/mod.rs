@@ -80,8 +80,7 @@ use self::statement::{Pending, ResultState};
 use self::summary_keys::WORDS;
 use self::transaction::{ExplicitTransaction, Mode, Writing};
 use crate::admit::client::ClientContext;
-use crate::admit::options::TransactionSettings;
-use crate::admit::{Admitted, Execution, TransactionScope, security_context};
+use crate::admit::{Admitted, Execution, TransactionScope};
 use crate::failures;
 use crate::forward::Forwarder;
 use crate::limits::RESULTS_OPEN_MAX;
@@ -104,7 +103,7 @@ pub struct ClientSession {
     next_qid: i64,
     /// The statements that have arrived behind the one that runs.
     pipeline: Pipeline,
-    /// Whether the transaction has sent a change of users, privileges or databases to another member.
+    /// Whether the auto-commit statement has sent a change of users, privileges or databases to another member.
     has_forwarded_command: bool,
 }
 
@@ -127,6 +126,7 @@ impl Session for ClientSession {
         if self.open.is_some() {
             return Err(failures::invalid("A transaction is open already on this connection."));
         }
+        self.client.note_impersonated(options.impersonated_user.as_deref());
         self.client.check_in()?;
         let may_write = !options.read_only;
         let mut checked = self.client.settings(options.clone(), may_write).await?;
@@ -137,27 +137,18 @@ impl Session for ClientSession {
         }
         let (settings, options) = checked;
         if !self.client.identity.is_forwarded() {
-            self.client
-                .authorize(|| security_context(&self.client.node_context, &self.client.identity, &settings))
-                .await?;
+            self.client.authorize(|| self.client.security_context(&settings)).await?;
         }
-        let Some(admission) = self.client.node_context.admit_transaction() else {
-            return Err(Failure::new(
-                "Neo.TransientError.Transaction.MaximumTransactionLimitReached",
-                "51N73",
-                format!(
-                    "{} transactions are open, which is limits.transactions_max.",
-                    self.client.node_context.settings.transactions_max
-                ),
-            ));
-        };
+
         let mut reply = Map::new();
         if settings.unnamed {
             reply.insert(Arc::from("db"), Value::String(Arc::clone(&settings.database.name)));
         }
-        self.client.registration.begin(&settings.database.name, &options.metadata);
         let mode = self.mode_of(&settings, &options);
-        self.open = Some(ExplicitTransaction::new(settings, options, mode, admission));
+        let open =
+            ExplicitTransaction::new(settings, options, mode, &self.client.node_context.shares.transactions)?;
+        self.client.registration.begin(&open.settings.database.name, &open.options.metadata);
+        self.open = Some(open);
         Ok(reply)
     }
 
@@ -168,6 +159,9 @@ impl Session for ClientSession {
         options: Option<TransactionOptions>,
     ) -> Result<RunReply, Failure> {
         let started = Instant::now();
+        if let Some(options) = &options {
+            self.client.note_impersonated(options.impersonated_user.as_deref());
+        }
         self.check_open()?;
         if self.results.len() >= RESULTS_OPEN_MAX {
             return Err(failures::invalid(format!(
@@ -190,14 +184,11 @@ impl Session for ClientSession {
                         return Err(failure);
                     }
                 }
-                Err(failure) => {
-                    self.client.note_refusal(&failure);
-                    return Err(failure);
-                }
+                Err(failure) => return Err(failure),
             }
         };
         if let Some(options) = options.take_if(|_| self.open.is_some()) {
-            self.move_transaction(&admitted.settings, options);
+            self.move_transaction(&admitted.settings, options)?;
         }
         if let Some(open) = &mut self.open {
             open.changes_system |= crate::admit::changes_system(&admitted.prepared.plan);
@@ -264,27 +255,35 @@ impl Session for ClientSession {
         let Some(mut open) = self.open.take() else {
             return Err(failures::invalid("There is no open transaction."));
         };
+        if self.client.has_to_log_on(&open.settings) {
+            return Err(failures::rights_changed());
+        }
         if let Mode::Composite(transaction) = &open.mode {
+            // Each part checks the rights on its own database.
+            self.client.security_context(&open.settings)?;
             let bookmark = Box::pin(transaction.commit()).await;
             self.client.registration.end(true);
-            return Ok(CommitReply { bookmark: bookmark?.unwrap_or_else(|| open.settings.bookmark_at(0)) });
+            return Ok(CommitReply {
+                bookmark: bookmark?.unwrap_or_else(|| open.settings.bookmark_at(0)),
+                members_not_reached: Vec::new(),
+            });
         }
         let settings = Arc::clone(&open.settings);
-        // If another member has forwarded the transaction, that member waits.
+        // If another member has forwarded the transaction, that member announces its commands and waits.
         let awaited = if note.is_none() { std::mem::take(&mut open.awaited) } else { Vec::new() };
-        let catalog_before = open.catalog_before;
+        let announces = note.is_none() && open.changes_system;
         let index = Box::pin(self.commit_open(open, note)).await;
-        if catalog_before.is_some() {
-            Box::pin(self.client.node_context.announce_catalog(catalog_before)).await;
-        }
+
         self.client.written_at = Instant::now();
         self.client.registration.end(true);
-        self.follow_forwarded_command().await;
-        let bookmark = settings.bookmark_at(index?);
+        let (index, mut members_not_reached) = (index?, Vec::new());
+        if announces {
+            members_not_reached = Box::pin(self.client.node_context.announce_catalog(index)).await;
+        }
         for awaited in &awaited {
             Box::pin(self.client.wait_for_change(awaited)).await?;
         }
-        Ok(CommitReply { bookmark })
+        Ok(CommitReply { bookmark: settings.bookmark_at(index), members_not_reached })
     }
 
     async fn rollback(&mut self) -> Result<(), Failure> {
@@ -310,7 +309,7 @@ impl Session for ClientSession {
     fn logoff(&mut self) {
         self.drop_all();
         self.client.unchecked = None;
-        self.client.become_client(Principal::Nobody.into());
+        self.client.become_client(Principal::Nobody);
     }
 }
 
@@ -322,14 +321,6 @@ impl ClientSession {
             is_untouched: open.is_untouched() && self.results.len() == 0,
             changes_system: open.changes_system,
         })
-    }
-
-    /// Makes the open transaction, in which nothing has run yet, one of another database.
-    fn move_transaction(&mut self, settings: &Arc<TransactionSettings>, options: TransactionOptions) {
-        let mode = self.mode_of(settings, &options);
-        if let Some(open) = &mut self.open {
-            (open.settings, open.options, open.mode) = (Arc::clone(settings), options, mode);
-        }
     }
 
     /// Drops the transaction and all results.
@@ -480,7 +471,7 @@ impl ClientSession {
             && pending.admitted.execution() != Execution::Explain;
         let command =
             if is_command { Some(Box::pin(self.begin_command(&pending.admitted)).await?) } else { None };
-        let state = match pending.admitted.execution() {
+        let mut state = match pending.admitted.execution() {
             Execution::Explain => {
                 let database = &pending.admitted.settings.database;
                 let published = database.published();
@@ -498,7 +489,10 @@ impl ClientSession {
             Execution::Write | Execution::Command => Box::pin(self.write(*pending)).await?,
         };
         if let Some(command) = command {
-            Box::pin(self.finish_command(command, &state)).await?;
+            Box::pin(self.finish_command(command, &mut state)).await?;
+        }
+        if let ResultState::Running(running) = &mut state {
+            running.charge_rows(self.open.is_none() && !running.read)?;
         }
         self.results.insert(qid, state);
         Ok(())

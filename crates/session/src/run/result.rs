@@ -16,6 +16,7 @@ use samyama_replica::entities::GraphEntities;
 use samyama_replica::limits::INLINE_READ_BUDGET;
 
 use super::stream::{BufferPermit, Next, Stream};
+use crate::admit::databases::SessionDatabase;
 use crate::database::Database;
 use crate::forward::Seen;
 use crate::limits::INLINE_READ_ROWS_MAX;
@@ -183,9 +184,14 @@ impl Rows {
         }
     }
 
+    /// Returns the memory of the rows that are ready.
+    pub fn ready_bytes(&self) -> usize {
+        self.ready.iter().map(|batch| batch.bytes).sum()
+    }
+
     /// Waits for all rows, and keeps them. They may take `bytes_max` bytes.
     pub async fn gather(&mut self, bytes_max: usize) -> Result<(), ExecError> {
-        let mut bytes: usize = self.ready.iter().map(|batch| batch.bytes).sum();
+        let mut bytes = self.ready_bytes();
         while self.fill().await? {
             bytes += self.ready.back().map_or(0, |batch| batch.bytes);
             if bytes > bytes_max {
@@ -260,7 +266,7 @@ pub fn read_here(database: &Database, statement: &Statement, view: &View) -> Res
 /// Runs a read on a view: on this thread if it is short, otherwise on the pool.
 pub async fn read(
     node_context: &Arc<NodeContext>,
-    database: &Database,
+    database: &Arc<SessionDatabase>,
     statement: Arc<Statement>,
     view: View,
 ) -> Result<Rows, ExecError> {
@@ -273,15 +279,13 @@ pub async fn read(
 /// Runs a read from its beginning on a thread of the pool, where it delays nobody.
 pub async fn read_on_pool(
     node_context: &Arc<NodeContext>,
-    database: &Database,
+    database: &Arc<SessionDatabase>,
     statement: Arc<Statement>,
     view: View,
 ) -> Result<Rows, ExecError> {
     let uuid = Arc::clone(&database.uuid);
     let is_profiled = statement.is_profiled();
     let seen = statement.security.sees(&view).into_owned();
-    // A statement on a composite database waits for others, which need places in the pool themselves.
-    let pool = if database.is_composite() { &node_context.composites } else { &node_context.pool };
-    let stream = Stream::start(node_context, pool, statement, view).await?;
+    let stream = Stream::start(node_context, database, statement, view).await?;
     Ok(Rows { stream: Some(stream), is_profiled, ..Rows::buffered(Vec::new(), seen, uuid) })
 }

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use samyama_api::{Failure, TransactionOptions};
-use samyama_exec::{CancelFlag, CompletedWaits, Counters, ExecError, Resources, SecurityContext};
+use samyama_exec::{
+    CancelFlag, CompletedWaits, Counters, ExecError, Notification, Resources, SecurityContext,
+};
 use samyama_graph::{Digest, Map, Value};
 use samyama_raft::{Leadership, LogIndex};
 use samyama_replica::answer::StoredResult;
@@ -27,6 +29,7 @@ use crate::admit::{Admitted, is_from_session};
 use crate::compile::plan_cache::Prepared;
 use crate::failures::of_execution;
 use crate::forward::Seen;
+use crate::shares::memory::Charge;
 
 /// A statement between RUN and its first PULL.
 pub struct Pending {
@@ -69,6 +72,10 @@ pub struct Running {
     /// The transaction on a composite database that ends with the last row.
     pub composite: Option<Arc<CompositeTransaction>>,
     pub started: Instant,
+    /// A warning about this run, beside those about its plan.
+    pub warning: Option<Box<Notification>>,
+    /// The memory of its request, and of the rows that were ready when it started.
+    pub charges: (Arc<Charge>, Option<Charge>),
 }
 
 /// An open result.
@@ -96,7 +103,7 @@ impl Pending {
 
     /// Makes the result of a read that rests on `position`.
     pub fn running(self: Box<Self>, rows: Rows, position: ReadPosition) -> Box<Running> {
-        let Pending { admitted: Admitted { prepared, settings, security, .. }, started, .. } = *self;
+        let Pending { admitted: Admitted { prepared, settings, security, charge, .. }, started, .. } = *self;
         Box::new(Running {
             profile: rows.profile.clone(),
             rows,
@@ -113,6 +120,8 @@ impl Pending {
             bookmark: None,
             composite: None,
             started,
+            warning: None,
+            charges: (charge, None),
         })
     }
 
@@ -149,11 +158,21 @@ impl Pending {
             bookmark: None,
             composite: None,
             started: self.started,
+            warning: None,
+            charges: (Arc::clone(&self.admitted.charge), None),
         }
     }
 }
 
 impl Running {
+    /// Charges the rows that wait for the client. Those of a committed write cannot be refused.
+    pub fn charge_rows(&mut self, is_committed: bool) -> Result<(), Failure> {
+        let (database, bytes) = (&self.settings.database, self.rows.ready_bytes());
+        self.charges.1 =
+            Some(if is_committed { database.memory.charge_anyway(bytes) } else { database.charge(bytes)? });
+        Ok(())
+    }
+
     /// Returns the failure for an error that comes while the rows are made.
     pub fn failure(&self, error: &ExecError) -> Failure {
         let failure = of_execution(error, self.settings.client_timeout);
@@ -166,6 +185,7 @@ impl Running {
         let summary = Summary {
             plan: &self.prepared.plan,
             notifications: &self.prepared.notifications,
+            warning: self.warning.as_deref(),
             settings: &self.settings,
             counters: self.counters,
             profile,
@@ -257,7 +277,7 @@ pub(super) fn digest(admitted: &Admitted) -> u128 {
     for (key, value) in admitted.parameters.iter().filter(|(key, _)| !is_from_session(key)) {
         digest.bytes(key.as_bytes()).value(value);
     }
-    if let Some(user) = &admitted.security.user {
+    if let Some(user) = &admitted.security.user_id {
         digest.bytes(user.as_bytes());
     }
     digest.finish()

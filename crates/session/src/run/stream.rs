@@ -6,14 +6,19 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt;
 use samyama_exec::{Batch, CancelFlag, ErrorKind, ExecError};
 use samyama_graph::View;
 use samyama_replica::engine::{self, ReadDone, RunOn, Statement};
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, mpsc};
 
+use crate::admit::databases::SessionDatabase;
 use crate::limits::{STREAM_BATCHES_MAX, STREAM_BYTES_MAX, STREAMS_WAITING_MAX};
-use crate::node::{NodeContext, Unsent};
+use crate::node::NodeContext;
+use crate::shares::memory::Unsent;
+use crate::shares::quota::{Permit, Quota};
+use crate::shares::tenant::Tenant;
 
 /// An item of a stream.
 pub enum Next {
@@ -41,16 +46,20 @@ impl Stream {
     /// Waits for a place in the pool and starts a read there.
     pub async fn start(
         node_context: &Arc<NodeContext>,
-        pool: &Arc<Semaphore>,
+        database: &Arc<SessionDatabase>,
         statement: Arc<Statement>,
         view: View,
     ) -> Result<Self, ExecError> {
-        let place = Arc::clone(pool).acquire_owned().await.map_err(|_| pool_died())?;
+        let shares = &node_context.shares;
+        // A statement on a composite database waits for others, which need read threads themselves.
+        let pool = if database.is_composite() { &shares.composites } else { &shares.read_threads };
+        let place = super::until(statement.deadline, pool.acquire(&database.tenant).map(Ok)).await?;
         let (sender, pieces) = mpsc::unbounded_channel();
         let room = Arc::new(Semaphore::new(STREAM_BYTES_MAX));
         let cancel = statement.cancel.clone();
         let mut maker = Producer {
-            node_context: Arc::clone(node_context),
+            database: Arc::clone(database),
+            waiting: Arc::clone(&shares.streams_waiting),
             pool: Arc::clone(pool),
             runtime: Handle::current(),
             pieces: sender,
@@ -86,13 +95,15 @@ impl Drop for Stream {
 
 /// The sending end of a stream.
 struct Producer {
-    node_context: Arc<NodeContext>,
-    pool: Arc<Semaphore>,
+    database: Arc<SessionDatabase>,
+    pool: Arc<Quota>,
+    /// The places for threads that wait for their clients.
+    waiting: Arc<Quota>,
     runtime: Handle,
     pieces: mpsc::UnboundedSender<Result<Next, ExecError>>,
     room: Arc<Semaphore>,
     /// The place of this thread in the pool. None while it waits for the client.
-    place: Option<OwnedSemaphorePermit>,
+    place: Option<Permit>,
     /// Why the stream has to end although its statement has not failed.
     refusal: Option<ExecError>,
 }
@@ -111,8 +122,8 @@ impl Producer {
                 None => return false,
             },
         };
-        let Some(unsent) = self.node_context.unsent(batch.bytes) else {
-            self.refusal = Some(ExecError::shared_memory_used(self.node_context.memory.figures().bytes_max));
+        let Ok(unsent) = self.database.memory.unsent(batch.bytes).map_err(|error| self.refusal = Some(error))
+        else {
             return false;
         };
         let room = BufferPermit { _permit: permit, _unsent: unsent };
@@ -122,19 +133,19 @@ impl Producer {
     /// Waits until the client has read enough. Returns None if it has gone away, or if too many threads wait
     /// already.
     fn wait_for_room(&mut self, weight: u32) -> Option<OwnedSemaphorePermit> {
-        let Ok(_waiting) = self.node_context.streams_waiting.try_acquire() else {
-            self.refusal = Some(too_many_waiting());
+        let Some(_waiting) = self.waiting.try_acquire(&self.database.tenant, 1) else {
+            self.refusal = Some(too_many_waiting(&self.database.tenant));
             return None;
         };
         self.place = None;
         let permit = self.runtime.block_on(Arc::clone(&self.room).acquire_many_owned(weight)).ok()?;
-        let place = self.runtime.block_on(Arc::clone(&self.pool).acquire_owned()).ok()?;
+        let place = self.runtime.block_on(self.pool.acquire(&self.database.tenant));
         self.place = Some(place);
         Some(permit)
     }
 }
 
-fn too_many_waiting() -> ExecError {
+fn too_many_waiting(tenant: &Tenant) -> ExecError {
     ExecError {
         kind: ErrorKind::Query,
         code: "Neo.TransientError.Request.NoThreadsAvailable",
@@ -142,8 +153,9 @@ fn too_many_waiting() -> ExecError {
         error_type: "",
         detail: "",
         message: format!(
-            "{STREAMS_WAITING_MAX} large results are open on this node and are not being read, which is the limit. Read them \
-             to their end, or close their sessions."
+            "Too many large results are open and are not being read; the limit of this node is {STREAMS_WAITING_MAX}. Read them \
+             to their end, or close their sessions.{}",
+            tenant.describe_shares().unwrap_or_default()
         ),
     }
 }

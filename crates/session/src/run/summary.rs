@@ -19,6 +19,7 @@ use crate::database::bookmark::write_bookmark;
 pub struct Summary<'a> {
     pub plan: &'a Plan,
     pub notifications: &'a [Notification],
+    pub warning: Option<&'a Notification>,
     pub settings: &'a TransactionSettings,
     pub counters: Counters,
     pub profile: Option<Value>,
@@ -70,7 +71,7 @@ impl Summary<'_> {
             (PlanMode::Profile, Some(profile)) => put(&Arc::from("profile"), self.redacted(profile.clone())),
             _ => {}
         }
-        let notifications = self.notifications.iter().filter(|n| shown(n, self.settings));
+        let notifications = self.notifications.iter().chain(self.warning).filter(|n| shown(n, self.settings));
         let (mut statuses, mut old): (Vec<Value>, Vec<Value>) = Default::default();
         for notification in notifications {
             statuses.push(as_status(notification).into());

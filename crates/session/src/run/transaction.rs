@@ -19,12 +19,13 @@ use super::repeated::RepeatedTransaction;
 use super::statement::{Pending, ResultState};
 use super::{ClientSession, result};
 use crate::admit::databases::SessionDatabase;
-use crate::admit::options::TransactionSettings;
+use crate::admit::options::{TransactionSettings, memory_bytes};
 use crate::database::Database;
 use crate::failures::{self, of_execution, of_read, of_refusal};
 use crate::forward::Forwarder;
-use crate::node::Admission;
 use crate::node::databases::waiting::Awaited;
+use crate::shares::memory::Charge;
+use crate::shares::quota::{Permit, Quota};
 
 /// An open explicit transaction.
 pub struct ExplicitTransaction {
@@ -36,11 +37,13 @@ pub struct ExplicitTransaction {
     pub mode: Mode,
     /// The databases for which statements have said WAIT.
     pub awaited: Vec<Awaited>,
-    /// The version of the catalog before the first command about users or databases, if one has run on this node.
-    pub catalog_before: Option<u128>,
+
     /// Whether a command about users or databases has been admitted.
     pub changes_system: bool,
-    _admission: Admission,
+    _permit: Permit,
+    /// The memory of its options, and of its changes on this node.
+    _charge: Charge,
+    changes_charge: Option<Charge>,
 }
 
 /// The access mode of a transaction, with its state.
@@ -68,22 +71,35 @@ pub enum Writing {
 }
 
 impl ExplicitTransaction {
+    /// # Errors
+    /// The node, the user or the database has too many open transactions, or no memory left.
     pub fn new(
         settings: Arc<TransactionSettings>,
         options: TransactionOptions,
         mode: Mode,
-        admission: Admission,
-    ) -> Self {
-        Self {
+        quota: &Arc<Quota>,
+    ) -> Result<Self, Failure> {
+        let tenant = &settings.database.tenant;
+        let permit = quota.try_acquire(tenant, 1).ok_or_else(|| {
+            let shares = tenant.describe_shares().unwrap_or_default();
+            let why = format!(
+                "Too many transactions are open: limits.transactions_max is {}.{shares}",
+                quota.capacity
+            );
+            Failure::new("Neo.TransientError.Transaction.MaximumTransactionLimitReached", "51N73", why)
+        })?;
+        Ok(Self {
+            _charge: settings.database.charge(memory_bytes(&options))?,
+            changes_charge: None,
             settings,
             options,
             began_ns: now_ns(),
             mode,
             awaited: Vec::new(),
-            catalog_before: None,
+
             changes_system: false,
-            _admission: admission,
-        }
+            _permit: permit,
+        })
     }
 
     /// Returns whether nothing has run yet.
@@ -120,6 +136,21 @@ impl ClientSession {
             return Mode::Composite(self.begin_on_composite(settings, options));
         }
         if settings.read_only { Mode::Reading(None) } else { Mode::Writing(Writing::Nowhere) }
+    }
+
+    /// Makes the open transaction, in which nothing has run yet, one of another database.
+    pub(super) fn move_transaction(
+        &mut self,
+        settings: &Arc<TransactionSettings>,
+        options: TransactionOptions,
+    ) -> Result<(), Failure> {
+        let Some(began_ns) = self.open.take().map(|open| open.began_ns) else { return Ok(()) };
+        let (mode, quota) = (self.mode_of(settings, &options), &self.client.node_context.shares.transactions);
+        self.open = Some(ExplicitTransaction {
+            began_ns,
+            ..ExplicitTransaction::new(Arc::clone(settings), options, mode, quota)?
+        });
+        Ok(())
     }
 
     /// Commits a transaction. Returns the log index for its bookmark. This cannot be interrupted, because a
@@ -322,8 +353,11 @@ fn stepped(
     answer: Answer,
 ) -> Result<ResultState, Failure> {
     let Answer { outcome, index, leader, transaction, .. } = answer;
+    let bytes = transaction.as_ref().map_or(0, |transaction| transaction.changes_bytes);
     let held = HeldTransaction::new(transaction, open.settings.database.writer.clone());
     let result = outcome.map_err(|error| of_execution(&error, pending.admitted.settings.client_timeout))?;
+    open.changes_charge = None;
+    open.changes_charge = Some(open.settings.database.charge(bytes)?);
     open.mode = Mode::Writing(Writing::Here(held));
     Ok(ResultState::Running(Box::new(pending.written(result, index, leader))))
 }

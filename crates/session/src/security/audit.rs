@@ -1,10 +1,14 @@
-//! The audit log: who has logged on or tried to, and who has changed users, privileges or the cluster.
+//! The audit log: who has logged on, who was refused, and who has changed users, privileges or the cluster.
 //!
-//! Each event is one line of JSON. Passwords are never written.
+//! Each event is one line of JSON. Passwords are never written. Lines have a limited length, and of a flood from one source only
+//! the beginning is written and the rest is counted, so that nobody can fill the disk or hide the events of others.
 
+use std::collections::HashMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
+use std::os::unix::fs::OpenOptionsExt;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use samyama_base::clock::now_ns;
@@ -12,19 +16,58 @@ use samyama_base::log_throttle::LogThrottle;
 use samyama_raft::MemberId;
 use serde::Serialize;
 
+use super::network_of;
+
+const NAME_BYTES_MAX: usize = 256;
+/// The longest reason for a refusal. It can quote what a client has sent.
+const REASON_BYTES_MAX: usize = 512;
+const STATEMENT_BYTES_MAX: usize = 16 * 1024;
+/// The limits below hold for each such interval.
+const INTERVAL: Duration = Duration::from_secs(10);
+/// The lines for one kind of event and one user.
+const USER_LINES_MAX: u64 = 1_000;
+/// The lines for the failed logons of one address.
+const ADDRESS_LINES_MAX: u64 = 100;
+/// With this many sources, further addresses count as one.
+const SOURCES_MAX: usize = 64;
+
 /// Something that is written into the audit log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Event {
     LoggedOn,
-    /// A wrong name or password, or too many of them.
+    /// A client was refused before it had proved who it is.
     LogonFailed,
-    /// The user has no privilege for what was asked.
+    /// A request of a user was refused.
     Forbidden,
     /// Users, roles or privileges were changed.
     AccountsChanged,
     /// An operator has changed the cluster over HTTP.
     Administration,
+}
+
+/// Who has caused an event.
+#[derive(Clone, Copy, Serialize)]
+pub struct Actor<'a> {
+    /// The user who has logged on, or has tried to.
+    user: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    impersonated: Option<&'a str>,
+    client: Option<SocketAddr>,
+}
+
+impl<'a> Actor<'a> {
+    pub fn new(user: &'a str, client: Option<SocketAddr>) -> Self {
+        Self { user: truncated(user, NAME_BYTES_MAX), impersonated: None, client }
+    }
+
+    pub fn impersonating(self, other: Option<&'a str>) -> Self {
+        Self { impersonated: other.map(|name| truncated(name, NAME_BYTES_MAX)), ..self }
+    }
+}
+
+fn truncated(text: &str, bytes_max: usize) -> &str {
+    &text[..text.floor_char_boundary(bytes_max)]
 }
 
 /// One line of the audit log.
@@ -33,20 +76,44 @@ struct Line<'a> {
     time_ms: i64,
     node: MemberId,
     event: Event,
-    user: &'a str,
-    client: Option<SocketAddr>,
+    #[serde(flatten)]
+    actor: Actor<'a>,
     what: &'a str,
+}
+
+/// Whose lines are limited together.
+#[derive(PartialEq, Eq, Hash)]
+enum EventSource {
+    Address(Option<IpAddr>),
+    User(Event, String),
+}
+
+impl EventSource {
+    fn lines_max(&self) -> u64 {
+        if matches!(self, Self::Address(_)) { ADDRESS_LINES_MAX } else { USER_LINES_MAX }
+    }
 }
 
 /// Writes the audit log.
 pub struct Audit {
     node: MemberId,
+    path: String,
+    bytes_max: u64,
     /// None if the events go to the node's own log.
     file: Option<Mutex<File>>,
+    /// The number of events in this interval.
+    counts: Mutex<HashMap<EventSource, u64>>,
     /// Limits how often a disk that fails is mentioned.
     failures: LogThrottle,
-    /// Limits how often the node's own log mentions wrong passwords.
+    /// Limits how often the node's own log mentions refusals.
     refusals: LogThrottle,
+}
+
+fn open_file(path: &str) -> io::Result<File> {
+    let opened = OpenOptions::new().create(true).append(true).mode(0o600).open(path);
+    opened.map_err(|error| {
+        io::Error::new(error.kind(), format!("security.audit_file = {path}: cannot be opened: {error}"))
+    })
 }
 
 impl Audit {
@@ -54,33 +121,85 @@ impl Audit {
     ///
     /// # Errors
     /// The file cannot be opened.
-    pub fn open(path: &str, node: MemberId) -> io::Result<Self> {
-        let mut options = OpenOptions::new();
-        options.create(true).append(true);
-        #[cfg(unix)]
-        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-        let named = |error: io::Error| {
-            io::Error::new(error.kind(), format!("security.audit_file = {path}: cannot be opened: {error}"))
-        };
-        let file = if path.is_empty() { None } else { Some(options.open(path).map_err(named)?) };
+    pub fn open(path: &str, bytes_max: u64, node: MemberId) -> io::Result<Self> {
         Ok(Self {
             node,
-            file: file.map(Mutex::new),
+            path: path.into(),
+            bytes_max,
+            file: if path.is_empty() { None } else { Some(Mutex::new(open_file(path)?)) },
+            counts: Mutex::default(),
             failures: LogThrottle::default(),
             refusals: LogThrottle::default(),
         })
     }
 
-    /// Writes down an event. `what` says more about it, for example the statement.
-    pub fn note(&self, event: Event, user: &str, client: Option<SocketAddr>, what: &str) {
-        let Some(file) = &self.file else { return self.to_log(event, user, client, what) };
-        let time_ms = (now_ns() / 1_000_000) as i64;
-        let line = Line { time_ms, node: self.node, event, user, client, what };
-        let written = serde_json::to_vec(&line).map_err(io::Error::from).and_then(|mut text| {
+    /// Writes down an event. `what` says more about it, for example the statement. Changes are always written.
+    pub fn note(&self, event: Event, actor: Actor<'_>, what: &str) {
+        if matches!(event, Event::AccountsChanged | Event::Administration) {
+            self.write(event, actor, truncated(what, STATEMENT_BYTES_MAX));
+        } else if self.count(event, actor) {
+            self.write(event, actor, truncated(what, REASON_BYTES_MAX));
+        }
+    }
+
+    /// Counts an event. Returns whether its source may still write a line.
+    fn count(&self, event: Event, actor: Actor<'_>) -> bool {
+        let (mut counts, address) = (self.counts.lock(), EventSource::Address(network_of(actor.client)));
+        let source = match event {
+            Event::LogonFailed if counts.len() < SOURCES_MAX || counts.contains_key(&address) => address,
+            Event::LogonFailed => EventSource::Address(None),
+            _ => EventSource::User(event, actor.user.into()),
+        };
+        source.lines_max() >= *counts.entry(source).and_modify(|count| *count += 1).or_insert(1)
+    }
+
+    /// Writes the counts of floods and rotates the file, until the runtime ends.
+    pub async fn maintain(&self) {
+        loop {
+            tokio::time::sleep(INTERVAL).await;
+            self.end_interval();
+        }
+    }
+
+    fn end_interval(&self) {
+        let counts = std::mem::take(&mut *self.counts.lock());
+        for (source, count) in counts.iter().filter(|(source, count)| **count > source.lines_max()) {
+            let (event, actor) = match source {
+                EventSource::Address(ip) => {
+                    (Event::LogonFailed, Actor::new("", ip.map(|ip| SocketAddr::new(ip, 0))))
+                }
+                EventSource::User(event, user) => (*event, Actor::new(user, None)),
+            };
+            self.write(
+                event,
+                actor,
+                &format!("{} more such events within {INTERVAL:?}", count - source.lines_max()),
+            );
+        }
+        self.report(self.rotate());
+    }
+
+    fn rotate(&self) -> io::Result<()> {
+        let Some(mut file) = self.file.as_ref().map(Mutex::lock) else { return Ok(()) };
+        // A link such as /dev/stdout must stay where it is.
+        if file.metadata()?.len() >= self.bytes_max && std::fs::symlink_metadata(&self.path)?.is_file() {
+            std::fs::rename(&self.path, format!("{}.1", self.path))?;
+            *file = open_file(&self.path)?;
+        }
+        Ok(())
+    }
+
+    fn write(&self, event: Event, actor: Actor<'_>, what: &str) {
+        let Some(file) = &self.file else { return self.to_log(event, actor, what) };
+        let line = Line { time_ms: (now_ns() / 1_000_000) as i64, node: self.node, event, actor, what };
+        self.report(serde_json::to_vec(&line).map_err(io::Error::from).and_then(|mut text| {
             text.push(b'\n');
             // A single call, so that lines of several threads are never mixed.
             file.lock().write_all(&text)
-        });
+        }));
+    }
+
+    fn report(&self, written: io::Result<()>) {
         if let Err(error) = written
             && let Some(suppressed) = self.failures.due()
         {
@@ -89,18 +208,18 @@ impl Audit {
     }
 
     /// Writes an event into the node's own log. There, a line for each connection would hide the others.
-    fn to_log(&self, event: Event, user: &str, client: Option<SocketAddr>, what: &str) {
+    fn to_log(&self, event: Event, Actor { user, impersonated, client }: Actor<'_>, what: &str) {
         let client = client.map(|client| client.to_string());
         let suppressed = match event {
-            Event::LogonFailed => self.refusals.due(),
-            Event::LoggedOn | Event::Forbidden => None,
+            Event::LogonFailed | Event::Forbidden => self.refusals.due(),
+            Event::LoggedOn => None,
             Event::AccountsChanged | Event::Administration => Some(0),
         };
         match suppressed {
             Some(suppressed) => {
-                tracing::info!(target: "audit", ?event, user, client, what, suppressed, "audit")
+                tracing::info!(target: "audit", ?event, user, impersonated, client, what, suppressed, "audit")
             }
-            None => tracing::debug!(target: "audit", ?event, user, client, what, "audit"),
+            None => tracing::debug!(target: "audit", ?event, user, impersonated, client, what, "audit"),
         }
     }
 }
@@ -114,8 +233,12 @@ mod tests {
         let directory = tempfile::tempdir().expect("there is a temporary directory");
         let path = directory.path().join("audit.jsonl");
         for round in 1..=2 {
-            let audit = Audit::open(path.to_str().expect("it is a text"), 7).expect("it opens");
-            audit.note(Event::LogonFailed, "a\"da\n", "10.0.0.1:5".parse().ok(), "wrong name or password");
+            let audit = Audit::open(path.to_str().expect("it is a text"), 1 << 20, 7).expect("it opens");
+            audit.note(
+                Event::LogonFailed,
+                Actor::new("a\"da\n", "10.0.0.1:5".parse().ok()),
+                "wrong name or password",
+            );
             let text = std::fs::read_to_string(&path).expect("it is there");
             assert_eq!(text.lines().count(), round, "it is continued");
             let line: serde_json::Value =
@@ -130,7 +253,23 @@ mod tests {
             let mode = std::fs::metadata(&path).expect("it is there").permissions().mode();
             assert_eq!(mode & 0o777, 0o600);
         }
-        let error = Audit::open("/nowhere/audit", 7).err().expect("there is no such directory");
+        let error = Audit::open("/nowhere/audit", 1 << 20, 7).err().expect("there is no such directory");
         assert!(error.to_string().contains("security.audit_file"), "{error}");
+    }
+
+    #[test]
+    fn a_flood_is_counted_and_hides_nobody_else_and_a_full_file_is_rotated() {
+        let directory = tempfile::tempdir().expect("there is a temporary directory");
+        let path = directory.path().join("audit");
+        let audit = Audit::open(path.to_str().expect("it is a text"), 1_000, 7).expect("it opens");
+        for address in std::iter::repeat_n("10.0.0.1:5", 150).chain(["10.0.0.2:5"]) {
+            audit.note(Event::LogonFailed, Actor::new(&"é".repeat(9_000), address.parse().ok()), "wrong");
+        }
+        audit.end_interval();
+        audit.note(Event::LogonFailed, Actor::new("ada", "10.0.0.1:5".parse().ok()), "wrong");
+        let [new, old] =
+            ["", "1"].map(|end| std::fs::read_to_string(path.with_extension(end)).expect("it is there"));
+        assert_eq!((old.lines().count(), new.lines().count()), (100 + 1 + 1, 1));
+        assert!(old.len() < 50_000 && old.contains("10.0.0.2") && old.contains("50 more"), "{old}");
     }
 }

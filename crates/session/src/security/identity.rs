@@ -1,122 +1,210 @@
 //! Who a session is, and what its user may do at present.
 
+use std::fmt;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use samyama_api::Failure;
 use samyama_base::clock::now_ns;
-use samyama_exec::{ExternalUser, SecurityContext};
-use samyama_graph::{Action, Privilege, Requirement, Resource, Rights, Segment};
+use samyama_exec::{Authorization, ExecError, ExternalUser, SecurityContext};
+use samyama_graph::{Action, Graph, Privilege, Requirement, Resource, Rights, Segment};
 use samyama_replica::catalog::{SYSTEM, SystemCatalog};
 
+use super::Authority;
 use super::principal::Principal;
-use super::{LoggedOn, Security};
 use crate::failures;
-
-/// A security context with everything on which it depends.
-struct Known {
-    catalog_version: u128,
-    database: Arc<str>,
-    impersonated: Option<Arc<str>>,
-    security_context: SecurityContext,
-}
 
 /// Who a session is.
 pub struct Identity {
+    subject: Subject,
+    /// The last decision. Each session has its own, with its own [`Rights`]: cores that count references to the
+    /// same value wait for each other.
+    last: Mutex<Option<Arc<Decision>>>,
+}
+
+#[derive(Clone)]
+struct Subject {
+    authority: Arc<Authority>,
     principal: Principal,
-    /// When the client has to log on again, in nanoseconds since the epoch. None if never.
-    until_ns: Option<i128>,
     /// Whether a member forwards for the client.
     is_forwarded: bool,
-    /// The last security context. Each session has its own, with its own [`Rights`]: cores that count references to the
-    /// same value wait for each other.
-    last: Mutex<Option<Known>>,
+}
+
+/// A security context with everything on which it depends.
+struct Decision {
+    subject: Subject,
+    catalog_version: u128,
+    /// The database whose privileges apply.
+    database: Arc<str>,
+    impersonated: Option<Arc<str>>,
+    context: SecurityContext,
 }
 
 impl Identity {
-    pub fn new(principal: Principal, is_forwarded: bool) -> Self {
-        Self { principal, until_ns: None, is_forwarded, last: Mutex::default() }
+    pub fn new(authority: &Arc<Authority>, principal: Principal, is_forwarded: bool) -> Self {
+        Self {
+            subject: Subject { authority: Arc::clone(authority), principal, is_forwarded },
+            last: Mutex::default(),
+        }
     }
 
     pub fn principal(&self) -> &Principal {
-        &self.principal
-    }
-
-    /// Returns who the client is, for another session.
-    pub fn logged_on(&self) -> LoggedOn {
-        LoggedOn { principal: self.principal.clone(), until_ns: self.until_ns }
-    }
-
-    /// Replaces the principal after LOGON or LOGOFF.
-    pub fn replace(&mut self, LoggedOn { principal, until_ns }: LoggedOn) {
-        (self.principal, self.until_ns) = (principal, until_ns);
-        *self.last.get_mut() = None;
-    }
-
-    /// Returns whether the client's token has expired, so that it may begin nothing new.
-    pub fn has_expired(&self) -> bool {
-        self.until_ns.is_some_and(|until_ns| now_ns() >= until_ns)
+        &self.subject.principal
     }
 
     /// Whether a member forwards for the client. What it sends was checked there before.
     pub fn is_forwarded(&self) -> bool {
-        self.is_forwarded
+        self.subject.is_forwarded
+    }
+
+    /// Checks that the client need not log on again. A member that forwards passes, because it must be able to ask what became
+    /// of a commit. Its statements are checked like all others.
+    ///
+    /// # Errors
+    /// The token has expired, or the user is gone.
+    pub fn check_logon(&self) -> Result<(), Failure> {
+        let Some(user) = self.principal().user().filter(|_| !self.is_forwarded()) else { return Ok(()) };
+        self.subject.check_token()?;
+        if user.is_current(&self.subject.authority.catalog.load()) {
+            Ok(())
+        } else {
+            Err(failures::user_gone(&user.name))
+        }
     }
 
     /// Returns what the session may do in a database. Every user may use `system`.
     ///
     /// # Errors
-    /// The client has to log on first, its user may not use the database, or there is no such user any more.
+    /// The client has to log on, its user is gone or may not use the database, or this node cannot tell.
     pub fn security_context(
         &self,
-        security: &Security,
         database: &Arc<str>,
         impersonated: Option<&Arc<str>>,
     ) -> Result<SecurityContext, Failure> {
-        let (catalog, mut last) = (security.catalog.load(), self.last.lock());
+        self.subject.check_times()?;
+        let mut last = self.last.lock();
         if let Some(known) = &*last
-            && known.catalog_version == catalog.version
+            && known.catalog_version == self.subject.authority.catalog.load().version
             && known.database == *database
             && known.impersonated.as_ref() == impersonated
         {
-            return Ok(known.security_context.clone());
+            return Ok(known.security_context());
         }
-        let own = match &self.principal {
-            Principal::Program => without_user(database),
-            // A member that forwards without a name has decided that its clients need none.
-            Principal::Claimed(_) if self.is_forwarded || !security.requires_logon() => {
-                without_user(database)
-            }
-            Principal::Claimed(_) | Principal::Nobody => return Err(failures::not_logged_on()),
-            Principal::User(name) => {
-                of_user(&catalog, name, None, database).ok_or_else(|| failures::user_gone(name))?
-            }
-            Principal::External(user) => of_user(&catalog, &user.name, Some(user), database)
-                .ok_or_else(|| failures::user_gone(&user.name))?,
-        };
-        let security_context = match impersonated {
-            None => own,
-            Some(other) => {
-                let requirement = Requirement { action: Action::Impersonate, name: Arc::clone(other) };
-                let is_allowed = !own.must_change_password && own.demand(&requirement).is_ok();
-                let of_other = is_allowed.then(|| of_user(&catalog, other, None, database)).flatten();
-                // The answer is the same if there is no such user, so that nobody can find out who exists.
-                let of_other = of_other.ok_or_else(|| failures::cannot_impersonate(other))?;
-                SecurityContext { must_change_password: false, ..of_other }
-            }
-        };
-        if !security_context.is_on_system {
-            security_context
+        let decision = self.subject.decide(database, impersonated)?;
+        if !decision.context.is_on_system {
+            decision
+                .context
                 .demand(&Action::Access.into())
                 .map_err(|error| failures::of_execution(&error, false))?;
         }
-        *last = Some(Known {
+        Ok(last.insert(Arc::new(decision)).security_context())
+    }
+
+    /// Returns what the session may do to a database from `system`, such as to stop it. The caller checks the lease.
+    ///
+    /// # Errors
+    /// The client has to log on, or its user is gone.
+    pub fn administration_context(&self, database: &Arc<str>) -> Result<SecurityContext, Failure> {
+        let mut decision = self.subject.decide(database, None)?;
+        decision.context.is_on_system = true;
+        Ok(Arc::new(decision).security_context())
+    }
+}
+
+impl Subject {
+    fn check_token(&self) -> Result<(), Failure> {
+        let token = self.principal.user().and_then(|user| user.token.as_ref());
+        if token.is_some_and(|token| now_ns() >= token.until_ns) {
+            Err(failures::token_expired())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Checks what can end while the catalog stays the same.
+    fn check_times(&self) -> Result<(), Failure> {
+        self.check_token()?;
+        self.principal.user().map_or(Ok(()), |_| self.authority.check_lease())
+    }
+
+    fn decide(&self, database: &Arc<str>, impersonated: Option<&Arc<str>>) -> Result<Decision, Failure> {
+        let catalog = self.authority.catalog.load();
+        Ok(Decision {
+            context: self.context(&catalog, database, impersonated)?,
+            subject: self.clone(),
             catalog_version: catalog.version,
             database: Arc::clone(database),
             impersonated: impersonated.cloned(),
-            security_context: security_context.clone(),
-        });
-        Ok(security_context)
+        })
+    }
+
+    fn context(
+        &self,
+        catalog: &SystemCatalog,
+        database: &str,
+        impersonated: Option<&Arc<str>>,
+    ) -> Result<SecurityContext, Failure> {
+        let own = match &self.principal {
+            Principal::Program => without_user(database),
+            // A member that forwards without a name has decided that its clients need none.
+            Principal::Claimed(_) if self.is_forwarded || !self.authority.requires_logon(catalog) => {
+                without_user(database)
+            }
+            Principal::Claimed(_) | Principal::Nobody => return Err(failures::not_logged_on()),
+            Principal::User(user) => of_user(catalog, &user.name, user.external(), database)
+                .filter(|_| user.is_current(catalog))
+                .ok_or_else(|| failures::user_gone(&user.name))?,
+        };
+        let Some(other) = impersonated else { return Ok(own) };
+        let requirement = Requirement { action: Action::Impersonate, name: Arc::clone(other) };
+        let is_allowed = !own.must_change_password && own.demand(&requirement).is_ok();
+        let of_other = is_allowed.then(|| of_user(catalog, other, None, database)).flatten();
+        // The answer is the same if there is no such user, so that nobody can find out who exists.
+        let of_other = of_other.ok_or_else(|| failures::cannot_impersonate(other))?;
+        Ok(SecurityContext { must_change_password: false, ..of_other })
+    }
+}
+
+impl Decision {
+    fn security_context(self: &Arc<Self>) -> SecurityContext {
+        SecurityContext { authorization: Some(Arc::<Self>::clone(self)), ..self.context.clone() }
+    }
+
+    /// Checks that a catalog gives the same user at least the same rights.
+    fn check_against(&self, catalog: &SystemCatalog) -> Result<(), Failure> {
+        if catalog.version == self.catalog_version {
+            return Ok(());
+        }
+        let (before, now) = match self.subject.context(catalog, &self.database, self.impersonated.as_ref()) {
+            // Authentication was switched on. The next attempt logs on with what the client has sent.
+            Err(_) if self.subject.principal.user().is_none() => return Err(failures::rights_changed()),
+            now => (&self.context, now?),
+        };
+        let has_all = now.rights.zip(before.rights.as_ref()).is_none_or(|(now, before)| now.include(before));
+        let holds = has_all
+            && now.user_id == before.user_id
+            && (before.must_change_password || !now.must_change_password);
+        if holds { Ok(()) } else { Err(failures::rights_changed()) }
+    }
+}
+
+impl Authorization for Decision {
+    fn check(&self, head: Option<&Graph>) -> Result<(), ExecError> {
+        self.subject.check_times().map_err(failures::as_error)?;
+        let applied = self.subject.authority.catalog.load();
+        let checked =
+            match head.filter(|head| self.context.is_on_system && head.fingerprint() != applied.version) {
+                // A command must not follow the one that drops its user in the log.
+                Some(head) => self.check_against(&SystemCatalog::of(head)),
+                None => self.check_against(&applied),
+            };
+        checked.map_err(failures::as_error)
+    }
+}
+
+impl fmt::Debug for Decision {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.context.fmt(f)
     }
 }
 
@@ -137,6 +225,8 @@ fn of_user(
 ) -> Option<SecurityContext> {
     Some(SecurityContext {
         user: Some(Arc::clone(name)),
+        user_id: Some(catalog.users.get(name).map_or(&**name, |user| &user.id).into()),
+        authorization: None,
         rights: Some(Arc::new(catalog.rights(name, token.map(Arc::as_ref), database)?)),
         external: token.cloned(),
         // Nobody needs a password who has a token.

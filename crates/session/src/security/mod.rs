@@ -14,24 +14,30 @@
 //!    changed, so a change holds from the next statement on, also for open connections.
 //! 3. `crate::admit` checks what the plan requires. `samyama_replica::engine` hides from the statement what its
 //!    user may not see, and refuses the changes that the user may not make.
+//! 4. The engine checks the decision of step 2 again when the statement starts and when its transaction commits. No decision
+//!    holds longer than the lease of this node on its copy of `system` (`authority.rs`).
 //!
-//! A member that forwards a statement sends the name of its client, and the roles from the client's token if there is
-//! one. The leader does steps 2 and 3 again under that name. It believes the member, because members prove who they
+//! A member that forwards a statement sends what its client has proved.
+//! The leader does steps 2 to 4 again for that user. It believes the member, because members prove who they
 //! are to each other.
 //!
 //! `audit.rs` writes down who did what.
 
 mod attempts;
 mod audit;
+mod authority;
 mod connection_throttle;
 mod identity;
 mod logon;
 mod oidc;
 mod passwords;
 pub mod principal;
+pub mod redaction;
 
-pub use self::audit::{Audit, Event};
+pub use self::attempts::network_of;
+pub use self::audit::{Actor, Audit, Event};
+pub use self::authority::Authority;
 pub use self::connection_throttle::ConnectionThrottle;
 pub use self::identity::{Identity, may_access};
-pub use self::logon::{CATCH_UP_TIMEOUT, FORWARDED, FORWARDED_EXTERNAL, LoggedOn, LogonOrigin, Security};
+pub use self::logon::{CATCH_UP_TIMEOUT, FORWARDED, LogonOrigin, Security};
 pub use self::passwords::{HashingFailed, Passwords};

@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use samyama_exec::interface::security::ExternalUser;
+use samyama_exec::ExternalUser;
+use samyama_replica::catalog::SystemCatalog;
+use serde::{Deserialize, Serialize};
 
 /// Who a client is, as far as this node knows.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Principal {
     /// Nobody has logged on.
     #[default]
@@ -16,9 +18,49 @@ pub enum Principal {
     /// says, and may be empty.
     Claimed(Arc<str>),
     /// A user who has proved it, to this node or to the member that forwards.
-    User(Arc<str>),
-    /// Somebody for whom an identity provider vouches, to this node or to the member that forwards.
-    External(Arc<ExternalUser>),
+    User(Arc<Logon>),
+}
+
+/// What a client has proved with a password or a token.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Logon {
+    pub name: Arc<str>,
+    /// The id and the session epoch that the user had then. None if only an identity provider knows the user.
+    account: Option<(Arc<str>, u64)>,
+    pub token: Option<TokenClaims>,
+}
+
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TokenClaims {
+    pub user: Arc<ExternalUser>,
+    /// When the token expires, in nanoseconds since the epoch.
+    pub until_ns: i128,
+}
+
+impl Logon {
+    pub fn new(catalog: &SystemCatalog, name: Arc<str>, token: Option<TokenClaims>) -> Self {
+        let account = catalog.users.get(&name).map(|user| (Arc::clone(&user.id), user.session_epoch));
+        Self { name, account, token }
+    }
+
+    pub fn external(&self) -> Option<&Arc<ExternalUser>> {
+        self.token.as_ref().map(|token| &token.user)
+    }
+
+    /// Returns whether the name still stands for the user who logged on, and that user was not suspended or renamed since.
+    pub fn is_current(&self, catalog: &SystemCatalog) -> bool {
+        match (catalog.users.get(&self.name), &self.account) {
+            (Some(user), Some((id, epoch))) => user.id == *id && user.session_epoch == *epoch,
+            (None, Some(_)) => false,
+            (user, None) => user.is_none_or(|user| user.session_epoch == 0 && !user.is_suspended),
+        }
+    }
+
+    /// Returns whether the user is active under another name.
+    pub fn is_renamed(&self, catalog: &SystemCatalog) -> bool {
+        let Some((id, _)) = &self.account else { return false };
+        catalog.users.iter().any(|(name, user)| user.id == *id && *name != self.name && !user.is_suspended)
+    }
 }
 
 impl Principal {
@@ -26,8 +68,12 @@ impl Principal {
     pub fn name(&self) -> &str {
         match self {
             Principal::Nobody | Principal::Program => "",
-            Principal::Claimed(name) | Principal::User(name) => name,
-            Principal::External(user) => &user.name,
+            Principal::Claimed(name) => name,
+            Principal::User(user) => &user.name,
         }
+    }
+
+    pub fn user(&self) -> Option<&Logon> {
+        if let Principal::User(user) = self { Some(user) } else { None }
     }
 }

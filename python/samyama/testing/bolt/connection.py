@@ -23,7 +23,7 @@ from samyama.testing.bolt.packstream import Structure, pack, unpack
 __all__ = ["BoltConnection", "BoltFailure", "ConnectionLost", "Reply"]
 
 MAGIC = b"\x60\x60\xb0\x17"
-HELLO, LOGON, GOODBYE, RESET = 0x01, 0x6A, 0x02, 0x0F
+HELLO, LOGON, LOGOFF, GOODBYE, RESET = 0x01, 0x6A, 0x6B, 0x02, 0x0F
 RUN, PULL, DISCARD = 0x10, 0x3F, 0x2F
 BEGIN, COMMIT, ROLLBACK, ROUTE = 0x11, 0x12, 0x13, 0x66
 SUCCESS, RECORD, IGNORED, FAILURE = 0x70, 0x71, 0x7E, 0x7F

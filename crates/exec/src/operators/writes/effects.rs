@@ -18,7 +18,9 @@ impl Context<'_> {
             return Ok(());
         }
         let index_growth = self.graph().index_growth_bytes(effect);
-        let Err(refusal) = self.memory.ensure_growth(growth, index_growth) else { return Ok(()) };
+        let Err(refusal) = self.memory.ensure_growth(self.graph(), growth, index_growth) else {
+            return Ok(());
+        };
         // A value that takes the place of one of the same size does not make the graph grow.
         let (before, value, undo) = match *effect {
             Effect::SetNodeProperty { id, key, ref value } => {

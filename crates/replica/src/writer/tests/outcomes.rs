@@ -194,6 +194,7 @@ fn no_refusal_that_is_retried_leaves_a_doubt() {
         Refusal::KeyStale,
         Refusal::KeysFull,
         Refusal::ReadOnly,
+        Refusal::Unauthorized(samyama_exec::ExecError::forbidden("it")),
         Refusal::TooLarge { what: "it".into() },
         Refusal::NoRoom("it".into()),
         Refusal::Behind,
@@ -221,6 +222,7 @@ fn no_refusal_that_is_retried_leaves_a_doubt() {
             | Refusal::TooLarge { .. }
             | Refusal::KeyStale
             | Refusal::ReadOnly
+            | Refusal::Unauthorized(_)
             | Refusal::Panicked(_) => (false, false),
         };
         let code = of_refusal(refusal).code;

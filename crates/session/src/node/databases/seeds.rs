@@ -11,7 +11,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use samyama_exec::SharedMemory;
 use samyama_graph::View;
 use samyama_replica::consensus::random_uuid;
 

@@ -43,7 +43,8 @@ impl ClientSession {
                 utc_datetimes: true,
                 ..(*self.client.info).clone()
             }),
-            logged_on: self.client.identity.logged_on(),
+            principal: self.client.identity.principal().clone(),
+            memory: Arc::clone(&settings.database.memory),
         };
         CompositeTransaction::new(&settings.database.name, client, options.clone(), settings.deadline)
     }

@@ -21,8 +21,8 @@ use crate::failures::{self, as_error};
 use crate::forward::Seen;
 use crate::forward::zones::BundledZones;
 use crate::limits::{GRAPH_PULL_ROWS, TRANSCRIPT_BYTES_MAX, TRANSCRIPT_STATEMENTS_MAX};
-use crate::node::{NodeContext, Unsent};
 use crate::run::summary::counters_of;
+use crate::shares::memory::{TenantMemory, Unsent};
 
 /// How often a thread that waits for rows looks whether its statement is to end.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -86,7 +86,7 @@ impl Part {
     /// Opens a transaction. `earlier` is one that has only read the same graph. The new one first reads the
     /// same again, and fails if the answers are others now.
     pub fn open(
-        node_context: &Arc<NodeContext>,
+        memory: &Arc<TenantMemory>,
         place: PartLocation,
         options: TransactionOptions,
         earlier: Option<Part>,
@@ -98,7 +98,7 @@ impl Part {
             PartLocation::There(_) => None,
         };
         let server = PartServer {
-            node_context: Arc::clone(node_context),
+            memory: Arc::clone(memory),
             place,
             open: BTreeMap::new(),
             transcript: Vec::new(),
@@ -249,7 +249,7 @@ struct OpenResult {
 
 /// Serves one part in a task of its own.
 struct PartServer {
-    node_context: Arc<NodeContext>,
+    memory: Arc<TenantMemory>,
     place: PartLocation,
     open: BTreeMap<u64, OpenResult>,
     /// The statements that have read. A transaction that writes to the part later reads all of this again.
@@ -379,10 +379,8 @@ impl PartServer {
                 "Rows of another member cannot be read; is it of another version?",
             ));
         }
-        let unsent = self.node_context.unsent(received.bytes).ok_or_else(|| {
-            let bytes_max = self.node_context.memory.figures().bytes_max;
-            failures::of_execution(&ExecError::shared_memory_used(bytes_max), false)
-        })?;
+        let unsent =
+            self.memory.unsent(received.bytes).map_err(|error| failures::of_execution(&error, false))?;
         Ok(PartMessage { rows: received.rows, has_more, _unsent: unsent })
     }
 }

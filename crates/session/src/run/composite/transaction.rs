@@ -25,14 +25,16 @@ use crate::forward::Forwarder;
 use crate::node::NodeContext;
 use crate::node::databases::DatabaseLookup;
 use crate::run::{ContainedSession, SessionFactory};
-use crate::security::LoggedOn;
+use crate::security::principal::Principal;
+use crate::shares::memory::TenantMemory;
 
 /// What the sessions for the parts need.
 pub(super) struct PartClient {
     pub node_context: Arc<NodeContext>,
     pub forwarder: Arc<Forwarder>,
     pub info: Arc<ConnectionInfo>,
-    pub logged_on: LoggedOn,
+    pub principal: Principal,
+    pub memory: Arc<TenantMemory>,
 }
 
 /// The parts of a transaction, by the names of their databases.
@@ -88,12 +90,12 @@ impl CompositeTransaction {
     }
 
     fn open(&self, database: &Arc<str>, read_only: bool, earlier: Option<Part>) -> Part {
-        let PartClient { node_context, forwarder, info, logged_on } = &self.client;
+        let PartClient { node_context, forwarder, info, principal, memory } = &self.client;
         let (node_context, forwarder, info) =
             (Arc::clone(node_context), Arc::clone(forwarder), Arc::clone(info));
         let place = match node_context.database(database) {
             DatabaseLookup::Elsewhere(record) | DatabaseLookup::Quarantined(record, _) => {
-                let principal = logged_on.principal.clone();
+                let principal = principal.clone();
                 let bookmark_prefix = bookmark_prefix(database, record.group);
                 PartLocation::There(Box::new(Remote {
                     node_context,
@@ -107,7 +109,7 @@ impl CompositeTransaction {
             }
             _ => {
                 let backend = SessionFactory { node_context, forwarder };
-                let session = backend.connect_as(info, logged_on.clone());
+                let session = backend.connect_as(info, principal.clone());
                 PartLocation::Here(Box::new(ContainedSession::new(session)))
             }
         };
@@ -120,7 +122,7 @@ impl CompositeTransaction {
             ..self.options.clone()
         };
         let counters = Arc::clone(&self.counters);
-        Part::open(&self.client.node_context, place, options, earlier, counters)
+        Part::open(memory, place, options, earlier, counters)
     }
 
     fn ask(&self, query: GraphQuery) -> Result<Box<dyn GraphRows>, ExecError> {

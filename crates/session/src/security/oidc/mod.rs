@@ -42,13 +42,11 @@ pub struct Refused {
     pub failure: Failure,
     /// What the audit log says.
     pub why: String,
-    /// Whether the provider has signed the token. Then it does not come from a stranger.
-    pub is_signed: bool,
 }
 
 impl Refused {
-    fn new(is_signed: bool, why: impl ToString) -> Self {
-        Self { failure: failures::wrong_token(), why: why.to_string(), is_signed }
+    fn new(why: impl ToString) -> Self {
+        Self { failure: failures::wrong_token(), why: why.to_string() }
     }
 }
 
@@ -97,23 +95,20 @@ impl TokenVerifier {
     /// It is refused.
     pub async fn check(&self, token: &str) -> Result<Proven, Refused> {
         if token.len() > TOKEN_BYTES_MAX {
-            return Err(Refused::new(false, format!("the token has more than {TOKEN_BYTES_MAX} bytes")));
+            return Err(Refused::new(format!("the token has more than {TOKEN_BYTES_MAX} bytes")));
         }
-        let header = decode_header(token).map_err(|error| Refused::new(false, of_token(&error)))?;
+        let header = decode_header(token).map_err(|error| Refused::new(of_token(&error)))?;
         let keys = self.keys.keys_for(&header).await;
         if keys.is_empty() {
             let why = "the keys of the identity provider could not be read yet".to_owned();
-            return Err(Refused { failure: failures::no_token_keys(), why, is_signed: false });
+            return Err(Refused { failure: failures::no_token_keys(), why });
         }
         let Some(key) = keys.find(&header) else {
-            return Err(Refused::new(
-                false,
-                "the identity provider has no such key for the token's algorithm",
-            ));
+            return Err(Refused::new("the identity provider has no such key for the token's algorithm"));
         };
         let validation = Validation { algorithms: vec![header.alg], ..self.validation.clone() };
         let claims = decode::<Map<String, Value>>(token, &key.public, &validation).map_err(refused)?.claims;
-        self.proven(&claims).map_err(|why| Refused::new(true, why))
+        self.proven(&claims).map_err(Refused::new)
     }
 
     fn proven(&self, claims: &Map<String, Value>) -> Result<Proven, String> {
@@ -137,16 +132,7 @@ impl TokenVerifier {
 
 /// Returns the refusal for a token that `jsonwebtoken` does not accept. It checks the signature first.
 fn refused(error: Error) -> Refused {
-    let is_signed = matches!(
-        error.kind(),
-        ErrorKind::ExpiredSignature
-            | ErrorKind::ImmatureSignature
-            | ErrorKind::InvalidIssuer
-            | ErrorKind::InvalidAudience
-            | ErrorKind::MissingRequiredClaim(_)
-            | ErrorKind::InvalidClaimFormat(_)
-    );
-    let refused = Refused::new(is_signed, of_token(&error));
+    let refused = Refused::new(of_token(&error));
     match error.kind() {
         ErrorKind::ExpiredSignature => Refused { failure: failures::token_expired(), ..refused },
         _ => refused,

@@ -1,0 +1,115 @@
+//! This node's copy of the users and privileges, and for how long it may be trusted.
+//!
+//! The node holds a lease on its copy of `system`. It renews the lease by asking for a read index and applying the log up to it.
+//! The lease counts from the question, so no revocation that is older than `security.staleness_max_ms` is missing.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use samyama_api::Failure;
+use samyama_config::{Authentication, Config};
+use samyama_replica::catalog::{SharedCatalog, SystemCatalog};
+
+use crate::database::Database;
+use crate::failures;
+
+const RENEWAL_INTERVAL_MAX: Duration = Duration::from_secs(1);
+
+/// What decisions about users rest on.
+pub struct Authority {
+    pub(super) catalog: Arc<SharedCatalog>,
+    /// `Auto` only if nothing but a first administrator can switch authentication on.
+    pub(super) authentication: Authentication,
+    system: Arc<Database>,
+    staleness_max: Duration,
+    began: Instant,
+    /// When the lease ends, counted from `began`. A node that starts has none.
+    lease_end_ms: AtomicU64,
+}
+
+impl Authority {
+    pub fn new(config: &Config, system: Arc<Database>, catalog: Arc<SharedCatalog>) -> Self {
+        let listen = &config.listen;
+        let is_exposed =
+            ![&listen.bolt, &listen.peer, &listen.http].into_iter().all(|address| is_loopback(address));
+        Self {
+            catalog,
+            authentication: match config.security.authentication {
+                Authentication::Auto if is_exposed || !config.oidc.issuer.is_empty() => Authentication::On,
+                configured => configured,
+            },
+            system,
+            staleness_max: Duration::from_millis(config.security.staleness_max_ms),
+            began: Instant::now(),
+            lease_end_ms: AtomicU64::new(0),
+        }
+    }
+
+    /// Returns whether clients have to log on. With `auto` that begins with the first user who may create users, because
+    /// nobody could go on if there were only others.
+    pub(super) fn requires_logon(&self, catalog: &SystemCatalog) -> bool {
+        self.authentication == Authentication::On
+            || self.authentication == Authentication::Auto && catalog.has_administrator
+    }
+
+    /// # Errors
+    /// The lease has ended.
+    pub fn check_lease(&self) -> Result<(), Failure> {
+        let is_valid = (self.began.elapsed().as_millis() as u64) < self.lease_end_ms.load(Ordering::Acquire);
+        if is_valid || self.system.read_index_now().is_some() {
+            Ok(())
+        } else {
+            Err(failures::users_outdated(self.staleness_max))
+        }
+    }
+
+    /// Applies every change of `system` that was acknowledged before this call, and renews the lease. Returns false if that
+    /// takes too long.
+    pub async fn catch_up(&self, timeout: Duration) -> bool {
+        let lease_end = self.began.elapsed() + self.staleness_max;
+        let is_current = self.system.catch_up(timeout).await;
+        if is_current {
+            self.lease_end_ms.fetch_max(lease_end.as_millis() as u64, Ordering::Release);
+        }
+        is_current
+    }
+
+    /// Renews the lease until the runtime ends.
+    pub async fn keep_lease(&self) {
+        loop {
+            if self.requires_logon(&self.catalog.load()) {
+                self.catch_up(self.staleness_max).await;
+            }
+            tokio::time::sleep(RENEWAL_INTERVAL_MAX.min(self.staleness_max / 4)).await;
+        }
+    }
+}
+
+/// Returns whether only programs on this machine can reach an address such as `127.0.0.1:7687`. An empty address
+/// means not to listen.
+fn is_loopback(address: &str) -> bool {
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+    let host = host.trim_start_matches('[').trim_end_matches(']');
+    let is_local = |ip: std::net::IpAddr| ip.to_canonical().is_loopback();
+    host.is_empty() && address.is_empty() || host == "localhost" || host.parse().is_ok_and(is_local)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_of_this_machine_alone_is_loopback() {
+        for local in
+            ["127.0.0.1:7687", "127.1.2.3:0", "localhost:1", "[::1]:7687", "[::ffff:127.0.0.1]:1", ""]
+        {
+            assert!(is_loopback(local), "{local}");
+        }
+        for open in
+            ["0.0.0.0:7687", "[::]:7687", "10.0.0.1:1", "db.example:7687", ":7687", "localhost.evil:1"]
+        {
+            assert!(!is_loopback(open), "{open}");
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! Shortens the text of a statement for logs and listings, and leaves out what may be a password.
+
+/// Stands for the password in the text of a command.
+pub const MASK: &str = "'******'";
+/// The longest part of a text that is shown.
+const TEXT_BYTES_MAX: usize = 2_000;
+
+/// Returns what may be shown of a statement that was admitted. A command has no password any more, but a string or a comment
+/// can contain another command.
+pub fn of_admitted(query: &str) -> String {
+    let beginning = &query[..query.floor_char_boundary(TEXT_BYTES_MAX)];
+    let shown = password_position(beginning).map_or(beginning, |at| &beginning[..at]);
+    if shown.len() < query.len() { format!("{shown}…") } else { shown.into() }
+}
+
+/// Returns what may be shown of a statement that was refused: its first word. After a typing mistake, anything else may be a
+/// password.
+pub fn of_refused(query: &str) -> String {
+    let first =
+        query.split_whitespace().next().filter(|word| word.len() < query.trim().len()).unwrap_or_default();
+    let word: String = first.chars().take_while(char::is_ascii_alphabetic).take(12).collect();
+    format!("{word}… (refused, {} bytes)", query.len())
+}
+
+/// Returns the end of the first `SET PASSWORD` whose password is not masked.
+pub fn password_position(text: &str) -> Option<usize> {
+    let lower = text.to_ascii_lowercase();
+    lower.match_indices("password").find_map(|(at, word)| {
+        let (before, after) = (lower[..at].trim_end(), lower[at + word.len()..].trim_start());
+        let is_command =
+            before.len() < at && ["set", "plaintext", "encrypted"].iter().any(|word| before.ends_with(word));
+        let is_masked =
+            after.trim_start_matches("from").trim_start().starts_with(MASK) || after.starts_with("change");
+        (is_command && !is_masked).then_some(at + word.len())
+    })
+}

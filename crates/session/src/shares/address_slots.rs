@@ -1,0 +1,96 @@
+//! Limits the connections of clients who are known only by their address.
+//!
+//! A new connection is never refused, because it may be an administrator's. If there are too many, the oldest connection of the
+//! address with the most is closed instead.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use crate::security::network_of;
+
+#[derive(Default)]
+pub struct AddressSlots(Mutex<SlotsByAddress>);
+
+#[derive(Default)]
+struct SlotsByAddress {
+    arrivals: u64,
+    count: u64,
+    /// The connections of each address, by the number of their arrival. No list is empty.
+    open: HashMap<Option<IpAddr>, BTreeMap<u64, Arc<Notify>>>,
+}
+
+impl SlotsByAddress {
+    fn remove(&mut self, address: Option<IpAddr>, number: u64) -> Option<Arc<Notify>> {
+        let of_address = self.open.get_mut(&address)?;
+        let closing = of_address.remove(&number)?;
+        if of_address.is_empty() {
+            self.open.remove(&address);
+        }
+        self.count -= 1;
+        Some(closing)
+    }
+
+    fn evict(&mut self) -> Option<Arc<Notify>> {
+        let oldest = self
+            .open
+            .iter()
+            .filter_map(|(address, all)| Some((Reverse(all.len()), *all.keys().next()?, *address)));
+        let (_, number, address) = oldest.min()?;
+        self.remove(address, number)
+    }
+}
+
+/// The place of one connection. Dropping it gives the place back.
+pub struct AddressSlot {
+    slots: Arc<AddressSlots>,
+    address: Option<IpAddr>,
+    number: u64,
+    closing: Arc<Notify>,
+}
+
+impl AddressSlots {
+    /// Gives a place to a new connection, and closes another one if there are `capacity` already.
+    pub fn arrive(self: &Arc<Self>, peer: Option<SocketAddr>, capacity: u64) -> AddressSlot {
+        let mut state = self.0.lock();
+        if state.count >= capacity
+            && let Some(evicted) = state.evict()
+        {
+            evicted.notify_one();
+        }
+        (state.arrivals, state.count) = (state.arrivals + 1, state.count + 1);
+        let (address, number, closing) = (network_of(peer), state.arrivals, Arc::new(Notify::new()));
+        state.open.entry(address).or_default().insert(number, Arc::clone(&closing));
+        AddressSlot { slots: Arc::clone(self), address, number, closing }
+    }
+}
+
+impl AddressSlot {
+    /// Runs `serving` until it ends. Returns None if the connection has to be closed first.
+    pub async fn unless_closed<T>(&self, serving: impl Future<Output = T>) -> Option<T> {
+        tokio::select! {
+            biased;
+            () = self.closing.notified() => None,
+            result = serving => Some(result),
+        }
+    }
+
+    pub(crate) fn close(&self) {
+        self.closing.notify_one();
+    }
+
+    /// Gives the place back while the connection stays open.
+    pub(super) fn release(&self) {
+        self.slots.0.lock().remove(self.address, self.number);
+    }
+}
+
+impl Drop for AddressSlot {
+    fn drop(&mut self) {
+        self.release();
+    }
+}

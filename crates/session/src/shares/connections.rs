@@ -1,0 +1,135 @@
+//! The Bolt connections of a node. A connection counts for its address until its client has logged on, and then for its user.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+use samyama_api::{Failure, ReceiveMemory};
+use samyama_base::log_throttle::LogThrottle;
+use samyama_exec::SharedMemory;
+
+use super::Shares;
+use super::address_slots::{AddressSlot, AddressSlots};
+use super::memory::TenantMemory;
+use super::quota::{Permit, Quota};
+use super::tenant::Tenant;
+use crate::limits::LOGON_RESERVE;
+
+/// Counters of Bolt connections.
+#[derive(Default)]
+pub struct ConnectionMetrics {
+    pub open: AtomicU64,
+    /// How many may be open.
+    pub most: AtomicU64,
+    pub accepted: AtomicU64,
+    pub refused: AtomicU64,
+    /// Connections that other members have opened for their clients.
+    pub forwarded_in: AtomicU64,
+}
+
+pub struct Connections {
+    shares: Arc<Shares>,
+    metrics: Arc<ConnectionMetrics>,
+    logging_on: Arc<AddressSlots>,
+    logged_on: Arc<Quota>,
+    /// Says what limits the number of connections.
+    why_full: &'static str,
+    refusals: LogThrottle,
+}
+
+/// One connection. Dropping it gives back all that it holds.
+pub struct ClientConnection {
+    all: Arc<Connections>,
+    pub slot: AddressSlot,
+    held: Mutex<ConnectionUsage>,
+}
+
+struct ConnectionUsage {
+    permit: Option<Permit>,
+    memory: Arc<TenantMemory>,
+    received_bytes: usize,
+}
+
+impl Connections {
+    pub fn new(
+        shares: &Arc<Shares>,
+        metrics: &Arc<ConnectionMetrics>,
+        capacity: u64,
+        why_full: &'static str,
+    ) -> Arc<Self> {
+        metrics.most.store(capacity, Ordering::Relaxed);
+        Arc::new(Self {
+            shares: Arc::clone(shares),
+            metrics: Arc::clone(metrics),
+            logging_on: Arc::default(),
+            logged_on: Quota::new(capacity),
+            why_full,
+            refusals: LogThrottle::default(),
+        })
+    }
+
+    pub fn arrive(self: &Arc<Self>, peer: Option<SocketAddr>) -> Arc<ClientConnection> {
+        self.metrics.open.fetch_add(1, Ordering::Relaxed);
+        let free = self.logged_on.capacity.saturating_sub(self.logged_on.used());
+        let memory = TenantMemory::new(&self.shares, &Arc::default());
+        Arc::new(ClientConnection {
+            all: Arc::clone(self),
+            slot: self.logging_on.arrive(peer, free.saturating_add(LOGON_RESERVE)),
+            held: Mutex::new(ConnectionUsage { permit: None, memory, received_bytes: 0 }),
+        })
+    }
+
+    fn refusal(&self, tenant: &Tenant) -> Failure {
+        let why = format!("{}.{}", self.why_full, tenant.describe_shares().unwrap_or_default());
+        self.metrics.refused.fetch_add(1, Ordering::Relaxed);
+        if let Some(suppressed) = self.refusals.due() {
+            tracing::warn!(suppressed, "a connection was refused: {why}");
+        }
+        Failure::new(
+            "Neo.TransientError.Request.NoThreadsAvailable",
+            "51N73",
+            format!("Too many connections: {why} Close some, or use another node."),
+        )
+    }
+}
+
+impl ClientConnection {
+    /// Counts the connection for the client who has logged on.
+    ///
+    /// # Errors
+    /// The node or the user has too many connections, or no memory for what the client has sent ahead.
+    pub fn assign(&self, tenant: &Arc<Tenant>) -> Result<(), Failure> {
+        let mut held = self.held.lock();
+        held.permit = None;
+        held.permit =
+            Some(self.all.logged_on.try_acquire(tenant, 1).ok_or_else(|| self.all.refusal(tenant))?);
+        self.slot.release();
+        let memory = TenantMemory::new(&self.all.shares, tenant);
+        if held.received_bytes > 0 && !memory.take(held.received_bytes) {
+            return Err(Failure::out_of_memory());
+        }
+        std::mem::replace(&mut held.memory, memory).give_back(held.received_bytes);
+        Ok(())
+    }
+}
+
+impl ReceiveMemory for ClientConnection {
+    fn hold(&self, bytes: usize) -> bool {
+        let mut held = self.held.lock();
+        if bytes <= held.received_bytes {
+            held.memory.give_back(held.received_bytes - bytes);
+        } else if !held.memory.take(bytes - held.received_bytes) {
+            self.all.shares.memory.note_refusal();
+            return false;
+        }
+        held.received_bytes = bytes;
+        true
+    }
+}
+
+impl Drop for ClientConnection {
+    fn drop(&mut self) {
+        self.all.metrics.open.fetch_sub(1, Ordering::Relaxed);
+    }
+}

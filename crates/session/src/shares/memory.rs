@@ -1,0 +1,175 @@
+//! The memory of a node as one session may use it.
+//!
+//! Shares are taken of the memory below the point at which graphs may no longer grow, so that one tenant cannot stop the writes
+//! of the others.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use parking_lot::Mutex;
+use samyama_exec::{ExecError, Growth, SharedMemory};
+
+use super::Shares;
+use super::tenant::Tenant;
+
+/// What a session holds is rounded down to a multiple of this, so that small statements write no shared counter.
+const STEP_BYTES: usize = 64 << 10;
+/// Shares are taken of at least this part of the limit, so that a tenant can still read and delete when the graphs are full.
+const AVAILABLE_PERCENT_MIN: u64 = 5;
+
+/// The memory of one session on one database.
+pub struct TenantMemory {
+    shares: Arc<Shares>,
+    tenant: Arc<Tenant>,
+    /// The sum of all [`Charge`]s.
+    charged: Mutex<usize>,
+}
+
+/// Memory that a session keeps between requests, such as parameters, rows and uncommitted changes. It is in use already, and the
+/// node measures it, so it only counts towards the shares. Dropping the charge ends that.
+pub struct Charge {
+    memory: Arc<TenantMemory>,
+    bytes: usize,
+}
+
+/// Counts rows on their way to a client until it is dropped.
+pub struct Unsent {
+    memory: Arc<TenantMemory>,
+    bytes: usize,
+}
+
+impl TenantMemory {
+    pub fn new(shares: &Arc<Shares>, tenant: &Arc<Tenant>) -> Arc<Self> {
+        Arc::new(Self { shares: Arc::clone(shares), tenant: Arc::clone(tenant), charged: Mutex::new(0) })
+    }
+
+    /// # Errors
+    /// The tenant would hold more than its share.
+    pub fn charge(self: &Arc<Self>, bytes: usize) -> Result<Charge, ExecError> {
+        let (charge, has_grown) = self.add_charge(bytes);
+        if has_grown && !self.add_usage(0) { Err(self.refusal()) } else { Ok(charge) }
+    }
+
+    /// Charges memory that cannot be refused, because it has the result of a committed write.
+    pub fn charge_anyway(self: &Arc<Self>, bytes: usize) -> Charge {
+        self.add_charge(bytes).0
+    }
+
+    /// # Errors
+    /// No memory is left for these rows.
+    pub fn unsent(self: &Arc<Self>, bytes: usize) -> Result<Unsent, ExecError> {
+        if !self.take(bytes) {
+            return Err(self.refusal());
+        }
+        self.shares.unsent_bytes.fetch_add(bytes, Ordering::Relaxed);
+        Ok(Unsent { memory: Arc::clone(self), bytes })
+    }
+
+    /// Also returns whether the usage of the tenant has grown.
+    fn add_charge(self: &Arc<Self>, bytes: usize) -> (Charge, bool) {
+        let mut charged = self.charged.lock();
+        let more = rounded(*charged + bytes) - rounded(*charged);
+        *charged += bytes;
+        if more > 0 {
+            self.shares.memory_usage.lock().add(&self.tenant, more);
+        }
+        (Charge { memory: Arc::clone(self), bytes }, more > 0)
+    }
+
+    /// Adds to the usage of the tenant. Returns false, and adds nothing, if that would be more than its share.
+    fn add_usage(&self, bytes: u64) -> bool {
+        let Shares { memory, memory_usage, .. } = &*self.shares;
+        let (headroom, least) = (memory.measure_headroom(), memory.bytes_max / 100 * AVAILABLE_PERCENT_MIN);
+        let mut usage = memory_usage.lock();
+        let fits = usage.allows(&self.tenant, bytes, |held| held.saturating_add_signed(headroom).max(least));
+        if fits {
+            usage.add(&self.tenant, bytes);
+        }
+        fits
+    }
+
+    /// Returns the limit that the graph would pass, if there is one.
+    fn exceeded_size_limit(&self, growth: Growth) -> Option<String> {
+        let (database, Shares { settings, memory, memory_usage, .. }) =
+            (self.tenant.database.as_ref()?, &*self.shares);
+        let size = growth.graph_bytes + growth.next_bytes as u64;
+        let quota =
+            settings.bytes_by_database.get(&*database.name).or_else(|| settings.bytes_by_database.get("*"));
+        if let Some(quota) = quota.filter(|quota| size > **quota) {
+            return Some(format!("{quota} bytes (shares.bytes_by_database)"));
+        }
+        let fits = |held: u64| {
+            size <= database.share_of((growth.graph_bytes + held).saturating_add_signed(memory.headroom()))
+        };
+        // What statements hold is given back soon, and must not stop a graph.
+        (!fits(0) && !fits(memory_usage.lock().total)).then(|| {
+            format!("{} % of the memory that other databases leave (settings `shares`)", database.percent)
+        })
+    }
+}
+
+fn rounded(bytes: usize) -> u64 {
+    (bytes - bytes % STEP_BYTES) as u64
+}
+
+impl SharedMemory for TenantMemory {
+    fn take(&self, bytes: usize) -> bool {
+        if !self.add_usage(bytes as u64) {
+            return false;
+        }
+        let is_taken = self.shares.memory.take(bytes);
+        if !is_taken {
+            self.shares.memory_usage.lock().remove(&self.tenant, bytes as u64);
+        }
+        is_taken
+    }
+
+    fn give_back(&self, bytes: usize) {
+        self.shares.memory.give_back(bytes);
+        self.shares.memory_usage.lock().remove(&self.tenant, bytes as u64);
+    }
+
+    fn check_growth(&self, growth: Growth) -> Result<(), ExecError> {
+        let memory = &self.shares.memory;
+        let refusal = || ExecError::graph_may_not_grow(memory.bytes_max, growth.next_bytes);
+        if !memory.may_grow(growth.statement_bytes) {
+            return Err(refusal());
+        }
+        let Some(limit) = self.exceeded_size_limit(growth) else { return Ok(()) };
+        let message = format!(
+            "The graph may not grow: this database may have {limit}. Nothing of this statement was done. Delete what is not \
+             needed, or ask the operator for a larger share."
+        );
+        Err(ExecError { message, ..refusal() })
+    }
+
+    fn refusal(&self) -> ExecError {
+        self.shares.memory.note_refusal();
+        let mut error = ExecError::shared_memory_used(self.shares.memory.bytes_max);
+        error.message.extend(self.tenant.describe_shares());
+        error
+    }
+
+    fn waiting(&self) -> &AtomicUsize {
+        &self.shares.memory.waiting
+    }
+}
+
+impl Drop for Charge {
+    fn drop(&mut self) {
+        let TenantMemory { shares, tenant, charged } = &*self.memory;
+        let mut charged = charged.lock();
+        let less = rounded(*charged) - rounded(*charged - self.bytes);
+        *charged -= self.bytes;
+        if less > 0 {
+            shares.memory_usage.lock().remove(tenant, less);
+        }
+    }
+}
+
+impl Drop for Unsent {
+    fn drop(&mut self) {
+        self.memory.shares.unsent_bytes.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.memory.give_back(self.bytes);
+    }
+}

@@ -1,0 +1,98 @@
+//! Divides what a node has among its users and databases, so that none of them can take all of it.
+//!
+//! One rule serves all resources: a user or a database may hold a percentage of what the others leave. With 75 % and 1,000
+//! transactions, the first user can open 750 and the second 188. This is the dynamic threshold of Choudhury and Hahne (1998) for
+//! the shared buffers of switches. It needs no list of tenants, and takes nothing back.
+//!
+//! `quota.rs` applies the rule to things that are counted, `memory.rs` to memory, and `connections.rs` to clients. Processor
+//! time cannot be held, so `processor.rs` limits its rate. Decision 0538 has the reasons.
+
+pub mod address_slots;
+pub mod connections;
+pub mod memory;
+pub mod processor;
+pub mod quota;
+pub mod tenant;
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+
+use parking_lot::Mutex;
+use samyama_config::{Config, SharesSection};
+use samyama_graph::Action;
+use samyama_replica::catalog::{SYSTEM, SystemCatalog};
+
+use self::processor::Processor;
+use self::quota::Quota;
+use self::tenant::{Holder, Tenant, Usage};
+use crate::limits::{
+    COMPILATIONS_OF_USERS_MAX, COMPOSITES_MAX, POOL_THREADS_MAX, PYTHON_CALLS_MAX, STREAMS_WAITING_MAX,
+};
+use crate::memory::MemoryManager;
+use crate::security::principal::Principal;
+
+/// The resources of a node, with who holds how much of each.
+pub struct Shares {
+    settings: SharesSection,
+    /// The open explicit transactions.
+    pub transactions: Arc<Quota>,
+    /// The threads that compute long reads.
+    pub read_threads: Arc<Quota>,
+    /// The threads of statements on composite databases, which mostly wait for other statements.
+    pub composites: Arc<Quota>,
+    /// The threads that wait until their clients read on.
+    pub streams_waiting: Arc<Quota>,
+    /// The texts that users have handed to the planner.
+    pub compilations: Arc<Quota>,
+    pub spill_bytes: Arc<Quota>,
+    /// The size of the rows that were made for clients and have not been sent yet.
+    pub unsent_bytes: AtomicUsize,
+    python_calls: Arc<Quota>,
+    memory: Arc<MemoryManager>,
+    memory_usage: Mutex<Usage>,
+    processor: Processor,
+}
+
+impl Shares {
+    pub fn new(config: &Config, memory: Arc<MemoryManager>) -> Arc<Self> {
+        let quota = |capacity: usize| Quota::new(capacity as u64);
+        Arc::new(Self {
+            settings: config.shares.clone(),
+            transactions: quota(config.limits.transactions_max),
+            read_threads: quota(POOL_THREADS_MAX),
+            composites: quota(COMPOSITES_MAX),
+            streams_waiting: quota(STREAMS_WAITING_MAX),
+            compilations: quota(COMPILATIONS_OF_USERS_MAX),
+            spill_bytes: Quota::new(config.limits.spill_bytes_max),
+            unsent_bytes: AtomicUsize::new(0),
+            python_calls: quota(PYTHON_CALLS_MAX),
+            memory,
+            memory_usage: Mutex::default(),
+            processor: Processor::default(),
+        })
+    }
+
+    /// Returns who pays for what a client does in a database. A user who impersonates another one pays for that too.
+    pub fn tenant(&self, catalog: &SystemCatalog, principal: &Principal, database: &str) -> Arc<Tenant> {
+        let (settings, user) = (&self.settings, principal.user());
+        let rights =
+            user.and_then(|user| catalog.rights(&user.name, user.external().map(Arc::as_ref), SYSTEM));
+        let has_others = catalog.standard_databases().nth(1).is_some();
+        let database = Some(database).filter(|name| *name != SYSTEM);
+        Arc::new(Tenant {
+            is_administrator: rights.is_some_and(|rights| rights.allow(&Action::ServerManagement.into())),
+            user: user.map(|user| Holder {
+                name: Arc::clone(&user.name),
+                percent: *settings.percent_by_user.get(&*user.name).unwrap_or(&settings.user_percent),
+            }),
+            database: database.map(|name| Holder {
+                name: name.into(),
+                percent: *settings.percent_by_database.get(name).unwrap_or(if has_others {
+                    &settings.database_percent
+                } else {
+                    &100
+                }),
+            }),
+        })
+    }
+}

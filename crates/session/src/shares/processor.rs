@@ -1,0 +1,192 @@
+//! Limits the rate at which the statements of one user take processor time while other users are active.
+//!
+//! Each user has a virtual clock (the generic cell rate algorithm). Used time moves it forward, and the user's statements pause
+//! while it is ahead of the real one: long ones at their checkpoints, and short ones before they start. Nothing is measured
+//! while a user is alone.
+
+use std::any::Any;
+use std::cell::Cell;
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use rustix::time::{ClockId, clock_gettime};
+use samyama_exec::Scheduler;
+
+use super::Shares;
+use super::tenant::Tenant;
+
+/// A user is active for this long after running something.
+const ACTIVE_MS: u64 = 100;
+/// How often a user's activity is written where all cores read it.
+const ACTIVITY_INTERVAL_MS: u64 = 20;
+/// A long statement is charged at this interval.
+const TIME_SLICE: Duration = Duration::from_millis(1);
+/// A new statement starts at once unless the clock is further ahead, so that short ones do not wait for the user's long ones.
+const BURST: Duration = Duration::from_millis(50);
+/// A user is not held back for longer than this by time that is used already.
+const DEBT_MAX: Duration = Duration::from_secs(2);
+
+thread_local! {
+    /// When this thread was last charged, and its processor time then. None while nothing is measured.
+    static CHARGED: Cell<Option<(Instant, Duration)>> = const { Cell::new(None) };
+}
+
+/// The users that share the cores of a node.
+pub(super) struct Processor {
+    cores: u32,
+    /// The origin of all times in milliseconds.
+    began: Instant,
+    users: Mutex<HashMap<Arc<str>, Weak<UserClock>>>,
+    /// The user who was active last.
+    latest: Mutex<Option<Arc<UserClock>>>,
+    /// Until when more than one user is active.
+    contended_until_ms: AtomicU64,
+}
+
+struct UserClock {
+    active_at_ms: AtomicU64,
+    times: Mutex<ClockTimes>,
+}
+
+struct ClockTimes {
+    /// The moment by which the user's share covers all time used so far.
+    paid_at: Instant,
+    /// The earliest start of the next statement that has to wait.
+    next_start: Instant,
+    /// The moving average of what a run of a statement adds to `paid_at`.
+    mean_cost: Duration,
+}
+
+impl Default for Processor {
+    fn default() -> Self {
+        Self {
+            cores: std::thread::available_parallelism().map_or(1, |cores| cores.get() as u32),
+            began: Instant::now(),
+            users: Mutex::default(),
+            latest: Mutex::default(),
+            contended_until_ms: AtomicU64::new(0),
+        }
+    }
+}
+
+impl Processor {
+    fn clock_of(&self, user: &Arc<str>) -> Arc<UserClock> {
+        let mut users = self.users.lock();
+        users.get(user).and_then(Weak::upgrade).unwrap_or_else(|| {
+            let times = ClockTimes { paid_at: self.began, next_start: self.began, mean_cost: Duration::ZERO };
+            let clock = Arc::new(UserClock { active_at_ms: AtomicU64::new(0), times: Mutex::new(times) });
+            users.retain(|_, clock| clock.strong_count() > 0);
+            users.insert(Arc::clone(user), Arc::downgrade(&clock));
+            clock
+        })
+    }
+
+    /// Notes that a user is active. Returns whether another one is too.
+    fn note_activity(&self, clock: &Arc<UserClock>, now: Instant) -> bool {
+        let now_ms = now.duration_since(self.began).as_millis() as u64;
+        if now_ms >= clock.active_at_ms.load(Ordering::Relaxed) + ACTIVITY_INTERVAL_MS {
+            clock.active_at_ms.store(now_ms, Ordering::Relaxed);
+            if let Some(other) =
+                self.latest.lock().replace(Arc::clone(clock)).filter(|other| !Arc::ptr_eq(other, clock))
+            {
+                self.contended_until_ms
+                    .fetch_max(other.active_at_ms.load(Ordering::Relaxed) + ACTIVE_MS, Ordering::Relaxed);
+            }
+        }
+        now_ms < self.contended_until_ms.load(Ordering::Relaxed)
+    }
+}
+
+/// The processor as one session may use it.
+pub struct TenantScheduler {
+    shares: Arc<Shares>,
+    tenant: Arc<Tenant>,
+    /// None if nobody has to log on.
+    clock: Option<Arc<UserClock>>,
+    /// 100 means no limit.
+    percent: u32,
+}
+
+impl TenantScheduler {
+    pub fn new(shares: &Arc<Shares>, tenant: &Arc<Tenant>) -> Arc<Self> {
+        let (user, settings) = (tenant.user.as_ref().map(|user| &user.name), &shares.settings);
+        let percent = user
+            .and_then(|user| settings.percent_by_user.get(&**user))
+            .unwrap_or(&settings.processor_percent);
+        Arc::new(Self {
+            shares: Arc::clone(shares),
+            tenant: Arc::clone(tenant),
+            clock: user.map(|user| shares.processor.clock_of(user)),
+            percent: if tenant.is_administrator { 100 } else { *percent as u32 },
+        })
+    }
+
+    /// Returns when a new statement may start, or None if it may at once. Waiting statements get different times, because the
+    /// clock only moves after they have run.
+    pub fn start_time(&self) -> Option<Instant> {
+        let now = Instant::now();
+        let mut times = self.clock.as_ref().filter(|_| self.percent < 100)?.times.lock();
+        let start = times.paid_at.checked_sub(BURST)?.max(times.next_start);
+        (start > now).then(|| {
+            times.next_start = (start + times.mean_cost).min(now + DEBT_MAX);
+            start
+        })
+    }
+
+    /// Notes that the user is active. Returns the time if the user is limited now.
+    fn limited_now(&self) -> Option<Instant> {
+        let (clock, now) = (self.clock.as_ref()?, Instant::now());
+        (self.shares.processor.note_activity(clock, now) && self.percent < 100).then_some(now)
+    }
+
+    /// Charges the time of this thread since `CHARGED`. Returns how far the user's clock is ahead.
+    fn charge(&self, now: Instant) -> Duration {
+        let used = thread_time();
+        let (Some(clock), Some((since, before))) = (&self.clock, CHARGED.replace(Some((now, used)))) else {
+            return Duration::ZERO;
+        };
+        let cost = used.saturating_sub(before) * 100 / (self.percent * self.shares.processor.cores);
+        let mut times = clock.times.lock();
+        times.paid_at = (times.paid_at.max(since) + cost).min(now + DEBT_MAX);
+        times.mean_cost = (7 * times.mean_cost + cost) / 8;
+        times.paid_at.saturating_duration_since(now)
+    }
+}
+
+fn thread_time() -> Duration {
+    clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
+}
+
+impl Scheduler for TenantScheduler {
+    fn begin_run(&self) {
+        CHARGED.set(self.limited_now().map(|now| (now, thread_time())));
+    }
+
+    fn checkpoint(&self) -> Duration {
+        match (self.limited_now(), CHARGED.get()) {
+            (None, _) => CHARGED.set(None),
+            (Some(now), Some((since, _))) if now < since + TIME_SLICE => {}
+            (Some(now), _) => {
+                let pause = self.charge(now);
+                // The next slice begins after the pause.
+                CHARGED.set(CHARGED.get().map(|(_, used)| (now + pause, used)));
+                return pause;
+            }
+        }
+        Duration::ZERO
+    }
+
+    fn end_run(&self) {
+        if CHARGED.get().is_some() {
+            self.charge(Instant::now());
+            CHARGED.set(None);
+        }
+    }
+
+    fn reserve_call(&self) -> Option<Box<dyn Any + Send + Sync>> {
+        Some(Box::new(self.shares.python_calls.try_acquire(&self.tenant, 1)?))
+    }
+}

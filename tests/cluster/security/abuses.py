@@ -1,0 +1,303 @@
+"""``make bench-tenants``: what the tenant ``good`` keeps while the tenant ``evil`` or a stranger takes all it can.
+
+``test_fair_share.py`` runs the same abuses against lower limits, and checks that no request fails.
+"""
+
+import base64
+import http.client
+import itertools
+import socket
+import statistics
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager, suppress
+
+import click
+from tests.cluster.security.tenants import (
+    PASSWORD,
+    administer,
+    connect,
+    create_user,
+    logon,
+    secured,
+)
+
+from samyama.bench.load import Load, Random, run_load
+from samyama.testing import Node, wait_until
+from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost, chunked
+from samyama.testing.bolt.connection import PULL, RUN
+
+__all__ = ["ABUSES", "SOURCE", "abused", "http_status", "prepare"]
+
+#: The address of the abuser.
+SOURCE = "127.0.0.66"
+REFUSALS = (BoltFailure, ConnectionLost, OSError, http.client.HTTPException)
+ENDLESS = "UNWIND range(1, 9000) AS a UNWIND range(1, 9000) AS b UNWIND range(1, 9000) AS c WITH sum(a + b % c) AS n"
+MEGABYTES = "x" * (4 << 20)
+RATE_SHARE_MIN = 0.4
+
+
+class Abuser(ExitStack):
+    """Keeps connections and threads until it is closed. ``count`` is more than the node's limit on connections."""
+
+    def __init__(self, node: Node, count: int) -> None:
+        super().__init__()
+        self.node, self.count = node, count
+        self.is_over = threading.Event()
+
+    def on_connections(self, count: int, action: Callable[[BoltConnection], object]) -> None:
+        """Open connections and act on each, until the node refuses something."""
+        with suppress(*REFUSALS):
+            for _ in range(count):
+                action(self.enter_context(connect(self.node, "evil", source=SOURCE)))
+
+    def start(self, query: str, times: int = 1) -> None:
+        """Send a query on forty connections, and read no answer."""
+        messages = [(RUN, query, {}, {}), (PULL, {"n": -1})] * times
+        self.on_connections(40, lambda connection: connection.send(*messages))
+
+    def repeat(self, threads: int, action: Callable[[int], object]) -> None:
+        numbers = itertools.count()
+
+        def work() -> None:
+            while not self.is_over.is_set():
+                with suppress(*REFUSALS):
+                    action(next(numbers))
+
+        pool = self.enter_context(ThreadPoolExecutor(threads))
+        for _ in range(threads):
+            self.callback(pool.submit(work).result)
+
+
+def http_status(
+    node: Node, user: str, path: str = "/status", source: str = SOURCE, **headers: str
+) -> int:
+    connection = http.client.HTTPConnection(node.http, timeout=60, source_address=(source, 0))
+    credentials = base64.b64encode(f"{user}:{PASSWORD}".encode()).decode()
+    try:
+        connection.request(
+            "GET", path, headers={"Authorization": f"Basic {credentials}", **headers}
+        )
+        return connection.getresponse().status
+    finally:
+        connection.close()
+
+
+ABUSES: dict[str, Callable[[Abuser], None]] = {}
+
+
+def abuse(function: Callable[[Abuser], None]) -> None:
+    ABUSES[function.__name__] = function
+
+
+@abuse
+def guesses_for_the_victim(abuser: Abuser) -> None:
+    abuser.repeat(
+        8,
+        lambda n: BoltConnection(abuser.node.bolt, auth=logon("good", f"guess {n}"), source=SOURCE),
+    )
+
+
+@abuse
+def guesses_for_made_up_names(abuser: Abuser) -> None:
+    abuser.repeat(
+        abuser.count // 4,
+        lambda n: BoltConnection(abuser.node.bolt, auth=logon(f"u{n}"), source=SOURCE),
+    )
+
+
+@abuse
+def long_names(abuser: Abuser) -> None:
+    abuser.repeat(
+        8, lambda n: http_status(abuser.node, str(n).ljust((280_000, 40_000)[n % 2], "x"))
+    )
+
+
+@abuse
+def silent_connections(abuser: Abuser) -> None:
+    for address in [abuser.node.bolt] * abuser.count + [abuser.node.http] * 100:
+        host, _, port = address.rpartition(":")
+        abuser.enter_context(socket.create_connection((host, int(port)), 60, (SOURCE, 0)))
+
+
+@abuse
+def connections(abuser: Abuser) -> None:
+    abuser.on_connections(abuser.count, lambda _: None)
+
+
+@abuse
+def transactions(abuser: Abuser) -> None:
+    abuser.on_connections(abuser.count, BoltConnection.begin)
+
+
+@abuse
+def sleeping_reads(abuser: Abuser) -> None:
+    abuser.start(
+        "UNWIND range(1, 100000) AS i WITH sum(i % 7) AS n CALL apoc.util.sleep(600000) RETURN n"
+    )
+
+
+@abuse
+def endless_reads(abuser: Abuser) -> None:
+    abuser.start(f"{ENDLESS} RETURN n")
+
+
+@abuse
+def endless_writes(abuser: Abuser) -> None:
+    abuser.start(f"{ENDLESS} CREATE ()")
+
+
+@abuse
+def short_reads(abuser: Abuser) -> None:
+    abuser.start("RETURN reduce(sum = 0, i IN range(1, 15000) | sum + i)", abuser.count)
+
+
+@abuse
+def metadata(abuser: Abuser) -> None:
+    def fill(connection: BoltConnection) -> None:
+        connection.begin(mode="r")
+        for number in range(110):
+            connection.run("CALL tx.setMetaData($data)", {"data": {f"k{number}": MEGABYTES}})
+
+    abuser.on_connections(1, fill)
+
+
+def _hold_results(abuser: Abuser, query: str, parameters: dict[str, str]) -> None:
+    def fill(connection: BoltConnection) -> None:
+        connection.begin()
+        for _ in range(3):
+            connection.send((RUN, query, parameters, {}))
+            connection.summary()
+
+    abuser.on_connections(50, fill)
+
+
+@abuse
+def parameters(abuser: Abuser) -> None:
+    _hold_results(abuser, "RETURN size($text)", {"text": MEGABYTES})
+
+
+@abuse
+def unread_rows(abuser: Abuser) -> None:
+    _hold_results(abuser, "RETURN range(1, 300000)", {})
+
+
+@abuse
+def uncommitted_changes(abuser: Abuser) -> None:
+    def fill(connection: BoltConnection) -> None:
+        connection.begin()
+        connection.run("CREATE ({text: $text + $text + $text})", {"text": MEGABYTES})
+
+    abuser.on_connections(50, fill)
+
+
+@abuse
+def query_memory(abuser: Abuser) -> None:
+    abuser.start(
+        "UNWIND range(1, 600000) AS i WITH collect(i) AS all CALL apoc.util.sleep(600000) RETURN size(all)"
+    )
+
+
+@abuse
+def nulls(abuser: Abuser) -> None:
+    """RUN with a list of nulls, each of which has one byte in the message and many in memory."""
+    length = 8 << 20
+    message = chunked(
+        b"\xb3\x10\x89RETURN $l\xa1\x81l\xd6" + length.to_bytes(4) + b"\xc0" * length + b"\xa0"
+    )
+    abuser.on_connections(
+        4, lambda connection: (connection.send_raw(message), connection.summary())
+    )
+
+
+@abuse
+def growth(abuser: Abuser) -> None:
+    """This comes last, because the node stays nearly full."""
+    query = "UNWIND range(1, 100) AS i CREATE ({text: $text + i})"
+    abuser.on_connections(
+        1, lambda connection: [connection.run(query, {"text": "x" * 10_000}) for _ in range(1_000)]
+    )
+
+
+def prepare(node: Node) -> None:
+    """Give each tenant a user and a home database."""
+    for name in ("good", "evil"):
+        create_user(node, name, "publisher")
+        administer(
+            node, f"CREATE DATABASE {name} WAIT", f"ALTER USER {name} SET HOME DATABASE {name}"
+        )
+    administer(
+        node,
+        "CREATE INDEX FOR (n:Item) ON (n.id)",
+        "UNWIND range(0, 999) AS id CREATE (:Item {id: id, n: 0})",
+        db="good",
+    )
+
+
+@contextmanager
+def abused(node: Node, name: str, count: int) -> Iterator[None]:
+    """Run an abuse while the block runs. Afterwards, wait until the node has noticed its end."""
+    with Abuser(node, count) as abuser:
+        try:
+            ABUSES[name](abuser)
+            yield
+        finally:
+            abuser.is_over.set()
+    wait_until("the end of the abuse", lambda: node.metrics()["samyama_bolt_connections_open"] == 0)
+
+
+def _rates(node: Node, seconds: float) -> tuple[list[float], int]:
+    """Return the rates of point reads and of point writes, and how many of them have failed."""
+    reports = [
+        run_load(
+            Load(
+                addresses=[node.bolt],
+                statement=f"MATCH (n:Item {{id: $id}}) {rest}",
+                parameters={"id": Random(0, 1_000)},
+                user="good",
+                password=PASSWORD,
+                connections=8,
+                warmup_ms=0,
+                duration_ms=int(seconds * 1_000),
+            )
+        )
+        for rest in ("RETURN n.n", "SET n.n = n.n + 1 CREATE (:Written)")
+    ]
+    return [one.per_s for one in reports], sum(
+        sum(one.errors.values()) + one.connections_lost for one in reports
+    )
+
+
+@click.command()
+@click.argument("names", nargs=-1, type=click.Choice(list(ABUSES)))
+@click.option("--seconds", default=1.0, help="How long each rate is measured.")
+@click.option("--rounds", default=3, help="Measurements with and without each abuse.")
+def main(names: tuple[str, ...], seconds: float, rounds: int) -> None:
+    """Print the share of its rate that a tenant keeps. Exit code 1: it is below 40 %, or a request has failed."""
+    is_fair = True
+    for name in names or ABUSES:
+        with secured(1, None, limits={"memory_bytes_max": 400 << 20}) as cluster:
+            prepare(node := cluster.nodes[0])
+            calm = [_rates(node, seconds) for _ in range(rounds)]
+            with abused(node, name, 1_200):
+                time.sleep(0.5)
+                loaded = [_rates(node, seconds) for _ in range(rounds)]
+                used = node.metrics()["samyama_memory_used_bytes"] / 2**20
+        reads, writes = (
+            statistics.median(rates[kind] for rates, _ in loaded)
+            / statistics.median(rates[kind] for rates, _ in calm)
+            for kind in (0, 1)
+        )
+        failed = sum(count for _, count in loaded)
+        is_fair &= min(reads, writes) >= RATE_SHARE_MIN and not failed
+        click.echo(
+            f"{name:26} reads {reads:4.0%}, writes {writes:4.0%}, {failed} failed, {used:.0f} of 400 MiB"
+        )
+    sys.exit(not is_fair)
+
+
+if __name__ == "__main__":
+    main()

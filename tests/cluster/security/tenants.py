@@ -1,0 +1,50 @@
+"""A cluster with authentication, and plain connections of its users."""
+
+import json
+from pathlib import Path
+from typing import Any
+
+from samyama.testing import Cluster, Node
+from samyama.testing.bolt import BoltConnection, Reply
+
+__all__ = ["PASSWORD", "administer", "audit", "connect", "create_user", "logon", "secured"]
+
+#: Every user has this password.
+PASSWORD = "the first password"
+
+
+def secured(
+    size: int, directory: Path | None, *, links: bool = False, **settings: dict[str, Any]
+) -> Cluster:
+    """Make a cluster in which clients have to log on. It is not started yet."""
+    security = {"authentication": "on", "audit_file": "audit.jsonl"} | settings.pop("security", {})
+    cluster = Cluster(
+        size, settings={"security": security, **settings}, directory=directory, links=links
+    )
+    for node in cluster:
+        node.environment["SAMYAMA_INITIAL_PASSWORD"] = PASSWORD
+    return cluster
+
+
+def logon(user: str, password: str = PASSWORD) -> dict[str, str]:
+    return {"scheme": "basic", "principal": user, "credentials": password}
+
+
+def connect(node: Node, user: str = "neo4j", **options: Any) -> BoltConnection:
+    return BoltConnection(node.bolt, auth=logon(user), **options)
+
+
+def administer(node: Node, *statements: str, db: str = "neo4j") -> Reply:
+    """Run statements as the administrator, and return the result of the last one."""
+    with connect(node) as connection:
+        return [connection.run(statement, db=db) for statement in statements][-1]
+
+
+def create_user(node: Node, name: str, *roles: str) -> None:
+    create = f"CREATE OR REPLACE USER {name} SET PASSWORD '{PASSWORD}' CHANGE NOT REQUIRED"
+    administer(node, create, *(f"GRANT ROLE {role} TO {name}" for role in roles))
+
+
+def audit(node: Node) -> list[dict[str, Any]]:
+    lines = (node.directory / "audit.jsonl").read_text("utf-8").splitlines()
+    return [json.loads(line) for line in lines]

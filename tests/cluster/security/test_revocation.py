@@ -1,0 +1,264 @@
+"""A user who is removed, or loses a privilege, is out: on every member, and also with what was open before."""
+
+from collections.abc import Iterator
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+from tests.cluster.security.abuses import http_status
+from tests.cluster.security.tenants import (
+    PASSWORD,
+    administer,
+    audit,
+    connect,
+    create_user,
+    secured,
+)
+
+from samyama.testing import Cluster, Node, wait_until
+from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
+from samyama.testing.bolt.connection import COMMIT, PULL, ROUTE, RUN
+
+pytestmark = pytest.mark.cluster
+
+REFUSED = (BoltFailure, ConnectionLost)
+ALL = (PULL, {"n": -1})
+CREATE = f"SET PASSWORD '{PASSWORD}' CHANGE NOT REQUIRED"
+REMOVALS = {
+    "drop": ["DROP USER ada"],
+    "successor": ["DROP USER ada", f"CREATE USER ada {CREATE}", "GRANT ROLE admin TO ada"],
+    "suspend": ["ALTER USER ada SET STATUS SUSPENDED", "ALTER USER ada SET STATUS ACTIVE"],
+    "rename": ["RENAME USER ada TO eve", "RENAME USER eve TO ada"],
+    "revoke": ["REVOKE ROLE admin FROM ada"],
+}
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    log = {"slow_query_ms": 1, "slow_query_parameters": True}
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("SAMYAMA_PASSWORD", PASSWORD)
+        with secured(3, tmp_path_factory.mktemp("revocation"), log=log) as cluster:
+            yield cluster
+
+
+def remove(cluster: Cluster, how: str) -> None:
+    """Apply a removal as one transaction, so that no member sees the state in between."""
+    with connect(cluster.nodes[0]) as connection:
+        connection.begin(db="system")
+        for statement in REMOVALS[how]:
+            connection.run(statement)
+        connection.commit()
+    # A member of a busy machine may need longer than a command waits for it.
+    for node in cluster:
+        administer(node, "SHOW USERS")
+
+
+def request(connection: BoltConnection, message: tuple[object, ...]) -> dict[str, object]:
+    connection.send(message)
+    return connection.summary([])
+
+
+@pytest.mark.parametrize("how", REMOVALS)
+@pytest.mark.parametrize("statement", ["CREATE (:Late)", "CREATE ROLE late IF NOT EXISTS"])
+def test_nothing_that_was_begun_before_is_committed(
+    cluster: Cluster, how: str, statement: str
+) -> None:
+    create_user(cluster.nodes[0], "ada", "admin")
+    with ExitStack() as stack:
+        pending = [stack.enter_context(connect(node, "ada")) for node in cluster]
+        for connection in pending:
+            request(connection, (RUN, statement, {}, {}))
+        # An open command would make the removal wait for its locks.
+        opened = [stack.enter_context(connect(node, "ada")) for node in cluster if ":" in statement]
+        for connection in opened:
+            connection.begin()
+            connection.run(statement)
+        remove(cluster, how)
+        for connection in pending + opened:
+            with pytest.raises(REFUSED):
+                request(connection, ALL if connection in pending else (COMMIT,))
+            with pytest.raises(REFUSED):
+                connection.run(statement)
+    assert administer(cluster.nodes[0], "MATCH (n:Late) RETURN count(n)").value == 0
+    assert administer(cluster.nodes[0], "SHOW ROLES WHERE role = 'late'").rows == []
+
+
+@pytest.mark.parametrize("how", ["drop", "revoke"])
+def test_batches_end(cluster: Cluster, how: str) -> None:
+    first = cluster.nodes[0]
+    create_user(first, "ada", "admin")
+    query = f"""UNWIND range(1, 100000) AS i
+        CALL () {{ CALL apoc.util.sleep(20) CREATE (:`{how}` {{node: $node}}) }}
+        IN TRANSACTIONS OF 1 ROW ON ERROR CONTINUE"""
+    with ExitStack() as stack:
+        running = {node.id: stack.enter_context(connect(node, "ada")) for node in cluster}
+        for id, connection in running.items():
+            request(connection, (RUN, query, {"node": id}, {}))
+            connection.send(ALL)
+        wait_until(
+            "batches",
+            lambda: (
+                administer(first, f"MATCH (n:`{how}`) RETURN count(DISTINCT n.node)").value == 3
+            ),
+        )
+        remove(cluster, how)
+        wait_until(
+            "their end",
+            lambda: (
+                not any(
+                    administer(node, "SHOW TRANSACTIONS WHERE username = 'ada'").rows
+                    for node in cluster
+                )
+            ),
+        )
+
+
+def test_connections_are_closed_on_every_member(cluster: Cluster) -> None:
+    def connections(node: Node) -> int:
+        return administer(
+            node,
+            "CALL dbms.listConnections() YIELD username WHERE username = 'ada' RETURN count(*)",
+        ).value
+
+    create_user(cluster.nodes[0], "ada", "admin")
+    with ExitStack() as stack:
+        for node in cluster:
+            stack.enter_context(connect(node, "ada")).run("CREATE ()")
+            stack.enter_context(connect(node, "ada")).begin()
+            stack.enter_context(connect(node, "ada")).send(
+                (RUN, "UNWIND range(1, 9000) AS i RETURN range(1, 9000)", {}, {}), ALL
+            )
+        assert all(map(connections, cluster))
+        remove(cluster, "suspend")
+        wait_until("their end", lambda: not any(map(connections, cluster)))
+
+
+def test_a_transaction_survives_changes_that_take_nothing_away(cluster: Cluster) -> None:
+    create_user(node := cluster.followers()[0], "ada", "admin")
+    with connect(node, "ada") as connection:
+        connection.begin()
+        connection.run("CREATE (:InTime)")
+        administer(
+            node,
+            "GRANT ROLE reader TO ada",
+            "ALTER USER ada SET PASSWORD 'another one' CHANGE NOT REQUIRED",
+        )
+        connection.commit()
+        connection.run("RENAME USER ada TO renamed")
+    assert administer(node, "MATCH (n:InTime) RETURN count(n)").value == 1
+
+
+def test_the_next_user_of_a_name_does_not_get_the_answers_of_the_last(cluster: Cluster) -> None:
+    answers = set()
+    for _ in range(2):
+        create_user(cluster.nodes[0], "ada", "admin")
+        with connect(cluster.nodes[0], "ada") as connection:
+            answers.add(
+                connection.run(
+                    "CREATE () RETURN rand()", tx_metadata={"samyama.idempotency_key": "k"}
+                ).value
+            )
+    assert len(answers) == 2
+
+
+def test_each_refusal_has_one_line_that_names_who_really_acted(cluster: Cluster) -> None:
+    node = cluster.followers()[0]
+    create_user(node, "kim", "reader")
+    create_user(node, "none")
+    administer(
+        node, "CREATE DATABASE closed WAIT", "CREATE USER new SET PASSWORD 'the first password'"
+    )
+    attempts = [
+        ("kim", None, lambda one: one.run("SHOW USERS")),
+        ("kim", None, lambda one: one.run("CREATE ()")),
+        ("kim", None, lambda one: one.run("CALL apoc.cypher.run('SHOW USERS', {})")),
+        (
+            "kim",
+            None,
+            lambda one: one.run(
+                "ALTER CURRENT USER SET PASSWORD FROM 'a wrong one' TO 'another one'"
+            ),
+        ),
+        ("none", None, lambda one: one.begin(db="closed")),
+        ("new", None, lambda one: one.run("RETURN 1")),
+        ("kim", "neo4j", lambda one: one.begin(imp_user="neo4j")),
+        ("kim", "neo4j", lambda one: request(one, (ROUTE, {}, [], {"imp_user": "neo4j"}))),
+        ("neo4j", "kim", lambda one: one.run("CREATE ()", imp_user="kim")),
+    ]
+    before = len(audit(node))
+    for user, _, attempt in attempts:
+        with connect(node, user) as connection, pytest.raises(BoltFailure):
+            attempt(connection)
+    assert (
+        http_status(node, "kim") == http_status(node, "neo4j", Origin="https://example.org") == 403
+    )
+    lines = [
+        (line["user"], line.get("impersonated"))
+        for line in audit(node)[before:]
+        if line["event"] != "logged_on"
+    ]
+    assert lines == [(user, other) for user, other, _ in attempts] + [("kim", None), ("", None)]
+
+
+def test_no_log_or_listing_has_the_password_of_a_mistyped_command(cluster: Cluster) -> None:
+    node, slow = cluster.nodes[0], "/* this takes a while to read */" * 3_000
+    with connect(node) as connection:
+        for query in (
+            "CREATE USER x SET PASWORD 'hunter22'",
+            "CREATE USER x SET PASWORD $secret",
+            "CALL apoc.cypher.doIt(\"CREATE USER x SET PASSWORD 'hunter22'\", {})",
+            "ALTER USER missing SET PASSWORD 'not the parameter'",
+        ):
+            with pytest.raises(BoltFailure):
+                connection.run(query + slow, {"secret": "hunter22"})
+        listed = connection.run("SHOW TRANSACTIONS // ALTER USER x SET PASSWORD 'hunter22'").rows
+    assert "hunter22" not in f"{listed}{[(one.log_text(), audit(one)) for one in cluster]}"
+    assert "CREATE… (refused" in node.log_text()
+
+
+def test_a_member_that_is_cut_off_is_named_and_refuses_users(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def is_refused(connection: BoltConnection, query: str = "RETURN 1") -> bool:
+        try:
+            connection.run(query, db="alone", tx_metadata={"samyama.read": "stale"})
+        except BoltFailure as failure:
+            return "security.staleness_max_ms" in failure.message
+        return False
+
+    monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)
+    with secured(
+        3, tmp_path, links=True, security={"staleness_max_ms": 2_000}, reads={"timeout_ms": 2_000}
+    ) as cluster:
+        create_user(cluster.nodes[0], "ada", "admin")
+        administer(cluster.nodes[0], "CREATE DATABASE alone TOPOLOGY 1 PRIMARY WAIT")
+        cut = cluster.node(cluster.database_leaders()["alone"])
+        other = next(node for node in cluster if node is not cut)
+        with (
+            connect(cut, "ada") as idle,
+            connect(cut, "ada") as opened,
+            connect(other) as administrator,
+        ):
+            opened.begin(db="alone")
+            opened.run("CREATE ()")
+            cluster.isolate(cut.id)
+            wait_until("the end of the lease", lambda: is_refused(idle))
+            with pytest.raises(BoltFailure, match="staleness_max_ms"):
+                opened.commit()
+            warning = administrator.run("DROP USER ada", db="system").summary["statuses"][-1]
+            assert str(cut.id) in warning["status_description"].partition(".")[0]
+            administrator.begin(db="system")
+            administrator.run("DROP ROLE reader")
+            assert cut.id in request(administrator, (COMMIT,))["members_not_reached"]
+        assert (http_status(cut, "neo4j"), http_status(cut, "neo4j", "/fingerprints")) == (200, 503)
+        cut.kill()
+        cut.start()
+        wait_until("the start", lambda: cut.log_text().count("the node runs") == 2)
+        with pytest.raises(BoltFailure, match="DatabaseUnavailable"):
+            connect(cut, "ada")
+        cluster.heal()
+        cut.wait_ready()
+        with pytest.raises(BoltFailure, match="Unauthorized"):
+            connect(cut, "ada")
+        assert administer(cut, "MATCH (n) RETURN count(n)", db="alone").value == 0
