@@ -246,6 +246,12 @@ def test_parts_on_different_nodes_are_asked_from_every_node() -> None:
                     before = transaction.run(SUMS).values()
                     transaction.run("CALL { USE spread.part0 CREATE (:Other) }").consume()
                     assert transaction.run(SUMS).values() == before
+        # The connections that the other nodes have pooled end with the process.
+        addresses = {row["address"] for row in keepers if row["name"] in parts}
+        next(node for node in cluster if node.bolt in addresses).restart()
+        for node in cluster:
+            with BoltConnection(node.bolt, timeout_s=60) as connection:
+                assert connection.run(SUMS, db="spread").rows == before
         assert cluster.panics() == []
 
 

@@ -125,6 +125,11 @@ impl Forwarder {
         idle.push_back((client, key));
     }
 
+    /// Returns whether the pool has a connection to a member.
+    pub fn has_idle(&self, node: MemberId) -> bool {
+        self.pool.lock().iter().any(|(key, idle)| key.node == node && !idle.is_empty())
+    }
+
     /// Drops the idle connections to a member after one of them has broken, because the others are most
     /// likely dead as well.
     pub fn forget(&self, node: MemberId) {

@@ -108,7 +108,14 @@ impl Remote {
         members.sort_by_key(|id| Some(*id) != status.leader);
         let mut failure = failures::no_leader();
         for node in members {
-            match self.begin_at(node, options, records).await {
+            let may_be_pooled = self.forwarder.has_idle(node);
+            let mut begun = self.begin_at(node, options, records).await;
+            if may_be_pooled && matches!(begun, Err(ForwardError::Lost(_))) {
+                // The member may have restarted since its connections were put into the pool.
+                self.forwarder.forget(node);
+                begun = self.begin_at(node, options, records).await;
+            }
+            match begun {
                 Ok(open) => {
                     self.open = Some(open);
                     return Ok(());
