@@ -7,7 +7,8 @@
 //! grows with each start.) A node that lost its disk comes back with another incarnation. Its peers remember
 //! the old one and refuse the node, because it has forgotten its vote and could help to elect a leader that
 //! lacks committed entries. The file `PEERS` contains the incarnations of the peers that this node has met.
-//! The file `LOCK` prevents two processes from using one directory.
+//! The file `LOCK` prevents two processes from using one directory. The file `REFUSED` marks a directory that has
+//! taken the place of a lost one.
 //!
 //! The version of `IDENTITY` applies to the whole directory. A program that changes the format of any
 //! file in it must raise it. A directory that the program cannot read is then refused here,
@@ -24,12 +25,14 @@ use samyama_bytes::{SealError, WriteBytes, open_sealed, sealed, to_borsh};
 use uuid::Uuid;
 
 use crate::config::ROCKSDB_FILE;
+use crate::disk::real::{create_private_directory, open_private};
 use crate::disk::{Disk, Disks, read_whole, write_atomically};
 use crate::{ClusterId, MemberId, NodeConfig};
 
 const IDENTITY_MAGIC: &[u8; 8] = b"SAMYNODE";
 const PEERS_MAGIC: &[u8; 8] = b"SAMYKNWN";
 const VERSION: u16 = 4;
+const REFUSED: &str = "REFUSED";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(crate) struct Identity {
@@ -75,6 +78,9 @@ impl Identity {
     ) -> io::Result<Identity> {
         let disk = &*disks.root;
         let names = disk.list()?;
+        if names.iter().any(|name| name == REFUSED) {
+            return Err(refuse(why_refused(disk, config.node_id)));
+        }
         let has_log = has_log(disks)?;
         let has_snapshot = disks.snapshots.list()?.iter().any(|name| name.starts_with("snap-"));
         // Peers are met, snapshots are written and other groups are opened only when there is a log.
@@ -167,6 +173,25 @@ impl Identity {
     }
 }
 
+/// Marks the directory of a node that has begun a new cluster after it had lost its disk, so that it does not start again.
+/// Returns the message for the operator.
+pub(crate) fn mark_refused(disk: &dyn Disk, node: MemberId) -> String {
+    let why = why_refused(disk, node);
+    match write_atomically(disk, REFUSED, why.as_bytes()) {
+        Ok(()) => why,
+        Err(error) => format!("{why} (the file could not be written: {error})"),
+    }
+}
+
+fn why_refused(disk: &dyn Disk, node: MemberId) -> String {
+    format!(
+        "{}: a member of a cluster with the same secret says that {}. What clients have written to this directory is not in \
+         that cluster",
+        disk.describe(REFUSED),
+        KnownPeers::another_disk(node)
+    )
+}
+
 /// Returns whether the node has a log of either kind.
 pub(crate) fn has_log(disks: &Disks) -> io::Result<bool> {
     Ok(disks.log.list()?.iter().any(|name| name.ends_with(".wal") || name == ROCKSDB_FILE))
@@ -207,7 +232,7 @@ impl DirectoryLock {
     pub(crate) fn take(directory: &Path) -> io::Result<DirectoryLock> {
         let path = directory.join("LOCK");
         let named = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
-        std::fs::create_dir_all(directory).map_err(|error| {
+        create_private_directory(directory).map_err(|error| {
             let why = if error.kind() == io::ErrorKind::AlreadyExists {
                 "there is something that is no directory".to_owned()
             } else {
@@ -215,7 +240,7 @@ impl DirectoryLock {
             };
             io::Error::new(error.kind(), format!("{}: {why}", directory.display()))
         })?;
-        let file = File::options().write(true).create(true).truncate(false).open(&path).map_err(named)?;
+        let file = open_private(&path).map_err(named)?;
         rustix::fs::flock(&file, rustix::fs::FlockOperation::NonBlockingLockExclusive).map_err(|_| {
             io::Error::new(
                 io::ErrorKind::AlreadyExists,
@@ -246,16 +271,44 @@ impl KnownPeers {
             && disk.list()?.iter().any(|name| name == "PEERS")
         {
             let bytes = read_whole(&**disk, "PEERS")?;
-            let damaged = || {
-                refuse(format!(
-                    "{}: damaged; remove it if no node was replaced lately",
-                    disk.describe("PEERS")
-                ))
-            };
+            let damaged = || Self::unusable(&**disk, "damaged");
             let content = open_sealed(PEERS_MAGIC, VERSION, &bytes).map_err(|_| damaged())?;
             known = borsh::from_slice(content).map_err(|_| damaged())?;
         }
         Ok(KnownPeers { disk, known: Mutex::new(known) })
+    }
+
+    fn unusable(disk: &dyn Disk, what: &str) -> io::Error {
+        refuse(format!(
+            "{}: {what}. Without it, this node would accept a member that has lost its disk. Restore the file from a copy of \
+             this directory, or replace the node (samyama cluster replace)",
+            disk.describe("PEERS")
+        ))
+    }
+
+    /// Checks that the file exists, if there is a disk.
+    pub(crate) fn require_file(&self) -> io::Result<()> {
+        match &self.disk {
+            Some(disk) if !disk.list()?.iter().any(|name| name == "PEERS") => {
+                Err(Self::unusable(&**disk, "missing"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Writes the file, also if no peer has been met.
+    pub(crate) fn create(&self) -> io::Result<()> {
+        self.write(&self.known.lock())
+    }
+
+    fn write(&self, known: &BTreeMap<MemberId, u64>) -> io::Result<()> {
+        let Some(disk) = &self.disk else { return Ok(()) };
+        write_atomically(&**disk, "PEERS", &sealed(PEERS_MAGIC, VERSION, &to_borsh(known)))
+    }
+
+    /// Returns whether no peer has been met.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.known.lock().is_empty()
     }
 
     /// Returns the message for a node that comes back with another incarnation.
@@ -283,11 +336,11 @@ impl KnownPeers {
             Some(_) => Err(Self::another_disk(node)),
             None => {
                 known.insert(node, incarnation);
-                let out = sealed(PEERS_MAGIC, VERSION, &to_borsh(&*known));
-                match &self.disk {
-                    Some(disk) => write_atomically(&**disk, "PEERS", &out).map_err(|error| error.to_string()),
-                    None => Ok(()),
-                }
+                self.write(&known).map_err(|error| {
+                    // A peer counts as met only if this node still knows it after a restart.
+                    known.remove(&node);
+                    error.to_string()
+                })
             }
         }
     }

@@ -25,6 +25,7 @@ use std::sync::Arc;
 
 use openraft::Membership;
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 
 use crate::identity::{Identity, KnownPeers};
 use crate::types::MemberRecord;
@@ -40,6 +41,8 @@ pub(crate) struct ClusterMembership {
     /// Whether a removed member can come back under its id.
     may_come_back: bool,
     state: Mutex<MembershipTable>,
+    /// Notified when this node learns that it has begun a new cluster in place of a member that has lost its disk.
+    pub(crate) wiped: Notify,
 }
 
 #[derive(Default)]
@@ -56,6 +59,8 @@ struct MembershipTable {
     /// The incarnations in all memberships seen so far. An incarnation is a fact about a disk, so it is true
     /// even if the entry is never committed.
     incarnations: BTreeMap<MemberId, u64>,
+    /// The nodes at whose address another incarnation has answered the last call.
+    refused: BTreeSet<MemberId>,
     /// The message of a peer which knows that this node was removed.
     removal: Option<String>,
 }
@@ -91,14 +96,14 @@ impl PeerRejection {
 
 impl ClusterMembership {
     pub(crate) fn new(me: Identity, met: Arc<KnownPeers>) -> Self {
-        ClusterMembership { me, met, may_come_back: false, state: Mutex::default() }
+        ClusterMembership { me, met, may_come_back: false, state: Mutex::default(), wiped: Notify::new() }
     }
 
     /// Creates the membership of another group than that of `system`. `is_initial_member` tells whether this node is one of the
     /// first members of the group.
     pub(crate) fn of_group(&self, is_initial_member: bool) -> Self {
         let me = Identity { initial_member: is_initial_member, ..self.me };
-        ClusterMembership { me, met: Arc::clone(&self.met), may_come_back: true, state: Mutex::default() }
+        ClusterMembership { may_come_back: true, ..Self::new(me, Arc::clone(&self.met)) }
     }
 
     /// Returns whether a new member may have this id.
@@ -144,8 +149,56 @@ impl ClusterMembership {
         if id == self.me.node {
             return Some(self.me.incarnation);
         }
-        let known = self.state.lock().incarnations.get(&id).copied();
-        known.or_else(|| self.met.of(id))
+        self.logged_incarnation(id).or_else(|| self.met.of(id))
+    }
+
+    /// Returns the incarnation that the log names for a node.
+    pub(crate) fn logged_incarnation(&self, id: MemberId) -> Option<u64> {
+        self.state.lock().incarnations.get(&id).copied()
+    }
+
+    /// Notes which incarnation a proven caller expects of the node `to`; 0 stands for any.
+    ///
+    /// Only a node that has always been alone believes the caller. Every other node needs peers to serve clients, and they
+    /// check its incarnation. So a caller from an abandoned cluster cannot stop a member of a healthy one.
+    pub(crate) fn note_expected(&self, to: MemberId, expected: u64) {
+        let was_always_alone = self.me.initial_member && self.others().is_empty() && self.met.is_empty();
+        if was_always_alone && to == self.me.node && ![0, self.me.incarnation].contains(&expected) {
+            self.wiped.notify_one();
+        }
+    }
+
+    /// Notes which incarnation has answered at the address of a node.
+    pub(crate) fn note_answer(&self, id: MemberId, incarnation: u64) {
+        if self.incarnation(id).is_some_and(|known| known != incarnation) {
+            self.state.lock().refused.insert(id);
+        } else {
+            self.state.lock().refused.remove(&id);
+        }
+    }
+
+    /// Returns whether another incarnation has answered the last call to a node.
+    pub(crate) fn is_refused(&self, id: MemberId) -> bool {
+        self.state.lock().refused.contains(&id)
+    }
+
+    /// Creates the file `PEERS` before one of several first members writes its first entry. From then on, the file is
+    /// required until the log names the incarnations of all members.
+    ///
+    /// # Errors
+    /// When the file is lost, or cannot be written.
+    pub(crate) fn require_peers_file(&self, first_members: usize) -> std::io::Result<()> {
+        if self.me.initial_member && first_members > 1 && self.membership_state() == MembershipState::Waiting
+        {
+            return self.met.create();
+        }
+        self.others().into_iter().try_for_each(|id| self.check_not_forgotten(id))
+    }
+
+    /// Checks that the incarnation of a node cannot have been lost with the file `PEERS`.
+    fn check_not_forgotten(&self, id: MemberId) -> std::io::Result<()> {
+        let needs_file = self.me.initial_member && self.is_member(id) && self.incarnation(id).is_none();
+        if needs_file { self.met.require_file() } else { Ok(()) }
     }
 
     /// Returns whether the node was removed, by the committed log. This is final.
@@ -217,7 +270,11 @@ impl ClusterMembership {
         match known {
             Some(known) if known == incarnation => Ok(()),
             Some(_) => Err(PeerRejection::Other(KnownPeers::another_disk(id))),
-            None => self.met.check(id, incarnation).map_err(PeerRejection::Other),
+            None => {
+                // Consensus can call a peer before the start is refused, and that must not create a new file.
+                self.check_not_forgotten(id).map_err(|error| PeerRejection::Other(error.to_string()))?;
+                self.met.check(id, incarnation).map_err(PeerRejection::Other)
+            }
         }
     }
 

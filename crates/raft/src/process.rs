@@ -17,14 +17,16 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use samyama_base::histogram::{BOUNDS_US, Histogram};
+use samyama_base::panics::Fatal;
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::task::AbortHandle;
 
 use crate::disk::measured::{MeasuredDisk, Meters};
+use crate::disk::real::make_private;
 use crate::disk::{Disk, Disks, RealDisk};
 use crate::groups::Groups;
-use crate::identity::{DirectoryLock, Identity, KnownPeers};
+use crate::identity::{DirectoryLock, Identity, KnownPeers, mark_refused};
 use crate::lease::PromiseRecord;
 use crate::limits::LOG_CLOSE_TIMEOUT;
 use crate::log::NodeLog;
@@ -84,7 +86,7 @@ struct ProcessState {
     streams: Arc<dyn StreamHandler>,
     /// The socket for peers, until the system group is open. Peers that connect before then have to wait.
     listener: Mutex<Option<TcpListener>>,
-    /// The tasks that accept connections and read the secret file again.
+    /// The tasks that accept connections, read the secret file again, and stop a wiped node.
     tasks: Mutex<Vec<AbortHandle>>,
     /// Measure the syncs of the log, and the start.
     meters: Meters,
@@ -124,6 +126,13 @@ impl GroupDisks for GroupDirectories {
 /// None if nothing is kept on disk.
 fn open_disks(config: &NodeConfig, meters: &Meters) -> io::Result<Option<Disks>> {
     let Some(data) = &config.directory else { return Ok(None) };
+    // Later changes of the permissions are the operator's choice. A volume may belong to another user, as with `fsGroup`
+    // in Kubernetes.
+    if !data.join("IDENTITY").exists()
+        && let Err(error) = make_private(data)
+    {
+        tracing::warn!("{}: its permissions stay as they are: {error}", data.display());
+    }
     let log: Arc<dyn Disk> = Arc::new(MeasuredDisk::new(open_disk(&data.join("log"))?, meters.clone()));
     // The histogram is about the log alone, so the syncs of snapshots go to one that nobody reads.
     let meters = Meters { starting: Arc::clone(&meters.starting), ..Meters::default() };
@@ -237,6 +246,8 @@ impl ProcessState {
             Member::<Tokio>::open(self.config.clone(), GroupId::SYSTEM, machine, environment.clone()).await?;
         self.members.lock().system = Some((member.clone(), environment));
         self.groups.add(&member);
+        self.cluster_membership.require_peers_file(self.config.members.len())?;
+        self.stop_if_wiped(member.clone());
         member.form_cluster().await?;
         // openraft reports the first entry a moment after it has accepted it. A node that is alone must know that it is.
         let is_alone = self.config.members.len() == 1 && self.cluster_membership.identity().initial_member;
@@ -250,6 +261,16 @@ impl ProcessState {
         // The members are known now, which tells who may connect.
         self.accept().await?;
         Ok(member)
+    }
+
+    /// Ends the node for good as soon as a caller shows that it has lost its disk.
+    fn stop_if_wiped(&self, system: Member<Tokio>) {
+        let Some(disks) = self.disks.clone() else { return };
+        let task = tokio::spawn(async move {
+            system.inner.cluster_membership.wiped.notified().await;
+            system.inner.fail(Fatal::Disk(mark_refused(&*disks.root, system.inner.id)));
+        });
+        self.tasks.lock().push(task.abort_handle());
     }
 
     /// Begins to accept connections, if this node is told of others, by its log too.
@@ -349,6 +370,11 @@ impl RaftProcess {
     /// Returns whether this node belongs to its cluster.
     pub fn membership_state(&self) -> MembershipState {
         self.inner.cluster_membership.membership_state()
+    }
+
+    /// Returns whether a node with another disk has answered the last call to a member.
+    pub fn is_refused(&self, member: MemberId) -> bool {
+        self.inner.cluster_membership.is_refused(member)
     }
 
     /// Returns whether this node listens for others.

@@ -3,8 +3,8 @@
 //! The files are in the data directory and have no names, so nothing is left of them after a crash. Only the
 //! process that wrote a file reads it. It keeps the place and the checksum of each block in memory.
 
-use std::fs::File;
-use std::os::unix::fs::FileExt;
+use std::fs::{File, Permissions};
+use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -28,6 +28,8 @@ pub struct Space {
 impl SpillSpace for Space {
     fn create(&self) -> Result<Box<dyn SpillFile>, ExecError> {
         let file = tempfile::tempfile_in(&self.directory).map_err(refusal)?;
+        // The file has no name, so it is still out of reach on a file system that refuses this.
+        drop(file.set_permissions(Permissions::from_mode(0o600)));
         Ok(Box::new(Blocks { file, space: self.clone(), bytes: 0, blocks: Vec::new(), permits: Vec::new() }))
     }
 }

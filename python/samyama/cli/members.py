@@ -179,7 +179,7 @@ def _say(members: Members, what: str) -> None:
     count = len(voters)
     click.echo(f"voters: {', '.join(voters)}")
     if count == 2:
-        why = "or it begins a new, empty database when it loses its disk"
+        why = "or after losing its disk it serves an empty database until a member calls it"
         click.echo(f"a node that began alone now needs the setting cluster.join, {why}", err=True)
     if count % 2 == 0:
         spare = (count - 1) // 2

@@ -8,6 +8,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
+from tests.cluster.security.peer_client import PeerClient, Target
 
 import samyama
 from samyama.exits import Exit
@@ -18,6 +19,8 @@ from samyama.testing.bolt import BoltConnection, BoltFailure
 
 pytestmark = pytest.mark.cluster
 
+ROUTE = 0x66
+
 
 def refusal(node: Node) -> str:
     """Why it does not start."""
@@ -27,6 +30,13 @@ def refusal(node: Node) -> str:
         node.wait_ready(20)
     assert node.exit_code == Exit.REFUSED
     return node.log_tail()
+
+
+def routed_by(node: Node) -> set[str]:
+    """Return all addresses in the routing table of a node."""
+    with BoltConnection(node.bolt, timeout_s=60) as connection:
+        connection.send((ROUTE, {}, [], {}))
+        return {at for role in connection.summary()["rt"]["servers"] for at in role["addresses"]}
 
 
 def test_two_processes_on_one_directory(tmp_path: Path) -> None:
@@ -85,9 +95,13 @@ def test_a_new_cluster_has_no_database_until_all_its_members_have_met(tmp_path: 
         wiped.start()
         wait_until("a refusal", lambda: "was here before with another disk" in wiped.log_text(), 60)
         assert wiped.status("system").applied_index == 0
+        late.kill()
+        (late.directory / "data/PEERS").unlink()
+        assert "PEERS: missing" in refusal(late)
+        assert not (late.directory / "data/PEERS").exists()
 
 
-def test_the_first_node_of_a_grown_cluster_does_not_begin_anew_if_it_has_cluster_join() -> None:
+def test_the_first_node_of_a_grown_cluster_does_not_begin_anew() -> None:
     with Cluster(1, spares=1) as cluster:
         first, second = cluster.nodes[0], cluster.join()
         first.environment["SAMYAMA_CLUSTER__JOIN"] = f'["{second.http}"]'
@@ -96,6 +110,37 @@ def test_the_first_node_of_a_grown_cluster_does_not_begin_anew_if_it_has_cluster
         first.kill()
         shutil.rmtree(first.directory / "data")
         assert "ids are used once" in refusal(first)
+        # Without the setting it begins a new cluster, until a member calls it.
+        del first.environment["SAMYAMA_CLUSTER__JOIN"]
+        first.start()
+        wait_until("it to stop", lambda: not first.alive, 60)
+        assert "was here before with another disk" in first.log_text()
+        second.kill()
+        assert "data/REFUSED: a member of a cluster" in refusal(first)
+        (first.directory / "data/REFUSED").unlink()
+        first.start()
+        first.wait_ready()
+
+
+def test_only_a_caller_with_the_secret_can_tell_a_node_that_it_was_wiped() -> None:
+    with Cluster(1, settings={"cluster": {"unproven_peers_allowed": True}}) as cluster:
+        node, secret = cluster.nodes[0], cluster.secret_file.read_bytes().strip()
+        own = read_identity(node.directory / "data").incarnation
+
+        def call(key: bytes | None, expected: int, to: int = node.id) -> None:
+            # The id of the cluster differs if the node has had another address before.
+            target = Target(node.peer, to, "07" * 16)
+            with PeerClient(target, 5, expected=expected) as peer, pytest.raises(ConnectionError):
+                peer.hello(key)
+
+        for key, expected in ((None, 2), (b"wrong", 2), (secret, 0), (secret, own)):
+            call(key, expected)
+        call(secret, 2, to=3)
+        with BoltConnection(node.bolt, timeout_s=60) as connection:
+            connection.run("CREATE ()")
+        call(secret, 2)
+        wait_until("it to stop", lambda: not node.alive, 60)
+        assert node.exit_code == Exit.DISK_FAILED
 
 
 def test_a_password_is_not_called_wrong_before_the_cluster_has_users() -> None:
@@ -115,7 +160,7 @@ def test_a_reused_id_with_a_wiped_disk(tmp_path: Path) -> None:
         node = cluster.followers()[0]
         node.stop()
         before = read_identity(node.directory / "data")
-        shutil.rmtree(node.directory / "data")
+        shutil.move(node.directory / "data", tmp_path / "disk")
         node.log_file.write_bytes(b"")
         node.start()
         wait_until(
@@ -135,6 +180,14 @@ def test_a_reused_id_with_a_wiped_disk(tmp_path: Path) -> None:
             driver.execute_query("CREATE (:N {i: 2})")
         status = node.try_status()
         assert status is None or status.nodes == 0, "it was given the log under its old id"
+        others = [other for other in cluster if other is not node]
+        wait_until("no route to it", lambda: all(node.bolt not in routed_by(o) for o in others), 60)
+        # The disk had only not been mounted.
+        node.kill()
+        shutil.rmtree(node.directory / "data")
+        shutil.move(tmp_path / "disk", node.directory / "data")
+        node.start()
+        wait_until("routes to it", lambda: all(node.bolt in routed_by(o) for o in others), 60)
 
 
 def test_another_clusters_data(tmp_path: Path) -> None:

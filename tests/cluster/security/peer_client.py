@@ -37,7 +37,7 @@ __all__ = [
 HIGHEST_TERM = 2**64 - 1
 MAGIC = b"SAMYPEER"
 TIMEOUT_S = 5.0
-PROTOCOL_WITH_PROOF = 5
+PROTOCOL_WITH_PROOF = 6
 CHALLENGE = 3
 #: Each node gets random bytes on so many connections at least.
 NOISY_CONNECTIONS_MIN = 50
@@ -102,6 +102,8 @@ class PeerClient:
     id: int
     #: The incarnation that the target has told. It does so after the hello only.
     incarnation_told: int = 0
+    #: The incarnation that the hello expects of the target; 0 stands for any.
+    expected: int = 0
 
     def __post_init__(self) -> None:
         self.socket = self.target.connect()
@@ -127,7 +129,9 @@ class PeerClient:
 
     def _introduction(self, incarnation: int, channel: int) -> bytes:
         cluster = bytes.fromhex(self.target.cluster_id.replace("-", ""))
-        return cluster + struct.pack("<QQQB", self.id, self.target.id, incarnation, channel)
+        return cluster + struct.pack(
+            "<QQQQB", self.id, self.target.id, incarnation, self.expected, channel
+        )
 
     def _read_answer(self, head: bytes) -> bytes:
         verdict, self.incarnation_told, length = struct.unpack("<BQH", head + self.read(10))
@@ -138,11 +142,12 @@ class PeerClient:
 
     def hello_without_proof(self, incarnation: int = 1, channel: int = 0) -> None:
         """Say the hello of protocol version 2. Raises: Refused: with the node's reason."""
-        self.socket.sendall(sealed(2, self._introduction(incarnation, channel)))
+        introduction = self._introduction(incarnation, channel)
+        self.socket.sendall(sealed(2, introduction[:40] + introduction[48:]))
         self._read_answer(self.read(1))
 
     def hello(self, secret: bytes | None, incarnation: int = 1, channel: int = 0) -> None:
-        """Say the hello of version 5, with a proof made with this secret, or without one. Raises: Refused."""
+        """Say the hello of version 6, with a proof made with this secret, or without one. Raises: Refused."""
         version, nonce = PROTOCOL_WITH_PROOF, os.urandom(32)
         self.socket.sendall(sealed(version, nonce + bytes([secret is not None]) + bytes(8)))
         challenge = self.read(34)

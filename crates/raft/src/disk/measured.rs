@@ -88,6 +88,10 @@ impl DiskFile for MeasuredFile {
         self.inner.reserve(bytes)
     }
 
+    fn check_not_deleted(&self) -> io::Result<()> {
+        self.inner.check_not_deleted()
+    }
+
     fn len(&self) -> io::Result<u64> {
         self.inner.len()
     }

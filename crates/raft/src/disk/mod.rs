@@ -2,7 +2,7 @@
 //! real log on a disk that forgets what was not synced.
 
 pub(crate) mod measured;
-mod real;
+pub(crate) mod real;
 #[cfg(test)]
 pub(crate) mod world;
 
@@ -52,6 +52,11 @@ pub trait DiskFile: Send + Sync + 'static {
     fn len(&self) -> io::Result<u64>;
     fn is_empty(&self) -> io::Result<bool> {
         Ok(self.len()? == 0)
+    }
+    /// Fails if the file was deleted. Writes to such a file succeed, and are lost when it is closed. No other program
+    /// can delete the files of a simulated disk.
+    fn check_not_deleted(&self) -> io::Result<()> {
+        Ok(())
     }
 }
 

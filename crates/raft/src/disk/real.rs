@@ -1,12 +1,42 @@
 //! A disk in the operating system's file system.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::{Disk, DiskFile};
+
+const PRIVATE_DIRECTORY: u32 = 0o700;
+const PRIVATE_FILE: u32 = 0o600;
+
+/// Creates a directory and its missing parents, for their owner alone.
+pub(crate) fn create_private_directory(path: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(PRIVATE_DIRECTORY).create(path)
+}
+
+/// Restricts an existing directory to its owner. A shared directory, which has the sticky bit, is left as it is.
+pub(crate) fn make_private(directory: &Path) -> io::Result<()> {
+    let is_shared = directory.metadata()?.mode() & 0o1000 != 0;
+    if is_shared { Ok(()) } else { fs::set_permissions(directory, Permissions::from_mode(PRIVATE_DIRECTORY)) }
+}
+
+/// Opens a file for reading and writing. Creates it for its owner alone if it does not exist.
+pub(crate) fn open_private(path: &Path) -> io::Result<File> {
+    File::options().read(true).write(true).create(true).truncate(false).mode(PRIVATE_FILE).open(path)
+}
+
+/// See [`DiskFile::check_not_deleted`].
+pub(crate) fn check_not_deleted(file: &File) -> io::Result<()> {
+    match file.metadata()?.nlink() {
+        0 => Err(io::Error::new(
+            io::ErrorKind::NotFound,
+            "a file of the log was deleted while the node was running",
+        )),
+        _ => Ok(()),
+    }
+}
 
 /// A directory in the operating system's file system.
 pub struct RealDisk {
@@ -48,7 +78,7 @@ impl RealDisk {
     /// # Errors
     /// When the directory cannot be created.
     pub fn new(directory: &Path) -> io::Result<Self> {
-        fs::create_dir_all(directory)?;
+        create_private_directory(directory)?;
         if let Some(parent) = directory.parent().filter(|parent| !parent.as_os_str().is_empty()) {
             File::open(parent)?.sync_all()?;
         }
@@ -58,9 +88,7 @@ impl RealDisk {
 
 impl Disk for RealDisk {
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
-        let mut options = OpenOptions::new();
-        options.read(true).write(true).create(true).truncate(false);
-        let file = options.open(self.path.join(name)).map_err(OutOfFiles::recognise)?;
+        let file = open_private(&self.path.join(name)).map_err(OutOfFiles::recognise)?;
         Ok(Arc::new(RealFile(file)))
     }
 
@@ -132,6 +160,10 @@ impl DiskFile for RealFile {
             Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::NOSYS) => self.append_zeros(bytes),
             Err(error) => Err(error.into()),
         }
+    }
+
+    fn check_not_deleted(&self) -> io::Result<()> {
+        check_not_deleted(&self.0)
     }
 
     fn len(&self) -> io::Result<u64> {

@@ -90,6 +90,14 @@ impl Located {
         self.next_segment += 1;
     }
 
+    /// Returns the newest segment and the older one whose turn it is, each with its first sequence number.
+    pub(super) fn sample(&self, turn: usize) -> [Option<(u64, Arc<dyn DiskFile>)>; 2] {
+        let mut segments = self.segments.values();
+        let newest = segments.next_back();
+        let older = segments.nth(turn % segments.len().max(1));
+        [newest, older].map(|one| one.map(|one| (one.first_sequence, Arc::clone(&one.file))))
+    }
+
     /// Forgets a segment that is no longer used.
     pub(super) fn end_segment(&mut self, first_sequence: u64) {
         self.segments.retain(|_, segment| segment.first_sequence != first_sequence);

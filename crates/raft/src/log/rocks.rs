@@ -27,6 +27,7 @@ use super::format::LogRecord;
 use super::rocks_room::FreeSpace;
 use super::rocks_witness::Witness;
 use super::types::{LogEntry, LogId, Vote};
+use crate::disk::real::create_private_directory;
 use crate::{GroupId, LogIndex};
 
 type Db = DBWithThreadMode<MultiThreaded>;
@@ -109,6 +110,8 @@ impl RocksLog {
         sync: bool,
         memory_bytes_max: usize,
     ) -> io::Result<(Recovered, RocksLog)> {
+        // RocksDB chooses the permissions of its files, so only the directory keeps others out.
+        create_private_directory(path)?;
         // RocksDB writes files when it opens a database.
         let (room, gauges) = (FreeSpace(path.to_owned()), Arc::<Gauges>::default());
         if let Err(WriteError::NoRoom(why) | WriteError::Failed(why)) = room.check(0, &gauges) {
@@ -227,6 +230,7 @@ impl RocksLog {
         options.set_sync(self.sync && is_urgent);
         self.gauges.note_write(batch.size_in_bytes());
         self.db.write_opt(batch, &options).map_err(other)?;
+        self.witness.check_not_deleted()?;
         if self.sync && is_urgent {
             self.witness.note(self.batches)?;
         }

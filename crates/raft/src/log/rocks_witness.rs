@@ -7,12 +7,14 @@
 //!
 //! `magic "SAMYSYNC" | version u8 | sequence number of the batch u64 | crc32c u32`, little endian.
 
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{self, Read};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use samyama_bytes::{ReadBytes, WriteBytes};
+
+use crate::disk::real::{check_not_deleted, open_private};
 
 pub(super) const NAME: &str = "SYNCED";
 const FORMAT: &[u8] = b"SAMYSYNC\x01";
@@ -23,16 +25,16 @@ pub(super) struct Witness(File);
 impl Witness {
     /// Opens or creates the file. Also returns the sequence number in it, or 0 if it was never written completely.
     pub(super) fn open(directory: &Path) -> io::Result<(Witness, u64)> {
-        let mut file = OpenOptions::new()
-            .read(true)
-            .write(true)
-            .create(true)
-            .truncate(false)
-            .open(directory.join(NAME))?;
+        let mut file = open_private(&directory.join(NAME))?;
         let mut bytes = Vec::new();
         file.read_to_end(&mut bytes)?;
         let sequence = bytes.strip_prefix(FORMAT).and_then(|mut rest| rest.take_u64().ok());
         Ok((Witness(file), sequence.filter(|sequence| encode(*sequence) == bytes).unwrap_or(0)))
+    }
+
+    /// Fails if the file was deleted, as it is with the directory of the log.
+    pub(super) fn check_not_deleted(&self) -> io::Result<()> {
+        check_not_deleted(&self.0)
     }
 
     /// Notes that everything up to this sequence number is synced.

@@ -77,6 +77,8 @@ pub(super) struct Segments {
     /// write-back once per file descriptor, and the writer must not miss the errors of its own writes.
     /// None if it could not be opened; then no zeros are written ahead, and syncs take longer.
     helpers_file: Option<Arc<dyn DiskFile>>,
+    /// The number of batches so far.
+    batches: usize,
     buffer: Vec<u8>,
     spare: Spare,
     gauges: Arc<Gauges>,
@@ -115,6 +117,7 @@ impl Segments {
             zeros_until: len,
             frontier: Arc::new(Frontier::at(position.offset)),
             helpers_file: disk.open(&segment::name(first_sequence)).ok(),
+            batches: 0,
             buffer: Vec::new(),
             spare: Spare::Absent,
             helper: Helper::new(Arc::clone(&disk), Arc::clone(&gauges)),
@@ -227,6 +230,17 @@ impl Segments {
         Ok(())
     }
 
+    /// Checks that the batch has not gone to a deleted file. Each batch also checks one of the older segments, so the number of
+    /// system calls does not grow with the log.
+    fn check_not_deleted(&mut self) -> Result<(), WriteError> {
+        self.batches += 1;
+        let sample = self.position.contents.locations.lock().sample(self.batches);
+        sample.into_iter().flatten().try_for_each(|(first_sequence, file)| {
+            file.check_not_deleted()
+                .map_err(|error| failed(&*self.disk, &segment::name(first_sequence), &error))
+        })
+    }
+
     fn put_buffer(&mut self) -> io::Result<()> {
         let end = self.position.offset + self.buffer.len() as u64;
         self.frontier.advance(end);
@@ -300,6 +314,7 @@ impl RaftLogBackend for Segments {
     fn write(&mut self, records: &[(GroupId, LogRecord)]) -> Result<(), WriteError> {
         self.make_room(records.iter().map(|(_, record)| record.bytes_max()).sum())?;
         self.put_records(records).map_err(|error| failed(&*self.disk, &self.name(), &error))?;
+        self.check_not_deleted()?;
         if records.iter().any(|(_, record)| matches!(record, LogRecord::PurgeUpTo(_) | LogRecord::Forget)) {
             self.remove_superfluous();
         }

@@ -3,7 +3,7 @@
 //!
 //! 1. The caller sends an opening: `"SAMYPEER" | version u16 | nonce 32 | has a secret u8 | zeros 8 | crc32c u32`
 //! 2. The called node sends a challenge: `3 u8 | wants proof u8 | nonce 32`
-//! 3. The caller introduces itself: `cluster 16 | from u64 | to u64 | incarnation u64 | channel u8 | proof 32`
+//! 3. The caller introduces itself: `cluster 16 | from u64 | to u64 | incarnation u64 | expected u64 | channel u8 | proof 32`
 //! 4. The called node answers: `verdict u8 | incarnation u64 | length u16 | text | proof 32`
 //!
 //! Until the caller's proof is complete, the called node tells nothing about itself and remembers nothing. The
@@ -22,12 +22,11 @@ use super::proof::{Exchange, HandshakeSide, NONCE_BYTES, Nonce, PROOF_BYTES, ope
 use super::secrets::Secrets;
 use super::stream::HelloStream;
 use crate::config::tls::PeerTls;
-use crate::identity::Identity;
 use crate::membership::{ClusterMembership, PeerRejection};
 use crate::{ClusterId, MemberId};
 
 /// The version of the protocol between nodes that this program speaks.
-pub const PEER_PROTOCOL_VERSION: u16 = 5;
+pub const PEER_PROTOCOL_VERSION: u16 = 6;
 pub(super) const MAGIC: &[u8; 8] = b"SAMYPEER";
 pub(super) const WELCOME: u8 = 0;
 pub(super) const REFUSED: u8 = 1;
@@ -35,10 +34,10 @@ pub(super) const REMOVED: u8 = 2;
 const CHALLENGE: u8 = 3;
 const NOT_PROVEN: u8 = 4;
 const TLS_MISSING: u8 = 5;
-const INTRODUCTION_BYTES: usize = 16 + 8 + 8 + 8 + 1;
+const INTRODUCTION_BYTES: usize = 16 + 8 + 8 + 8 + 8 + 1;
 /// The opening has this length in every version of the protocol, so that a node can read it and name the version that it refuses.
-pub(super) const HELLO_BYTES: usize = ENVELOPE_BYTES + INTRODUCTION_BYTES;
-const OPENING_PADDING: [u8; 8] = [0; INTRODUCTION_BYTES - NONCE_BYTES - 1];
+pub(super) const HELLO_BYTES: usize = ENVELOPE_BYTES + NONCE_BYTES + 1 + OPENING_PADDING.len();
+const OPENING_PADDING: [u8; 8] = [0; 8];
 /// The size of an answer without its text and its proof.
 const ANSWER_BYTES: usize = 1 + 8 + 2;
 
@@ -68,13 +67,23 @@ pub(super) struct Introduction {
     pub(super) from: MemberId,
     pub(super) to: MemberId,
     pub(super) incarnation: u64,
+    /// The incarnation that the caller's log names for the called node, or 0.
+    pub(super) expected: u64,
     pub(super) channel: u8,
 }
 
 impl Introduction {
-    pub(super) fn of(me: &Identity, to: MemberId, channel: Channel) -> Introduction {
-        let channel = channel as u8;
-        Introduction { cluster: me.cluster, from: me.node, to, incarnation: me.incarnation, channel }
+    pub(super) fn of(members: &ClusterMembership, to: MemberId, channel: Channel) -> Introduction {
+        let (me, channel) = (members.identity(), channel as u8);
+        let expected = members.logged_incarnation(to).unwrap_or(0);
+        Introduction {
+            cluster: me.cluster,
+            from: me.node,
+            to,
+            incarnation: me.incarnation,
+            expected,
+            channel,
+        }
     }
 }
 
@@ -126,7 +135,7 @@ impl Credentials {
         };
         let binding = stream.binding()?;
         let exchange = Exchange { version: PEER_PROTOCOL_VERSION, is_proof_wanted, caller, called, binding };
-        let introduction = to_borsh(&Introduction::of(self.cluster_membership.identity(), to, channel));
+        let introduction = to_borsh(&Introduction::of(&self.cluster_membership, to, channel));
         let proof = exchange.prove(&key, HandshakeSide::Caller, &[&introduction]);
         say(stream, &[introduction.as_slice(), &proof].concat()).await?;
         self.read_answer(stream, to, &exchange, &introduction).await
@@ -170,6 +179,7 @@ impl Credentials {
         incarnation: u64,
         text: &str,
     ) -> io::Result<()> {
+        self.cluster_membership.note_answer(to, incarnation);
         if verdict == REMOVED {
             self.cluster_membership.note_removal(text);
         }
@@ -237,6 +247,10 @@ impl Credentials {
             say(stream, &[NOT_PROVEN]).await?;
             return Err(refused("the proof is wrong"));
         };
+        // The id of the cluster is not compared: a wiped node computes another one if its address has ever changed.
+        if is_proof_wanted {
+            self.cluster_membership.note_expected(read.to, read.expected);
+        }
         let verdict = self.judge(&read);
         let (kind, text) = verdict_of(&verdict);
         let answer = encode_answer(kind, self.cluster_membership.identity().incarnation, text);
@@ -252,7 +266,7 @@ impl Credentials {
 
     /// Checks that the introduction is meant for this node, and that the caller may speak to it.
     pub(super) fn judge(&self, introduction: &Introduction) -> Result<(MemberId, Channel), PeerRejection> {
-        let Introduction { cluster, from, to, incarnation, channel } = *introduction;
+        let Introduction { cluster, from, to, incarnation, channel, .. } = *introduction;
         let me = self.cluster_membership.identity();
         let other = |why: String| Err(PeerRejection::Other(why));
         if cluster != me.cluster {

@@ -219,10 +219,10 @@ async fn a_proven_node_is_told_why_it_is_refused() {
         assert!(heard.is_err());
     }
     // A node that waits to be added has no clients of its own.
-    let hello = Introduction { cluster: CLUSTER, from: 5, to: 2, incarnation: 1, channel: 4 };
+    let hello = Introduction { cluster: CLUSTER, from: 5, to: 2, incarnation: 1, expected: 0, channel: 4 };
     let why = node(2, &[], false).judge(&hello).unwrap_err().why();
     assert!(why.contains("is no member yet"), "{why}");
-    let sealed = sealed(MAGIC, 9, &samyama_bytes::to_borsh(&hello));
+    let sealed = sealed(MAGIC, 9, &[0; 41]);
     let (answer, is_in) = send(&sealed).await;
     assert!(String::from_utf8_lossy(&answer).contains("peer protocol 9 was offered") && !is_in);
 }
@@ -233,6 +233,6 @@ async fn a_node_of_another_protocol_version_is_refused_with_both_versions() {
     assert!(
         !is_accepted
             && String::from_utf8_lossy(&answer)
-                .contains("peer protocol 4 was offered and this node speaks 5")
+                .contains("peer protocol 5 was offered and this node speaks 6")
     );
 }

@@ -88,7 +88,7 @@ fn reachable<'a>(
             let own = &node_context.settings.own_address;
             return (!leaves).then(|| (member, own.for_client(recorded, is_alone, client)));
         }
-        can_be_dialled(recorded).then_some((member, recorded))
+        (can_be_dialled(recorded) && !node_context.is_refused(member.id)).then_some((member, recorded))
     };
     status.members.iter().filter_map(address).collect()
 }

@@ -280,6 +280,11 @@ impl NodeContext {
         }
     }
 
+    /// Returns whether a node with another disk answers in place of a member.
+    pub fn is_refused(&self, member: MemberId) -> bool {
+        self.raft.as_ref().is_some_and(|raft| raft.is_refused(member))
+    }
+
     /// Returns how long the syncs of the logs' files took. Returns None if nothing is kept on disk.
     pub fn sync_times(&self) -> Option<&Histogram> {
         self.raft.as_ref().map(RaftProcess::sync_times)

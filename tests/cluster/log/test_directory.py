@@ -1,0 +1,67 @@
+"""What other users and programs can do to the files of a data directory."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+
+import samyama
+from samyama.config.schema import Limits, Settings
+from samyama.exits import Exit
+from samyama.testing import Cluster, wait_until
+from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt.connection import ConnectionLost
+
+pytestmark = pytest.mark.cluster
+
+
+@pytest.mark.parametrize("exists", [False, True])
+def test_a_data_directory_is_for_its_owner_alone(tmp_path: Path, exists: bool) -> None:
+    data, before = tmp_path / "data", os.umask(0)
+    try:
+        if exists:
+            data.mkdir()
+        with samyama.open(data) as database:
+            database.execute_query("CREATE ()")
+    finally:
+        assert os.umask(before) == 0, "the umask belongs to the embedding program"
+    for path in (data, *data.rglob("*")):
+        assert path.stat().st_mode & 0o777 == (0o700 if path.is_dir() else 0o600), path
+    data.chmod(0o750)
+    samyama.open(data).close()
+    assert data.stat().st_mode & 0o777 == 0o750, "the operator has chosen that"
+
+
+def test_an_embedded_database_acknowledges_nothing_without_its_directory(tmp_path: Path) -> None:
+    with samyama.open(tmp_path / "data") as database:
+        database.execute_query("CREATE ()")
+    # The write that meets the failure waits for this time.
+    settings = Settings(limits=Limits(commit_timeout_ms=500))
+    with samyama.open(tmp_path / "data", settings=settings) as database:
+        shutil.rmtree(tmp_path / "data")
+
+        def failure() -> str:
+            with pytest.raises(samyama.SamyamaError) as raised:
+                database.execute_query("CREATE ()")
+            return str(raised.value)
+
+        wait_until("the reason", lambda: "was deleted" in failure(), 60)
+
+
+@pytest.mark.parametrize("which", [0, 1], ids=["older", "newest"])
+def test_a_node_stops_when_a_segment_was_deleted(which: int) -> None:
+    with Cluster(1, settings={"storage": {"segment_bytes": 1 << 20}}) as cluster:
+        node = cluster.nodes[0]
+        with BoltConnection(node.bolt, timeout_s=60) as connection:
+            while len(segments := sorted(node.directory.glob("data/log/*.wal"))) < 2:
+                connection.run("CREATE ({text: $text})", {"text": os.urandom(50_000).hex()})
+            segments[which].unlink()
+            with pytest.raises((BoltFailure, ConnectionLost)):
+                connection.run("CREATE ()")
+        wait_until("it to stop", lambda: not node.alive, 60)
+        assert node.exit_code == Exit.DISK_FAILED
+        assert str(segments[which]) in node.log_text()
+        assert "was deleted while the node was running" in node.log_text()
