@@ -26,7 +26,7 @@ from samyama.testing import Cluster, StartFailed, Timeout
 __all__ = ["TIMEOUT_S", "Result", "play", "shrink"]
 
 TIMEOUT_S = 120.0
-SPARES = 2
+SPARES = 3
 PROCEDURES = """
 [[procedure]]
 signature = "campaign.raise(batch :: INTEGER) :: VOID"

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shutil
+
 from tests.campaign.check import check_everything
 from tests.campaign.operations.faults import stopped
 from tests.campaign.registry import operation
@@ -56,6 +58,40 @@ def replace_member(run: Run) -> None:
         # The new node runs by now, so it is added, and the old one stays.
         run.command("cluster add", new.http, *_options(run))
     _note_members(run)
+
+
+def _can_be_lost(run: Run, node: Node) -> bool:
+    """Return whether every database has a majority of voters without the node."""
+    for name in ["system", *run.model.databases]:
+        members = run.cluster.leader(run.timeout_s, database=name).status(name).members
+        voters = [member.id for member in members if member.voter]
+        if node.id in voters and len(voters) < 3:
+            return False
+    return True
+
+
+@operation()
+def wipe_member(run: Run) -> None:
+    """The node is started under its old id on an empty disk. It must be refused, and is then replaced."""
+    check_everything(run)
+    old = run.pick(run.cluster)
+    data = old.directory / "data"
+    if _has_stopped(run) or data.is_mount() or not _can_be_lost(run, old):
+        raise Skip
+    new = _start_spare(run)
+    run.trace(f"the disk of node {old.id} is wiped")
+    run.may_be_down.add(old.id)
+    old.kill()
+    shutil.rmtree(data)
+    old.start()
+    refusals = (f"node {old.id} was here before with another disk", "ids are used once")
+    run.wait(
+        "a wiped node is not refused",
+        lambda: None if any(one in old.log_text() for one in refusals) else old.log_tail(),
+    )
+    run.command("cluster replace", old.id, new.http, *_options(run))
+    _note_members(run)
+    run.may_be_down.clear()
 
 
 @operation()
