@@ -239,6 +239,7 @@ impl MeteredSession {
             plan_ms: statement.compile.as_millis() as i64,
             rows: statement.rows as i64,
             database: statement.settings.as_ref().map(|settings| Arc::clone(&settings.database.name)),
+            database_uuid: statement.settings.as_ref().map(|settings| Arc::clone(&settings.database.uuid)),
             user: self.session.user().to_owned(),
             query: query.clone(),
             error: outcome.err().map(|failure| failure.code.to_string()),

@@ -413,6 +413,12 @@ pub fn cannot_impersonate(name: &str) -> Failure {
     Failure::new(FORBIDDEN, FORBIDDEN_STATUS, what)
 }
 
+/// Returns the failure for an administration command of a client that acts as another user.
+pub fn command_under_impersonation() -> Failure {
+    let what = "Permission denied: users, roles, privileges, databases and aliases cannot be changed while impersonating a user.";
+    Failure::new(FORBIDDEN, FORBIDDEN_STATUS, what)
+}
+
 /// Returns the failure for a user who has to choose a new password before anything else.
 pub fn credentials_expired() -> Failure {
     Failure::new(

@@ -69,7 +69,7 @@ class Cluster:
         self.aliases = {alias["name"]: alias for alias in nodes(context, "Alias")}
 
     def create(self, name: str, *, is_composite: bool = False, seed: str | None = None) -> None:
-        """Adds a database, in place of any other with this name. The id of its seed becomes its UUID."""
+        """Adds a database. The id of its seed becomes its UUID."""
         database = self.databases[name] = DatabaseNode(name)
         if not is_composite:
             database.group = self.last_group = self.last_group + 1
@@ -79,6 +79,10 @@ class Cluster:
 
     def is_composite(self, name: str) -> bool:
         return name in self.databases and self.databases[name].group is None
+
+    def resolve(self, name: str) -> str:
+        """Returns the target of an alias, and any other name as it is."""
+        return self.aliases[name]["database"] if name in self.aliases else name
 
     def aliases_for(self, name: str) -> list[str]:
         return sorted(alias for alias, one in self.aliases.items() if one["database"] == name)

@@ -69,6 +69,20 @@ def _unused_seed(operation: Operation, cluster: Cluster, seed: str) -> str:
     return id
 
 
+def _drop(context: Context, cluster: Cluster, name: str, aliases: list[str]) -> None:
+    """Drops a database with its privileges, its constituents and these aliases.
+
+    The words of a command do not tell whether it hits a composite database or an alias, so that is checked here.
+    """
+    if cluster.is_composite(name):
+        context.call("engine.demand", "drop_composite_database")
+    if names := aliases + cluster.constituents(name):
+        context.call("engine.demand", "drop_alias")
+        context.run(_DROP_ALIASES, names=names)
+    context.run("MATCH (privilege:Privilege {graph: $name}) DETACH DELETE privilege", name=name)
+    del cluster.databases[name]
+
+
 @command("DefineDatabase")
 def define_database(
     context: Context,
@@ -94,10 +108,11 @@ def define_database(
         _check_new_name(operation)
         if name in cluster.aliases:
             raise operation.failed("An alias has this name.", ALIAS_EXISTS)
-        context.run(_DROP_ALIASES, names=cluster.constituents(name))
         if seed is not None:
             # No write may be acknowledged while there is only one copy.
             seed, is_read_only = _unused_seed(operation, cluster, seed), True
+        if exists:
+            _drop(context, cluster, name, [])
         cluster.create(name, is_composite=is_composite, seed=seed)
     database = cluster.databases[name]
     if primaries is not None:
@@ -121,8 +136,7 @@ def drop_database(
     if (aliases := cluster.aliases_for(name)) and not drops_aliases:
         advice = "Drop the alias first, or write CASCADE ALIASES."
         raise operation.failed(f"The alias '{aliases[0]}' stands for it. {advice}")
-    context.run(_DROP_ALIASES, names=aliases + cluster.constituents(name))
-    del cluster.databases[name]
+    _drop(context, cluster, name, aliases)
     cluster.save()
     return 1
 

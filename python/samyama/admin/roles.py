@@ -3,7 +3,9 @@
 import re
 from itertools import product
 
+from samyama.admin.cluster import SYSTEM, Cluster
 from samyama.admin.command import ARGUMENT_ERROR, INVALID, Mode, Operation, command, is_skipped
+from samyama.admin.databases import NOT_FOUND
 from samyama.admin.users import NO_SUCH_USER, find_user
 from samyama.procedures import Context, Map
 from samyama.procedures.context import StatusError
@@ -12,6 +14,8 @@ from samyama.procedures.context import StatusError
 PUBLIC = "PUBLIC"
 NO_SUCH_ROLE = (ARGUMENT_ERROR, "42N10")
 ROLE_EXISTS = (ARGUMENT_ERROR, "42N13")
+
+_WITH_ACCESS = ("access", "database_actions")
 
 _ASSIGN = """
     MATCH (user:User {name: $user}), (role:Role {name: $role}) WHERE NOT (user)-[:HAS_ROLE]->(role)
@@ -115,7 +119,9 @@ def change_privileges(
 ) -> int:
     """A role that has the privilege already, or does not have what is revoked, stays as it is."""
     kinds = (False, True) if change == "revoke" else (change.endswith("deny"),)
-    privileges = [{**row, "denied": is_denied} for row in map(_stored, rows) for is_denied in kinds]
+    cluster = Cluster(context)
+    stored = [_stored(row, change, cluster) for row in rows]
+    privileges = [{**row, "denied": is_denied} for row in stored for is_denied in kinds]
     changes = 0
     for role in roles:
         if change.startswith("revoke"):
@@ -131,7 +137,20 @@ def change_privileges(
     return changes
 
 
-def _stored(row: dict[str, str]) -> dict[str, str]:
+def _check_database(name: str, row: dict[str, str], change: str, cluster: Cluster) -> None:
+    """Refuses a privilege that would have no effect on its database."""
+    failed = f"Failed to {change} the privilege on '{name}'"
+    if name not in (*cluster.databases, SYSTEM):
+        raise StatusError(NOT_FOUND, f"{failed}: Database does not exist.")
+    is_access, is_for_transactions = row["action"] in _WITH_ACCESS, row["segment"] == "USER"
+    if cluster.is_composite(name) and not (is_access or is_for_transactions):
+        why = "It is a composite database, which has no data. Name its constituents."
+        raise StatusError(INVALID, f"{failed}: {why}")
+    if name == SYSTEM and is_access and change == "deny":
+        raise StatusError(INVALID, f"{failed}: Every user has access to it. Suspend the user.")
+
+
+def _stored(row: dict[str, str], change: str, cluster: Cluster) -> dict[str, str]:
     """Returns the properties for an ``ast.PrivilegeRow``. A parameter must not widen it to all databases or users."""
     if "*" in row.get("database", ""):
         raise StatusError(
@@ -141,6 +160,10 @@ def _stored(row: dict[str, str]) -> dict[str, str]:
         raise StatusError(
             INVALID, "A parameter must name one user. Write (*) into the command for all."
         )
-    graph = row.pop("database").lower() if "database" in row else row["graph"]
+    graph = row["graph"]
+    if "database" in row:
+        graph = cluster.resolve(row.pop("database").lower())
+        if not change.startswith("revoke"):
+            _check_database(graph, row, change, cluster)
     pattern = row.pop("user", row["pattern"])
     return row | {"graph": graph, "pattern": pattern}

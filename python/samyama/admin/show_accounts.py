@@ -66,6 +66,10 @@ def _held(
     """Yields each privilege that the command asks for with its role, and with its user if it asks about users."""
     holders = _users(context, kinds) if "USER" in kinds else []
     holders = [user for user in holders if not names or user["name"] in names]
+    for caller in _users(context, ["CURRENT"]) if "USER" in kinds else []:
+        if caller["name"] in names and caller["hasToken"]:
+            # The graph lacks the roles that come from a token, and perhaps the user.
+            holders = [caller, *(user for user in holders if user["name"] != caller["name"])]
     for one in nodes(context, "Privilege"):
         (role,) = one["roles"]
         yield from ((one, role, user["name"]) for user in holders if role in user["roles"])

@@ -71,11 +71,8 @@ def databases(context: Context, names: list[str], kinds: list[str]) -> Iterator[
     for found in sorted(context.call("engine.replicas"), key=lambda one: one["bolt"]):
         replicas[found["database"]].append(found)
 
-    def resolved(name: str) -> str:
-        return cluster.aliases[name]["database"] if name in cluster.aliases else name
-
     homes = (user["home"] for user in context.call("engine.currentUser"))
-    home, default = resolved(next(homes, None) or DEFAULT_DATABASE), resolved(DEFAULT_DATABASE)
+    home, default = map(cluster.resolve, (next(homes, None) or DEFAULT_DATABASE, DEFAULT_DATABASE))
     asked = [home] if "HOME" in kinds else [default] if "DEFAULT" in kinds else names
     known = cluster.databases | {SYSTEM: DatabaseNode(SYSTEM, created_millis=0, changed_millis=0)}
     for name in sorted(

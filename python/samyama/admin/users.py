@@ -20,6 +20,12 @@ from samyama.procedures.context import StatusError
 NO_SUCH_USER = (ARGUMENT_ERROR, "42N09")
 USER_EXISTS = (ARGUMENT_ERROR, "42N12")
 
+#: Finds the privileges that name a user, such as IMPERSONATE (ada).
+_NAMING = "MATCH (privilege:Privilege {segment: 'USER', pattern: $name})-[:OF_ROLE]->(role)"
+_DELETE_DUPLICATES = f"""{_NAMING}
+    WITH role, properties(privilege) AS content, collect(privilege) AS same
+    FOREACH (one IN tail(same) | DETACH DELETE one)"""
+
 
 def find_user(context: Context, name: str) -> dict[str, Any] | None:
     found = context.run(
@@ -41,6 +47,7 @@ def _delete(context: Context, name: str, verb: str) -> None:
     if name == current_user(context):
         raise Operation(verb, "user", name).failed("Deleting yourself is not allowed.")
     context.run("MATCH (user:User {name: $name}) DETACH DELETE user", name=name)
+    context.run(f"{_NAMING} DETACH DELETE privilege", name=name)
 
 
 def _check_name(name: str) -> None:
@@ -132,4 +139,6 @@ def rename_user(context: Context, *, name: str, to: str, if_exists: bool) -> int
         raise operation.failed(f"User '{to}' already exists.", USER_EXISTS)
     _check_name(to)
     _update(context, name, {"name": to} | _ending_sessions(user))
+    context.run(f"{_NAMING} SET privilege.pattern = $to", name=name, to=to)
+    context.run(_DELETE_DUPLICATES, name=to)
     return 1

@@ -70,8 +70,8 @@ def test_the_queries_of_procedures_have_the_privileges_of_their_caller(node: Nod
         "apoc.cypher.doIt('MATCH (n:Shown) DELETE n', {})",
         "apoc.cypher.doIt('SHOW USERS', {})",
         "apoc.periodic.iterate('SHOW USERS', 'RETURN 1')",
-        "apoc.periodic.iterate('RETURN 1 AS i', 'CALL samyama.settings() YIELD name RETURN name')",
-        "samyama.settings()",
+        "apoc.periodic.iterate('RETURN 1 AS i', 'CALL samyama.node() YIELD id RETURN id')",
+        "samyama.node()",
     ):
         assert refusal(node, caller, f"CALL {call}") == "Forbidden", call
     assert ask(node, "MATCH (n:Shown|Concealed) DELETE n RETURN count(*)") == [2]

@@ -50,7 +50,7 @@ def create_user(node: Node, name: str, *privileges: str) -> None:
 def test_users_log_on_and_change_their_first_password_without_neo4j(cluster: Cluster) -> None:
     one, two, three = cluster.nodes
     ask(one, "CREATE (:Old)", database=None)
-    ask(one, "DENY ACCESS ON DATABASE neo4j, system TO PUBLIC")
+    ask(one, "DENY ACCESS ON DATABASE neo4j TO PUBLIC")
     ask(two, "DROP DATABASE neo4j WAIT")
     ask(three, "CREATE DATABASE films WAIT")
     ask(one, "CREATE USER tina SET PASSWORD 'to be changed' SET HOME DATABASE films")
@@ -64,7 +64,6 @@ def test_users_log_on_and_change_their_first_password_without_neo4j(cluster: Clu
     assert set(ask(one, "SHOW DATABASES", "tina")) == {"films", "system"}
     with pytest.raises(ClientError, match="There is no database `neo4j`"):
         ask(one, "CREATE ()", database=None)
-    ask(one, "REVOKE DENY ACCESS ON DATABASE neo4j, system FROM PUBLIC")
     ask(two, "CREATE DATABASE neo4j WAIT")
     assert ask(three, "MATCH (n) RETURN count(n)", database=None) == [0]
 

@@ -105,6 +105,12 @@ def test_roles_come_from_the_database_and_from_the_groups(node: Node, provider: 
     assert (audit(node)[-1]["event"], audit(node)[-1]["user"]) == ("logon_failed", "eve")
 
 
+def test_the_user_of_a_token_finds_its_privileges_by_name(node: Node, provider: Provider) -> None:
+    token = bearer(provider.token("ida", groups=["db admins"]))
+    own = ask(node, "SHOW USER PRIVILEGES AS COMMANDS", token)
+    assert ask(node, "SHOW USER ida PRIVILEGES AS COMMANDS", token) == own != []
+
+
 def test_a_suspended_user_is_refused_also_on_an_open_connection(
     node: Node, provider: Provider
 ) -> None:

@@ -24,8 +24,8 @@ BEHIND = {
     "SETTING": "listen.*",
 }
 PLACES = {
-    "GRAPH": ("GRAPH *", "HOME GRAPH", "GRAPHS films, `my graph`"),
-    "DATABASE": ("DATABASE *", "HOME DATABASE", "DATABASES films, `my graph`"),
+    "GRAPH": ("GRAPH *", "HOME GRAPH", "GRAPHS films, `my-graph`"),
+    "DATABASE": ("DATABASE *", "HOME DATABASE", "DATABASES films, `my-graph`"),
     "DBMS": ("DBMS",),
     "DATA": ("ALL DATA",),
 }
@@ -54,6 +54,8 @@ def test_every_privilege_is_shown_as_the_command_that_makes_it() -> None:
     with samyama.open() as db, samyama.open() as copy:
         for one in (db, copy):
             one.execute("CREATE ROLE tested")
+            one.execute("CREATE DATABASE films")
+            one.execute("CREATE DATABASE `my-graph`")
         for privilege in PRIVILEGES:
             before = len(rows(db))
             for command in grants(privilege):
@@ -70,7 +72,7 @@ def test_every_privilege_is_shown_as_the_command_that_makes_it() -> None:
 
 def test_requirements_name_what_exists() -> None:
     """Each action can be granted, and each command and procedure of the tables exists."""
-    granted = {one.action for one in PRIVILEGES} | {"show_connection"}
+    granted = {one.action for one in PRIVILEGES}
     of_show = {thing: one.requires for thing, one in shown.SHOWN.items()}
     for table in (COMMANDS, {one.name: one.privileges for one in built_in().all()}, of_show):
         assert {action for actions in table.values() for action in actions} <= granted
@@ -81,7 +83,7 @@ def test_requirements_name_what_exists() -> None:
     [
         ("MATCH (n) SET n.x = 1", []),
         ("CALL db.labels()", [("execute", "db.labels")]),
-        ("CALL samyama.settings()", [("execute", "samyama.settings"), ("show_setting", "")]),
+        ("CALL samyama.node()", [("execute", "samyama.node"), ("show_server", "")]),
         ("RETURN apoc.coll.MAX([1])", [("execute_function", "apoc.coll.max")]),
         ("RETURN COUNT { CALL db.labels() YIELD label RETURN label }", [("execute", "db.labels")]),
         (

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use serde::de::value::{Error, StrDeserializer};
 use serde::{Deserialize, Serialize};
 
 /// An action. It is stored and shown in snake case, as in the column `action` of Neo4j's SHOW PRIVILEGES.
@@ -86,6 +87,11 @@ pub enum Action {
 }
 
 impl Action {
+    /// Returns the action with this name in snake case.
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::deserialize(StrDeserializer::<Error>::new(name)).ok()
+    }
+
     /// Returns whether this action is `other`, or contains it. `GraphActions` contains `Match`, and therefore `Traverse`.
     pub fn contains(self, other: Action) -> bool {
         use Action::*;
@@ -121,7 +127,6 @@ impl Action {
                 Execute,
                 ExecuteBoosted,
                 ExecuteAdmin,
-                Load,
                 ExecuteFunction,
             ],
             _ => &[],

@@ -5,8 +5,6 @@ use std::sync::Arc;
 use samyama_graph::{Action, Direction, Graph, Map, NodeId, Privilege, Resource, Segment, Value};
 use samyama_raft::replicas::WantedGroup;
 use samyama_raft::{GroupId, NodeAddress};
-use serde::Deserialize;
-use serde::de::value::{Error, StrDeserializer};
 
 use super::{Alias, DatabaseRecord, DatabaseScope, NO_GROUP, PUBLIC, SYSTEM, SystemCatalog, User};
 
@@ -75,7 +73,7 @@ impl SystemNode {
     fn privilege(&self) -> Option<(DatabaseScope, Privilege)> {
         let named = |key| Some(self.text(key)).filter(|name| &**name != "*");
         let kind = self.text("segment");
-        let action = match Action::deserialize(StrDeserializer::<Error>::new(&self.text("action"))).ok()? {
+        let action = match Action::from_name(&self.text("action"))? {
             Action::Execute if &*kind == "FUNCTION" => Action::ExecuteFunction,
             action => action,
         };

@@ -213,6 +213,9 @@ fn check(
     if security.must_change_password && command.is_none_or(|command| command.old_password.is_none()) {
         return Err(failures::credentials_expired());
     }
+    if command.is_some() && settings.impersonated.is_some() {
+        return Err(failures::command_under_impersonation());
+    }
     // START and STOP are privileges on the database that the command names. Those on the DBMS are the same for all databases.
     if let (Some(Administration { database: Some(name), .. }), Some(_)) = (command, &security.user) {
         let name = name.given_string(&prepared.bind(parameters), "name").map_err(refused)?.to_lowercase();

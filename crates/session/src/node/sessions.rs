@@ -143,6 +143,8 @@ impl SessionRegistration {
         let mut current = self.doing.current.lock();
         match &mut *current {
             Some(current) if current.is_explicit => {
+                // The first statement can move its transaction to another database.
+                current.database = Arc::clone(database);
                 current.query = Arc::clone(query);
                 current.queries += 1;
             }
@@ -326,14 +328,16 @@ impl SessionRegistry {
         self.sessions().iter().map(row).collect()
     }
 
-    /// Ends these transactions. Returns a row for each id, which says what happened.
-    pub fn terminate(&self, ids: &[Value]) -> Vec<Row> {
+    /// Ends these transactions. Returns a row for each id, which says what happened. One that is not permitted is not found.
+    pub fn terminate(&self, ids: &[Value], is_permitted: impl Fn(&str) -> bool) -> Vec<Row> {
         let sessions = self.sessions();
         let end = |id: &Value| {
             let Value::String(id) = id else { return (id.clone(), "A transaction id is a text.") };
             for doing in &sessions {
                 let mut current = doing.current.lock();
-                if let Some(current) = current.as_mut().filter(|current| current.id() == id.as_ref()) {
+                if let Some(current) =
+                    current.as_mut().filter(|current| current.id() == id.as_ref() && is_permitted(id))
+                {
                     current.is_terminated = true;
                     doing.interrupt.raise();
                     return (Value::String(Arc::clone(id)), "Transaction terminated.");

@@ -20,6 +20,8 @@ pub struct SlowStatement {
     pub rows: i64,
     /// None if it failed before its database was known.
     pub database: Option<Arc<str>>,
+    /// Tells its database from a later one with the same name.
+    pub database_uuid: Option<Arc<str>>,
     pub user: String,
     /// The beginning of its text.
     pub query: String,
@@ -37,8 +39,8 @@ impl SlowStatements {
         newest.push_front(statement);
     }
 
-    /// Returns a row for each statement, newest first.
-    pub fn rows(&self) -> Vec<Row> {
+    /// Returns a row for each visible statement, newest first.
+    pub fn rows(&self, mut is_visible: impl FnMut(&SlowStatement) -> bool) -> Vec<Row> {
         let row = |statement: &SlowStatement| {
             vec![
                 ("atMillis", Value::Integer(statement.at_ms)),
@@ -51,6 +53,6 @@ impl SlowStatements {
                 ("error", statement.error.clone().map_or(Value::Null, Into::into)),
             ]
         };
-        self.0.lock().iter().map(row).collect()
+        self.0.lock().iter().filter(|statement| is_visible(statement)).map(row).collect()
     }
 }

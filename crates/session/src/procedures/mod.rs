@@ -3,6 +3,7 @@
 //! They are written in Rust, so that an operator gets an answer while all threads for long statements are busy.
 
 mod node;
+mod privileges;
 mod sessions;
 mod system;
 

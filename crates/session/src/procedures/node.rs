@@ -12,8 +12,10 @@ use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Action, Value};
 use samyama_procedures::native::{Native, Opened, rows};
 use samyama_raft::{MembershipState, Reason};
+use samyama_replica::catalog::SYSTEM;
 use samyama_replica::consensus::role_name;
 
+use super::privileges::CallerPrivileges;
 use super::{listed, number, session};
 use crate::database::Database;
 use crate::node::{NodeContext, Row};
@@ -62,14 +64,13 @@ pub const PROCEDURES: &[Native] = &[
         signature: "samyama.slowStatements() :: (atMillis :: INTEGER, elapsedMillis :: INTEGER, \
             planMillis :: INTEGER, rows :: INTEGER, database :: STRING, username :: STRING, query :: STRING, \
             error :: STRING)",
-        description: "The newest statements on this node that took log.slow_query_ms or longer, newest first.",
-        privileges: &[Action::ShowTransaction],
-        ..Native::dbms(|_, context| listed(context, |session| session.node_context.slow.rows()))
+        description: "The newest statements on this node that took log.slow_query_ms or longer, newest first. Each \
+            needs SHOW TRANSACTION for its database and its user.",
+        ..Native::dbms(slow_statements)
     },
     Native {
         signature: "samyama.settings() :: (name :: STRING, value :: STRING)",
-        description: "The settings of this node.",
-        privileges: &[Action::ShowSetting],
+        description: "The settings of this node for which the user has SHOW SETTING.",
         ..Native::dbms(settings)
     },
     Native {
@@ -100,8 +101,24 @@ fn components(_: &[Value], _: &mut dyn ProcedureContext) -> Opened {
 }
 
 fn settings(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let mut privileges = CallerPrivileges::of(context)?;
     let settings = session(context)?.node_context.settings.listed.iter();
+    let settings = settings.filter(|(name, _)| privileges.allow(Action::ShowSetting, Some(SYSTEM), name));
     rows(settings.map(|(name, value)| vec![name.as_str().into(), value.as_str().into()]).collect())
+}
+
+fn slow_statements(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let (mut privileges, node_context) = (CallerPrivileges::of(context)?, &session(context)?.node_context);
+    let catalog = node_context.catalog();
+    let found = node_context.slow.rows(|statement| {
+        let still_exists = |name: &&str| {
+            *name == SYSTEM
+                || catalog.databases.get(*name).map(|now| &now.uuid) == statement.database_uuid.as_ref()
+        };
+        let database = statement.database.as_deref().filter(still_exists);
+        privileges.allow(Action::ShowTransaction, database, &statement.user)
+    });
+    listed(context, |_| found)
 }
 
 fn of_each_database(session: &SessionState, list: fn(&Arc<Database>) -> Vec<Row>) -> Vec<Row> {

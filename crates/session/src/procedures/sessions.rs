@@ -5,16 +5,18 @@ use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Action, Value};
 use samyama_procedures::native::{Native, Opened, rows};
 
+use super::privileges::CallerPrivileges;
 use super::{listed, session};
 use crate::failures::as_error;
+use crate::node::Row;
 
 pub const PROCEDURES: &[Native] = &[
     Native {
         signature: "samyama.connections() :: (connectionId :: STRING, connectMillis :: INTEGER, connector :: STRING, \
             username :: STRING, userAgent :: STRING, clientAddress :: STRING)",
-        description: "The connections of this node.",
-        privileges: &[Action::ShowConnection],
-        ..Native::dbms(|_, context| listed(context, |session| session.node_context.registry.connections()))
+        description: "The user's connections to this node, and those of the users for whom the user has TRANSACTION \
+            MANAGEMENT on all databases.",
+        ..Native::dbms(connections)
     },
     Native {
         signature: "show.transactions(names :: LIST<ANY>, kinds :: LIST<STRING>) :: (database :: STRING, \
@@ -40,14 +42,46 @@ pub const PROCEDURES: &[Native] = &[
     },
 ];
 
+fn text<'a>(row: &'a Row, column: &str) -> Option<&'a str> {
+    row.iter().find_map(|(name, value)| match value {
+        Value::String(text) if *name == column => Some(&**text),
+        _ => None,
+    })
+}
+
+/// Keeps the caller's own transactions or connections, and those for whose database and user the caller has the privilege.
+fn permitted(
+    context: &dyn ProcedureContext,
+    action: Action,
+    mut found: Vec<Row>,
+) -> Result<Vec<Row>, ExecError> {
+    let mut privileges = CallerPrivileges::of(context)?;
+    found.retain(|row| {
+        let user = text(row, "username").unwrap_or_default();
+        privileges.is_user(user) || privileges.allow(action, text(row, "database"), user)
+    });
+    Ok(found)
+}
+
+fn connections(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let registry = &session(context)?.node_context.registry;
+    let found = permitted(context, Action::ShowConnection, registry.connections())?;
+    listed(context, |_| found)
+}
+
 fn transactions(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let [Value::List(ids), _] = arguments else { return rows(Vec::new()) };
-    listed(context, |session| session.node_context.registry.transactions(ids))
+    let registry = &session(context)?.node_context.registry;
+    let found = permitted(context, Action::ShowTransaction, registry.transactions(ids))?;
+    listed(context, |_| found)
 }
 
 fn terminate(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let [Value::List(ids), _] = arguments else { return rows(Vec::new()) };
-    listed(context, |session| session.node_context.registry.terminate(ids))
+    let registry = &session(context)?.node_context.registry;
+    let found = permitted(context, Action::TerminateTransaction, registry.transactions(ids))?;
+    let is_permitted = |id: &str| found.iter().any(|row| text(row, "transactionId") == Some(id));
+    listed(context, |_| registry.terminate(ids, is_permitted))
 }
 
 fn set_metadata(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {

@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
+use samyama_exec::ExecError;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Action, Value};
 use samyama_procedures::native::{Native, Opened, rows};
 use samyama_raft::replicas::{ReplicaStatus, Reports};
 use samyama_raft::{MemberStatus, RaftStatus};
-use samyama_replica::catalog::{self, DatabaseRecord, SystemCatalog, SystemNode};
+use samyama_replica::catalog::{self, DatabaseRecord, SYSTEM, SystemCatalog, SystemNode};
 use samyama_replica::engine::require_loaded;
 
+use super::privileges::CallerPrivileges;
 use super::{number, session};
 use crate::node::NodeContext;
 use crate::node::databases::{DatabaseLookup, placement};
@@ -21,9 +23,11 @@ pub const PROCEDURES: &[Native] = &[
         signature: "engine.systemNodes(label :: STRING) :: (properties :: MAP, roles :: LIST<STRING>)",
         ..Native::internal(system_nodes)
     },
+    Native { signature: "engine.demand(action :: STRING)", ..Native::internal(demand) },
     Native { signature: "engine.hasManager() :: (value :: BOOLEAN)", ..Native::internal(has_manager) },
     Native {
-        signature: "engine.currentUser() :: (name :: STRING, roles :: LIST<STRING>, passwordChangeRequired :: BOOLEAN, home :: STRING)",
+        signature: "engine.currentUser() :: (name :: STRING, roles :: LIST<STRING>, passwordChangeRequired :: BOOLEAN, home :: STRING, \
+                    hasToken :: BOOLEAN)",
         ..Native::internal(current_user)
     },
     Native {
@@ -57,6 +61,14 @@ fn system_nodes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Open
     rows(catalog::nodes(&graph.unrestricted(), label).map(row).collect())
 }
 
+/// Fails unless the caller has the privilege for an action on the DBMS.
+fn demand(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let action = if let [Value::String(name)] = arguments { Action::from_name(name) } else { None };
+    let action = action.ok_or_else(|| ExecError::internal("there is no such action"))?;
+    CallerPrivileges::of(context)?.on(SYSTEM).demand(&action.into())?;
+    rows(Vec::new())
+}
+
 /// Returns whether an active user may create users and give them roles, with the changes of the transaction.
 fn has_manager(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let catalog = SystemCatalog::of(context.graph());
@@ -73,6 +85,7 @@ fn current_user(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
         strings(catalog.roles_of(name, security.external.as_deref()).unwrap_or_default()),
         user.map_or(Value::Null, |user| user.must_change_password.into()),
         user.and_then(|user| user.home_database.clone()).map_or(Value::Null, Value::String),
+        security.external.is_some().into(),
     ]])
 }
 

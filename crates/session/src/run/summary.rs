@@ -43,6 +43,11 @@ pub struct Summary<'a> {
     pub started: Instant,
 }
 
+/// Returns whether a warning, or its absence, tells which names the whole graph has, or how many nodes have a label.
+fn describes_graph(notification: &Notification) -> bool {
+    notification.unknown.is_some() || notification.code.ends_with(".NoApplicableIndex")
+}
+
 impl Summary<'_> {
     pub fn into_map(self) -> Map {
         WORDS.with(|words| self.map(words))
@@ -72,6 +77,7 @@ impl Summary<'_> {
             _ => {}
         }
         let notifications = self.notifications.iter().chain(self.warning).filter(|n| shown(n, self.settings));
+        let notifications = notifications.filter(|n| !describes_graph(n) || self.sees_whole_graph());
         let (mut statuses, mut old): (Vec<Value>, Vec<Value>) = Default::default();
         for notification in notifications {
             statuses.push(as_status(notification).into());
@@ -92,8 +98,12 @@ impl Summary<'_> {
     /// Returns a description of the plan with only what the client may know.
     fn redacted(&self, plan: Value) -> Value {
         // The numbers of rows that the planner expects are worked out from the whole graph.
+        if self.sees_whole_graph() { plan } else { without_estimates(plan) }
+    }
+
+    fn sees_whole_graph(&self) -> bool {
         let sees_all = |published: &Published| self.security.sees_all_of(&published.view);
-        if self.settings.database.replica.with_published(sees_all) { plan } else { without_estimates(plan) }
+        self.settings.database.replica.with_published(sees_all)
     }
 
     fn outcome(&self) -> StatusFacts {

@@ -46,7 +46,7 @@ class Shown:
     source: str
     #: The number of columns without YIELD.
     default: int
-    #: The actions for which the user needs privileges.
+    #: The actions for which the user needs privileges. Those for transactions and settings are checked for each row.
     requires: tuple[str, ...] = ()
     #: The kinds that the procedure always gets.
     kinds: tuple[str, ...] = ()
@@ -82,9 +82,9 @@ SHOWN = {
     "CONSTRAINT": Shown("constraints", 8, ("show_constraint",)),
     "FUNCTION": Shown("functions", 3),
     "PROCEDURE": Shown("procedures", 4),
-    "TRANSACTION": Shown("transactions", 10, ("show_transaction",)),
-    "TERMINATED": Shown("terminate", 3, ("terminate_transaction",)),
-    "SETTING": Shown("settings", 5, ("show_setting",)),
+    "TRANSACTION": Shown("transactions", 10),
+    "TERMINATED": Shown("terminate", 3),
+    "SETTING": Shown("settings", 5),
     **OF_SYSTEM,
 }
 

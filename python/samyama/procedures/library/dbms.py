@@ -29,9 +29,9 @@ def client_config(context: Context) -> Iterator[Setting]:
         yield Setting(name, "", value)
 
 
-@procedure("dbms.listConfig", mode="DBMS", privileges=["show_setting"])
+@procedure("dbms.listConfig", mode="DBMS")
 def list_config(context: Context, search_string: str = "") -> Iterator[Setting]:
-    """The settings whose name holds the text."""
+    """Those of `samyama.settings()` whose name holds the text."""
     for setting in sorted(context.call("samyama.settings"), key=lambda one: one["name"]):
         if search_string.lower() in setting["name"].lower():
             yield Setting(setting["name"], "", setting["value"])
@@ -60,9 +60,9 @@ class ListedConnection(Row):
     client_address: str
 
 
-@procedure("dbms.listConnections", mode="DBMS", privileges=["show_connection"])
+@procedure("dbms.listConnections", mode="DBMS")
 def list_connections(context: Context) -> Iterator[ListedConnection]:
-    """The connections of this node."""
+    """The connections that `samyama.connections()` lists."""
     query = """
         UNWIND $connections AS one
         RETURN one.connectionId, toString(datetime.fromEpochMillis(one.connectMillis)), one.connector, one.username,

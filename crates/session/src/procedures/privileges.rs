@@ -1,0 +1,54 @@
+//! Checks the privileges whose objects are known only while a statement runs, such as the database and the user of each
+//! listed transaction. The database of the caller's own session plays no part in this.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use samyama_exec::procedure::ProcedureContext;
+use samyama_exec::{ExecError, SecurityContext};
+use samyama_graph::{Action, Requirement, Rights};
+use samyama_replica::catalog::{SYSTEM, SystemCatalog};
+
+use super::session;
+
+/// What the caller of a procedure may do in each database.
+pub(super) struct CallerPrivileges {
+    catalog: Arc<SystemCatalog>,
+    caller: SecurityContext,
+    by_database: BTreeMap<String, SecurityContext>,
+}
+
+impl CallerPrivileges {
+    pub fn of(context: &dyn ProcedureContext) -> Result<Self, ExecError> {
+        let catalog = Arc::clone(&session(context)?.node_context.catalog());
+        // The name of the caller may stand for another user by now.
+        context.caller().security.check_current(None)?;
+        Ok(Self { catalog, caller: context.caller().security.clone(), by_database: BTreeMap::new() })
+    }
+
+    pub fn is_user(&self, name: &str) -> bool {
+        self.caller.user.as_deref() == Some(name)
+    }
+
+    /// Returns what the caller may do in a database. A user who has been dropped or suspended may do nothing.
+    pub fn on(&mut self, database: &str) -> &SecurityContext {
+        self.by_database.entry(database.into()).or_insert_with(|| {
+            let rights = self.caller.user.as_ref().map(|user| {
+                let rights = self.catalog.rights(user, self.caller.external.as_deref(), database);
+                Arc::new(rights.unwrap_or_else(|| Rights::new(user, database, Vec::new(), Vec::new())))
+            });
+            SecurityContext { rights, ..self.caller.clone() }
+        })
+    }
+
+    /// Returns whether the caller may do something to the user or setting `name`. What belongs to no known database needs
+    /// the privilege on all of them.
+    pub fn allow(&mut self, action: Action, database: Option<&str>, name: &str) -> bool {
+        let (requirement, catalog) = (Requirement { action, name: name.into() }, Arc::clone(&self.catalog));
+        let mut is_allowed = |database: &str| self.on(database).demand(&requirement).is_ok();
+        match database {
+            Some(database) => is_allowed(database),
+            None => catalog.databases.keys().map(|name| &**name).chain([SYSTEM, "*"]).all(is_allowed),
+        }
+    }
+}

@@ -1,0 +1,312 @@
+"""A privilege applies to the object that it names, to no other one, and for as long as that object exists."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import ExitStack
+from itertools import count
+from typing import Any
+
+import neo4j
+import pytest
+from neo4j.exceptions import ClientError, Forbidden
+
+from samyama.testing import Cluster, Node
+
+pytestmark = pytest.mark.cluster
+
+PASSWORD = "the first password"
+COUNT = "MATCH (n) RETURN count(n)"
+#: The bodies of user-defined procedures, each with the privilege that it needs.
+BODIES = {
+    "schema": ("CALL apoc.schema.nodes() YIELD name", "SHOW INDEX ON DATABASE *"),
+    "server": ("CALL samyama.node() YIELD id", "SHOW SERVERS ON DBMS"),
+    "users": ("CALL apoc.cypher.run('SHOW USERS', {}) YIELD value", "SHOW USER ON DBMS"),
+    "files": ("LOAD CSV FROM 'file:///rows.csv' AS row", "LOAD ON ALL DATA"),
+    "calls": ("CALL db.labels() YIELD label", "EXECUTE PROCEDURE db.labels ON DBMS"),
+}
+_numbers = count()
+
+
+class Client:
+    """A user with a role of the same name."""
+
+    def __init__(self, node: Node, stack: ExitStack, name: str = "neo4j") -> None:
+        self.node, self.stack, self.name = node, stack, name
+        driver = neo4j.GraphDatabase.driver(node.bolt_uri, auth=(name, PASSWORD))
+        self.driver = stack.enter_context(driver)
+
+    def ask(self, query: str, database: str = "neo4j", acting_as: str | None = None) -> list[Any]:
+        """Return the first value of each row."""
+        with self.driver.session(database=database, impersonated_user=acting_as) as session:
+            return [row[0] for row in session.run(query)]
+
+    def is_refused(self, query: str, database: str = "neo4j", acting_as: str | None = None) -> bool:
+        try:
+            self.ask(query, database, acting_as)
+        except Forbidden:
+            return True
+        return False
+
+    def user(self, *privileges: str, name: str = "") -> Client:
+        name = name or f"user{next(_numbers)}"
+        self.ask(f"CREATE USER {name} SET PASSWORD '{PASSWORD}' CHANGE NOT REQUIRED")
+        self.ask(f"CREATE OR REPLACE ROLE {name}")
+        for privilege in (f"GRANT ROLE {name}", *privileges):
+            self.ask(f"{privilege} TO {name}")
+        return Client(self.node, self.stack, name)
+
+    def database(self, kind: str = "") -> str:
+        name = f"database{next(_numbers)}"
+        self.ask(f"CREATE {kind} DATABASE {name} WAIT")
+        return name
+
+    def begin(self, database: str, query: str = "RETURN 1") -> neo4j.Transaction:
+        session = self.stack.enter_context(self.driver.session(database=database))
+        transaction = session.begin_transaction()
+        transaction.run(query).consume()
+        return transaction
+
+    def transactions_of(self, user: Client, column: str = "database") -> list[str]:
+        return self.ask(f"SHOW TRANSACTIONS YIELD * WHERE username = '{user.name}' RETURN {column}")
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
+    directory, files = tmp_path_factory.mktemp("objects"), tmp_path_factory.mktemp("files")
+    (files / "rows.csv").write_text("1\n", "utf-8")
+    definitions = (
+        f'[[procedure]]\nsignature = "own.{name}() :: (n :: INTEGER)"\nbody = "{body} RETURN count(*) AS n"\n'
+        for name, (body, _) in BODIES.items()
+    )
+    (files / "own.toml").write_text("".join(definitions), "utf-8")
+    settings: dict[str, dict[str, Any]] = {
+        "security": {"authentication": "on"},
+        "procedures": {"file": str(files / "own.toml")},
+        "load": {"csv_directory": str(files)},
+        "log": {"slow_query_ms": 50},
+    }
+    cluster = Cluster(1, settings=settings, directory=directory)
+    cluster.nodes[0].environment["SAMYAMA_INITIAL_PASSWORD"] = PASSWORD
+    with cluster, ExitStack() as stack:
+        admin = Client(cluster.nodes[0], stack)
+        admin.ask("CREATE DATABASE theirs WAIT")
+        admin.ask("CREATE COMPOSITE DATABASE whole WAIT")
+        admin.ask("CREATE ALIAS nickname FOR DATABASE theirs")
+        admin.ask("CREATE ALIAS whole.part FOR DATABASE theirs")
+        admin.ask("CREATE (:Secret)", "theirs")
+        yield cluster.nodes[0]
+
+
+@pytest.fixture
+def admin(node: Node) -> Iterator[Client]:
+    with ExitStack() as stack:
+        yield Client(node, stack)
+
+
+def test_transactions_are_shown_only_for_the_named_database(admin: Client) -> None:
+    manager = admin.user("GRANT TRANSACTION MANAGEMENT ON DATABASE neo4j")
+    other = admin.user("GRANT ROLE reader")
+    other.begin("neo4j")
+    other.begin("theirs")
+    other.begin("neo4j", "USE theirs RETURN 1")
+    assert manager.transactions_of(other) == ["neo4j"]
+
+
+def test_transactions_are_terminated_only_in_the_named_database(admin: Client) -> None:
+    manager = admin.user("GRANT TRANSACTION MANAGEMENT ON DATABASE neo4j")
+    other = admin.user("GRANT ROLE reader")
+    other.begin("neo4j")
+    spared = other.begin("theirs")
+    ids = ", ".join(map(repr, admin.transactions_of(other, "transactionId")))
+    messages = manager.ask(f"TERMINATE TRANSACTIONS {ids} YIELD message RETURN message")
+    assert messages == ["Transaction terminated.", "Transaction not found."]
+    spared.commit()
+
+
+def test_transactions_are_shown_for_the_named_users_and_to_their_own(admin: Client) -> None:
+    other = admin.user()
+    other.begin("neo4j")
+    privilege = f"SHOW TRANSACTION ({other.name}) ON DATABASE *"
+    assert admin.user("GRANT ROLE admin", f"DENY {privilege}").transactions_of(other) == []
+    assert admin.user(f"GRANT {privilege}").transactions_of(other) == ["neo4j"]
+    assert other.ask("SHOW TRANSACTIONS YIELD username RETURN username") == [other.name] * 2
+
+
+def test_the_manager_of_one_database_sees_no_connections_of_others(admin: Client) -> None:
+    manager = admin.user("GRANT TRANSACTION MANAGEMENT ON DATABASE neo4j")
+    query = "CALL dbms.listConnections() YIELD username RETURN DISTINCT username"
+    assert manager.ask(query) == [manager.name]
+    assert manager.name in admin.ask(query)
+
+
+def test_slow_statements_are_shown_only_for_the_named_database(admin: Client) -> None:
+    replaced, other = admin.database(), admin.user("GRANT ROLE reader")
+    for database in ("neo4j", "theirs", replaced):
+        other.ask("CALL apoc.util.sleep(60)", database)
+    admin.ask(f"CREATE OR REPLACE DATABASE {replaced} WAIT")
+    manager = admin.user(f"GRANT SHOW TRANSACTION ON DATABASES neo4j, {replaced}")
+    query = f"CALL samyama.slowStatements() YIELD database, username WHERE username = '{other.name}' RETURN database"
+    assert manager.ask(query) == ["neo4j"]
+    assert admin.ask(query) == [replaced, "theirs", "neo4j"]
+
+
+def test_settings_are_shown_by_their_names(admin: Client) -> None:
+    user = admin.user("GRANT SHOW SETTING * ON DBMS", "DENY SHOW SETTING listen.* ON DBMS")
+    expected = [name for name in admin.ask("SHOW SETTINGS") if not name.startswith("listen.")]
+    assert user.ask("SHOW SETTINGS") == user.ask("CALL dbms.listConfig()") == expected
+
+
+@pytest.mark.parametrize("verb", ["STOP", "START"])
+def test_start_and_stop_need_the_privilege_on_their_target(admin: Client, verb: str) -> None:
+    target = f"DATABASE {admin.database()}"
+    assert admin.user(f"GRANT {verb} ON DATABASE neo4j").is_refused(f"{verb} {target}")
+    assert admin.user("GRANT ROLE admin", f"DENY {verb} ON {target}").is_refused(f"{verb} {target}")
+    admin.user(f"GRANT {verb} ON {target}").ask(f"{verb} {target}")
+
+
+def test_a_composite_database_does_not_replace_a_standard_one(admin: Client) -> None:
+    name, user = admin.database(), admin.user("GRANT ROLE admin", "DENY DROP DATABASE ON DBMS")
+    admin.ask("CREATE ()", name)
+    for verb in ("CREATE OR REPLACE", "DROP"):
+        with pytest.raises(ClientError):
+            user.ask(f"{verb} COMPOSITE DATABASE {name}")
+    assert admin.ask(COUNT, name) == [1]
+
+
+@pytest.mark.parametrize("verb", ["CREATE OR REPLACE", "DROP"])
+def test_a_composite_database_is_dropped_only_with_its_privilege(admin: Client, verb: str) -> None:
+    user = admin.user("GRANT ROLE admin", "DENY DROP COMPOSITE DATABASE ON DBMS")
+    assert user.is_refused(f"{verb} DATABASE {admin.database('COMPOSITE')}")
+
+
+def test_aliases_are_dropped_with_a_database_only_with_their_privilege(admin: Client) -> None:
+    standard, composite = admin.database(), admin.database("COMPOSITE")
+    admin.ask(f"CREATE ALIAS {composite}.part FOR DATABASE {standard}")
+    user = admin.user("GRANT DATABASE MANAGEMENT ON DBMS")
+    assert user.is_refused(f"DROP DATABASE {standard} CASCADE ALIASES")
+    assert user.is_refused(f"CREATE OR REPLACE COMPOSITE DATABASE {composite}")
+
+
+@pytest.mark.parametrize("alias", ["nickname", "whole.part"])
+def test_a_privilege_that_names_an_alias_applies_to_its_target(admin: Client, alias: str) -> None:
+    user = admin.user("GRANT ROLE reader", f"DENY TRAVERSE ON GRAPH {alias}")
+    assert user.ask(COUNT, "nickname") == user.ask(f"USE whole.part {COUNT}", "whole") == [0]
+    assert set(admin.ask(f"SHOW ROLE {user.name} PRIVILEGES YIELD graph")) == {"theirs"}
+    admin.ask(f"REVOKE TRAVERSE ON GRAPH {alias} FROM {user.name}")
+    assert user.ask(COUNT, "theirs") == [1]
+
+
+@pytest.mark.parametrize(
+    ("privilege", "why"),
+    [
+        ("TRAVERSE ON GRAPH whole", "composite database"),
+        ("INDEX MANAGEMENT ON DATABASE whole", "composite database"),
+        ("ACCESS ON DATABASE later", "does not exist"),
+        ("ACCESS ON DATABASE system", "Every user has access"),
+    ],
+)
+def test_a_deny_without_effect_is_refused(admin: Client, privilege: str, why: str) -> None:
+    with pytest.raises(ClientError, match=why):
+        admin.user(f"DENY {privilege}")
+
+
+@pytest.mark.parametrize("name", ["whole", "whole.part"])
+def test_a_constituent_needs_access_to_both_databases(admin: Client, name: str) -> None:
+    user = admin.user("GRANT ROLE reader", f"DENY ACCESS ON DATABASE {name}")
+    assert user.is_refused(f"USE whole.part {COUNT}", "whole")
+
+
+@pytest.mark.parametrize("verbs", [["DROP", "CREATE"], ["CREATE OR REPLACE"]], ids=" ".join)
+def test_privileges_end_with_their_database(admin: Client, verbs: list[str]) -> None:
+    name = admin.database()
+    tenant = admin.user(f"GRANT ACCESS ON DATABASE {name}", f"GRANT ALL ON GRAPH {name}")
+    assert tenant.ask(COUNT, name) == [0]
+    for verb in verbs:
+        admin.ask(f"{verb} DATABASE {name} WAIT")
+    assert tenant.is_refused(COUNT, name)
+    assert admin.ask(f"SHOW ROLE {tenant.name} PRIVILEGES") == []
+
+
+def test_impersonation_tells_upper_from_lower_case(admin: Client) -> None:
+    admin.user(name="bob")
+    admin.user(name="Bob")
+    user = admin.user("GRANT IMPERSONATE (bob) ON DBMS")
+    assert user.ask("SHOW CURRENT USER", acting_as="bob") == ["bob"]
+    assert user.is_refused("RETURN 1", acting_as="Bob")
+
+
+def test_privileges_end_with_the_user_whom_they_name(admin: Client) -> None:
+    name = admin.user().name
+    user = admin.user(f"GRANT IMPERSONATE ({name}) ON DBMS")
+    admin.ask(f"DROP USER {name}")
+    admin.user(name=name)
+    assert user.is_refused("RETURN 1", acting_as=name)
+
+
+def test_privileges_follow_a_renamed_user(admin: Client) -> None:
+    name = admin.user().name
+    user = admin.user("GRANT ROLE admin", f"DENY IMPERSONATE ({name}) ON DBMS")
+    with_both = admin.user(f"GRANT IMPERSONATE ({name}, renamed) ON DBMS")
+    user.ask(f"RENAME USER {name} TO renamed")
+    assert user.is_refused("RETURN 1", acting_as="renamed")
+    assert admin.ask(f"SHOW ROLE {with_both.name} PRIVILEGES YIELD segment") == ["USER(renamed)"]
+
+
+def test_no_administration_command_runs_under_impersonation(admin: Client) -> None:
+    other = admin.user("GRANT ROLE admin").name
+    user = admin.user(f"GRANT IMPERSONATE ({other}) ON DBMS")
+    for command in (
+        f"GRANT ROLE admin TO {user.name}",
+        f"ALTER CURRENT USER SET PASSWORD FROM '{PASSWORD}' TO 'another password'",
+        "CREATE DATABASE another",
+    ):
+        assert user.is_refused(command, acting_as=other), command
+    assert other in user.ask("SHOW USERS", acting_as=other)
+
+
+@pytest.mark.parametrize("name", BODIES)
+def test_the_body_of_a_procedure_needs_the_callers_privileges(admin: Client, name: str) -> None:
+    assert admin.user("GRANT ROLE admin", f"DENY {BODIES[name][1]}").is_refused(
+        f"CALL own.{name}()"
+    )
+    assert admin.ask(f"CALL own.{name}()")
+
+
+def test_loading_files_is_no_privilege_on_the_dbms(admin: Client) -> None:
+    user = admin.user("GRANT ALL DBMS PRIVILEGES ON DBMS")
+    admin.ask("REVOKE LOAD ON ALL DATA FROM PUBLIC")
+    admin.stack.callback(admin.ask, "GRANT LOAD ON ALL DATA TO PUBLIC")
+    assert user.is_refused("LOAD CSV FROM 'file:///rows.csv' AS row RETURN row")
+
+
+@pytest.mark.parametrize(
+    ("query", "hint"),
+    [
+        ("MATCH (n:Patiend) RETURN n", "`Patient`"),
+        ("MATCH ()-[r:TREATZ]->() RETURN r", "`TREATS`"),
+        ("MATCH (n) RETURN n.diagnosys", "`diagnosis`"),
+        ("UNWIND [0] AS i MATCH (n:Patient {diagnosis: i}) RETURN n", "CREATE INDEX"),
+    ],
+)
+def test_warnings_tell_nothing_about_hidden_data(admin: Client, query: str, hint: str) -> None:
+    def warnings(client: Client) -> str:
+        return str(client.driver.execute_query(f"EXPLAIN {query}").summary.metadata["statuses"])
+
+    admin.ask("UNWIND range(1, 1000) AS i CREATE (n:Patient {diagnosis: i})-[:TREATS]->(n)")
+    user = admin.user("GRANT MATCH {name} ON GRAPH * NODES Visitor")
+    assert hint in warnings(admin)
+    assert hint not in warnings(user)
+
+
+@pytest.mark.parametrize(
+    "call",
+    [
+        f"apoc.cypher.run('USE theirs {COUNT}', {{}})",
+        "apoc.cypher.doIt('CALL () { USE theirs CREATE () }', {})",
+        "apoc.periodic.iterate('USE theirs MATCH (n) RETURN n', 'RETURN 1', {})",
+    ],
+)
+def test_use_in_the_query_of_a_procedure_is_refused(admin: Client, call: str) -> None:
+    with pytest.raises(ClientError, match="USE"):
+        admin.ask(f"CALL {call}")
