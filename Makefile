@@ -173,6 +173,9 @@ log: build ## long: every crash state, flipped bits, torn tails; 200 kills of a 
 rebuild: build ## long: a wiped follower of a million nodes and three million relationships is rebuilt under a new id, under writes
 	@$(BIN)/python -m tests.cluster.members.rebuild --json $(CHAOS)/rebuild.json
 
+privileges: build ## long: every command, procedure and HTTP route with and without its privileges, by every name and on every path
+	@$(BIN)/python -m pytest tests/cluster/security/test_privilege_matrix.py -m long
+
 floods: build ## long: what strangers at every port cost the clients of one node and of three
 	@$(BIN)/python -m tests.cluster.security.floods
 

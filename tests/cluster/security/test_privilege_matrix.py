@@ -1,0 +1,243 @@
+"""Every command, procedure and HTTP route runs with exactly the privileges of its row in ``privilege_rows.py``.
+
+A cell of the matrix is a row, what the user holds, how the databases are named, and the path of the statement.
+``make privileges`` tries all cells. ``make test`` tries each row with everything that the user can hold, and takes
+the names and paths in turn.
+"""
+
+from __future__ import annotations
+
+import base64
+import http.client
+import json
+import re
+from collections.abc import Iterator
+from contextlib import ExitStack, closing
+from itertools import product
+from pathlib import Path
+from typing import Any
+
+import pytest
+from tests.cluster.security.privilege_rows import PASSWORD, ROWS, SETUP, Row
+from tests.paths import ROOT
+
+from samyama.cypher.privileges import COMMANDS
+from samyama.cypher.procedures.shown import SHOWN
+from samyama.procedures import built_in
+from samyama.testing import Cluster, Node, wait_until
+from samyama.testing.bolt import BoltConnection, BoltFailure
+
+pytestmark = pytest.mark.cluster
+
+#: How privileges and statements name a database: by its name, by an alias, and as a constituent.
+NAMINGS = ("{}", "alias.{}", "whole.{}")
+PATHS = ("directly", "in a procedure", "under impersonation", "through a follower")
+OBJECT = re.compile(r"<(.*?)\|(.*?)>")
+SLOW_MS = 20
+
+
+def holdings(row: Row) -> Iterator[tuple[set[str], bool]]:
+    """Yield sets of GRANT and DENY, each with whether it allows the row.
+
+    The set that allows it comes last, so that it fails if a refused statement has created or dropped its object.
+    """
+    enough = {"GRANT " + OBJECT.sub(r"\1", need) for need in row.needs}
+    denied_elsewhere = set()
+    for need in row.needs:
+        own = OBJECT.sub(r"\1", need)
+        rest = enough - {f"GRANT {own}"}
+        yield rest, False
+        for one in OBJECT.finditer(need):
+            other = OBJECT.sub(r"\1", need.replace(one[0], one[2]))
+            yield rest | {f"GRANT {other}"}, False
+            if one[1] != "*":
+                denied_elsewhere.add(f"DENY {other}")
+        yield enough | {f"DENY {own}"}, False
+    yield enough | denied_elsewhere, True
+
+
+def basic_privileges(row: Row) -> set[str]:
+    """Return what the user needs to get to the statement at all, unless the row is about just that."""
+    found = {"ACCESS ON DATABASE whole", "EXECUTE PROCEDURE body.* ON DBMS"}
+    if not any(" ON GRAPH " in need for need in row.needs):
+        found |= {"ACCESS ON DATABASE mine", "ALL ON GRAPH mine"}
+    if not row.name.startswith("apoc.cypher."):
+        found.add("EXECUTE PROCEDURE apoc.cypher.* ON DBMS")
+    return {f"GRANT {one}" for one in found}
+
+
+def is_possible(row: Row, path: str) -> bool:
+    """Return whether any privilege can allow a row on this path."""
+    if path == "in a procedure":
+        return row.kind in ("read", "write", "show")
+    return (row.kind, path) != ("administration", "under impersonation")
+
+
+class Matrix:
+    """A cluster with the user ``tested``, whom ``actor`` may impersonate, and who may get to see ``victim``."""
+
+    def __init__(self, cluster: Cluster, stack: ExitStack) -> None:
+        self.cluster, self.stack = cluster, stack
+        self.connections: dict[tuple[str, int], BoltConnection] = {}
+        self.held: set[str] = set()
+        self.administer("CREATE COMPOSITE DATABASE whole")
+        for name in ("mine", "theirs"):
+            self.administer(f"CREATE DATABASE {name} WAIT")
+            for naming in NAMINGS[1:]:
+                self.administer(f"CREATE ALIAS {naming.format(name)} FOR DATABASE {name}")
+        for user, role in {"tested": "tested", "actor": "admin", "victim": "reader"}.items():
+            self.administer(f"CREATE USER {user} SET PASSWORD '{PASSWORD}' CHANGE NOT REQUIRED")
+            self.administer(f"CREATE ROLE {role} IF NOT EXISTS")
+            self.administer(f"GRANT ROLE {role} TO {user}")
+        for (command,) in self.administer("SHOW ROLE PUBLIC PRIVILEGES AS REVOKE COMMANDS"):
+            self.administer(command)
+        self.administer("GRANT EXECUTE PROCEDURE * ON DBMS TO reader")
+        for statement in SETUP:
+            self.administer(statement, "mine")
+
+    def connection(self, user: str, node: Node) -> BoltConnection:
+        if (user, node.id) not in self.connections:
+            auth = {"scheme": "basic", "principal": user, "credentials": PASSWORD}
+            connection = BoltConnection(node.bolt, auth=auth)
+            self.connections[user, node.id] = self.stack.enter_context(connection)
+        return self.connections[user, node.id]
+
+    def administer(self, statement: str, database: str = "system") -> list[list[Any]]:
+        return self.connection("neo4j", self.cluster.nodes[0]).run(statement, db=database).rows
+
+    def leader(self, row: Row) -> Node:
+        name = "system" if row.kind in ("administration", "http") else "mine"
+        query = "CALL samyama.cluster() YIELD id, role WHERE role = 'leader' RETURN id"
+        found = wait_until(f"a leader of {name}", lambda: self.administer(query, name))
+        return self.cluster.node(found[0][0])
+
+    def hold(self, privileges: set[str]) -> None:
+        for one in self.held - privileges:
+            self.administer(f"REVOKE {one} FROM tested")
+        for one in privileges - self.held:
+            self.administer(f"{one} TO tested")
+        self.held = privileges
+
+    def check(self, row: Row, held: set[str], naming: str, path: str, *, is_enough: bool) -> None:
+        named = {re.sub("mine|theirs", naming.format(r"\g<0>"), one) for one in held}
+        self.hold(basic_privileges(row) | named)
+        node = self.leader(row)
+        if path == "through a follower":
+            node = next(other for other in self.cluster if other is not node)
+        if row.kind == "http":
+            assert (http_status(node, row, None) == 401) == bool(row.needs)
+            status = http_status(node, row, "tested")
+            assert status != 401
+            is_allowed = status != 403
+        else:
+            is_allowed = self.is_allowed(node, row, naming, path)
+        if is_allowed and row.undo:
+            self.administer(row.undo, "mine")
+        cell = f"{row.text}: in {naming.format('mine')}, {path}, with {sorted(named)}"
+        assert is_allowed == (is_enough and is_possible(row, path)), cell
+
+    def is_allowed(self, node: Node, row: Row, naming: str, path: str) -> bool:
+        text, database = row.text, naming.format("mine")
+        if any("victim" in need for need in row.needs):
+            text = text.replace("$id", self.begin_as_victim(node))
+        if path == "in a procedure" and row.kind in ("read", "write"):
+            text = f"CALL body.row{ROWS.index(row)}()"
+        elif path == "in a procedure":
+            procedure = "run" if row.kind == "show" else "doIt"
+            text = f"CALL apoc.cypher.{procedure}({json.dumps(text)}, {{}})"
+        if database.startswith("whole."):
+            is_command = row.kind == "administration" and path != "in a procedure"
+            text = text if is_command else f"USE {database} {text}"
+            database = "whole"
+        options = {"imp_user": "tested"} if path == "under impersonation" else {}
+        connection = self.connection("actor" if options else "tested", node)
+        try:
+            reply = connection.run(text, {}, db=database, **options)
+        except BoltFailure as failure:
+            is_unsupported = not is_possible(row, path) and "its query cannot" in failure.message
+            if failure.code.endswith(".Forbidden") or is_unsupported:
+                return False
+            failure.add_note(f"{text}: in {database}, {path}")
+            raise
+        finally:
+            self.connection("victim", node).reset()
+        return bool(reply.rows) or not reply.fields
+
+    def begin_as_victim(self, node: Node) -> str:
+        """Open a transaction with a slow statement, and return its id."""
+        victim = self.connection("victim", node)
+        victim.begin(db="theirs", mode="r")
+        victim.run(f"CALL apoc.util.sleep({SLOW_MS})")
+        return str(victim.run("SHOW TRANSACTIONS YIELD transactionId").value)
+
+
+def http_status(node: Node, row: Row, user: str | None) -> int:
+    method, path = row.text.split()
+    headers = {"X-Samyama-Request": "1"}
+    if user is not None:
+        headers["Authorization"] = (
+            "Basic " + base64.b64encode(f"{user}:{PASSWORD}".encode()).decode()
+        )
+    with closing(http.client.HTTPConnection(node.http, timeout=60)) as connection:
+        connection.request(method, path, headers=headers)
+        return connection.getresponse().status
+
+
+def write_procedures(path: Path) -> None:
+    """Define a procedure for each query. Commands cannot be bodies, and get into a procedure only as a text."""
+    definitions = (
+        f'[[procedure]]\nsignature = "body.row{number}() :: (found :: INTEGER)"\n'
+        f'mode = "{row.kind.upper()}"\nbody = {json.dumps(row.text)}\n'
+        for number, row in enumerate(ROWS)
+        if row.kind in ("read", "write")
+    )
+    path.write_text("".join(definitions), "utf-8")
+
+
+@pytest.fixture(scope="module")
+def matrix(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Matrix]:
+    files = tmp_path_factory.mktemp("files")
+    (files / "one").write_text("{}\n", "utf-8")
+    write_procedures(files / "bodies.toml")
+    settings: dict[str, dict[str, Any]] = {
+        "security": {"authentication": "on"},
+        "procedures": {"file": str(files / "bodies.toml")},
+        "load": {"csv_directory": str(files)},
+        "log": {"slow_query_ms": SLOW_MS},
+    }
+    cluster = Cluster(3, settings=settings, directory=tmp_path_factory.mktemp("matrix"))
+    for node in cluster:
+        node.environment["SAMYAMA_INITIAL_PASSWORD"] = PASSWORD
+    with cluster, ExitStack() as stack:
+        yield Matrix(cluster, stack)
+
+
+def namings_and_paths(row: Row) -> list[tuple[str, str]]:
+    if row.kind == "http":
+        return [(NAMINGS[0], "directly"), (NAMINGS[0], "through a follower")]
+    # The compiler refuses procedures that commit on a composite database.
+    return list(product(NAMINGS[:2] if row.kind == "commits" else NAMINGS, PATHS))
+
+
+def test_every_command_procedure_and_route_has_a_row() -> None:
+    source = (ROOT / "crates/server/src/http/routes.rs").read_text("utf-8")
+    routes = {
+        f"{method.upper()} {path}"
+        for path, method in re.findall(r'"(/\S*)",\s+(\w+)Route::', source)
+    }
+    assert routes == {row.name for row in ROWS if row.kind == "http"}
+    assert {*COMMANDS, *SHOWN, *built_in().names()} - {row.name for row in ROWS} == set()
+
+
+@pytest.mark.parametrize("row", ROWS, ids=lambda row: row.name)
+def test_a_row_needs_exactly_its_privileges(matrix: Matrix, row: Row) -> None:
+    possible = [(naming, path) for naming, path in namings_and_paths(row) if is_possible(row, path)]
+    for turn, (held, is_enough) in enumerate(holdings(row), ROWS.index(row)):
+        matrix.check(row, held, *possible[turn % len(possible)], is_enough=is_enough)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("row", ROWS, ids=lambda row: row.name)
+def test_a_row_needs_them_by_every_name_and_on_every_path(matrix: Matrix, row: Row) -> None:
+    for (held, is_enough), (naming, path) in product(holdings(row), namings_and_paths(row)):
+        matrix.check(row, held, naming, path, is_enough=is_enough)
