@@ -74,6 +74,9 @@ pub const LINGER_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// How long the server does this at most.
 pub const LINGER_TIME_MAX: Duration = Duration::from_secs(2);
 
+/// A connection whose requests have run for this long lets other connections have their turn.
+pub const TURN_TIME_MAX: Duration = Duration::from_millis(1);
+
 /// How many waiting statements a backend is told about in advance.
 pub const ANNOUNCED_MAX: usize = 256;
 

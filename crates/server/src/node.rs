@@ -287,7 +287,7 @@ async fn serve(
 
     // Twice the time that opening a connection to a peer may take.
     let connect_timeout = Duration::from_millis(2 * config.raft.election_timeout_ms_max);
-    let forwarder = Forwarder::new(raft, connect_timeout);
+    let forwarder = Forwarder::new(raft, connect_timeout, config.limits.connections_max);
 
     let counted = Arc::clone(&node_context);
     tokio::spawn(keep_counting(Arc::clone(&memory), move || counted.entity_count()));

@@ -20,7 +20,7 @@ use super::output::{Output, flush};
 use super::web_socket::AnyStream;
 use crate::chunk::{begin_message, end_message};
 use crate::failure::write_failure;
-use crate::limits::{FLUSH_BYTES, LINGER_BYTES_MAX, LINGER_TIME_MAX};
+use crate::limits::{FLUSH_BYTES, LINGER_BYTES_MAX, LINGER_TIME_MAX, TURN_TIME_MAX};
 use crate::message::{Request, Summary, tag};
 use crate::packstream::{EncodeError, Encoder};
 use crate::state::{ConnectionState, RequestKind, Verdict, after_success, verdict};
@@ -192,7 +192,13 @@ where
 
     async fn serve(&mut self) -> Result<(), ConnectionError> {
         loop {
+            let mut turn_began = Instant::now();
             while let Some(request) = self.input.next() {
+                // Short reads never wait, so a long pipeline of them would keep this thread from all other connections.
+                if matches!(request, Request::Run { .. }) && turn_began.elapsed() >= TURN_TIME_MAX {
+                    tokio::task::yield_now().await;
+                    turn_began = Instant::now();
+                }
                 let goes_on = self.answer(request).await?;
                 if !goes_on {
                     return self.flush().await;

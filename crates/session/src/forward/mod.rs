@@ -56,6 +56,8 @@ pub struct Forwarder {
     /// None if nothing is kept on disk. Then there are no other members.
     raft: Option<RaftProcess>,
     connect_timeout: Duration,
+    /// The largest number of idle connections to one member.
+    idle_max: usize,
     /// The idle connections to each member, least recently used first. They are logged on, and nothing is open on them.
     pool: Mutex<HashMap<MemberId, VecDeque<(PeerClient, PoolKey)>>>,
 }
@@ -63,8 +65,10 @@ pub struct Forwarder {
 impl Forwarder {
     /// `connect_timeout` has to be enough for four round trips: the connection, the greetings of the peers,
     /// those of Bolt, and the login.
-    pub fn new(raft: Option<RaftProcess>, connect_timeout: Duration) -> Arc<Self> {
-        Arc::new(Self { raft, connect_timeout, pool: Mutex::default() })
+    pub fn new(raft: Option<RaftProcess>, connect_timeout: Duration, connections_max: usize) -> Arc<Self> {
+        // The leader most likely has the same limit, and idle connections must not use it up.
+        let idle_max = FORWARD_POOL_MAX.min(connections_max / 10);
+        Arc::new(Self { raft, connect_timeout, idle_max, pool: Mutex::default() })
     }
 
     /// Returns a connection to a member, in the version that the client speaks. If it comes from the pool, it
@@ -119,7 +123,7 @@ impl Forwarder {
         let Some((client, key)) = forward.into_idle() else { return };
         let mut pool = self.pool.lock();
         let idle = pool.entry(key.node).or_default();
-        if idle.len() >= FORWARD_POOL_MAX {
+        if idle.len() >= self.idle_max {
             idle.pop_front();
         }
         idle.push_back((client, key));
@@ -127,7 +131,7 @@ impl Forwarder {
 
     /// Returns whether the pool has a connection to a member.
     pub fn has_idle(&self, node: MemberId) -> bool {
-        self.pool.lock().iter().any(|(key, idle)| key.node == node && !idle.is_empty())
+        self.pool.lock().get(&node).is_some_and(|idle| !idle.is_empty())
     }
 
     /// Drops the idle connections to a member after one of them has broken, because the others are most

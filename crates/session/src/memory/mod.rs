@@ -11,7 +11,7 @@ pub mod meter;
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
@@ -33,6 +33,10 @@ const GROWTH_UNMEASURED_BYTES: usize = 1 << 20;
 const MEASURE_EVERY: Duration = Duration::from_millis(100);
 /// The allocator keeps freed memory for a second. It is told to return it each time after this many measurements.
 const RETURN_EVERY: u64 = 12;
+
+/// Above this share of the limit, freed memory is returned before a measurement, but at most once in `PURGE_INTERVAL`.
+const PURGE_PERCENT: u64 = 70;
+const PURGE_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The figures from which the memory manager decides.
 #[derive(Clone, Copy, Debug, Default)]
@@ -80,6 +84,7 @@ pub struct MemoryManager {
     pub(crate) bytes_max: u64,
     meter: Meter,
     figures: Mutex<Figures>,
+    purged_at: Mutex<Instant>,
     /// See [`MemoryManager::headroom`].
     headroom: AtomicI64,
     /// The largest number of nodes and relationships since `DELETIONS_PERCENT` was reached.
@@ -115,6 +120,7 @@ impl MemoryManager {
             bytes_max,
             meter: Meter::new(),
             figures: Mutex::default(),
+            purged_at: Mutex::new(Instant::now()),
             headroom: AtomicI64::new(0),
             entities_peak: AtomicU64::new(0),
             may_refill: AtomicBool::new(false),
@@ -129,7 +135,15 @@ impl MemoryManager {
     /// Measures, and then looks at the figures or changes them.
     fn measured<T>(&self, look: impl FnOnce(&mut Figures) -> T) -> T {
         let mut figures = self.figures.lock();
-        figures.measure(self.meter.bytes());
+        let mut resident = self.meter.bytes();
+        if resident + figures.taken > self.bytes_max / 100 * PURGE_PERCENT
+            && self.purged_at.lock().elapsed() >= PURGE_INTERVAL
+        {
+            // SAFETY: The function has no preconditions. Any thread may call it, and it touches no block that is in use.
+            unsafe { libmimalloc_sys::mi_collect(true) };
+            (*self.purged_at.lock(), resident) = (Instant::now(), self.meter.bytes());
+        }
+        figures.measure(resident);
         let result = look(&mut figures);
         let headroom = self.growth_bytes_max().checked_signed_diff(figures.used()).unwrap_or(i64::MAX);
         self.headroom.store(headroom, Ordering::Relaxed);
