@@ -142,6 +142,7 @@ impl MemoryManager {
             // SAFETY: The function has no preconditions. Any thread may call it, and it touches no block that is in use.
             unsafe { libmimalloc_sys::mi_collect(true) };
             (*self.purged_at.lock(), resident) = (Instant::now(), self.meter.bytes());
+            figures.returned = 0;
         }
         figures.measure(resident);
         let result = look(&mut figures);
