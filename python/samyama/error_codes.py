@@ -165,7 +165,7 @@ ERROR_CODES = (
     ErrorCode(
         "ClientError.Security.TokenExpired",
         "42NFF",
-        "The token with which the client has logged on has expired. A transaction that is open goes on.",
+        "The token with which the client has logged on has expired. A transaction that is open is rolled back.",
         "Log on with a new token. Drivers do it themselves with an auth manager (`AuthManagers.bearer` in Python).",
     ),
     ErrorCode(
@@ -292,7 +292,7 @@ ERROR_CODES = (
     ErrorCode(
         "TransientError.Request.NoThreadsAvailable",
         "51N73",
-        "Too many statements wait to be compiled or executed, or for their clients to read. Nothing was done.",
+        "Too many statements wait to be compiled or executed, or for their clients to read; or the node or the user has too many connections. Nothing was done.",
         "Send less at a time; pass values as parameters; read results to their end or close their sessions.",
     ),
     ErrorCode(
@@ -310,7 +310,7 @@ ERROR_CODES = (
     ErrorCode(
         "TransientError.Transaction.MaximumTransactionLimitReached",
         "51N73",
-        "`limits.transactions_max` explicit transactions are open on this node.",
+        "`limits.transactions_max` explicit transactions are open on this node, or the user or the database has its share of them.",
         "Close transactions sooner, or raise the limit.",
     ),
     ErrorCode(
@@ -322,7 +322,7 @@ ERROR_CODES = (
     ErrorCode(
         "TransientError.Transaction.Outdated",
         "25N11",
-        "Something that the transaction has read was changed by another, or leadership moved while it was open. Nothing was done.",
+        "Something that the transaction has read was changed by another, leadership moved, or its user lost a privilege while it was open. Nothing was done.",
         "Drivers run it again.",
     ),
     ErrorCode(

@@ -358,7 +358,7 @@ class Shares(_Section, frozen=True):
         Meta(
             description="While other users are active, the statements of one user get at most this part of the cores."
         ),
-    ] = 50
+    ] = 25
     percent_by_user: Annotated[
         dict[str, _Percent],
         Meta(
