@@ -1,4 +1,4 @@
-"""Compares the cluster with the model: every copy of every database, and the lists of databases, aliases and users."""
+"""Compares the cluster with the model: every copy of every database, and the lists that ``system`` keeps."""
 
 from __future__ import annotations
 
@@ -120,9 +120,21 @@ def _check_lists(run: Run) -> None:
             (name,) for name in model.composites
         },
         "SHOW ALIASES FOR DATABASE YIELD name, database": {*model.aliases.items()},
-        f"SHOW USERS YIELD user, home WHERE user <> '{ADMIN.name}'"
-        f" RETURN user, coalesce(home, '{DEFAULT}')": {
-            (user.name, user.home) for user in model.users
+        f"SHOW USERS YIELD user, home, suspended WHERE user <> '{ADMIN.name}'"
+        f" RETURN user, coalesce(home, '{DEFAULT}'), suspended": {
+            (user.name, user.home, user.is_suspended) for user in model.users
+        },
+        "SHOW ROLES WITH USERS YIELD role, member WHERE role STARTS WITH 'role'"
+        " RETURN role, coalesce(member, '')": {
+            (role, name)
+            for role in model.roles
+            for name in [user.name for user in model.users if role in user.roles] or [""]
+        },
+        "SHOW PRIVILEGES YIELD role, action, graph, access WHERE role STARTS WITH 'role'"
+        " RETURN role, action, graph, access = 'DENIED'": {
+            (role, one.action, getattr(one.target, "name", "*"), one.is_denied)
+            for role in model.roles
+            for one in model.privileges([role])
         },
     }
     for node in run.cluster:

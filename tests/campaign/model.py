@@ -9,13 +9,23 @@ from __future__ import annotations
 
 import itertools
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
 from samyama.testing.outcomes import Told
 
-__all__ = ["ADMIN", "CONTENT", "DEFAULT", "Batch", "Database", "Model", "User", "Write"]
+__all__ = [
+    "ADMIN",
+    "CONTENT",
+    "DEFAULT",
+    "Batch",
+    "Database",
+    "Model",
+    "Privilege",
+    "User",
+    "Write",
+]
 
 #: The name that is used for a client which names no database. A new cluster has a database with this name.
 DEFAULT = "neo4j"
@@ -101,15 +111,29 @@ class Write:
         }[told]
 
 
-@dataclass
+@dataclass(frozen=True)
+class Privilege:
+    #: As SHOW PRIVILEGES names it.
+    action: str
+    #: A database, the name of a user, or ``*``. A later database of the same name is another object.
+    target: Database | str = "*"
+    is_denied: bool = False
+
+    @property
+    def target_name(self) -> str:
+        return self.target.name if isinstance(self.target, Database) else self.target
+
+
+@dataclass(eq=False)
 class User:
     name: str
     password: str
-    #: The role that only this user has.
-    role: str = "admin"
+    roles: set[str] = field(default_factory=set)
     #: The name of a database or an alias.
     home: str = DEFAULT
-    may_write: bool = True
+    is_suspended: bool = False
+    #: Rises with each command that ends the connections of the user.
+    generation: int = 0
 
 
 ADMIN = User("neo4j", "password of the campaign")
@@ -123,6 +147,8 @@ class Model:
     composites: list[str] = field(default_factory=list)
     #: All users except the administrator.
     users: list[User] = field(default_factory=list)
+    #: All roles except the built-in ones, with what they were granted and denied. Read them with :meth:`privileges`.
+    roles: dict[str, list[Privilege]] = field(default_factory=dict)
     #: The writes with an idempotency key, each with the time at which it was first sent.
     keyed: list[tuple[Write, float]] = field(default_factory=list)
     _numbers: Iterator[int] = field(default_factory=lambda: itertools.count(1))
@@ -148,3 +174,20 @@ class Model:
         """Return the parts of a composite database by their full names."""
         names = [alias for alias in self.aliases if alias.startswith(f"{composite}.")]
         return {name: self.databases[self.aliases[name]] for name in names}
+
+    def privileges(self, roles: Iterable[str]) -> list[Privilege]:
+        """Return the privileges of the roles. Those that named a database have ended with it."""
+        return [
+            one
+            for role in sorted(roles)
+            for one in self.roles[role]
+            if isinstance(one.target, str) or one.target in self.databases.values()
+        ]
+
+    def may(self, user: User, action: str, target: Database | str = "*") -> bool:
+        """Return whether a role of the user is granted the action, and none is denied it."""
+        held = [one for one in self.privileges(user.roles) if one.action == action]
+        return {one.is_denied for one in held if one.target in ("*", target)} == {False}
+
+    def may_write(self, user: User, database: Database) -> bool:
+        return self.may(user, "access", database) and self.may(user, "write", database)

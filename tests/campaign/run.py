@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import time
 from collections.abc import Callable, Iterable
@@ -28,6 +29,7 @@ T = TypeVar("T")
 #: During a fault, a client waits this long for an answer.
 FAULT_TIMEOUT_S = 3.0
 LINEARIZABLE = {"mode": "r", "tx_metadata": {"samyama.read": "linearizable"}}
+NOT_REACHED = "Samyama.ClientNotification.Cluster.MembersNotReached"
 
 
 class Finding(Exception):
@@ -66,6 +68,8 @@ class Run:
     has_fault: bool = False
     #: The ids of the nodes whose processes may have ended.
     may_be_down: set[int] = field(default_factory=set)
+    #: The ids of the members on which a command that was acknowledged may not hold yet.
+    unconfirmed: set[int] = field(default_factory=set)
     #: Undoes what must not outlast the run, such as a thread or a mount, also after a finding.
     cleanup: ExitStack = field(default_factory=ExitStack)
     #: Called with each statement and command, and what became of it.
@@ -145,7 +149,7 @@ class Run:
             raise Finding("no answer", f"within {self.timeout_s:g} s: {error}")
         if isinstance(error, ConnectionLost) or code == COMMIT_FAILED:
             return Outcome(told, error=word) if told == "unknown" else None
-        if ".TransientError." in code or word == "NotALeader":
+        if ".TransientError." in code or word in ("NotALeader", "AuthenticationRateLimit"):
             return None
         raise Finding(f"unexpected {word}", str(error))
 
@@ -194,16 +198,30 @@ class Run:
         if self.send(action, expected=word, **options).told == "acknowledged":
             raise Finding("no error", f"a statement has succeeded that must fail with {word}")
 
-    def administer(self, query: str, *, db: str = "system", **parameters: Any) -> None:
+    def administer(
+        self,
+        query: str,
+        *,
+        db: str = "system",
+        waits: bool = True,
+        may_be_done: bool = False,
+        **parameters: Any,
+    ) -> None:
         """Send a command until it is acknowledged, as an operator would. It must be safe to repeat.
+
+        Unless there is a fault, it then holds on all members. Without ``waits``, the answer is trusted for that.
+        ``may_be_done`` says that an earlier attempt may have had the same effect, so that it cannot be given up.
 
         Raises: Skip: one of the drawn limits refuses it.
         """
-        action, may_be_done = self.statement(query, parameters, db=db), False
+        self.trace(f"{query} {parameters} on {db}")
         for _ in range(10):
-            outcome = self.send(action)
+            outcome = self.send(lambda connection: connection.run(query, parameters, db=db).summary)
             if outcome.told == "acknowledged":
-                if not self.has_fault:
+                if late := _not_reached(outcome.value):
+                    self.trace(f"not confirmed by nodes {late}")
+                    self.unconfirmed |= late
+                if not self.has_fault and (waits or late or may_be_done):
                     self.wait_caught_up()
                 return
             may_be_done |= outcome.told == "unknown"
@@ -268,6 +286,7 @@ class Run:
             return f"nodes {late} have not applied index {newest[0]}" if late else None
 
         self.wait("unavailable", behind)
+        self.unconfirmed.clear()
 
     def check_processes(self) -> None:
         for node in self.cluster:
@@ -296,3 +315,13 @@ class Run:
         for node in self.cluster:
             if problems := wait_for_rest(node, self.timeout_s):
                 raise Finding("panic" if node.panics() else "not at rest", "; ".join(problems))
+
+
+def _not_reached(summary: dict[str, Any]) -> set[int]:
+    """Return the ids of the members that have not confirmed a command, according to its summary."""
+    return {
+        int(id)
+        for status in summary.get("statuses", [])
+        if status.get("neo4j_code") == NOT_REACHED
+        for id in re.findall(r"\d+", status["description"].partition(".")[0])
+    }
