@@ -37,3 +37,13 @@ test("nodes and relationships are found wherever they are, each once", () => {
   assert.deepEqual(graph.nodes.map(({ id }) => id).toSorted(), ["4:a:1", "4:a:2"]);
   assert.deepEqual(graph.relationships, [{ id: "5:a:3", type: "KNOWS", start: "4:a:1", end: "4:a:2", properties: {} }]);
 });
+
+test("CSV has no formulas, and keeps negative numbers", () => {
+  const rows = [["+1"], ["-1+1"], ["@A1"], [" =1"], ["\t1"], ["a;=1"], [-1n], [-0.5]];
+  const lines = ["'=1+1", "'+1", "'-1+1", "'@A1", "' =1", `"'\t1"`, '"a;=1"', "-1", "-0.5", ""];
+  assert.deepEqual(rowsAsCsv(["=1+1"], rows).split("\r\n"), lines);
+});
+
+test("an escape in a name stays part of the name", () => {
+  assert.equal(asText({ "a\\u0060`": 1n }), "{`a\\u005Cu0060```: 1}");
+});

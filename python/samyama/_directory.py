@@ -1,16 +1,44 @@
-"""Syncs and checks a directory, and reads the node id from the file ``IDENTITY`` (see ``docs/format/identity.md``)."""
+"""Makes private files, syncs and checks a directory, and reads the node id from its file ``IDENTITY``."""
 
 from __future__ import annotations
 
 import os
+import stat
 import struct
 from pathlib import Path
+from typing import BinaryIO
 
-__all__ = ["check_not_foreign", "node_id_of", "sync_directory"]
+__all__ = [
+    "check_not_foreign",
+    "create_private",
+    "make_private_directory",
+    "node_id_of",
+    "sync_directory",
+]
 
 _MAGIC = b"SAMYNODE"
-#: Magic, version, cluster, node, incarnation, initial member, checksum.
+#: Magic, version, cluster, node, incarnation, initial member, checksum (see ``docs/format/identity.md``).
 _LAYOUT = struct.Struct("<8sH16sQQ?I")
+
+
+def create_private(path: Path, *, may_exist: bool = False) -> BinaryIO:
+    """Open an empty file for writing, which only its owner can read.
+
+    Raises: FileExistsError: it exists, and ``may_exist`` is false.
+    """
+    flags = os.O_WRONLY | os.O_CREAT | (os.O_TRUNC if may_exist else os.O_EXCL)
+    file = os.fdopen(os.open(path, flags, 0o600), "wb")
+    # A device, such as /dev/null, keeps its permissions.
+    if may_exist and stat.S_ISREG(os.fstat(file.fileno()).st_mode):
+        os.fchmod(file.fileno(), 0o600)
+    return file
+
+
+def make_private_directory(path: Path) -> None:
+    """Make a directory and its parents for their owner alone. Those that exist stay as they are."""
+    if not path.parent.exists():
+        make_private_directory(path.parent)
+    path.mkdir(0o700, exist_ok=True)
 
 
 def sync_directory(directory: Path) -> None:

@@ -88,7 +88,9 @@ export function rowsAsJson(columns: string[], rows: unknown[][]): string {
 export function rowsAsCsv(columns: string[], rows: unknown[][]): string {
   const cell = (value: unknown) => {
     const text = value === null || value === undefined ? "" : typeof value === "string" ? value : asText(value);
-    return /[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+    // A spreadsheet would run such a text as a formula. Some also split a line at semicolons and tabs.
+    const safe = typeof value === "string" && /^(?:\s*[-+=@]|[\t\r])/.test(text) ? `'${text}` : text;
+    return /[",;\t\r\n]/.test(safe) ? `"${safe.replaceAll('"', '""')}"` : safe;
   };
   return [columns, ...rows].map((row) => `${row.map(cell).join(",")}\r\n`).join("");
 }

@@ -1,4 +1,6 @@
 /** Writes a label, a type or a property key as it has to stand in a statement. */
 export function quoteName(name: string): string {
-  return /^[\p{L}_][\p{L}\p{N}_]*$/u.test(name) ? name : `\`${name.replaceAll("`", "``")}\``;
+  if (/^[\p{L}_][\p{L}\p{N}_]*$/u.test(name)) return name;
+  // A backslash could begin the escape of another character.
+  return `\`${name.replaceAll("`", "``").replaceAll("\\", "\\u005C")}\``;
 }

@@ -11,9 +11,18 @@ export interface SavedQuery {
 export const history = kept<string[]>("history", []);
 export const saved = kept<SavedQuery[]>("saved", []);
 
+/** The patterns of `samyama/cypher/passwords.py`, which allow for typing mistakes, and any mention of a password. */
+const SIGNS = [
+  /\b(?:CREATE|REPLACE|ALTER|ALTER\s+CURRENT)\s+USER\b(?!\s*=|\s+ON\s+DBMS)/i,
+  /\bSET\s+(?:\w+\s+)?p[adorsw]{5,8}\b(?!\s*[.:]|\s+ON\s+DBMS)/i,
+  /\bSET(?:\s+\w+){1,3}\s*['"‘“]/i,
+  /\bp[adorsw]{5,8}\s+(?:FROM\s+)?['"‘“]/i,
+  /passw|=>|^\s*:param/im,
+];
+
 /** Whether a password may stand in the text. The browser does not keep such texts. */
 export function mayBeSecret(text: string): boolean {
-  return /\bPASSWORD\b/i.test(text);
+  return SIGNS.some((sign) => sign.test(text));
 }
 
 export function remember(text: string): void {

@@ -6,7 +6,7 @@ import { database } from "../server/connection.ts";
 import { place } from "../ui/place.ts";
 import { answers, chosen, isRunning, stop } from "./answers.ts";
 import { Editor, setText, text } from "./editor.tsx";
-import { save } from "./history.ts";
+import { mayBeSecret, save } from "./history.ts";
 import "./query.css";
 import { Sidebar } from "./sidebar.tsx";
 import { runText } from "./start.ts";
@@ -14,6 +14,7 @@ import { runText } from "./start.ts";
 const COMMAND_KEY = /Mac|iPhone|iPad/.test(navigator.userAgent) ? "⌘" : "Ctrl";
 
 function saveText(): void {
+  if (mayBeSecret(text.value)) return alert("A text that may contain a password is not saved.");
   const name = prompt("Name of the query", text.value.split("\n")[0]?.slice(0, 60));
   if (name?.trim()) save(name.trim(), text.value);
 }

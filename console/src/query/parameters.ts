@@ -2,9 +2,9 @@
 import { signal } from "@preact/signals";
 import { ask } from "../server/connection.ts";
 import { asProblem } from "../server/errors.ts";
-import { kept } from "../ui/kept.ts";
 
-export const parametersText = kept("parameters", "{}");
+/** The browser does not keep it, because any parameter may be a password. */
+export const parametersText = signal("{}");
 export const parameters = signal<Record<string, unknown>>({});
 export const parametersProblem = signal("");
 

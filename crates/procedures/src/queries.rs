@@ -36,7 +36,7 @@ fn run(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
         }
     };
     // As in APOC, each parameter is also a variable. Otherwise `MATCH (n) DELETE n` with `{n: node}` would delete all nodes.
-    let quoted = parameters.iter().map(|(name, _)| name.replace('`', "``"));
+    let quoted = parameters.iter().map(|(name, _)| name.replace('`', "``").replace('\\', r"\u005C"));
     let variables: Vec<_> = quoted.map(|name| format!("$`{name}` AS `{name}`")).collect();
     let text = if variables.is_empty() {
         Arc::clone(text)

@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 from typing import Any
 
+from samyama._escaping import quoted_name
 from samyama.admin.command import ARGUMENT_ERROR
-from samyama.cypher.lexer import quoted_name
 from samyama.procedures import Context, Map, Row, procedure
 from samyama.procedures.context import StatusError
 from samyama.procedures.defined import constant

@@ -3,9 +3,9 @@
 import re
 from collections.abc import Iterator
 
+from samyama._escaping import quoted_name
 from samyama.admin.command import nodes
 from samyama.admin.roles import PUBLIC
-from samyama.cypher.lexer import quoted_name
 from samyama.cypher.privileges import PRIVILEGES
 from samyama.procedures import Context, Map, Row, procedure
 

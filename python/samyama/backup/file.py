@@ -15,11 +15,11 @@ import zlib
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import IO, Any
+from typing import Any
 
 import msgspec
 
-from samyama._directory import sync_directory
+from samyama._directory import create_private, sync_directory
 from samyama.backup.records import check_record
 
 __all__ = ["BackupDamaged", "BackupFile", "Contents", "Head"]
@@ -82,9 +82,9 @@ class BackupFile:
         # Two backups to the same path must not write into one file.
         temporary = self.path.with_name(f"{self.path.name}.{secrets.token_hex(4)}.part")
         try:
-            with temporary.open("xb") as raw:
+            with create_private(temporary) as raw:
                 with gzip.GzipFile("", "wb", COMPRESSION_LEVEL, raw, mtime=0) as out:
-                    contents = _write_lines(out.write, head, records)
+                    contents = write_lines(out.write, head, records)
                 raw.flush()
                 os.fsync(raw.fileno())
             self._require_absent()
@@ -140,14 +140,10 @@ def new_head(program: str, index: int | None, term: int | None) -> Head:
     return Head(created=now, program=program, index=index, term=term)
 
 
-def write_plain(out: IO[bytes], head: Head, records: Iterable[dict[str, Any]]) -> Contents:
-    """Write the same lines, uncompressed, to an open stream."""
-    return _write_lines(out.write, head, records)
-
-
-def _write_lines(
+def write_lines(
     write: Callable[[bytes], Any], head: Head, records: Iterable[dict[str, Any]]
 ) -> Contents:
+    """Write the lines of a backup, uncompressed."""
     digest = hashlib.sha256()
     contents = Contents()
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from rich.console import Console
 from rich.table import Table
 
+from samyama._terminal import Console
 from samyama.bench.disk import SyncFloor
 from samyama.bench.goals import FIGURES
 from samyama.bench.load import Report

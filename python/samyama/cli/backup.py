@@ -6,16 +6,18 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
-from rich.console import Console
 from rich.progress import Progress
 
-from samyama._directory import sync_directory
+from samyama._directory import create_private, make_private_directory, sync_directory
+from samyama._terminal import Console
 from samyama.cli.addresses import URI_DEFAULT, URI_VARIABLE, ca_option, is_by_default
 from samyama.cli.credentials import credentials_options
+from samyama.cli.output import echo
 from samyama.exits import Exit
 
 if TYPE_CHECKING:
@@ -80,7 +82,7 @@ def backup(
     if rescue and path is None:
         raise click.UsageError("--rescue is about a directory: give --path")
     if rescue:
-        click.echo(
+        echo(
             "This member alone does not know whether its newest writes are committed, and leaves them out. To get"
             " them too, or a stopped database, use `samyama log salvage --standalone` first.",
             err=True,
@@ -89,8 +91,8 @@ def backup(
     with opened as session, _reporting_errors(target):
         with export_graph(session, _program()) as export, _progress(export.contents) as note:
             contents = BackupFile(target).write(export.head, note(export.records()))
-        click.echo(f"{target}: {_words(contents)}, log index {export.head.index}")
-    click.echo("Users, roles and privileges are not in a backup.", err=True)
+        echo(f"{target}: {_words(contents)}, log index {export.head.index}")
+    echo("Users, roles and privileges are not in a backup.", err=True)
 
 
 @click.command()
@@ -122,9 +124,7 @@ def restore(file: Path, target: str | None, database: str | None, check_only: bo
     try:
         head, contents = source.check()
         if target is None:
-            click.echo(
-                f"{file}: whole; {_words(contents)}; of {head.created}, log index {head.index}"
-            )
+            echo(f"{file}: whole; {_words(contents)}; of {head.created}, log index {head.index}")
             return
         if "://" in target:
             loaded = _load_into_server(source, target, database, contents)
@@ -133,12 +133,12 @@ def restore(file: Path, target: str | None, database: str | None, check_only: bo
         else:
             raise click.UsageError("--database is for a server: a new directory has one database")
     except BackupDamaged as error:
-        click.echo(f"samyama restore: {error}", err=True)
+        echo(f"samyama restore: {error}", err=True)
         sys.exit(Exit.NO)
     if loaded != contents:
-        click.echo(f"samyama restore: {loaded} were loaded, not {contents}", err=True)
+        echo(f"samyama restore: {loaded} were loaded, not {contents}", err=True)
         sys.exit(Exit.BUG)
-    click.echo(f"{target}: {_words(loaded)}")
+    echo(f"{target}: {_words(loaded)}")
 
 
 @click.command()
@@ -175,7 +175,7 @@ def dump(
       samyama dump --path ./graph --format jsonl | head -1
     """
     from samyama.backup import export_graph
-    from samyama.backup.file import write_plain
+    from samyama.backup.file import write_lines
     from samyama.backup.script import render_script
 
     with (
@@ -183,24 +183,25 @@ def dump(
         _reporting_errors(target),
         export_graph(session, _program()) as export,
         _progress(export.contents) as note,
-        _output(target) as out,
+        _output(target) as write,
     ):
         if format_ == "jsonl":
-            write_plain(out, export.head, note(export.records()))
+            write_lines(write, export.head, note(export.records()))
         else:
             for statement in render_script(note(export.records())):
-                out.write(statement.encode())
-        out.flush()
+                write(statement.encode())
 
 
 @contextmanager
-def _output(target: Path | None) -> Iterator[IO[bytes]]:
+def _output(target: Path | None) -> Iterator[Callable[[bytes], object]]:
     if target is None:
-        yield sys.stdout.buffer
+        yield partial(echo, nl=False) if sys.stdout.isatty() else sys.stdout.buffer.write
+        sys.stdout.flush()
         return
-    with target.open("xb") as out:
+    with create_private(target) as out:
         try:
-            yield out
+            yield out.write
+            out.flush()
         except BaseException:
             # A part of a script would load without an error.
             target.unlink()
@@ -220,12 +221,13 @@ def _load_into_server(
 def _load_into_directory(source: Any, target: str, contents: Contents) -> Contents:
     directory = Path(target)
     if directory.exists():
-        click.echo(f"samyama restore: {directory} exists; give a directory to be made", err=True)
+        echo(f"samyama restore: {directory} exists; give a directory to be made", err=True)
         sys.exit(Exit.WRONG_USE)
     directory.parent.mkdir(parents=True, exist_ok=True)
     # Each restore has its own temporary directory. Of two with the same target, the second fails to rename it.
     with tempfile.TemporaryDirectory(".part", f"{directory.name}.", directory.parent) as parent:
         temporary = Path(parent, "data")
+        make_private_directory(temporary)
         with _session(None, str(temporary), None, read_only=False) as session:
             loaded = _load(session, source, contents, target)
         temporary.rename(directory)
@@ -240,7 +242,7 @@ def _load(session: Session, source: Any, contents: Contents, target: str) -> Con
         try:
             return load_graph(session, note(source.read()))
         except NotEmpty as error:
-            click.echo(f"samyama restore: {target} is not empty: {error}", err=True)
+            echo(f"samyama restore: {target} is not empty: {error}", err=True)
             sys.exit(Exit.REFUSED)
 
 
@@ -278,10 +280,10 @@ def _session(
     except ValueError as error:
         raise click.UsageError(str(error)) from None
     except OSError as error:
-        click.echo(f"samyama: {error}", err=True)
+        echo(f"samyama: {error}", err=True)
         sys.exit(Exit.REFUSED if path is not None else Exit.UNREACHABLE)
     except SamyamaError as error:
-        click.echo(f"samyama: {error}", err=True)
+        echo(f"samyama: {error}", err=True)
         sys.exit(Exit.REFUSED)
     try:
         yield source.session(database=database, default_access_mode=mode)
@@ -299,16 +301,16 @@ def _reporting_errors(target: Path | None) -> Iterator[None]:
     except BrokenPipeError:
         raise  # The reader of standard output has gone away; click ends the program quietly.
     except FileExistsError as error:
-        click.echo(f"samyama: {error}", err=True)
+        echo(f"samyama: {error}", err=True)
         sys.exit(Exit.WRONG_USE)
     except (SamyamaError, ValueError, TypeError) as error:
-        click.echo(f"samyama: {error}", err=True)
+        echo(f"samyama: {error}", err=True)
         sys.exit(Exit.REFUSED)
     except ConnectionError as error:
-        click.echo(f"samyama: {error}", err=True)
+        echo(f"samyama: {error}", err=True)
         sys.exit(Exit.UNKNOWN)
     except OSError as error:
-        click.echo(f"samyama: {target or 'standard output'}: {error.strerror or error}", err=True)
+        echo(f"samyama: {target or 'standard output'}: {error.strerror or error}", err=True)
         sys.exit(Exit.REFUSED)
 
 

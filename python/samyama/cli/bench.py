@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING
 
 import click
 
+from samyama.cli.output import echo
+
 if TYPE_CHECKING:
     from samyama.bench.load import Generator
 
@@ -74,8 +76,8 @@ def run(
       samyama bench run 'MATCH (n:U {id: $id}) RETURN n.name' --parameter id=random:0:100000 --depth 16
     """
     import msgspec
-    from rich.console import Console
 
+    from samyama._terminal import Console
     from samyama.bench.load import Load, run_load
     from samyama.bench.table import print_report
 
@@ -93,7 +95,7 @@ def run(
     try:
         report = run_load(load)
     except (OSError, ValueError) as error:
-        click.echo(f"samyama bench: {error}", err=True)
+        echo(f"samyama bench: {error}", err=True)
         sys.exit(2)
     print_report(Console(), report)
     if json_file is not None:
@@ -152,13 +154,13 @@ def suite(
     Example: samyama bench suite --seconds 2
     """
     import msgspec
-    from rich.console import Console
 
+    from samyama._terminal import Console
     from samyama.bench.suite import Measured, measure
     from samyama.bench.table import print_suite
 
     def told(one: Measured) -> None:
-        click.echo(f"{one.name}: {one.value:.6g}", err=True)
+        echo(f"{one.name}: {one.value:.6g}", err=True)
 
     with tempfile.TemporaryDirectory(prefix="samyama-bench-", dir=directory) as place:
         store = store_report.read_text("utf-8") if store_report else None
@@ -184,7 +186,7 @@ def security(seconds: float, rounds: int) -> None:
     floors = {"off": 0.0, "logon": 0.95, "logon and TLS": 0.85}
 
     def told(one: Cost) -> None:
-        click.echo(
+        echo(
             f"{one.load}, {one.kind}: {one.per_s:,.0f}/s, {one.share:.1%} (at least {floors[one.kind]:.0%})"
         )
 
@@ -222,7 +224,7 @@ def bulk(nodes: int, batch: int, only: str | None) -> None:
     }
     for part in [only] if only else parts:
         for figure in parts[part]:
-            click.echo(f"{figure.name:68} {figure.value:12,.2f} {figure.unit}")
+            echo(f"{figure.name:68} {figure.value:12,.2f} {figure.unit}")
 
 
 @command.command()
@@ -250,7 +252,7 @@ def vectors(count: int, dimensions: int, clusters: int, directions: int, queries
     except ModuleNotFoundError as error:
         raise click.UsageError(f"this needs a package: pip install {error.name}") from None
     for line in measure_vectors(Shape(count, dimensions, clusters, directions), queries):
-        click.echo(line)
+        echo(line)
 
 
 @command.command()
@@ -268,7 +270,7 @@ def fulltext(count: int) -> None:
     except ModuleNotFoundError as error:
         raise click.UsageError(f"this needs a package: pip install {error.name}") from None
     for line in measure_fulltext(count):
-        click.echo(line)
+        echo(line)
 
 
 @command.command()
@@ -284,13 +286,11 @@ def partitions(sales: int, partitions: int, rounds: int) -> None:
     from samyama.bench.partitions import chart, measure_partitions
 
     def told(text: str) -> None:
-        click.echo(text, err=True)
+        echo(text, err=True)
 
     with tempfile.TemporaryDirectory(prefix="samyama-bench-") as place:
         found = measure_partitions(Path(place), sales, partitions, rounds, told)
-    click.echo(
-        f"Measured on this machine with {found.processors} processors, {found.sales:,} nodes:"
-    )
+    echo(f"Measured on this machine with {found.processors} processors, {found.sales:,} nodes:")
     rows = {
         "in one database": found.whole,
         f"in {found.partitions} partitions": found.joined,
@@ -298,12 +298,10 @@ def partitions(sales: int, partitions: int, rounds: int) -> None:
         f"asking {found.partitions} partitions for nothing": found.asking,
     }
     for name, seconds in rows.items():
-        click.echo(f"  {name:40} {seconds * 1000:8.2f} ms")
-    click.echo(
-        "\nWorked out from these figures, with one partition for each processor of each machine:"
-    )
+        echo(f"  {name:40} {seconds * 1000:8.2f} ms")
+    echo("\nWorked out from these figures, with one partition for each processor of each machine:")
     for line in chart(found):
-        click.echo(f"  {line}")
+        echo(f"  {line}")
 
 
 @command.command()
@@ -329,4 +327,4 @@ def databases(count: int, written: int, seconds: float, rounds: int) -> None:
     duration_ms = round(seconds * 1000)
     with Cluster(3) as cluster:
         for line in measure_databases(cluster, count, min(written, count), duration_ms, rounds):
-            click.echo(line)
+            echo(line)

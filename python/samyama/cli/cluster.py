@@ -9,13 +9,14 @@ from typing import Any, TypeVar
 
 import click
 import msgspec
-from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
+from samyama._terminal import Console
 from samyama.cli import copies, creation
 from samyama.cli import members as members_commands
 from samyama.cli.addresses import HTTP_DEFAULT, cluster_options
+from samyama.cli.output import echo
 from samyama.cluster.client import (
     DEFAULT_DATABASE,
     SYSTEM_DATABASE,
@@ -148,9 +149,9 @@ def transfer_leader(
                 raise Refused(f"nobody leads {one.name} now")
             leader = transfer_leadership(survey.addresses[one.leader], leader, database=one.name)
             if not as_json:
-                click.echo(f"node {leader} leads {one.name}")
+                echo(f"node {leader} leads {one.name}")
             if one.preferred_leader not in (None, leader):
-                click.echo(
+                echo(
                     f"it will return to its preferred leader, node {one.preferred_leader}", err=True
                 )
     if as_json:
@@ -183,7 +184,7 @@ def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> Non
         are_led = all(one.is_stopped or one.leader is not None for one in by_database(survey))
         is_placed = survey.leader is not None and not survey.leader.is_placement_pending
         if is_placed and (are_led if leader_only else is_well(findings)):
-            click.echo(_leadership(_database(survey, None)))
+            echo(_leadership(_database(survey, None)))
             return
         if time.monotonic() > deadline:
             break
@@ -227,7 +228,7 @@ def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) 
         results[database.name]["quarantined"] = database.quarantined
         lines += [f"QUARANTINED on node {id}: {why}" for id, why in database.quarantined.items()]
         for line in [] if as_json else lines:
-            click.echo(f"{database.name}: {line}")
+            echo(f"{database.name}: {line}")
     is_equal = all(result["equal"] for result in results.values())
     if as_json:
         _print_json({"equal": is_equal, "databases": results})
@@ -265,17 +266,15 @@ def _database(survey: Survey, name: str | None) -> DatabaseSurvey:
         default = databases.get(DEFAULT_DATABASE)
         return default if default and not default.is_stopped else databases[SYSTEM_DATABASE]
     if name.lower() not in databases:
-        click.echo(f"samyama cluster: {name} is not among {', '.join(databases)}", err=True)
+        echo(f"samyama cluster: {name} is not among {', '.join(databases)}", err=True)
         sys.exit(Exit.REFUSED)
     return databases[name.lower()]
 
 
 def _say_nobody(survey: Survey) -> None:
     for answer in survey.answers:
-        click.echo(f"samyama cluster: {answer.error}", err=True)
-    click.echo(
-        "samyama cluster: no node answers; addresses are those of HTTP (listen.http)", err=True
-    )
+        echo(f"samyama cluster: {answer.error}", err=True)
+    echo("samyama cluster: no node answers; addresses are those of HTTP (listen.http)", err=True)
 
 
 def _console() -> Console:
@@ -284,7 +283,7 @@ def _console() -> Console:
 
 
 def _print_json(data: Any) -> None:
-    click.echo(msgspec.json.format(msgspec.json.encode(data), indent=2).decode())
+    echo(msgspec.json.format(msgspec.json.encode(data), indent=2).decode())
 
 
 def _as_data(survey: Survey, database: DatabaseSurvey) -> dict[str, Any]:

@@ -10,6 +10,7 @@ from typing import Any
 import click
 import msgspec
 
+from samyama.cli.output import echo
 from samyama.config import ConfigError, Loaded, load
 from samyama.config.schema import Settings
 from samyama.exits import Exit
@@ -40,7 +41,7 @@ def _load(config_file: Path | None) -> Loaded:
     try:
         return load(config_file)
     except ConfigError as error:
-        click.echo(f"samyama config: {error}", err=True)
+        echo(f"samyama config: {error}", err=True)
         sys.exit(Exit.WRONG_USE)
 
 
@@ -60,12 +61,12 @@ def check(config_file: Path | None) -> None:
         try:
             defined.read_file(Path(file))
         except ValueError as error:
-            click.echo(f"samyama config: procedures.file: {error}", err=True)
+            echo(f"samyama config: procedures.file: {error}", err=True)
             sys.exit(Exit.WRONG_USE)
     for warning in _warnings(loaded.settings):
-        click.echo(f"warning: {warning}")
+        echo(f"warning: {warning}")
     origins = sorted({o for o in loaded.origins.values() if o != "default"})
-    click.echo(f"accepted: {', '.join(origins) or 'defaults only'}")
+    echo(f"accepted: {', '.join(origins) or 'defaults only'}")
 
 
 def _warnings(settings: Settings) -> Iterator[str]:
@@ -122,9 +123,9 @@ def show(config_file: Path | None, origin: bool, as_json: bool) -> None:
                 }
                 for section, values in sections.items()
             }
-        click.echo(msgspec.json.format(msgspec.json.encode(document), indent=2).decode())
+        echo(msgspec.json.format(msgspec.json.encode(document), indent=2).decode())
         return
     for section, values in sections.items():
         for key, value in values.items():
             text = f"{section}.{key} = {msgspec.json.encode(value).decode()}"
-            click.echo(f"{text:<60} # {loaded.origins[f'{section}.{key}']}" if origin else text)
+            echo(f"{text:<60} # {loaded.origins[f'{section}.{key}']}" if origin else text)

@@ -9,6 +9,7 @@ import click
 
 from samyama.cli.addresses import HTTP_DEFAULT, cluster_options
 from samyama.cli.members import failures
+from samyama.cli.output import echo
 from samyama.cluster.client import NodeUnreachable, Refused, fetch_status, rebuild_copy
 from samyama.cluster.databases import obstacles_to_stop
 from samyama.cluster.survey import Survey, take_survey
@@ -62,11 +63,11 @@ def can_stop(node: str, addresses: tuple[str, ...], wait_s: float, allow_downtim
             break
         time.sleep(_PAUSE_S)
     is_possible = all(one.is_permanent and allow_downtime for one in obstacles)
-    click.echo(f"node {id} {'can' if is_possible else 'cannot'} be stopped now")
+    echo(f"node {id} {'can' if is_possible else 'cannot'} be stopped now")
     for one in obstacles:
-        click.echo(f"  database {one.database} would be unavailable: {one.text}")
+        echo(f"  database {one.database} would be unavailable: {one.text}")
     if not allow_downtime and any(one.is_permanent for one in obstacles):
-        click.echo("A database survives a stop with 3 primaries or more. Or pass --allow-downtime.")
+        echo("A database survives a stop with 3 primaries or more. Or pass --allow-downtime.")
     sys.exit(Exit.DONE if is_possible else Exit.NO)
 
 
@@ -95,14 +96,12 @@ def rebuild(database: str, node: str, addresses: tuple[str, ...], timeout_s: flo
         said = ""
         while (doing := _progress(http, name)) is not None:
             if doing != said:
-                click.echo(said := doing, err=True)
+                echo(said := doing, err=True)
             if time.monotonic() > deadline:
-                click.echo(
-                    f"not done within {timeout_s:g} s: see `samyama cluster status`", err=True
-                )
+                echo(f"not done within {timeout_s:g} s: see `samyama cluster status`", err=True)
                 sys.exit(Exit.NO)
             time.sleep(_PAUSE_S)
-    click.echo(f"the copy of {name} on node {id} is no longer quarantined")
+    echo(f"the copy of {name} on node {id} is no longer quarantined")
 
 
 def _progress(http: str, name: str) -> str | None:

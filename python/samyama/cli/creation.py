@@ -8,6 +8,7 @@ from typing import NoReturn
 
 import click
 
+from samyama.cli.output import echo
 from samyama.exits import Exit
 
 __all__ = ["create", "renew"]
@@ -45,14 +46,12 @@ def create(directory: Path, nodes: str, days: int) -> None:
         made = create_cluster(directory, hosts, days)
     except CannotCreate as error:
         _refuse(error)
-    click.echo(
-        f"{directory} is complete. Copy each directory to its machine, and start the node in it:"
-    )
+    echo(f"{directory} is complete. Copy each directory to its machine, and start the node in it:")
     for node, host in zip(made, hosts, strict=True):
-        click.echo(f"  {node} to {host}, there: cd {node.name} && samyama server")
-    click.echo(f"Clients need {directory}/authority.pem:")
-    click.echo(f"  samyama shell --ca {directory}/authority.pem neo4j+s://{hosts[0]}")
-    click.echo(
+        echo(f"  {node} to {host}, there: cd {node.name} && samyama server")
+    echo(f"Clients need {directory}/authority.pem:")
+    echo(f"  samyama shell --ca {directory}/authority.pem neo4j+s://{hosts[0]}")
+    echo(
         f"Keep {directory}/authority.key off the nodes: `samyama cluster renew {directory}` signs new certificates with"
         " it."
     )
@@ -77,11 +76,11 @@ def renew(directory: Path, days: int) -> None:
         renewed = renew_certificates(directory, days)
     except CannotCreate as error:
         _refuse(error)
-    click.echo(f"New certificates for {days} days. Copy them over the old ones:")
+    echo(f"New certificates for {days} days. Copy them over the old ones:")
     for node, host in renewed:
-        click.echo(f"  {node}/{CERTIFICATE} and {node}/{KEY} to {host}")
+        echo(f"  {node}/{CERTIFICATE} and {node}/{KEY} to {host}")
 
 
 def _refuse(error: Exception) -> NoReturn:
-    click.echo(f"samyama cluster: {error}", err=True)
+    echo(f"samyama cluster: {error}", err=True)
     sys.exit(Exit.REFUSED)

@@ -6,7 +6,9 @@ import sys
 from pathlib import Path
 
 import click
-from rich.console import Console
+
+from samyama._terminal import Console
+from samyama.cli.output import echo
 
 __all__ = ["command"]
 
@@ -24,7 +26,7 @@ def command() -> None:
     try:
         import neo4j  # noqa: F401
     except ImportError:
-        click.echo("samyama demo: it uses the official driver: pip install neo4j", err=True)
+        echo("samyama demo: it uses the official driver: pip install neo4j", err=True)
         sys.exit(2)
     from samyama.demo import tell
     from samyama.demo.story import Broken

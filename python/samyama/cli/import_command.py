@@ -13,12 +13,13 @@ from pathlib import Path
 from typing import Any
 
 import click
-from rich.console import Console
 from rich.text import Text
 
 from samyama._remote import Address
+from samyama._terminal import Console
 from samyama.cli.addresses import ca_option
 from samyama.cli.credentials import credentials_options
+from samyama.cli.output import echo
 from samyama.cluster.client import NodeUnreachable, Refused
 from samyama.errors import SamyamaError
 from samyama.exits import Exit
@@ -129,13 +130,13 @@ def command(
             for key in ("nodes", "relationships", "size_bytes", "fingerprint")
         }
         times = {"build_s": build_s, "build_processor_s": processor_s, "total_s": total_s}
-        click.echo(json.dumps(about | {"rejected": rejects.count} | times))
+        echo(json.dumps(about | {"rejected": rejects.count} | times))
         return
-    click.echo(
+    echo(
         f"Imported into {place} in {total_s:.1f} s. Nodes: {seed.nodes:,}, relationships: {seed.relationships:,}"
     )
     if rejects.count:
-        click.echo(f"Rejected rows: {rejects.count:,}, listed in {rejects_file}")
+        echo(f"Rejected rows: {rejects.count:,}, listed in {rejects_file}")
 
 
 def _target(to: str, database: str | None, timeout_s: int) -> NewDatabase | NewDirectory:
@@ -158,10 +159,10 @@ def _reporting_errors() -> Iterator[None]:
     try:
         yield
     except Unfinished as error:
-        click.echo(f"samyama import: {error}", err=True)
+        echo(f"samyama import: {error}", err=True)
         sys.exit(Exit.UNKNOWN)
     except (BadInput, NodeUnreachable, Refused, SamyamaError, OSError) as error:
-        click.echo(f"samyama import: {error}\nNothing was imported.", err=True)
+        echo(f"samyama import: {error}\nNothing was imported.", err=True)
         if isinstance(error, NodeUnreachable | ConnectionError):
             sys.exit(Exit.UNREACHABLE)
         sys.exit(Exit.NO if isinstance(error, BadInput) else Exit.REFUSED)
@@ -180,6 +181,6 @@ def _progress() -> Iterator[Callable[[str], None]]:
         nonlocal last
         if time.monotonic() - last >= LINE_EVERY_S:
             last = time.monotonic()
-            click.echo(text, err=True)
+            echo(text, err=True)
 
     yield write

@@ -10,9 +10,10 @@ from typing import Any
 
 import click
 import msgspec
-from rich.console import Console
 from rich.progress import Progress
 
+from samyama._terminal import Console
+from samyama.cli.output import echo
 from samyama.exits import Exit
 from samyama.inspect import Damage, group_of, read_log, replay, verify
 from samyama.inspect.directory import Progress as Note
@@ -105,12 +106,12 @@ def show(
     selection = Selection(first, last, group)
     if as_json:
         for document in record_documents(log, selection):
-            click.echo(msgspec.json.encode(document))
+            echo(msgspec.json.encode(document))
     else:
         for line in log_lines(log, selection, effects=effects):
-            click.echo(line)
+            echo(line)
     if log.damage is not None:
-        click.echo(f"DAMAGED {log.damage}", err=True)
+        echo(f"DAMAGED {log.damage}", err=True)
         sys.exit(Exit.NO)
 
 
@@ -144,10 +145,10 @@ def verify_command(directory: Path, as_json: bool) -> None:
             },
             "damages": [describe_damage(damage) for damage in verdict.damages],
         }
-        click.echo(msgspec.json.format(msgspec.json.encode(document), indent=2))
+        echo(msgspec.json.format(msgspec.json.encode(document), indent=2))
     else:
         for line in verdict_lines(verdict):
-            click.echo(line)
+            echo(line)
     sys.exit(Exit.NO if verdict.damages else Exit.DONE)
 
 
@@ -172,7 +173,7 @@ def graph(directory: Path, at: int | None, database: str | None, as_json: bool) 
             log = read_log(log_directory(directory))
             found = replay(directory, at, note, group_of(directory, database, log), log)
     except (Damage, ValueError) as problem:
-        click.echo(str(problem), err=True)
+        echo(str(problem), err=True)
         sys.exit(Exit.NO)
     document = {
         "index": found.index,
@@ -185,11 +186,11 @@ def graph(directory: Path, at: int | None, database: str | None, as_json: bool) 
         "fenced": found.fenced,
     }
     if as_json:
-        click.echo(msgspec.json.encode(document))
+        echo(msgspec.json.encode(document))
         return
     for name, value in document.items():
         if value not in (None, []):
-            click.echo(f"{name.replace('_', ' '):<19} {value}")
+            echo(f"{name.replace('_', ' '):<19} {value}")
 
 
 @command.command("salvage")
@@ -221,19 +222,19 @@ def salvage_command(directory: Path, target: Path, standalone: bool, as_json: bo
         with noting() as note:
             done = salvage(directory, target, standalone=standalone, progress=note)
     except (Refused, Damage, OSError) as problem:
-        click.echo(f"samyama: {problem}", err=True)
+        echo(f"samyama: {problem}", err=True)
         sys.exit(Exit.REFUSED)
     if as_json:
-        click.echo(msgspec.json.format(msgspec.json.encode(done), indent=2))
+        echo(msgspec.json.format(msgspec.json.encode(done), indent=2))
         return
     for damage in done.damages:
-        click.echo(f"DAMAGED {damage}")
+        echo(f"DAMAGED {damage}")
     for database in done.databases:
-        click.echo(_describe_salvaged(database))
+        echo(_describe_salvaged(database))
     if done.is_new_cluster:
-        click.echo("The other members may have acknowledged entries that this one never had.")
+        echo("The other members may have acknowledged entries that this one never had.")
     alone = ", as a new cluster without other members" if done.is_new_cluster else ""
-    click.echo(f"{target}: start node {done.node} on it{alone}")
+    echo(f"{target}: start node {done.node} on it{alone}")
 
 
 def _describe_salvaged(database: SalvagedDatabase) -> str:
@@ -282,9 +283,9 @@ def move(directory: Path, to: str) -> None:
     try:
         entries = _core.move_log(directory, to)
     except OSError as problem:
-        click.echo(str(problem), err=True)
+        echo(str(problem), err=True)
         sys.exit(Exit.NO)
     if entries is None:
-        click.echo(f"{directory}: the log is kept in {to} already")
+        echo(f"{directory}: the log is kept in {to} already")
     else:
-        click.echo(f'{directory}: {entries} entries are in {to} now; set storage.log = "{to}"')
+        echo(f'{directory}: {entries} entries are in {to} now; set storage.log = "{to}"')

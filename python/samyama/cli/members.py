@@ -8,11 +8,12 @@ from contextlib import contextmanager
 from typing import Any, TypeVar
 
 import click
-from rich.console import Console
 from rich.progress import BarColumn, TextColumn, TimeElapsedColumn
 from rich.progress import Progress as Bar
 
+from samyama._terminal import Console
 from samyama.cli.addresses import HTTP_DEFAULT, cluster_options
+from samyama.cli.output import echo
 from samyama.cluster.change import (
     ChangeFailed,
     Members,
@@ -113,7 +114,7 @@ def failures() -> Iterator[None]:
 
 
 def _end(why: str, code: Exit) -> None:
-    click.echo(f"samyama cluster: {why}", err=True)
+    echo(f"samyama cluster: {why}", err=True)
     sys.exit(code)
 
 
@@ -148,7 +149,7 @@ def _lines() -> Tell:
         )
         if mark not in printed:
             printed.add(mark)
-            click.echo(what, err=True)
+            echo(what, err=True)
 
     return tell
 
@@ -170,20 +171,20 @@ def _measure(progress: Progress) -> tuple[int, int, str]:
 
 
 def _say(members: Members, what: str) -> None:
-    click.echo(what)
+    echo(what)
     try:
         _, leader = members.survey()
     except (NotNow, NodeUnreachable):
         return
     voters = [str(member.id) for member in leader.members if member.voter]
     count = len(voters)
-    click.echo(f"voters: {', '.join(voters)}")
+    echo(f"voters: {', '.join(voters)}")
     if count == 2:
         why = "or after losing its disk it serves an empty database until a member calls it"
-        click.echo(f"a node that began alone now needs the setting cluster.join, {why}", err=True)
+        echo(f"a node that began alone now needs the setting cluster.join, {why}", err=True)
     if count % 2 == 0:
         spare = (count - 1) // 2
-        click.echo(
+        echo(
             f"{count} voters survive {spare} failure{'s' * (spare != 1)}, as {count - 1} do: add or remove one",
             err=True,
         )

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import click
 
+from samyama.cli.output import echo
+
 __all__ = ["command"]
 
 
@@ -21,7 +23,7 @@ def alerts() -> None:
     """
     from samyama.observability.alerts import render_rules
 
-    click.echo(render_rules(), nl=False)
+    echo(render_rules(), nl=False)
 
 
 @command.command()
@@ -33,7 +35,7 @@ def dashboard() -> None:
     """
     from samyama.observability.dashboard import render_dashboard
 
-    click.echo(render_dashboard(), nl=False)
+    echo(render_dashboard(), nl=False)
 
 
 @command.command()
@@ -45,4 +47,4 @@ def reference() -> None:
     """
     from samyama.observability.reference import render
 
-    click.echo(render(), nl=False)
+    echo(render(), nl=False)

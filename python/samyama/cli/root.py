@@ -10,6 +10,8 @@ from typing import Any
 import click
 
 from samyama import _core
+from samyama._escaping import printable
+from samyama.cli.output import echo
 from samyama.exits import Exit
 
 __all__ = ["main"]
@@ -47,6 +49,15 @@ class _Lazy(click.Group):
         command: click.Command = getattr(module, attribute or "command")
         return command
 
+    def invoke(self, context: click.Context) -> Any:
+        """Escape the messages that click prints itself."""
+        try:
+            return super().invoke(context)
+        except click.UsageError as error:
+            if printable(error.message) == error.message:
+                raise
+            raise click.UsageError(printable(error.format_message()), error.ctx) from None
+
     def main(self, *args: Any, **kwargs: Any) -> Any:
         """Run the command as click does, and give unexpected exceptions an exit code of their own.
 
@@ -58,10 +69,10 @@ class _Lazy(click.Group):
         except Exception as error:
             if isinstance(error, OSError) and error.strerror:
                 what = f"{error.filename}: " if error.filename is not None else ""
-                click.echo(f"samyama: {what}{error.strerror}", err=True)
+                echo(f"samyama: {what}{error.strerror}", err=True)
                 sys.exit(Exit.REFUSED)
-            traceback.print_exc()
-            click.echo(
+            echo(traceback.format_exc(), err=True, nl=False)
+            echo(
                 "samyama: this is a bug; please report it with the lines above and the command",
                 err=True,
             )
@@ -77,7 +88,7 @@ def main(context: click.Context) -> None:
         context.invoked_subcommand in ("server", "bench", "import", "demo")
         and not _core.is_optimized()
     ):
-        click.echo(
+        echo(
             "This engine is not optimised, and many times slower. `make engine` builds the fast one.",
             err=True,
         )

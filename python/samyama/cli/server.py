@@ -12,6 +12,7 @@ import click
 import msgspec
 
 from samyama._directory import check_not_foreign
+from samyama.cli.output import echo
 from samyama.cluster.joining import CannotJoin, resolve_join
 from samyama.config import ConfigError, load
 from samyama.exits import Exit
@@ -106,18 +107,18 @@ def command(
     try:
         settings = resolve_join(load(config_file, flags=flags).settings)
     except ConfigError as error:
-        click.echo(f"samyama server: {error}", err=True)
+        echo(f"samyama server: {error}", err=True)
         sys.exit(Exit.WRONG_USE)
     except CannotJoin as error:
-        click.echo(f"samyama server: {error}", err=True)
+        echo(f"samyama server: {error}", err=True)
         sys.exit(Exit.REFUSED)
     if not settings.storage.fsync:
-        click.echo("WARNING: storage.fsync is off: a power cut loses acknowledged writes", err=True)
+        echo("WARNING: storage.fsync is off: a power cut loses acknowledged writes", err=True)
     try:
         file = settings.procedures.file
         procedures = defined.encode(defined.read_file(Path(file)) if file else [])
     except ValueError as error:
-        click.echo(f"samyama server: procedures.file: {error}", err=True)
+        echo(f"samyama server: procedures.file: {error}", err=True)
         sys.exit(Exit.WRONG_USE)
     code = run(msgspec.json.encode(settings).decode(), procedures)
     # While Python shuts down, signals have their default effect again. A signal at that moment
@@ -158,10 +159,10 @@ def run(document: str, procedures: bytes = b"") -> int:
             check_not_foreign(Path(directory))
         node = Node.start(document, procedures, CONSOLE)
     except ValueError as error:
-        click.echo(f"samyama server: {error}", err=True)
+        echo(f"samyama server: {error}", err=True)
         return Exit.WRONG_USE
     except OSError as error:
-        click.echo(f"samyama server: {error}", err=True)
+        echo(f"samyama server: {error}", err=True)
         return Exit.REFUSED
     try:
         while not node.wait(POLL_INTERVAL_S):
@@ -170,10 +171,10 @@ def run(document: str, procedures: bytes = b"") -> int:
                 # nothing.
                 node.stop(True)
     except OSError as error:
-        click.echo(f"samyama server: the node's disk failed: {error}", err=True)
-        click.echo(DISK_FAILED, err=True)
+        echo(f"samyama server: the node's disk failed: {error}", err=True)
+        echo(DISK_FAILED, err=True)
         return Exit.DISK_FAILED
     except RuntimeError as error:
-        click.echo(f"samyama server: the node failed: {error}", err=True)
+        echo(f"samyama server: the node failed: {error}", err=True)
         return Exit.BUG
     return Exit.DONE

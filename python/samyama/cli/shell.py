@@ -10,6 +10,7 @@ import click
 
 from samyama.cli.addresses import URI_DEFAULT, URI_VARIABLE, ca_option, is_by_default
 from samyama.cli.credentials import credentials_options
+from samyama.cli.output import echo
 from samyama.errors import SamyamaError
 from samyama.exits import Exit
 
@@ -99,12 +100,12 @@ def command(
     except ValueError as error:
         raise click.UsageError(str(error)) from None
     except OSError as error:
-        click.echo(f"samyama shell: {error}", err=True)
+        echo(f"samyama shell: {error}", err=True)
         if path is None:
-            click.echo("`samyama server` starts a server; --path opens a directory.", err=True)
+            echo("`samyama server` starts a server; --path opens a directory.", err=True)
         sys.exit(Exit.REFUSED if path is not None else Exit.UNREACHABLE)
     except SamyamaError as error:
-        click.echo(f"samyama shell: {error}", err=True)
+        echo(f"samyama shell: {error}", err=True)
         sys.exit(Exit.REFUSED)
     is_interactive = not commands and not files and sys.stdin.isatty()
     on_terminal = sys.stdout.isatty()
@@ -144,7 +145,7 @@ def _checked(path: str) -> str:
     """Return the path, and say so if a database will be created there. Raises: OSError: it has other files."""
     names = {one.name for one in Path(path).expanduser().glob("*")} - {"lost+found"}
     if not names:
-        click.echo(f"samyama shell: {path} has no database; creating a new one.", err=True)
+        echo(f"samyama shell: {path} has no database; creating a new one.", err=True)
     elif not names & {"IDENTITY", "LOCK"}:
         raise OSError(f"{path} is no database, and not empty: give a new or an empty directory")
     return path

@@ -9,6 +9,7 @@ import click
 import msgspec
 
 from samyama.cli.log import DATABASE, noting
+from samyama.cli.output import echo
 from samyama.exits import Exit
 from samyama.inspect import Damage, group_of, open_snapshot, snapshot_files, snapshots_of
 from samyama.inspect.render import plain, snapshot_lines, state_document
@@ -44,7 +45,7 @@ def show(path: Path, database: str | None, head_only: bool, as_json: bool) -> No
             if not head_only:
                 content = snapshot.scan(lambda done, total: note(file.name, done, total))
     except Damage as damage:
-        click.echo(f"DAMAGED {damage}", err=True)
+        echo(f"DAMAGED {damage}", err=True)
         sys.exit(Exit.NO)
     if as_json:
         header = plain(snapshot.header) | {"fingerprint": f"{snapshot.header.fingerprint:032x}"}
@@ -55,10 +56,10 @@ def show(path: Path, database: str | None, head_only: bool, as_json: bool) -> No
         }
         if content is not None:
             document["content"] = plain(content) | {"fingerprint": f"{content.fingerprint:032x}"}
-        click.echo(msgspec.json.format(msgspec.json.encode(document), indent=2))
+        echo(msgspec.json.format(msgspec.json.encode(document), indent=2))
         return
     for line in snapshot_lines(snapshot, content):
-        click.echo(line)
+        echo(line)
 
 
 def _newest(directory: Path, database: str | None) -> Path:

@@ -13,7 +13,6 @@ Everything is readable by its owner alone.
 from __future__ import annotations
 
 import base64
-import os
 import secrets
 import shutil
 import tomllib
@@ -24,6 +23,7 @@ from typing import Any
 import msgspec
 
 from samyama._core import make_authority, make_certificate
+from samyama._directory import create_private
 from samyama.config.contradictions import contradictions
 from samyama.config.schema import Cluster, Settings
 
@@ -187,6 +187,5 @@ def _render(document: dict[str, dict[str, Any]]) -> str:
 
 def _write(path: Path, text: str) -> None:
     """Write a new file that only its owner can read."""
-    descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-    with os.fdopen(descriptor, "w", encoding="utf-8") as file:
-        file.write(text)
+    with create_private(path) as file:
+        file.write(text.encode())

@@ -17,6 +17,7 @@ Other modules serve several of these steps:
 - ``compile.py`` runs the steps; ``depth.py`` raises Python's recursion limit for deeply nested
   texts.
 - ``errors.py`` lists every error that compilation can report, with its status codes.
+- ``passwords.py`` recognises the statements that errors and histories must not quote.
 - ``tree.py`` walks, compares and rewrites syntax trees.
 - ``catalog.py`` holds what the planner knows about the graph: names, counts and indexes.
 - ``procedures/`` has the declarations of the procedures that CALL finds, and the tables that SHOW prints.

@@ -11,7 +11,11 @@ from __future__ import annotations
 
 import difflib
 from collections.abc import Iterable
+from itertools import takewhile
+from operator import eq
 from typing import NamedTuple
+
+from samyama.cypher.passwords import may_set_password
 
 __all__ = ["CypherError", "Problem", "did_you_mean"]
 
@@ -136,16 +140,29 @@ class CypherError(Exception):
         offset = min(offset, len(text))
         self.offset = offset
         self.line = text.count("\n", 0, offset) + 1
-        start = text.rfind("\n", 0, offset) + 1
-        end = text.find("\n", offset)
-        self.column = offset - start + 1
-        source = text[start : end if end >= 0 else len(text)]
-        place = f"(line {self.line}, column {self.column} (offset: {offset}))"
-        self.message = f'{message} {place}\n"{source}"\n{" " * self.column}^'
+        self.column = offset - text.rfind("\n", 0, offset)
         self.summary = message
         self.problem = problem
         self.detail, self.gql_status, self.error_type, self.code = problem
-        super().__init__(self.message)
+        self._text = text
+        super().__init__(problem.code)
+
+    @property
+    def message(self) -> str:
+        """What the client is shown. It quotes nothing of a statement that may contain a password."""
+        text, offset = self._text, self.offset
+        place = f"(line {self.line}, column {self.column} (offset: {offset}))"
+        if may_set_password(text):
+            before, quote, rest = self.summary.partition("'")
+            # The longest start of the rest that is a piece of the statement, and is followed by a quote.
+            common = sum(takewhile(bool, map(eq, rest, text[offset:])))
+            length = rest.rfind("'", 0, common + 1)
+            return f"{before}{quote}{'***' + rest[length:] if length > 0 else rest} {place}"
+        source = text[offset - self.column + 1 :].partition("\n")[0]
+        return f'{self.summary} {place}\n"{source}"\n{" " * self.column}^'
+
+    def __str__(self) -> str:
+        return self.message
 
 
 #: Two words are similar if this share of their characters is common to both: twice the number of

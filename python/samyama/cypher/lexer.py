@@ -17,7 +17,6 @@ from samyama.cypher import errors as e
 from samyama.cypher.errors import CypherError
 
 __all__ = [
-    "quoted_name",
     "AHEAD_MAX",
     "BAD_NUMBER",
     "EOF",
@@ -172,7 +171,15 @@ def _add_quoted(tokens: Tokens, piece: str, start: int, end: int) -> None:
 
 
 def _unquote(text: str, piece: str, at: int) -> str:
-    name = piece[1:-1].replace("``", "`")
+    """Returns the value of a name in backticks.
+
+    As in Neo4j, its only escapes are those with ``u`` and four digits. Unlike there, none of them ends the name.
+    """
+
+    def replace(match: re.Match[str]) -> str:
+        return _unescape(text, f"'{match[0]}'", at) if len(match[1]) > 1 else match[0]
+
+    name = _ESCAPE.sub(replace, piece[1:-1].replace("``", "`"))
     if "\0" in name:
         message = "A name cannot contain the character U+0000"
         raise CypherError(text, at, message, e.BAD_NAME)
@@ -274,8 +281,3 @@ _READERS = {
     _PATTERN.groupindex["typeset"]: _add_typeset,
     _PATTERN.groupindex["unreadable"]: _refuse,
 }
-
-
-def quoted_name(name: str) -> str:
-    """Returns a name between backticks, so that it is read as one name whatever it contains."""
-    return "`" + name.replace("`", "``") + "`"

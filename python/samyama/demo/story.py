@@ -7,10 +7,10 @@ import logging
 import time
 from typing import TYPE_CHECKING, Any
 
-from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
+from samyama._terminal import Console
 from samyama.cluster.client import fetch_text
 from samyama.demo.families import MARRIAGES, WEALTH
 from samyama.demo.writers import Writers

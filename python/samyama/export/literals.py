@@ -8,6 +8,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
+from samyama._escaping import quoted_name
 from samyama.types import Duration, Node, Path, Point, Relationship, Temporal
 
 __all__ = ["display", "iso", "literal", "quote_name"]
@@ -23,7 +24,7 @@ def quote_name(name: str) -> str:
     >>> quote_name("Person"), quote_name("has space"), quote_name("a`b")
     ('Person', '`has space`', '`a``b`')
     """
-    return name if _PLAIN_NAME.match(name) else "`" + name.replace("`", "``") + "`"
+    return name if _PLAIN_NAME.match(name) else quoted_name(name)
 
 
 def quote_text(text: str) -> str:

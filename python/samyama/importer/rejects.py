@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import json
 import threading
+from io import TextIOWrapper
 from pathlib import Path
 from typing import IO
 
+from samyama._directory import create_private
 from samyama.importer.header import BadInput
 
 __all__ = ["Rejects"]
@@ -30,7 +32,7 @@ class Rejects:
         record = {"file": str(path), "row": row, "reason": reason, "content": content}
         with self._lock:
             if self._file is None:
-                self._file = self.path.open("w", encoding="utf-8")
+                self._file = TextIOWrapper(create_private(self.path, may_exist=True), "utf-8")
                 self._first = f"{path}, row {row}: {reason}"
             print(json.dumps(record, ensure_ascii=False, default=_text), file=self._file)
             self.count += 1

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from samyama._database import Database
-from samyama._directory import sync_directory
+from samyama._directory import create_private, make_private_directory, sync_directory
 from samyama._remote import Address, Remote
 from samyama.cluster.client import DatabaseStatus, NodeUnreachable, Refused, fetch_status, send_seed
 from samyama.errors import ClientError, SamyamaError
@@ -44,8 +44,8 @@ class NewDirectory:
         parent = self._path.parent
         with tempfile.TemporaryDirectory(".part", f"{self._path.name}.", parent) as temporary:
             data = Path(temporary) / "data"
-            data.mkdir()
-            with (data / "SEED").open("wb") as file:
+            make_private_directory(data)
+            with create_private(data / "SEED") as file:
                 file.writelines(seed.pieces())
             with Database(data) as database:
                 # This waits until the node leads, and so has begun its log.

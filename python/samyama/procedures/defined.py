@@ -15,10 +15,10 @@ from typing import Any, cast
 import msgspec
 
 from samyama import _core
+from samyama._escaping import quoted_name
 from samyama.cypher import ast
 from samyama.cypher.compile import compile_plan
 from samyama.cypher.errors import CypherError
-from samyama.cypher.lexer import quoted_name
 from samyama.cypher.parser import parse
 from samyama.cypher.procedures import Mode
 from samyama.cypher.procedures.registry import Registry, decode

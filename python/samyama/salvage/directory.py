@@ -14,7 +14,7 @@ from pathlib import Path
 
 import msgspec
 
-from samyama._directory import sync_directory
+from samyama._directory import make_private_directory, sync_directory
 from samyama.inspect import (
     Damage,
     Entry,
@@ -288,7 +288,7 @@ def _build(target: Path, identity: Identity, groups: dict[int, _Kept], last_grou
     target.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix=f".{target.name}-", dir=target.parent) as parent:
         directory = Path(parent, "data")
-        directory.mkdir()
+        make_private_directory(directory)
         for group, kept in saved.items():
             vote = kept.next_id(identity.node).leader
             records.append(write.group_records(group, vote, kept.base, kept.entries))

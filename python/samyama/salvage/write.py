@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import BinaryIO
 
+from samyama._directory import create_private, make_private_directory
 from samyama.inspect import Entry, Identity, Kind, Leader, LogId, crc32c
 from samyama.inspect.entry import Member
 from samyama.inspect.identity import IDENTITY_VERSION
@@ -51,7 +52,7 @@ def write_identity(directory: Path, identity: Identity) -> None:
         identity.incarnation,
         identity.initial_member,
     )
-    with (directory / "IDENTITY").open("xb") as file:
+    with create_private(directory / "IDENTITY") as file:
         file.write(_with_checksum(b"SAMYNODE" + struct.pack("<H16sQQ?", *fields)))
         _sync(file)
 
@@ -60,15 +61,15 @@ def write_replicas(directory: Path, last_group: int, groups: Iterable[int]) -> N
     """Write the file ``REPLICAS`` of a node that is a member of ``groups``."""
     records = [struct.pack("<IB?", group, 1, False) for group in sorted(groups)]
     content = struct.pack("<HII", 2, last_group, len(records)) + b"".join(records)
-    with (directory / "REPLICAS").open("xb") as file:
+    with create_private(directory / "REPLICAS") as file:
         file.write(_with_checksum(b"SAMYREPL" + content))
         _sync(file)
 
 
 def copy_snapshot(source: Path, directory: Path, cluster: bytes) -> None:
     """Copy a snapshot into ``directory``, as one of ``cluster``."""
-    directory.mkdir(parents=True)
-    with source.open("rb") as old, (directory / source.name).open("xb") as new:
+    make_private_directory(directory)
+    with source.open("rb") as old, create_private(directory / source.name) as new:
         magic, length, _ = struct.unpack("<8sII", old.read(16))
         head = old.read(length)
         head = head[:1] + cluster + head[1 + len(cluster) :]
@@ -107,10 +108,10 @@ def group_records(
 
 def write_log(directory: Path, owner: bytes, records: Iterable[Unplaced]) -> None:
     """Write a log of one sealed segment. Nothing is appended to such a segment, so its records need no mask."""
-    directory.mkdir()
+    make_private_directory(directory)
     seed = crc32c(owner + bytes(8))
     header = b"SAMYAWAL" + struct.pack("<HQ", 1, 0) + owner
-    with (directory / f"{0:016x}.wal").open("xb") as file:
+    with create_private(directory / f"{0:016x}.wal") as file:
         file.write(_with_checksum(header.ljust(HEADER_BYTES - 4, b"\0")))
         for sequence, (group, kind, payload) in enumerate((*records, (0, Kind.seal, b""))):
             fields = (crc32c(payload, seed), len(payload), kind, VERSION, group, 0, sequence)

@@ -10,13 +10,14 @@ from itertools import islice
 from typing import Any
 
 import msgspec
-from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
+from samyama._escaping import printable
 from samyama._record import Record
 from samyama._results import Result
 from samyama._summary import Counters, Summary
+from samyama._terminal import Console
 from samyama.export.literals import display, iso
 from samyama.types import Duration, Node, Path, Point, Relationship, Temporal
 
@@ -42,7 +43,7 @@ def _table(console: Console, result: Result) -> int:
     while batch := list(islice(rows, TABLE_ROWS)):
         table = Table(highlight=False, show_lines=False)
         for key in result.keys():  # noqa: SIM118 (iterating a result gives its rows)
-            table.add_column(Text(key), overflow="fold")
+            table.add_column(Text(printable(key)), overflow="fold")
         for record in batch:
             table.add_row(*(_cell(value) for value in record))
         console.print(table)
@@ -51,18 +52,24 @@ def _table(console: Console, result: Result) -> int:
 
 
 def _cell(value: Any) -> Text:
-    return Text(display(value), style="dim" if value is None else "")
+    return Text(printable(display(value)), style="dim" if value is None else "")
 
 
 def _plain(console: Console, result: Result) -> int:
-    return _lines(console, result, lambda record: ", ".join(map(display, record)), ", ".join)
+    def row(values: Iterable[str]) -> str:
+        return printable(", ".join(values))
+
+    return _lines(console, result, lambda record: row(map(display, record)), row)
 
 
 def _csv(console: Console, result: Result) -> int:
+    is_shown = console.file.isatty()
+
     def row(values: Iterable[Any]) -> str:
         out = io.StringIO()
         csv.writer(out, lineterminator="").writerow(values)
-        return out.getvalue()
+        # CSV has no escapes, so a program that reads it gets the characters themselves.
+        return printable(out.getvalue()) if is_shown else out.getvalue()
 
     return _lines(console, result, lambda record: row(map(_csv_value, record)), row)
 
@@ -75,7 +82,7 @@ def _csv_value(value: Any) -> Any:
 
 
 def _json(console: Console, result: Result) -> int:
-    return _lines(console, result, lambda record: encode_json(record).decode(), None)
+    return _lines(console, result, lambda record: printable(encode_json(record).decode()), None)
 
 
 def _lines(

@@ -10,12 +10,14 @@ import time
 from collections.abc import Callable
 from typing import IO, Any, Protocol, cast
 
-from rich.console import Console
 from rich.text import Text
 
 from samyama._results import Result
 from samyama._session import Query, Session, Transaction
 from samyama._summary import Summary
+from samyama._terminal import Console
+from samyama.cypher import CypherError
+from samyama.cypher.lexer import STRING, tokenize
 from samyama.errors import OutcomeUnknown, SamyamaError, TransientError
 from samyama.exits import Exit
 from samyama.shell.commands import CommandError, Leave, run_command
@@ -159,10 +161,27 @@ class Shell:
         return self.session().run(text, parameters)
 
     def evaluate(self, expression: str) -> Any:
-        """Return the value of a Cypher expression, for a parameter."""
-        # The line break ends a comment, if the expression ends in one.
-        result = self._start(f"RETURN {expression}\nAS value", self.parameters)
-        return result.single(strict=True)[0]
+        """Return the value of a Cypher expression, for a parameter.
+
+        It may contain a password. So a syntax error does not quote it, and its strings are sent as parameters,
+        because a server lists and logs the texts of statements.
+        """
+        try:
+            tokens, parameters = tokenize(expression), dict(self.parameters)
+            for at, kind in reversed(list(enumerate(tokens.kinds))):
+                if kind == STRING:
+                    parameters[name := f"__string{at}"] = tokens.values[at]
+                    before, behind = expression[: tokens.starts[at]], expression[tokens.ends[at] :]
+                    expression = f"{before} ${name} {behind}"
+            # The line break ends a comment, if the expression ends in one.
+            return self._start(f"RETURN {expression}\nAS value", parameters).single(strict=True)[0]
+        except (CypherError, SamyamaError) as error:
+            if isinstance(error, SamyamaError) and not error.code.endswith("SyntaxError"):
+                raise
+            self._note_end_of_transaction()
+            raise CommandError(
+                "the value is no valid expression; if it is no secret, RETURN it to see why"
+            ) from None
 
     def session(self) -> Session:
         """Return the current session. After :meth:`use` or a lost connection this is a new one."""

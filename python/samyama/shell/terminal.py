@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import os
+import re
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from samyama._directory import make_private_directory
+from samyama._escaping import printable
+from samyama.cypher.passwords import may_set_password
 from samyama.errors import SamyamaError
 from samyama.shell.commands import COMMANDS, Leave
 from samyama.shell.completion import complete
@@ -19,6 +23,8 @@ if TYPE_CHECKING:
 __all__ = ["history_file", "run_terminal"]
 
 HISTORY_LINES_MAX = 10_000
+#: Matches an entry that mentions a password, or sets a parameter: any parameter may be used as a password later.
+_PRIVATE = re.compile(r"""passw|=>|\bparams?\s*\{|:param\s|^\s*:(?!auto|source).*['"{]""", re.I)
 
 
 def history_file() -> Path:
@@ -67,7 +73,7 @@ def run_terminal(shell: Shell) -> None:
 
 def _prompt(shell: Shell, splitter: Splitter) -> str:
     sign = "#" if shell.transaction is not None else ">"
-    prompt = f"{shell.database or ''}{sign} "
+    prompt = f"{printable(shell.database or '')}{sign} "
     return prompt if not splitter.pending else " " * (len(prompt) - 2) + "| "
 
 
@@ -86,7 +92,7 @@ class _Lines:
         except ImportError:
             return None
         try:
-            self._file.parent.mkdir(parents=True, exist_ok=True)
+            make_private_directory(self._file.parent)
             readline.read_history_file(self._file)
         except OSError:
             pass  # There is no history yet, or it cannot be stored. The shell works without it.
@@ -118,8 +124,10 @@ class _Lines:
                 self._readline.write_history_file(self._file)
 
     def remember(self, entry: str) -> None:
-        """Add an entry and write the history to its file."""
+        """Add an entry and write the history to its file, unless a password may stand in it."""
         if self._readline is None or not entry.strip():
+            return
+        if may_set_password(entry) or _PRIVATE.search(entry):
             return
         self._readline.add_history(" ".join(entry.split("\n")))
         try:

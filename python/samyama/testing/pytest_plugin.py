@@ -21,6 +21,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from samyama._escaping import quoted_name
+
 if TYPE_CHECKING:
     import neo4j
 
@@ -91,9 +93,9 @@ def _make_empty(cluster: Cluster) -> None:
         session = remote.session()
         session.run("MATCH (n) CALL (n) { DETACH DELETE n } IN TRANSACTIONS").consume()
         for name in session.run("SHOW CONSTRAINTS YIELD name RETURN name").value():
-            session.run(f"DROP CONSTRAINT `{name}`").consume()
+            session.run(f"DROP CONSTRAINT {quoted_name(name)}").consume()
         query = "SHOW INDEXES YIELD name, type WHERE type <> 'LOOKUP' RETURN name"
         for name in session.run(query).value():
-            session.run(f"DROP INDEX `{name}`").consume()
+            session.run(f"DROP INDEX {quoted_name(name)}").consume()
     finally:
         remote.close()

@@ -100,6 +100,8 @@ def run(source: Path, *options: str) -> Result:
     result = CliRunner().invoke(command, ["salvage", str(source), "--to", str(target), *options])
     assert before == {file: file.read_bytes() for file in source.rglob("*") if file.is_file()}
     assert target.exists() == (result.exit_code == 0), result.output
+    assert not [one for one in target.parent.glob("salvaged/**/*") if one.stat().st_mode & 0o077]
+    assert not target.exists() or target.stat().st_mode & 0o077 == 0
     return result
 
 

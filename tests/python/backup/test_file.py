@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from tests.python.embedded.test_literals import PLAIN
 
 from samyama.backup import BackupDamaged, BackupFile, Contents
-from samyama.backup.file import Head, new_head, write_plain
+from samyama.backup.file import Head, new_head, write_lines
 from samyama.backup.values import decode, encode
 
 RECORDS: list[dict[str, Any]] = [
@@ -156,7 +156,7 @@ def test_a_file_with_anything_but_data_is_refused(tmp_path: Path, record: dict[s
 
 def test_something_behind_the_end_is_refused(tmp_path: Path) -> None:
     out = io.BytesIO()
-    write_plain(out, new_head("test", 1, 1), RECORDS)
+    write_lines(out.write, new_head("test", 1, 1), RECORDS)
     file = BackupFile(tmp_path / "f")
     file.path.write_bytes(gzip.compress(out.getvalue() + b"{}\n"))
     with pytest.raises(BackupDamaged, match="something follows the end"):

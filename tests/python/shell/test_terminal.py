@@ -178,6 +178,30 @@ def test_the_history_is_kept_and_has_whole_statements(tmp_path: Path) -> None:
     assert (tmp_path / "samyama/shell_history").stat().st_mode & 0o077 == 0
 
 
+def test_no_password_reaches_the_history(terminal: Terminal, tmp_path: Path) -> None:
+    for entry in (
+        "CREATE USER ada SET PASSWORD\n'hunter22';",
+        "CRAETE USR ada ST PASSWROD 'hunter22';",
+        "ALTER USER ada SET PASSWORD 'hunter22;\n';",
+        "CREATE (:Account {password: 'hunter22'});",
+        ":param p => 'hunter22'",
+        ":parm {p: 'hunter22'}",
+        "param p => 'hunter22';",
+        "RETURN $p;",
+    ):
+        terminal.type(f"{entry}\n")
+        terminal.expect("neo4j> ")
+    history = tmp_path / "samyama/shell_history"
+    assert "RETURN" in history.read_text()
+    assert "hunter22" not in history.read_text()
+    assert history.parent.stat().st_mode & 0o077 == 0
+
+
+def test_csv_brings_no_escape_sequence_to_a_terminal(terminal: Terminal) -> None:
+    terminal.type(":format csv\nRETURN '\\u001b' + '[2J' AS text;\n")
+    assert "\\u001B[2J" in terminal.expect("1 row")
+
+
 @pytest.mark.cluster
 def test_a_server_warns_too(tmp_path: Path) -> None:
     with Cluster(1) as cluster, open_shell(tmp_path, cluster.nodes[0].bolt_uri) as terminal:

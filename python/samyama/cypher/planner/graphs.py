@@ -9,9 +9,9 @@ RETURN n.name AS name }`` becomes::
 
 from __future__ import annotations
 
+from samyama._escaping import quoted_name
 from samyama.cypher import ast
 from samyama.cypher import plan as p
-from samyama.cypher.lexer import quoted_name
 from samyama.cypher.planner.context import Context, Names
 from samyama.cypher.planner.expressions import Lowering
 from samyama.cypher.planner.patterns import Patterns
@@ -110,7 +110,7 @@ def _text(context: Context, part: ast.SingleQuery, columns: list[str]) -> list[s
     if not part.imports:
         return body
     names = [shown(name) for name in part.imports]
-    bound = ", ".join(f"$`@@{name.replace('`', '``')}` AS {quoted_name(name)}" for name in names)
+    bound = ", ".join(f"${quoted_name('@@' + name)} AS {quoted_name(name)}" for name in names)
     if not part.keeps_imports:
         return [f"WITH {bound} ", *body]
     ended = f" }} RETURN {', '.join(map(quoted_name, columns))}" if columns else " }"

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from samyama.cypher import ast
 from samyama.cypher import errors as e
+from samyama.cypher.lexer import tokenize
 from samyama.cypher.semantic.scope import Scope, Symbol, shown
 from samyama.cypher.semantic.types import MAP
 
@@ -73,12 +74,8 @@ class Subqueries:
         assert part.use is not None, "the caller has looked"
         # A name that only stands in a text or a label is taken for a use, which does no harm.
         text = self.analyser.text[part.use.end : part.end]
-        words = set(re.findall(r"\w+", text))
-        return [
-            name
-            for name in names
-            if shown(name) in words or f"`{shown(name).replace('`', '``')}`" in text
-        ]
+        words = {*re.findall(r"\w+", text), *tokenize(text).values}
+        return [name for name in names if shown(name) in words]
 
     def _check_aliases(self, part: ast.SingleQuery) -> None:
         last = part.clauses[-1]

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from samyama._escaping import quoted_name
 from samyama.cypher import ast
 from samyama.cypher.planner.context import Context
 from samyama.cypher.tree import conjuncts, label_parts, walk
@@ -62,7 +63,7 @@ def _look(
             CODE,
             TITLE,
             f"Each row searches all nodes with the label `{label}` for this `{key}`. An index makes it faster: "
-            f"CREATE INDEX FOR (n:`{label}`) ON (n.`{key}`).",
+            f"CREATE INDEX FOR (n:{quoted_name(label)}) ON (n.{quoted_name(key)}).",
             "PERFORMANCE",
             GQL_STATUS,
             severity="INFORMATION",

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from samyama.cypher.lexer import quoted_name
+from samyama._escaping import quoted_name
 from samyama.procedures import EMPTY, Context, Map, ProcedureError, Row, procedure
 
 

@@ -8,9 +8,9 @@ from typing import Annotated, Any, Literal
 
 import msgspec
 
+from samyama._escaping import quoted_name
 from samyama.cypher import ast
 from samyama.cypher.errors import CypherError
-from samyama.cypher.lexer import quoted_name
 from samyama.cypher.parser import parse
 from samyama.cypher.tree import walk
 from samyama.procedures import EMPTY, Context, Map, ProcedureError, Row, procedure

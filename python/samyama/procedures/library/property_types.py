@@ -5,6 +5,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from samyama._escaping import quoted_name
 from samyama.procedures import EMPTY, Context, Map, Row, procedure
 
 # Each query counts the values by group, key and type. The row whose key is null counts the entities of the group.
@@ -57,7 +58,7 @@ class _Usage(NamedTuple):
 
     @property
     def name(self) -> str:
-        return "".join(f":`{name}`" for name in self.group[0])
+        return "".join(f":{quoted_name(name)}" for name in self.group[0])
 
     def is_required(self, required: set[tuple[str, str]]) -> bool:
         return any((name, self.key) in required for name in self.group[0])

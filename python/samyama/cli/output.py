@@ -1,0 +1,15 @@
+"""How commands print plain text."""
+
+from __future__ import annotations
+
+import click
+
+from samyama._escaping import printable
+
+__all__ = ["echo"]
+
+
+def echo(text: str | bytes = "", *, err: bool = False, nl: bool = True) -> None:
+    """Print like ``click.echo``, with control characters escaped: the text may come from a database or a file."""
+    safe = printable(text) if isinstance(text, str) else printable(text.decode()).encode()
+    click.echo(safe, err=err, nl=nl)  # noqa: TID251
