@@ -293,7 +293,8 @@ def write_as_a_user(run: Run) -> None:
 def impersonate(run: Run) -> None:
     """The privileges of the impersonated user count, and not those of the one who has logged on."""
     actor = _user(run)
-    target = run.pick(["*", *[_user(run, other_than=actor).name] * 3])
+    name = _user(run, other_than=actor).name
+    target = run.pick(["*", name, name, name.swapcase(), name.swapcase()])
     _set(run, _role(run, actor), Privilege("impersonate", target, run.random.random() < 0.2))
     for user in run.model.users:
         if user is not actor and not user.is_suspended:
