@@ -323,5 +323,5 @@ def _not_reached(summary: dict[str, Any]) -> set[int]:
         int(id)
         for status in summary.get("statuses", [])
         if status.get("neo4j_code") == NOT_REACHED
-        for id in re.findall(r"\d+", status["description"].partition(".")[0])
+        for id in re.findall(r"\d+", status["status_description"].partition(".")[0])
     }
