@@ -10,7 +10,7 @@ from __future__ import annotations
 import itertools
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from samyama.testing.outcomes import Told
@@ -183,6 +183,17 @@ class Model:
             for one in self.roles[role]
             if isinstance(one.target, str) or one.target in self.databases.values()
         ]
+
+    def rename(self, user: User, name: str | None) -> None:
+        """Note that the user has another name, or with None is gone. The privileges that name the user follow."""
+        for held in self.roles.values():
+            moved = [replace(one, target=name) for one in held if name and one.target == user.name]
+            held[:] = [one for one in held if one.target != user.name] + moved
+        user.generation += 1
+        if name:
+            user.name = name
+        else:
+            self.users.remove(user)
 
     def may(self, user: User, action: str, target: Database | str = "*") -> bool:
         """Return whether a role of the user is granted the action, and none is denied it."""

@@ -120,8 +120,7 @@ def create_user(run: Run, name: str = "") -> User:
 
 def _drop(run: Run, user: User) -> None:
     _command(run, "DROP USER $name IF EXISTS", name=user.name)
-    run.model.users.remove(user)
-    user.generation += 1
+    run.model.rename(user, None)
 
 
 @operation()
@@ -139,8 +138,8 @@ def replace_user(run: Run) -> None:
         new = User(user.name, _password(run))
         query = "CREATE OR REPLACE USER $name SET PASSWORD $password CHANGE NOT REQUIRED"
         _command(run, query, name=new.name, password=new.password)
-        run.model.users[run.model.users.index(user)] = new
-        user.generation += 1
+        run.model.rename(user, None)
+        run.model.users.append(new)
         for role in run.pick([[], sorted(user.roles)]):
             _assign(run, new, role)
 
@@ -151,8 +150,7 @@ def rename_user(run: Run) -> None:
     with _changing(run) as (user, _):
         for name in [f"user{run.model.number()}", *run.pick([[], [user.name]])]:
             _command(run, "RENAME USER $old IF EXISTS TO $new", old=user.name, new=name)
-            user.name = name
-            user.generation += 1
+            run.model.rename(user, name)
 
 
 @operation()
