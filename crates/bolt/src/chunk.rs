@@ -110,7 +110,8 @@ impl Dechunker {
 
     /// Frees buffers that have grown beyond `bytes_kept` in a burst.
     pub fn shrink(&mut self, bytes_kept: usize) {
-        if self.received.is_empty() && self.received.capacity() > bytes_kept {
+        // `capacity` does not count the part of the allocation that was consumed.
+        if self.received.is_empty() && self.received.try_reclaim(bytes_kept + 1) {
             (self.received, self.read_bytes) = (BytesMut::new(), 0);
         }
         if !self.in_message && self.assembled.capacity() > bytes_kept {

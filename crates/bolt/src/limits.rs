@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// The largest message from a client that has not authenticated yet, in bytes.
-pub const MESSAGE_BYTES_MAX_BEFORE_AUTHENTICATION: usize = 64 * 1024;
+pub const MESSAGE_BYTES_MAX_BEFORE_AUTHENTICATION: usize = 32 * 1024;
 
 /// The largest message from an authenticated client, in bytes.
 pub const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -42,6 +42,9 @@ pub const FLUSH_BYTES: usize = 64 * 1024;
 
 /// The capacity that a connection's buffers keep after a burst.
 pub const BUFFER_BYTES_KEPT: usize = 256 * 1024;
+
+/// The capacity that each of them keeps while the connection waits for a request. Nobody is charged for it.
+pub const IDLE_BUFFER_BYTES: usize = 16 * 1024;
 
 /// The longest HTTP request that opens a WebSocket, in bytes. Browsers send all cookies of the host with it, and those of
 /// `localhost` are shared by everything that a developer runs there.

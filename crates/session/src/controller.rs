@@ -73,6 +73,7 @@ pub async fn run_command(
         node_context: Arc::clone(node_context),
         database: Arc::clone(system),
         transaction: Default::default(),
+        memory: None,
     };
     let statement = Arc::new(Statement {
         program: Program::Plan(Arc::new(Plan::of_command(procedure, arguments.len()))),

@@ -50,6 +50,10 @@ pub const COMPILATIONS_WAITING_MAX: usize = 1_024;
 /// The longest time that a compilation may take, together with its wait for a thread.
 pub const COMPILE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// About how much memory a compilation needs for each token of its text, and for each byte.
+pub const COMPILE_BYTES_PER_TOKEN: usize = 400;
+pub const COMPILE_BYTES_PER_BYTE: usize = 6;
+
 /// The largest number of redirects that LOAD CSV follows.
 pub const CSV_REDIRECTS_MAX: usize = 5;
 

@@ -11,6 +11,7 @@ use crate::compile::plan_cache::Prepared;
 use crate::database::Database;
 use crate::node::NodeContext;
 use crate::node::sessions::OwnTransaction;
+use crate::shares::memory::TenantMemory;
 
 /// How often a thread that waits for a plan checks whether its statement has to end.
 const COMPILE_POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -20,6 +21,8 @@ pub struct SessionState {
     pub node_context: Arc<NodeContext>,
     pub database: Arc<Database>,
     pub transaction: OwnTransaction,
+    /// None for the commands that the node gives by itself.
+    pub memory: Option<Arc<TenantMemory>>,
 }
 
 impl SessionState {
@@ -28,7 +31,7 @@ impl SessionState {
         Resources {
             database_uuid: Arc::clone(&state.database.uuid),
             compiler: Some(Arc::<Self>::clone(&state)),
-
+            memory: state.memory.clone().map(|memory| memory as _),
             session: Some(Arc::<Self>::clone(&state)),
             ..state.node_context.resources.clone()
         }
@@ -44,7 +47,12 @@ impl SessionState {
     ) -> Result<Arc<Prepared>, ExecError> {
         let published = self.database.published();
         let compiled = tokio::runtime::Handle::current().block_on(async {
-            let mut plan = std::pin::pin!(self.database.plans.prepare(text, parameters, &published.view));
+            let mut plan = std::pin::pin!(self.database.plans.prepare(
+                text,
+                parameters,
+                &published.view,
+                self.memory.as_ref()
+            ));
             loop {
                 wait_limits.check()?;
                 if let Ok(done) = tokio::time::timeout(COMPILE_POLL_INTERVAL, &mut plan).await {

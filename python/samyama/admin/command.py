@@ -49,12 +49,23 @@ def command(
                     "This would leave no active user who may manage users and roles."
                     " Give these privileges to another user first.",
                 )
+            if changes:
+                _note_change(context, name, arguments)
             yield from map(Change, range(changes))
 
         run.__module__ = function.__module__
         return procedure(f"admin.{name}", mode="WRITE", is_internal=True)(run)
 
     return declare
+
+
+def _note_change(context: Context, name: str, arguments: dict[str, object]) -> None:
+    """Tells the audit log of a command. One that a tenant may repeat at will is not kept for ever."""
+    masked = dict.fromkeys(arguments.keys() & {"password", "old_password"}, "******")
+    fields = msgspec.json.encode({"command": name} | arguments | masked, enc_hook=str)
+    context.call(
+        "engine.noteChange", fields.decode(), name not in ("SetOwnPassword", "RunDatabase")
+    )
 
 
 def _checked(key: str, value: object, hint: object) -> object:

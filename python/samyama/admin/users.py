@@ -50,6 +50,14 @@ def _delete(context: Context, name: str, verb: str) -> None:
     context.run(f"{_NAMING} DETACH DELETE privilege", name=name)
 
 
+def _is_hash(text: str) -> bool:
+    """Returns whether the engine will check passwords against this hash. It refuses costly ones."""
+    found = re.fullmatch(
+        r"\$argon2id\$v=19\$m=(\d{1,9}),t=(\d{1,9}),p=\d+(\$[%-~]*){2}", text, re.ASCII
+    )
+    return found is not None and int(found[1]) <= 65_536 and int(found[2]) <= 10
+
+
 def _check_name(name: str) -> None:
     """Refuses names that clients could not log on with, or that GRANT could not name."""
     if not name:
@@ -83,10 +91,11 @@ def define_user(
         _delete(context, name, "replace")
     if is_suspended and name == current_user(context):
         raise operation.failed("Changing your own activation status is not allowed.")
-    if password is not None and not re.fullmatch(r"\$argon2id(\$[%-~]*){4}", password):
+    if password is not None and not _is_hash(password):
         raise StatusError(
             INVALID,
-            "An encrypted password has the form $argon2id$v=19$m=...,t=...,p=...$salt$hash."
+            "An encrypted password has the form $argon2id$v=19$m=...,t=...,p=...$salt$hash,"
+            " with m up to 65536 and t up to 10."
             " Passwords that Neo4j has encrypted cannot be used.",
         )
     changes: dict[str, Any] = {"home": None} if removes_home_database else {}

@@ -48,9 +48,12 @@ def test_idle_clients_leave_the_log_its_files() -> None:
         idle = [
             stack.enter_context(socket.create_connection((host, int(port)))) for _ in range(500)
         ]
+        # 32 clients may try to log on beyond the limit, because one may be an administrator.
         wait_until(
             "the refusals",
-            lambda: node.metrics()["samyama_bolt_connections_refused_total"] >= len(idle) - 150,
+            lambda: (
+                node.metrics()["samyama_bolt_connections_refused_total"] >= len(idle) - 150 - 32
+            ),
         )
         assert open_files(node) < 300, "a reserve is left"
         assert "as many are open as the limit of open files allows" in node.log_text()

@@ -64,7 +64,8 @@ def test_a_thousand_refusals_are_a_line() -> None:
             connection = socket.create_connection((host, int(port)))
             open_ones.enter_context(connection)
         refused = "samyama_bolt_connections_refused_total"
-        wait_until("the refusals", lambda: node.metrics()[refused] >= 490)
+        # 32 clients may try to log on beyond the limit, because one may be an administrator.
+        wait_until("the refusals", lambda: node.metrics()[refused] >= 490 - 32)
         assert 1 <= len(lines(node, "limits.connections_max is reached")) <= 3
 
 

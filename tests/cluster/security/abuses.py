@@ -156,6 +156,35 @@ def short_reads(abuser: Abuser) -> None:
 
 
 @abuse
+def costly_functions(abuser: Abuser) -> None:
+    calls = itertools.cycle(
+        ["btrim($s, $t + 'a')", "split($s, [$s + 'b', 'c'])", "'a' =~ ('\\\\p{L}{100}' + i)"]
+    )
+    texts = {"s": "a" * 10**6, "t": "b" * 10**6}
+
+    def start(connection: BoltConnection) -> None:
+        connection.send(
+            (RUN, f"UNWIND range(1, 900) AS i RETURN count({next(calls)})", texts, {}),
+            (PULL, {"n": -1}),
+        )
+
+    abuser.on_connections(6, start)
+
+
+@abuse
+def long_texts(abuser: Abuser) -> None:
+    with connect(abuser.node, "evil") as connection, suppress(BoltFailure):
+        connection.run(f"WITH 1 AS a RETURN size([{'a+1,' * 400_000}1])")
+
+
+@abuse
+def idle_buffers(abuser: Abuser) -> None:
+    abuser.on_connections(
+        abuser.count, lambda connection: connection.run("RETURN $s", {"s": "x" * 250_000})
+    )
+
+
+@abuse
 def metadata(abuser: Abuser) -> None:
     def fill(connection: BoltConnection) -> None:
         connection.begin(mode="r")

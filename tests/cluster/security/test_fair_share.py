@@ -67,7 +67,7 @@ def test_what_a_stranger_sends_is_bounded_in_bytes(node: Node) -> None:
     assert max(len(line["user"]) for line in audit(node)) == 256
     with pytest.raises(BoltFailure, match="more values"):
         BoltConnection(
-            node.bolt, auth={**logon("neo4j"), "padding": [None] * 60_000}, source="127.0.0.5"
+            node.bolt, auth={**logon("neo4j"), "padding": [None] * 30_000}, source="127.0.0.5"
         )
 
 
@@ -137,7 +137,7 @@ def test_settings_give_single_users_and_databases_their_shares(tmp_path: Path) -
         create = f"CREATE ({{text: '{'x' * 30_000}'}})"
         administer(node, create)
         node.restart()
-        assert node.metrics()["samyama_graph_bytes"] == 64 + 16 + 30_000
+        assert node.metrics()["samyama_graph_bytes"] == 64 + (16 + 30_000) + (64 + len("text"))
         with pytest.raises(BoltFailure, match="bytes_by_database"):
             administer(node, create)
         administer(node, "MATCH (n) DELETE n", create)

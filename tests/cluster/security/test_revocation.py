@@ -1,7 +1,7 @@
 """A user who is removed, or loses a privilege, is out: on every member, and also with what was open before."""
 
 from collections.abc import Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import pytest
@@ -199,6 +199,53 @@ def test_each_refusal_has_one_line_that_names_who_really_acted(cluster: Cluster)
         if line["event"] != "logged_on"
     ]
     assert lines == [(user, other) for user, other, _ in attempts] + [("kim", None), ("", None)]
+
+
+def test_the_audit_log_keeps_what_was_committed_however_it_was_written(cluster: Cluster) -> None:
+    with connect(cluster.followers("system")[0]) as connection:
+        for name, end in [("undone", connection.rollback), ("backdoor", connection.commit)]:
+            connection.begin(db="system")
+            connection.run(f"/*{' ' * 20_000}*/ CREATE USER $name {CREATE}", {"name": name})
+            end()
+    kept = "".join(path.read_text() for path in cluster.directory.glob("*/audit.jsonl.accounts"))
+    assert [word in kept for word in ("backdoor", "undone", "argon2", PASSWORD)] == [
+        True,
+        False,
+        False,
+        False,
+    ]
+
+
+def test_open_statements_get_nothing_out_of_a_denied_or_dropped_database(cluster: Cluster) -> None:
+    node = cluster.nodes[0]
+    administer(
+        node,
+        "CREATE DATABASE part WAIT",
+        "CREATE COMPOSITE DATABASE whole WAIT",
+        "CREATE ALIAS whole.one FOR DATABASE part",
+        "CREATE ROLE limited",
+        "DENY READ {secret} ON GRAPH part TO limited",
+        "USE part CREATE ({secret: 1})",
+    )
+    create_user(node, "ada", "editor", "limited")
+    with connect(node, "ada") as connection:
+        request(
+            connection,
+            (RUN, "USE whole.one CALL apoc.util.sleep(3000) CREATE ()", {}, {"db": "whole"}),
+        )
+        connection.send(ALL)
+        wait_until(
+            "the part", lambda: administer(node, "SHOW TRANSACTIONS WHERE database = 'part'").rows
+        )
+        administer(node, "DENY ACCESS ON DATABASE whole TO limited")
+        count = administer(node, "USE part MATCH (n) RETURN count(n)").value
+        with suppress(BoltFailure):
+            connection.summary([])
+        connection.begin(db="part", mode="r")
+        assert connection.run("MATCH (n) RETURN n.secret").rows == [[None]] * count
+        administer(node, "DROP DATABASE part CASCADE ALIASES")
+        with pytest.raises(BoltFailure, match="closed"):
+            connection.run("MATCH (n) RETURN n.secret")
 
 
 def test_no_log_or_listing_has_the_password_of_a_mistyped_command(cluster: Cluster) -> None:

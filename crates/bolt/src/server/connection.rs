@@ -20,7 +20,7 @@ use super::output::{Output, flush};
 use super::web_socket::AnyStream;
 use crate::chunk::{begin_message, end_message};
 use crate::failure::write_failure;
-use crate::limits::{FLUSH_BYTES, LINGER_BYTES_MAX, LINGER_TIME_MAX, TURN_TIME_MAX};
+use crate::limits::{FLUSH_BYTES, IDLE_BUFFER_BYTES, LINGER_BYTES_MAX, LINGER_TIME_MAX, TURN_TIME_MAX};
 use crate::message::{Request, Summary, tag};
 use crate::packstream::{EncodeError, Encoder};
 use crate::state::{ConnectionState, RequestKind, Verdict, after_success, verdict};
@@ -228,6 +228,8 @@ where
 
     /// Waits for more requests. Before authentication, there is a time limit.
     async fn fill(&mut self) -> Result<(), ConnectionError> {
+        self.messages.shrink_to(IDLE_BUFFER_BYTES);
+        self.output.get_mut().shrink_to(IDLE_BUFFER_BYTES);
         if self.state.is_authenticated() {
             let Some(attached) = &mut self.attached else {
                 self.input.fill().await;

@@ -16,7 +16,7 @@ use super::config::ServerConfig;
 use super::received::Received;
 use super::web_socket::Misuse;
 use crate::chunk::{Dechunker, MessageTooLong};
-use crate::limits::{ANNOUNCED_MAX, BUFFER_BYTES_KEPT, FORWARD_BYTES_MAX};
+use crate::limits::{ANNOUNCED_MAX, FORWARD_BYTES_MAX, IDLE_BUFFER_BYTES};
 use crate::message::Request;
 use crate::packstream::{DecodeError, Decoder, Interner};
 use crate::version::Version;
@@ -172,8 +172,8 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
     /// Waits for more bytes and reads requests from them.
     pub async fn fill(&mut self) {
         if self.queue.is_empty() {
-            self.dechunker.shrink(BUFFER_BYTES_KEPT);
-            self.queue.shrink_to(BUFFER_BYTES_KEPT / size_of::<Queued>());
+            self.dechunker.shrink(IDLE_BUFFER_BYTES);
+            self.queue.shrink_to(IDLE_BUFFER_BYTES / size_of::<Queued>());
             // The connection may now be idle for hours, and must not keep the memory of its last request.
             self.count_memory();
         }

@@ -52,6 +52,10 @@ impl<W: AsyncWrite + Unpin> Output<W> {
         }
     }
 
+    pub fn shrink_to(&mut self, bytes: usize) {
+        self.pending.shrink_to(bytes);
+    }
+
     /// Returns how many bytes have not been written to the socket yet.
     pub fn len(&self) -> usize {
         self.pending.len() - self.written

@@ -13,6 +13,7 @@ use super::memory::Memory;
 use super::shared_memory::Share;
 use super::statement::Statement;
 use super::tokens::{KeyRef, TokenCache};
+use crate::limits::QUICK_OPERAND_LENGTH_MAX;
 use crate::{Access, Caller, CancelFlag, ClockAndSeed, ExecError, Limits, Parameters, WaitLimits};
 
 /// A plan inside an expression, which runs for one row. The operators implement this trait.
@@ -194,6 +195,18 @@ impl<'a> Context<'a> {
         Ok(())
     }
 
+    /// Calls [`Context::check`] if an operand is so long that a thousand operations on it would take too long.
+    #[inline]
+    pub(crate) fn check_if_long(&self, operand: &Value) -> Result<(), ExecError> {
+        let length = match operand {
+            Value::String(text) => text.len(),
+            Value::List(items) => items.len(),
+            Value::Map(map) => map.len(),
+            _ => 0,
+        };
+        if length > QUICK_OPERAND_LENGTH_MAX { self.check() } else { Ok(()) }
+    }
+
     /// Returns the next number of the statement's own random sequence, at least 0 and less than 1.
     pub fn random_float(&mut self) -> f64 {
         self.random().random::<f64>()
@@ -212,18 +225,26 @@ impl<'a> Context<'a> {
         self.lists.contain(value, list, &mut self.memory)
     }
 
-    /// Returns the compiled form of a Java pattern that must match a whole string. Keeps the last one, so
-    /// that the same pattern is not compiled for every row.
-    pub fn whole_string_regex(&mut self, pattern: &Arc<str>) -> Result<&regex::Regex, ExecError> {
+    /// Returns whether a Java pattern matches a whole string. Keeps the last compiled pattern, so that it is not compiled for every
+    /// row. Nothing can interrupt a compilation or a match, so long ones leave a thread that others wait for.
+    pub fn matches_regex(&mut self, text: &str, pattern: &Arc<str>) -> Result<bool, ExecError> {
+        let must_be_quick = self.limits.budget.is_some();
+        if must_be_quick && text.len() > QUICK_OPERAND_LENGTH_MAX {
+            return Err(ExecError::budget_spent());
+        }
+        self.check()?;
         if self.regex.as_ref().is_none_or(|(text, _)| text != pattern) {
             let invalid = |problem: String| {
                 ExecError::semantic_error("InvalidRegex", format!("Invalid Regex: {problem} in `{pattern}`"))
             };
-            let compiled = super::pattern::compile(pattern).map_err(invalid)?;
+            let compiled = match must_be_quick {
+                true => super::pattern::compile_quickly(pattern).ok_or_else(ExecError::budget_spent)?,
+                false => super::pattern::compile(pattern).map_err(invalid)?,
+            };
             self.regex = Some((pattern.clone(), compiled));
         }
         match &self.regex {
-            Some((_, regex)) => Ok(regex),
+            Some((_, regex)) => Ok(regex.is_match(text)),
             None => Err(ExecError::internal("the compiled pattern is gone")),
         }
     }

@@ -98,6 +98,7 @@ fn compare(
     context: &mut Context<'_>,
 ) -> Evaluated {
     let (a, b) = (a.evaluate(row, context)?, b.evaluate(row, context)?);
+    context.check_if_long(&a)?;
     Ok(logic::from_truth(logic::compare(operator, &a, &b)))
 }
 
@@ -160,6 +161,7 @@ fn slice(
     let list = list.evaluate(row, context)?;
     let start = start.map(|e| e.evaluate(row, context)).transpose()?;
     let end = end.map(|e| e.evaluate(row, context)).transpose()?;
+    context.check_if_long(&list)?;
     entity::slice(&list, start, end, context)
 }
 
@@ -284,6 +286,11 @@ pub(crate) fn apply_binary(
     b: Value,
     context: &mut Context<'_>,
 ) -> Result<Value, ExecError> {
+    context.check_if_long(&a)?;
+    // A long list after IN is hashed once.
+    if !matches!(operator, BinaryOperator::In) {
+        context.check_if_long(&b)?;
+    }
     match operator {
         BinaryOperator::Xor => Ok(logic::from_truth(logic::xor(logic::truth(&a)?, logic::truth(&b)?))),
         BinaryOperator::In => Ok(logic::from_truth(context.is_in(&a, &b))),
@@ -292,7 +299,7 @@ pub(crate) fn apply_binary(
         BinaryOperator::Contains => Ok(logic::string_predicate(&a, &b, |a, b| a.contains(b))),
         BinaryOperator::Regex => match (&a, &b) {
             (Value::String(text), Value::String(pattern)) => {
-                Ok(Value::Boolean(context.whole_string_regex(pattern)?.is_match(text)))
+                Ok(Value::Boolean(context.matches_regex(text, pattern)?))
             }
             (Value::String(_), other) if !other.is_null() => Err(ExecError::type_error(
                 "InvalidArgumentType",

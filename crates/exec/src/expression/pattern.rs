@@ -13,7 +13,10 @@ use std::iter::Peekable;
 use std::str::Chars;
 
 use super::pattern_class::{ClassItem, named, shorthand};
-use crate::limits::{REGEX_BYTES_MAX, REGEX_TEXT_BYTES_MAX, REGEX_UNICODE_SETS_MAX};
+use crate::limits::{
+    QUICK_OPERAND_LENGTH_MAX, QUICK_REGEX_BYTES_MAX, REGEX_BYTES_MAX, REGEX_TEXT_BYTES_MAX,
+    REGEX_UNICODE_SETS_MAX,
+};
 
 /// The flags of Java that change the meaning of a pattern. `unicode_case` only matters
 /// together with `ignore_case`.
@@ -56,13 +59,22 @@ pub(super) fn literal(c: char) -> String {
 
 /// Compiles a pattern that must match a whole string, or returns a message that says what is wrong.
 pub(crate) fn compile(java: &str) -> Result<regex::Regex, String> {
-    let whole = format!(r"\A(?:{})\z", translate(java)?);
-    let compiled = regex::RegexBuilder::new(&whole).size_limit(REGEX_BYTES_MAX).build();
-    compiled.map_err(|error| error.to_string())
+    build(&translate(java)?.out, REGEX_BYTES_MAX).map_err(|error| error.to_string())
 }
 
-/// Returns the pattern in the syntax of `regex`, or a message that says what is wrong.
-fn translate(java: &str) -> Result<String, String> {
+/// Like [`compile`], but returns None if the pattern is wrong or would take more than a few milliseconds.
+pub(crate) fn compile_quickly(java: &str) -> Option<regex::Regex> {
+    let translated =
+        translate(java).ok().filter(|one| one.unicode_sets <= 1 && java.len() <= QUICK_OPERAND_LENGTH_MAX)?;
+    build(&translated.out, QUICK_REGEX_BYTES_MAX).ok()
+}
+
+fn build(pattern: &str, bytes_max: usize) -> Result<regex::Regex, regex::Error> {
+    regex::RegexBuilder::new(&format!(r"\A(?:{pattern})\z")).size_limit(bytes_max).build()
+}
+
+/// Translates the pattern into the syntax of `regex`, or returns a message that says what is wrong.
+fn translate(java: &str) -> Result<Translator<'_>, String> {
     if java.len() > REGEX_TEXT_BYTES_MAX {
         return Err(format!("it is longer than {REGEX_TEXT_BYTES_MAX} bytes"));
     }
@@ -107,10 +119,11 @@ fn translate(java: &str) -> Result<String, String> {
             }
         };
     }
-    if outer.is_empty() { Ok(translator.out) } else { Err("unclosed group".to_owned()) }
+    if outer.is_empty() { Ok(translator) } else { Err("unclosed group".to_owned()) }
 }
 
 /// The state of a translation.
+#[derive(Debug)]
 pub(super) struct Translator<'p> {
     pub rest: Peekable<Chars<'p>>,
     pub flags: Flags,

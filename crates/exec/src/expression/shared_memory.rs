@@ -105,8 +105,8 @@ impl Drop for Share<'_> {
     }
 }
 
-/// Estimates what an effect adds to the memory of the graph, without its indexes. It is 0 for effects that only remove something,
-/// and for names, users and roles, which are few. `docs/operations/memory.md` has the measured figures.
+/// Estimates what an effect adds to the memory of the graph, without its indexes. It is 0 for effects that only remove something.
+/// `docs/operations/memory.md` has the measured figures.
 pub fn growth_of(effect: &Effect) -> usize {
     let property = |value: &Value| 16 + value_bytes(value);
     match effect {
@@ -120,6 +120,7 @@ pub fn growth_of(effect: &Effect) -> usize {
             if value.is_null() { 0 } else { property(value) }
         }
         Effect::AddLabel { .. } => 2,
+        Effect::CreateToken { name, .. } => 64 + name.len(),
         Effect::CreateIndex(_) | Effect::CreateConstraint { index: Some(_), .. } => GROWTH_STEP_BYTES,
         _ => 0,
     }

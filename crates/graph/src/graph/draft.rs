@@ -12,6 +12,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use super::access_filter::AccessFilter;
+use super::size::ENTITY_BYTES;
 use super::write_guard::WriteGuard;
 use crate::fingerprint::{Fact, FactHasher};
 use crate::limits::{KEYS_MAX, LABELS_MAX, TYPES_MAX};
@@ -219,6 +220,7 @@ impl Graph {
         }
         self.schema_epoch += 1;
         self.note(token_fact(kind, id, name), true);
+        self.content_bytes += ENTITY_BYTES + name.len() as u64;
         Ok(())
     }
 }

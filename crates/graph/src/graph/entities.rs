@@ -344,7 +344,7 @@ impl Graph {
     fn note_property(&mut self, fact: Fact, id: u64, key: KeyId, value: &Value, is_there: bool) {
         self.note(property_fact(fact, id, key, value), is_there);
         let change = if is_there { u64::saturating_add } else { u64::saturating_sub };
-        self.property_bytes = change(self.property_bytes, property_bytes(value));
+        self.content_bytes = change(self.content_bytes, property_bytes(value));
     }
 
     fn note_properties(&mut self, fact: Fact, id: u64, properties: &Properties, is_there: bool) {

@@ -87,8 +87,8 @@ pub struct Graph {
     pub(crate) transaction_number: u64,
     pub(crate) schema_epoch: u64,
     pub(crate) fingerprint: u128,
-    /// The part of [`Graph::size_bytes`] that properties take.
-    pub(crate) property_bytes: u64,
+    /// The part of [`Graph::size_bytes`] that properties and names take.
+    pub(crate) content_bytes: u64,
     /// See [`Graph::is_outline`].
     pub(crate) is_outline: bool,
     /// What the reader of this graph may see. None if that is everything.

@@ -2,15 +2,15 @@
 
 use crate::{Graph, Value};
 
-/// What a node or relationship counts without its properties.
-const ENTITY_BYTES: u64 = 64;
+/// What a node or relationship counts without its properties, and a name without its bytes.
+pub(super) const ENTITY_BYTES: u64 = 64;
 /// What a property or an element of a list counts, beside the bytes of a string.
 const VALUE_BYTES: u64 = 16;
 
 impl Graph {
-    /// Returns about how much memory the nodes, relationships and properties take, including hidden ones. Indexes do not count.
+    /// Returns about how much memory the nodes, relationships, properties and names take, including hidden ones. Indexes do not count.
     pub fn size_bytes(&self) -> u64 {
-        ENTITY_BYTES * (self.all_nodes.len() + self.all_relationships.len()) + self.property_bytes
+        ENTITY_BYTES * (self.all_nodes.len() + self.all_relationships.len()) + self.content_bytes
     }
 }
 

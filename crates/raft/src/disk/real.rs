@@ -27,9 +27,20 @@ pub(crate) fn open_private(path: &Path) -> io::Result<File> {
     File::options().read(true).write(true).create(true).truncate(false).mode(PRIVATE_FILE).open(path)
 }
 
+fn link_count(file: &File) -> io::Result<u64> {
+    // After a query of its times, Linux updates the inode with the next write, which made each fsync 20 µs slower.
+    #[cfg(target_os = "linux")]
+    if let Ok(status) =
+        rustix::fs::statx(file, "", rustix::fs::AtFlags::EMPTY_PATH, rustix::fs::StatxFlags::NLINK)
+    {
+        return Ok(status.stx_nlink.into());
+    }
+    Ok(file.metadata()?.nlink())
+}
+
 /// See [`DiskFile::check_not_deleted`].
 pub(crate) fn check_not_deleted(file: &File) -> io::Result<()> {
-    match file.metadata()?.nlink() {
+    match link_count(file)? {
         0 => Err(io::Error::new(
             io::ErrorKind::NotFound,
             "a file of the log was deleted while the node was running",

@@ -131,16 +131,24 @@ impl ClientContext {
         self.impersonated = user.map(|name| format!("{name:.256}"));
     }
 
-    /// Writes an event of this client into the audit log.
-    pub(crate) fn audit(&self, event: Event, what: &str) {
-        let actor = Actor::new(self.identity.principal().name(), self.info.peer);
-        self.node_context.security.audit.note(event, actor.impersonating(self.impersonated.as_deref()), what);
+    fn actor(&self) -> Actor<'_> {
+        Actor::new(self.identity.principal().name(), self.info.peer)
+            .impersonating(self.impersonated.as_deref())
+    }
+
+    /// Writes the commands of a transaction that has ended into the audit log, unless it has certainly not committed.
+    pub(crate) fn audit_changes<T>(&self, outcome: &Result<T, Failure>) {
+        if outcome.as_ref().err().is_none_or(|failure| failure.code == failures::COMMIT_FAILED) {
+            for change in self.registration.own_transaction().take_changes() {
+                self.node_context.security.audit.note_change(self.actor(), &change);
+            }
+        }
     }
 
     /// Writes a failure into the audit log if it is a refusal of this client's user.
     pub(crate) fn note_refusal(&self, failure: &Failure) {
         if failures::is_about_security(failure) {
-            self.audit(Event::Forbidden, &failure.message);
+            self.node_context.security.audit.note(Event::Forbidden, self.actor(), &failure.message);
         }
     }
 
@@ -178,13 +186,9 @@ impl ClientContext {
         if let Some(prepared) = remembered {
             return Ok(prepared);
         }
-        let (tenant, compilations) = (&database.tenant, &self.node_context.shares.compilations);
-        let _permit = match tenant.user.is_some() && !tenant.is_administrator {
-            true => Some(self.interrupt.guard(Box::pin(compilations.acquire(tenant))).await?),
-            false => None,
-        };
+
         let published = database.published();
-        let preparing = Box::pin(plans.prepare(query, parameters, &published.view));
+        let preparing = Box::pin(plans.prepare(query, parameters, &published.view, Some(&database.memory)));
         self.interrupt.guard(preparing).await?.map_err(|error| of_compilation(&error))
     }
 }

@@ -109,12 +109,12 @@ impl SessionDatabase {
             node_context: Arc::clone(node_context),
             database: Arc::clone(database),
             transaction: own,
+            memory: Some(Arc::clone(&memory)),
         };
         Arc::new(Self {
             database: Arc::clone(database),
             name: Arc::from(&*database.name),
             resources: Arc::new(Resources {
-                memory: Some(Arc::<TenantMemory>::clone(&memory)),
                 scheduler: Some(Arc::<TenantScheduler>::clone(&scheduler)),
                 spill: spill.map(|space| Arc::new(space) as _),
                 ..state.into_resources()

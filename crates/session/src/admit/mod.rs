@@ -25,8 +25,8 @@ use samyama_replica::keys::owned_key;
 use self::client::ClientContext;
 use self::options::TransactionSettings;
 use crate::compile::plan_cache::Prepared;
+use crate::database::Database;
 use crate::failures;
-use crate::security::Identity;
 use crate::shares::memory::Charge;
 
 /// A statement that may run.
@@ -79,7 +79,21 @@ impl ClientContext {
         &self,
         settings: &TransactionSettings,
     ) -> Result<SecurityContext, Failure> {
-        self.identity.security_context(&settings.database.name, settings.impersonated.as_ref())
+        let database = &settings.database;
+        let security = self.identity.security_context(&database.name, settings.impersonated.as_ref())?;
+        // An open transaction can outlive its database. The denials on that are gone, and its name may be another one's.
+        let exists = || {
+            self.node_context
+                .catalog()
+                .databases
+                .get(&database.name)
+                .is_some_and(|record| Database::is(database, record))
+        };
+        if security.user.is_none() || security.is_on_system || exists() {
+            Ok(security)
+        } else {
+            Err(databases::closed(&database.name))
+        }
     }
 
     /// Runs a check of what the user may do. This node may not have applied a change yet that allows it, such as a
@@ -171,7 +185,7 @@ impl ClientContext {
                 return Err(failures::not_initialised());
             }
         }
-        let checked = self.authorize(|| check(&prepared, parameters, &settings, &self.identity));
+        let checked = self.authorize(|| check(&prepared, parameters, &settings, self));
         let security = checked.await?;
         let (query, parameters) = (Arc::clone(query), Arc::clone(parameters));
         let mut admitted = Admitted { prepared, query, parameters, settings, security, charge, _private: () };
@@ -187,9 +201,9 @@ fn check(
     prepared: &Prepared,
     parameters: &Arc<Map>,
     settings: &TransactionSettings,
-    identity: &Identity,
+    client: &ClientContext,
 ) -> Result<SecurityContext, Failure> {
-    let plan = &prepared.plan;
+    let (plan, identity) = (&prepared.plan, &client.identity);
 
     // A write with a key may have been committed before. The writer answers it again, or refuses it.
     let has_key = settings.client_key.is_some() || settings.forward.is_some();
@@ -207,7 +221,7 @@ fn check(
     if !identity.is_forwarded() && parameters.iter().any(|(name, _)| is_from_session(name)) {
         return Err(failures::invalid("The name of a parameter must not begin with the character 0."));
     }
-    let mut security = identity.security_context(&settings.database.name, settings.impersonated.as_ref())?;
+    let mut security = client.security_context(settings)?;
     let refused = |error| failures::of_execution(&error, false);
     let command = plan.administration().filter(|_| plan.mode() != PlanMode::Explain);
     if security.must_change_password && command.is_none_or(|command| command.old_password.is_none()) {

@@ -6,10 +6,14 @@
 
 use std::sync::Arc;
 
+use samyama_exec::ExecError;
+
 /// What the front end gets to compile a query.
 #[derive(Clone, Debug)]
 pub struct CompileRequest {
     pub text: Arc<str>,
+    /// The user who may have only one of the threads for slow texts. None if no share applies.
+    pub user: Option<Arc<str>>,
     /// The positions, in characters, of the literals to which the plan refers as `AutoParameter(i)`, in
     /// order.
     pub literals: Vec<(usize, usize)>,
@@ -37,6 +41,16 @@ pub struct CompileError {
 }
 
 impl CompileError {
+    /// The query has run into a limit of the engine.
+    pub fn of_limit(error: &ExecError) -> Self {
+        Self {
+            code: error.code.into(),
+            gql_status: error.gql_status.into(),
+            message: error.message.clone().into(),
+            ..Self::internal("")
+        }
+    }
+
     /// The error of a query that was not compiled because too many others were before it. The client may try
     /// again.
     pub(crate) fn queued(message: String) -> Self {

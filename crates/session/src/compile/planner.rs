@@ -4,7 +4,7 @@
 //! no text has to wait for the end of another one. A text is treated as *quick* until it has proved to be
 //! slow: when it has used `QUICK_CPU_MAX` of processor time, it is interrupted, and compiled again among the
 //! *slow* ones. Those have threads of their own, and the interpreter changes between the threads every few
-//! milliseconds. So a thousand slow texts cannot keep quick ones from being compiled.
+//! milliseconds. So a thousand slow texts cannot keep quick ones from being compiled. One user gets only one of these threads.
 //!
 //! A compilation is also interrupted when nobody waits for it any more, or when it has taken longer than
 //! `COMPILE_TIMEOUT`. One more thread looks for all these cases while something is compiled, and sleeps
@@ -82,6 +82,7 @@ struct RunningCompilation {
     number: u64,
     ticket: Arc<Ticket>,
     is_quick: bool,
+    user: Option<Arc<str>>,
     began: Instant,
     /// The processor time of the thread, if the system tells it.
     clock: Option<CpuClock>,
@@ -128,7 +129,14 @@ impl PlannerState {
     }
 
     fn pop(&mut self, is_quick: bool) -> Option<CompileJob> {
-        if is_quick { self.quick.pop_front() } else { self.slow.pop_first().map(|(_, job)| job) }
+        if is_quick {
+            return self.quick.pop_front();
+        }
+        let has_thread = |user: &Option<Arc<str>>| {
+            user.is_some() && self.running.iter().any(|one| !one.is_quick && one.user == *user)
+        };
+        let key = *self.slow.iter().find(|(_, job)| !has_thread(&job.request.user))?.0;
+        self.slow.remove(&key)
     }
 }
 
@@ -282,6 +290,7 @@ impl SharedPlanner {
                         number,
                         ticket,
                         is_quick,
+                        user: job.request.user.clone(),
                         began,
                         clock,
                         is_interrupted: false,
@@ -361,12 +370,7 @@ fn decoded(compiled: Result<Vec<u8>, CompileError>) -> CompileAnswer {
     match Plan::decode(&bytes) {
         Ok(plan) => Ok(Compiled { plan: Arc::new(plan), document: bytes.into() }),
         // The query has run into a limit of plans, such as their depth. That is no bug.
-        Err(error) if error.kind == ErrorKind::MemoryLimit => Err(CompileError {
-            code: error.code.into(),
-            gql_status: error.gql_status.into(),
-            message: error.message.into(),
-            ..CompileError::internal("")
-        }),
+        Err(error) if error.kind == ErrorKind::MemoryLimit => Err(CompileError::of_limit(&error)),
         Err(error) => {
             Err(CompileError::internal(format!("the planner made a plan that cannot be read: {error}")))
         }

@@ -23,7 +23,7 @@ use super::interrupt::Interrupt;
 use crate::failures::invalid;
 use crate::limits::{CLOSE_GRACE, METADATA_BYTES_MAX};
 use crate::security::principal::Principal;
-use crate::security::redaction;
+use crate::security::{AuditedChange, redaction};
 use crate::shares::connections::ClientConnection;
 
 /// All sessions of this node.
@@ -69,6 +69,8 @@ struct Current {
     is_explicit: bool,
     /// Whether an operator has ended it.
     is_terminated: bool,
+    /// What its commands have changed, for the audit log.
+    changes: Vec<AuditedChange>,
 }
 
 /// A session's place in the registry. Dropping it removes the session.
@@ -88,6 +90,24 @@ impl Drop for SessionRegistration {
 pub struct OwnTransaction(Arc<Mutex<Option<Current>>>);
 
 impl OwnTransaction {
+    /// Notes what the running command changes. The command may run more than once.
+    pub fn note_change(&self, fields: serde_json::Value, is_permanent: bool) {
+        if let Some(current) = self.0.lock().as_mut() {
+            let change = AuditedChange {
+                statement: redaction::of_admitted(&current.query).into(),
+                fields,
+                is_permanent,
+            };
+            if current.changes.last() != Some(&change) {
+                current.changes.push(change);
+            }
+        }
+    }
+
+    pub fn take_changes(&self) -> Vec<AuditedChange> {
+        self.0.lock().as_mut().map(|current| std::mem::take(&mut current.changes)).unwrap_or_default()
+    }
+
     pub fn metadata(&self) -> Arc<Map> {
         self.0.lock().as_ref().map(|current| Arc::clone(&current.metadata)).unwrap_or_default()
     }
@@ -237,6 +257,7 @@ impl SessionRegistry {
             metadata: metadata.cloned().unwrap_or_default(),
             is_explicit,
             is_terminated: false,
+            changes: Vec::new(),
         }
     }
 

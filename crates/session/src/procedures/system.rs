@@ -24,6 +24,10 @@ pub const PROCEDURES: &[Native] = &[
         ..Native::internal(system_nodes)
     },
     Native { signature: "engine.demand(action :: STRING)", ..Native::internal(demand) },
+    Native {
+        signature: "engine.noteChange(json :: STRING, isPermanent :: BOOLEAN)",
+        ..Native::internal(note_change)
+    },
     Native { signature: "engine.hasManager() :: (value :: BOOLEAN)", ..Native::internal(has_manager) },
     Native {
         signature: "engine.currentUser() :: (name :: STRING, roles :: LIST<STRING>, passwordChangeRequired :: BOOLEAN, home :: STRING, \
@@ -59,6 +63,16 @@ fn system_nodes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Open
     let [Value::String(label)] = arguments else { return rows(Vec::new()) };
     let row = |node: SystemNode| vec![node.properties.into(), strings(node.roles)];
     rows(catalog::nodes(&graph.unrestricted(), label).map(row).collect())
+}
+
+/// Notes a change for the audit log, which gets it when the transaction commits.
+fn note_change(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let [Value::String(json), Value::Boolean(is_permanent)] = arguments else {
+        return Err(ExecError::internal("a change has no description"));
+    };
+    let fields = serde_json::from_str(json).map_err(|error| ExecError::internal(error.to_string()))?;
+    session(context)?.transaction.note_change(fields, *is_permanent);
+    rows(Vec::new())
 }
 
 /// Fails unless the caller has the privilege for an action on the DBMS.

@@ -1,4 +1,4 @@
-//! What follows a command that changes users, privileges or databases: the audit log, its announcement, and WAIT.
+//! What follows a command that changes users, privileges or databases: its announcement, and WAIT.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,15 +13,12 @@ use super::statement::ResultState;
 use crate::admit::Admitted;
 use crate::failures::of_execution;
 use crate::node::databases::waiting::Awaited;
-use crate::security::Event;
 
 /// After this time a command runs without the command lock, whose holder may be waiting for an open transaction.
 const COMMAND_LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What has to be known from before a command ran.
 pub(super) struct StartedCommand {
-    admitted: Admitted,
-
     awaited: Option<Awaited>,
     lock: Option<OwnedMutexGuard<()>>,
 }
@@ -38,22 +35,19 @@ impl ClientSession {
             lock = self.client.interrupt.guard(locking).await?.ok();
         }
         let awaited = self.client.awaited_database(admitted).map_err(|error| of_execution(&error, false))?;
-        Ok(Box::new(StartedCommand { admitted: admitted.clone(), awaited, lock }))
+        Ok(Box::new(StartedCommand { awaited, lock }))
     }
 
-    /// The member that has run a command audits it and announces it. In a transaction, the announcement and WAIT follow its commit.
+    /// The member that has run a command announces it. In a transaction, the announcement and WAIT follow its commit.
     pub(super) async fn finish_command(
         &mut self,
         command: Box<StartedCommand>,
         state: &mut ResultState,
     ) -> Result<(), Failure> {
-        let StartedCommand { admitted, awaited, lock } = *command;
+        let StartedCommand { awaited, lock } = *command;
         drop(lock);
         let client = &self.client;
         if let ResultState::Running(running) = state {
-            if running.counters.system_updates > 0 {
-                client.audit(Event::AccountsChanged, &admitted.query);
-            }
             // A command that has changed nothing may repeat one that was not announced.
             if self.open.is_none() {
                 running.warning = not_reached(&client.node_context.announce_catalog(running.index).await);

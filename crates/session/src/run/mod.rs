@@ -22,7 +22,7 @@
 //!
 //! If the writer finds that a transaction was committed before under the same key, the client gets the first
 //! answer again (`repeated.rs`). `results.rs` keeps the open results. `idle.rs` ends what a client leaves
-//! open for too long. `commands.rs` audits and announces changes of users and databases.
+//! open for too long. `commands.rs` announces changes of users and databases.
 //!
 //! # Why it is divided like this
 //!
@@ -273,7 +273,7 @@ impl Session for ClientSession {
         let awaited = if note.is_none() { std::mem::take(&mut open.awaited) } else { Vec::new() };
         let announces = note.is_none() && open.changes_system;
         let index = Box::pin(self.commit_open(open, note)).await;
-
+        self.client.audit_changes(&index);
         self.client.written_at = Instant::now();
         self.client.registration.end(true);
         let (index, mut members_not_reached) = (index?, Vec::new());
@@ -486,7 +486,13 @@ impl ClientSession {
             Execution::InBatches => Box::pin(self.write_in_batches(*pending)).await?,
             _ if self.open.is_some() => Box::pin(self.start_in_transaction(pending)).await?,
             Execution::Read => ResultState::Running(self.read(pending).await?),
-            Execution::Write | Execution::Command => Box::pin(self.write(*pending)).await?,
+            Execution::Write | Execution::Command => {
+                let written = Box::pin(self.write(*pending)).await;
+                if is_command {
+                    self.client.audit_changes(&written);
+                }
+                written?
+            }
         };
         if let Some(command) = command {
             Box::pin(self.finish_command(command, &mut state)).await?;

@@ -1,13 +1,15 @@
 //! The audit log: who has logged on, who was refused, and who has changed users, privileges or the cluster.
 //!
 //! Each event is one line of JSON. Passwords are never written. Lines have a limited length, and of a flood from one source only
-//! the beginning is written and the rest is counted, so that nobody can fill the disk or hide the events of others.
+//! the beginning is written and the rest is counted. A long flood can still push old lines out, so changes of accounts also go to
+//! a second file, which is never rotated.
 
 use std::collections::HashMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::net::{IpAddr, SocketAddr};
 use std::os::unix::fs::OpenOptionsExt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -19,9 +21,8 @@ use serde::Serialize;
 use super::network_of;
 
 const NAME_BYTES_MAX: usize = 256;
-/// The longest reason for a refusal. It can quote what a client has sent.
-const REASON_BYTES_MAX: usize = 512;
-const STATEMENT_BYTES_MAX: usize = 16 * 1024;
+/// The longest statement, or reason for a refusal.
+const TEXT_BYTES_MAX: usize = 512;
 /// The limits below hold for each such interval.
 const INTERVAL: Duration = Duration::from_secs(10);
 /// The lines for one kind of event and one user.
@@ -70,6 +71,16 @@ fn truncated(text: &str, bytes_max: usize) -> &str {
     &text[..text.floor_char_boundary(bytes_max)]
 }
 
+/// What an administration command has changed.
+#[derive(PartialEq)]
+pub struct AuditedChange {
+    pub statement: Arc<str>,
+    /// The command and the values of its fields, which neither parameters nor comments can hide.
+    pub fields: serde_json::Value,
+    /// Whether it is about who may do what, so that it must survive the rotation of the file.
+    pub is_permanent: bool,
+}
+
 /// One line of the audit log.
 #[derive(Serialize)]
 struct Line<'a> {
@@ -79,6 +90,8 @@ struct Line<'a> {
     #[serde(flatten)]
     actor: Actor<'a>,
     what: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    change: Option<&'a serde_json::Value>,
 }
 
 /// Whose lines are limited together.
@@ -133,13 +146,15 @@ impl Audit {
         })
     }
 
-    /// Writes down an event. `what` says more about it, for example the statement. Changes are always written.
+    /// Writes down an event. `what` says more about it.
     pub fn note(&self, event: Event, actor: Actor<'_>, what: &str) {
-        if matches!(event, Event::AccountsChanged | Event::Administration) {
-            self.write(event, actor, truncated(what, STATEMENT_BYTES_MAX));
-        } else if self.count(event, actor) {
-            self.write(event, actor, truncated(what, REASON_BYTES_MAX));
+        if event == Event::Administration || self.count(event, actor) {
+            self.write(event, actor, what, None);
         }
+    }
+
+    pub fn note_change(&self, actor: Actor<'_>, change: &AuditedChange) {
+        self.write(Event::AccountsChanged, actor, &change.statement, Some(change));
     }
 
     /// Counts an event. Returns whether its source may still write a line.
@@ -174,28 +189,40 @@ impl Audit {
                 event,
                 actor,
                 &format!("{} more such events within {INTERVAL:?}", count - source.lines_max()),
+                None,
             );
         }
         self.report(self.rotate());
     }
 
+    /// Returns false for a link such as /dev/stdout, which must stay where it is.
+    fn is_rotated(&self) -> bool {
+        std::fs::symlink_metadata(&self.path).is_ok_and(|file| file.is_file())
+    }
+
     fn rotate(&self) -> io::Result<()> {
         let Some(mut file) = self.file.as_ref().map(Mutex::lock) else { return Ok(()) };
-        // A link such as /dev/stdout must stay where it is.
-        if file.metadata()?.len() >= self.bytes_max && std::fs::symlink_metadata(&self.path)?.is_file() {
+
+        if file.metadata()?.len() >= self.bytes_max && self.is_rotated() {
             std::fs::rename(&self.path, format!("{}.1", self.path))?;
             *file = open_file(&self.path)?;
         }
         Ok(())
     }
 
-    fn write(&self, event: Event, actor: Actor<'_>, what: &str) {
-        let Some(file) = &self.file else { return self.to_log(event, actor, what) };
-        let line = Line { time_ms: (now_ns() / 1_000_000) as i64, node: self.node, event, actor, what };
+    fn write(&self, event: Event, actor: Actor<'_>, what: &str, change: Option<&AuditedChange>) {
+        let (time_ms, what) = ((now_ns() / 1_000_000) as i64, truncated(what, TEXT_BYTES_MAX));
+        let line =
+            Line { time_ms, node: self.node, event, actor, what, change: change.map(|one| &one.fields) };
+        let Some(file) = &self.file else { return self.to_log(&line) };
         self.report(serde_json::to_vec(&line).map_err(io::Error::from).and_then(|mut text| {
             text.push(b'\n');
             // A single call, so that lines of several threads are never mixed.
-            file.lock().write_all(&text)
+            file.lock().write_all(&text)?;
+            if change.is_some_and(|change| change.is_permanent) && self.is_rotated() {
+                open_file(&format!("{}.accounts", self.path))?.write_all(&text)?;
+            }
+            Ok(())
         }));
     }
 
@@ -208,7 +235,9 @@ impl Audit {
     }
 
     /// Writes an event into the node's own log. There, a line for each connection would hide the others.
-    fn to_log(&self, event: Event, Actor { user, impersonated, client }: Actor<'_>, what: &str) {
+    fn to_log(&self, line: &Line<'_>) {
+        let Line { event, actor: Actor { user, impersonated, client }, what, change, .. } = *line;
+        let change = change.map(ToString::to_string);
         let client = client.map(|client| client.to_string());
         let suppressed = match event {
             Event::LogonFailed | Event::Forbidden => self.refusals.due(),
@@ -217,7 +246,7 @@ impl Audit {
         };
         match suppressed {
             Some(suppressed) => {
-                tracing::info!(target: "audit", ?event, user, impersonated, client, what, suppressed, "audit")
+                tracing::info!(target: "audit", ?event, user, impersonated, client, what, change, suppressed, "audit")
             }
             None => tracing::debug!(target: "audit", ?event, user, impersonated, client, what, "audit"),
         }

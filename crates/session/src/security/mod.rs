@@ -35,7 +35,7 @@ pub mod principal;
 pub mod redaction;
 
 pub use self::attempts::network_of;
-pub use self::audit::{Actor, Audit, Event};
+pub use self::audit::{Actor, Audit, AuditedChange, Event};
 pub use self::authority::Authority;
 pub use self::connection_throttle::ConnectionThrottle;
 pub use self::identity::{Identity, may_access};

@@ -26,8 +26,8 @@ const COSTS: Costs = Costs { memory_kib: 19 * 1024, passes: 2, lanes: 1 };
 const QUICK_COSTS: Costs = Costs { memory_kib: 8, passes: 1, lanes: 1 };
 /// A stored hash with higher costs is refused. An administrator can store any hash, and checking one must not use
 /// up the memory of the node.
-const MEMORY_KIB_MAX: u32 = 256 * 1024;
-const PASSES_MAX: u32 = 64;
+const MEMORY_KIB_MAX: u32 = 64 * 1024;
+const PASSES_MAX: u32 = 10;
 const SALT_BYTES: usize = 16;
 const HASH_BYTES: usize = 32;
 /// How long a right password is remembered.

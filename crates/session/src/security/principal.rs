@@ -51,8 +51,7 @@ impl Logon {
     pub fn is_current(&self, catalog: &SystemCatalog) -> bool {
         match (catalog.users.get(&self.name), &self.account) {
             (Some(user), Some((id, epoch))) => user.id == *id && user.session_epoch == *epoch,
-            (None, Some(_)) => false,
-            (user, None) => user.is_none_or(|user| user.session_epoch == 0 && !user.is_suspended),
+            (user, account) => user.is_none() && account.is_none(),
         }
     }
 

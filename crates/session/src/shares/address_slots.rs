@@ -51,21 +51,22 @@ pub struct AddressSlot {
     address: Option<IpAddr>,
     number: u64,
     closing: Arc<Notify>,
+    /// Whether another connection was closed for this one.
+    pub(super) has_evicted: bool,
 }
 
 impl AddressSlots {
     /// Gives a place to a new connection, and closes another one if there are `capacity` already.
     pub fn arrive(self: &Arc<Self>, peer: Option<SocketAddr>, capacity: u64) -> AddressSlot {
         let mut state = self.0.lock();
-        if state.count >= capacity
-            && let Some(evicted) = state.evict()
-        {
+        let has_evicted = state.count >= capacity;
+        if has_evicted && let Some(evicted) = state.evict() {
             evicted.notify_one();
         }
         (state.arrivals, state.count) = (state.arrivals + 1, state.count + 1);
         let (address, number, closing) = (network_of(peer), state.arrivals, Arc::new(Notify::new()));
         state.open.entry(address).or_default().insert(number, Arc::clone(&closing));
-        AddressSlot { slots: Arc::clone(self), address, number, closing }
+        AddressSlot { slots: Arc::clone(self), address, number, closing, has_evicted }
     }
 }
 

@@ -72,20 +72,28 @@ impl Connections {
     pub fn arrive(self: &Arc<Self>, peer: Option<SocketAddr>) -> Arc<ClientConnection> {
         self.metrics.open.fetch_add(1, Ordering::Relaxed);
         let free = self.logged_on.capacity.saturating_sub(self.logged_on.used());
+        let slot = self.logging_on.arrive(peer, free.saturating_add(LOGON_RESERVE));
+        if slot.has_evicted {
+            self.note_refusal(self.why_full);
+        }
         let memory = TenantMemory::new(&self.shares, &Arc::default());
         Arc::new(ClientConnection {
             all: Arc::clone(self),
-            slot: self.logging_on.arrive(peer, free.saturating_add(LOGON_RESERVE)),
+            slot,
             held: Mutex::new(ConnectionUsage { permit: None, memory, received_bytes: 0 }),
         })
     }
 
-    fn refusal(&self, tenant: &Tenant) -> Failure {
-        let why = format!("{}.{}", self.why_full, tenant.describe_shares().unwrap_or_default());
+    fn note_refusal(&self, why: &str) {
         self.metrics.refused.fetch_add(1, Ordering::Relaxed);
         if let Some(suppressed) = self.refusals.due() {
             tracing::warn!(suppressed, "a connection was refused: {why}");
         }
+    }
+
+    fn refusal(&self, tenant: &Tenant) -> Failure {
+        let why = format!("{}.{}", self.why_full, tenant.describe_shares().unwrap_or_default());
+        self.note_refusal(&why);
         Failure::new(
             "Neo.TransientError.Request.NoThreadsAvailable",
             "51N73",

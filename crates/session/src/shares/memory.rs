@@ -10,10 +10,13 @@ use parking_lot::Mutex;
 use samyama_exec::{ExecError, Growth, SharedMemory};
 
 use super::Shares;
+use super::quota::Permit;
 use super::tenant::Tenant;
 
 /// What a session holds is rounded down to a multiple of this, so that small statements write no shared counter.
 const STEP_BYTES: usize = 64 << 10;
+/// A compilation that needs no more than this reserves nothing. Only four run at a time.
+const COMPILE_BYTES_FREE: usize = 1 << 20;
 /// Shares are taken of at least this part of the limit, so that a tenant can still read and delete when the graphs are full.
 const AVAILABLE_PERCENT_MIN: u64 = 5;
 
@@ -32,11 +35,14 @@ pub struct Charge {
     bytes: usize,
 }
 
-/// Counts rows on their way to a client until it is dropped.
-pub struct Unsent {
+/// Memory that is taken before it is used. Dropping it gives the memory back.
+pub struct Reservation {
     memory: Arc<TenantMemory>,
     bytes: usize,
 }
+
+/// Counts rows on their way to a client until it is dropped.
+pub struct Unsent(Reservation);
 
 impl TenantMemory {
     pub fn new(shares: &Arc<Shares>, tenant: &Arc<Tenant>) -> Arc<Self> {
@@ -58,11 +64,37 @@ impl TenantMemory {
     /// # Errors
     /// No memory is left for these rows.
     pub fn unsent(self: &Arc<Self>, bytes: usize) -> Result<Unsent, ExecError> {
-        if !self.take(bytes) {
-            return Err(self.refusal());
-        }
+        let reservation = self.reserve(bytes)?;
         self.shares.unsent_bytes.fetch_add(bytes, Ordering::Relaxed);
-        Ok(Unsent { memory: Arc::clone(self), bytes })
+        Ok(Unsent(reservation))
+    }
+
+    /// Returns the user, if that one is held to a share.
+    pub fn limited_user(&self) -> Option<&Arc<str>> {
+        Some(&self.tenant.user.as_ref().filter(|_| !self.tenant.is_administrator)?.name)
+    }
+
+    /// Waits for the tenant's turn at the planner, and reserves the memory of a compilation.
+    ///
+    /// # Errors
+    /// The text is long, and that memory is not left. Short texts always pass, so that a full node can be repaired.
+    pub async fn reserve_compilation(
+        self: &Arc<Self>,
+        bytes: usize,
+    ) -> Result<(Option<Permit>, Option<Reservation>), ExecError> {
+        let permit = match self.limited_user() {
+            Some(_) => Some(self.shares.compilations.acquire(&self.tenant).await),
+            None => None,
+        };
+        Ok((permit, (bytes > COMPILE_BYTES_FREE).then(|| self.reserve(bytes)).transpose()?))
+    }
+
+    fn reserve(self: &Arc<Self>, bytes: usize) -> Result<Reservation, ExecError> {
+        if self.take(bytes) {
+            Ok(Reservation { memory: Arc::clone(self), bytes })
+        } else {
+            Err(self.refusal())
+        }
     }
 
     /// Also returns whether the usage of the tenant has grown.
@@ -169,7 +201,12 @@ impl Drop for Charge {
 
 impl Drop for Unsent {
     fn drop(&mut self) {
-        self.memory.shares.unsent_bytes.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.0.memory.shares.unsent_bytes.fetch_sub(self.0.bytes, Ordering::Relaxed);
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
         self.memory.give_back(self.bytes);
     }
 }

@@ -105,8 +105,11 @@ pub(super) fn binary<'a>(
             Some(test_strings(a, rows, |text| finder.find(text.as_bytes()).is_some()))
         }
         (B::Regex, ChunkColumn::Same(Value::String(pattern))) => {
-            let regex = context.whole_string_regex(pattern)?;
-            Some(test_strings(a, rows, |text| regex.is_match(text)))
+            let test = |row| match a.cell(row) {
+                Cell::String(text) => context.matches_regex(text, pattern).map(Some),
+                _ => Ok(None),
+            };
+            Some(ChunkColumn::Booleans((0..rows).map(test).collect::<Result<_>>()?))
         }
         (B::In, _) => {
             let is_in = |row| {

@@ -1,6 +1,7 @@
 //! Functions of APOC on lists, strings, maps and node degrees. The results are those of APOC 5.26. Where APOC
 //! returns elements in the order of a hash table, these functions keep the order of the first list.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use samyama_graph::compare::order;
@@ -205,11 +206,11 @@ fn map_of(pairs: impl IntoIterator<Item = (Value, Value)>) -> Value {
 }
 
 fn merged(function: &str, maps: &[Value]) -> Result<Value, ExecError> {
-    let mut all = Map::new();
+    let mut pairs = BTreeMap::new();
     for one in maps {
-        map(function, one)?.iter().for_each(|(key, value)| all.insert(Arc::clone(key), value.clone()));
+        pairs.extend(map(function, one)?.iter().map(|(key, value)| (Arc::clone(key), value.clone())));
     }
-    Ok(all.into())
+    Ok(Map::from_pairs(pairs).into())
 }
 
 /// Reads a filter such as `KNOWS`, `KNOWS>`, `<KNOWS`, `>` or `<`. Returns the directions and the

@@ -65,6 +65,7 @@ impl Function {
             return Ok(Value::Null);
         }
         let result = (self.body)(arguments, context)?;
+        arguments.iter().chain([&result]).try_for_each(|value| context.check_if_long(value))?;
         check_new(&result)?;
         Ok(result)
     }

@@ -51,7 +51,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     }),
     // Removes entries from a map: those with a null value, with one of the keys, or with one of the values. A
     // value also matches a string that equals its text.
-    strict("apoc.map.clean", 3..=3, |a, _| {
+    strict("apoc.map.clean", 3..=3, |a, context| {
         let [Value::Map(map), Value::List(keys), Value::List(values)] = a else {
             return Err(wrong_type("apoc.map.clean", "a Map and two Lists", &Value::from(a.to_vec())));
         };
@@ -63,8 +63,11 @@ pub(super) static FUNCTIONS: &[Function] = &[
                 })
         };
         let mut clean = Map::new();
-        for (key, value) in map.iter().filter(|(key, value)| !is_unwanted(key, value)) {
-            clean.insert(key.clone(), value.clone());
+        for (key, value) in map.iter() {
+            context.check()?;
+            if !is_unwanted(key, value) {
+                clean.insert(key.clone(), value.clone());
+            }
         }
         Ok(Value::from(clean))
     }),

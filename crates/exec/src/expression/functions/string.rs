@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use rustc_hash::FxHashSet;
 use samyama_graph::Value;
 use smallvec::{SmallVec, smallvec};
 use unicode_normalization::UnicodeNormalization as _;
@@ -10,6 +11,7 @@ use unicode_normalization::UnicodeNormalization as _;
 use super::{Function, strict, string_argument, whole_argument, wrong_type};
 use crate::ExecError;
 use crate::expression::Context;
+use crate::limits::QUICK_OPERAND_LENGTH_MAX;
 
 pub(super) static FUNCTIONS: &[Function] = &[
     strict("tolower", 1..=1, |a, _| string_argument("toLower", &a[0]).map(lower_case)),
@@ -107,7 +109,8 @@ fn substring(arguments: &[Value], _: &mut Context<'_>) -> Result<Value, ExecErro
 fn trim(function: &str, arguments: &[Value], start: bool, end: bool) -> Result<Value, ExecError> {
     let mut text = string_argument(function, &arguments[0])?;
     let unwanted = arguments.get(1).map(|characters| string_argument(function, characters)).transpose()?;
-    let is_unwanted = |c: char| unwanted.map_or(c.is_whitespace(), |unwanted| unwanted.contains(c));
+    let unwanted: Option<FxHashSet<char>> = unwanted.map(|text| text.chars().collect());
+    let is_unwanted = |c: char| unwanted.as_ref().map_or(c.is_whitespace(), |unwanted| unwanted.contains(&c));
     if start {
         text = text.trim_start_matches(is_unwanted);
     }
@@ -191,7 +194,13 @@ fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecEr
     }
     let mut parts = Vec::new();
     let (mut part_start, mut at) = (0, 0);
+    let (step_bytes, mut compared_bytes) = (delimiters.iter().map(|one| one.len()).sum::<usize>(), 0);
     while let Some(c) = text[at..].chars().next() {
+        compared_bytes += step_bytes;
+        if compared_bytes > QUICK_OPERAND_LENGTH_MAX {
+            context.check()?;
+            compared_bytes = 0;
+        }
         match delimiters.iter().find(|delimiter| text[at..].starts_with(**delimiter)) {
             Some(delimiter) => {
                 parts.push(Value::from(&text[part_start..at]));

@@ -36,7 +36,11 @@ use self::generations::Generations;
 use super::catalog;
 use super::frontend::{CompileError, CompileRequest};
 use super::planner::Planner;
-use crate::limits::{THREAD_PLAN_KEY_BYTES_MAX, THREAD_PLANS_MAX, THREAD_PLANS_QUESTIONS};
+use crate::limits::{
+    COMPILE_BYTES_PER_BYTE, COMPILE_BYTES_PER_TOKEN, THREAD_PLAN_KEY_BYTES_MAX, THREAD_PLANS_MAX,
+    THREAD_PLANS_QUESTIONS,
+};
+use crate::shares::memory::TenantMemory;
 
 /// A plan, with what one text adds to it. It is passed on in one `Arc`, because everybody who runs it counts
 /// a reference.
@@ -241,12 +245,13 @@ impl PlanCache {
         Some(prepared)
     }
 
-    /// Returns the plan of a query on this graph, and compiles it if necessary.
+    /// Returns the plan of a query on this graph, and compiles it if necessary, within the shares of `payer`.
     pub async fn prepare(
         &self,
         text: &Arc<str>,
         parameters: &Map,
         graph: &Graph,
+        payer: Option<&Arc<TenantMemory>>,
     ) -> Result<Arc<Prepared>, CompileError> {
         let mut key = String::with_capacity(text.len() + 64);
         let epoch = self.push_environment(&mut key, parameters, graph);
@@ -267,7 +272,16 @@ impl PlanCache {
             return Ok(prepared.on(graph));
         }
         self.metrics.misses.fetch_add(1, Ordering::Relaxed);
-        self.compile_once(key, stripped_key, text, parameters, graph, epoch, stripped).await
+        let tokens = if stripped.tokens.is_empty() { text.len() } else { stripped.tokens.len() };
+        let bytes = tokens * COMPILE_BYTES_PER_TOKEN + text.len() * COMPILE_BYTES_PER_BYTE;
+        let _reserved = match payer {
+            Some(payer) => {
+                Some(payer.reserve_compilation(bytes).await.map_err(|error| CompileError::of_limit(&error))?)
+            }
+            None => None,
+        };
+        let user = payer.and_then(|payer| payer.limited_user()).cloned();
+        self.compile_once(key, stripped_key, text, parameters, graph, epoch, stripped, user).await
     }
 
     /// Compiles a text, or waits for the compilation of the same text that is under way.
@@ -281,12 +295,13 @@ impl PlanCache {
         graph: &Graph,
         epoch: u64,
         stripped: strip::Stripped,
+        user: Option<Arc<str>>,
     ) -> Result<Arc<Prepared>, CompileError> {
         let flight = Arc::clone(self.in_flight.lock().entry(key.as_str().into()).or_default());
         let _landing = InFlightGuard { cache: self, key: &key };
         let result = flight
             .get_or_init(|| async {
-                let (plan, document) = self.compile(text, &stripped, parameters, graph, epoch).await?;
+                let (plan, document) = self.compile(text, &stripped, parameters, graph, epoch, user).await?;
                 let places = notifications::places(plan.notifications(), &stripped.tokens);
                 // The decoded plan takes several times as much memory as its document, and both are kept.
                 let bytes = document.len() * 7;
@@ -313,6 +328,7 @@ impl PlanCache {
         parameters: &Map,
         graph: &Graph,
         epoch: u64,
+        user: Option<Arc<str>>,
     ) -> Result<(Arc<Plan>, Arc<[u8]>), CompileError> {
         let started = std::time::Instant::now();
         let procedures = Arc::clone(&self.procedures.lock());
@@ -320,6 +336,7 @@ impl PlanCache {
             .map_err(|error| CompileError::internal(error.to_string()))?;
         let request = CompileRequest {
             text: Arc::clone(text),
+            user,
             literals: stripped.spans.clone(),
             parameter_types: parameters
                 .iter()

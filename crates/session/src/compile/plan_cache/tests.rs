@@ -69,7 +69,7 @@ impl Bench {
     }
 
     async fn get(&self, text: &str, parameters: &Map, graph: &View) -> Result<Arc<Prepared>, CompileError> {
-        self.cache.prepare(&Arc::from(text), parameters, graph).await
+        self.cache.prepare(&Arc::from(text), parameters, graph, None).await
     }
 }
 
@@ -177,7 +177,7 @@ async fn a_thread_keeps_some_plans_and_finds_the_others_all_the_same() {
     let (bench, graph) = (Bench::new(1 << 24), View::default());
     let texts: Vec<Arc<str>> = (0..2 * THREAD_PLANS_MAX).map(|i| Arc::from(format!("RETURN {i}"))).collect();
     for text in &texts {
-        bench.cache.prepare(text, &Map::new(), &graph).await.expect("compiles");
+        bench.cache.prepare(text, &Map::new(), &graph, None).await.expect("compiles");
     }
     for _ in 0..2 {
         for text in &texts {

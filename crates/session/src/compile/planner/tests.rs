@@ -45,11 +45,30 @@ impl Frontend for Endless {
 fn request(text: &str) -> CompileRequest {
     CompileRequest {
         text: text.into(),
+        user: None,
         literals: Vec::new(),
         parameter_types: Vec::new(),
         catalog: Arc::from([]),
         procedures: Arc::from([]),
     }
+}
+
+#[tokio::test]
+async fn one_user_leaves_a_thread_for_the_longer_texts_of_another() {
+    let (frontend, planner) = start();
+    let long = |text: &str, length, user: &str| CompileRequest {
+        user: Some(user.into()),
+        ..request(&format!("{text:length$}"))
+    };
+    let mut endless = std::pin::pin!(futures_util::future::join_all(
+        (0..4).map(|_| planner.compile(long("endless", 20_000, "eve")))
+    ));
+    tokio::select! {
+        biased;
+        _ = &mut endless => panic!("the other text has waited for them"),
+        compiled = planner.compile(long("long", 30_000, "ada")) => assert!(compiled.is_ok()),
+    }
+    assert!(frontend.under_way.lock().len() <= 1);
 }
 
 fn start() -> (Arc<Endless>, Planner) {
