@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-/// The largest message from a client that has not authenticated yet, in bytes.
-pub const MESSAGE_BYTES_MAX_BEFORE_AUTHENTICATION: usize = 32 * 1024;
+/// The largest message from a client that has not authenticated yet, in bytes. A token may have 32 KiB.
+pub const MESSAGE_BYTES_MAX_BEFORE_AUTHENTICATION: usize = 36 * 1024;
 
 /// The largest message from an authenticated client, in bytes.
 pub const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;

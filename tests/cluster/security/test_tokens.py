@@ -156,7 +156,7 @@ def test_other_tokens_are_refused(node: Node, provider: Provider) -> None:
         "with another body": f"{head}.{provider.token('neo4j').split('.')[1]}.{signature}",
         "without parts": "token",
         "empty": "",
-        "long": "x" * 60_000,
+        "long": "x" * 34_000,
     }.items():
         assert refusal(node, bearer(token)) == "Unauthorized", name
     told = {

@@ -17,6 +17,8 @@ use super::tenant::Tenant;
 const STEP_BYTES: usize = 64 << 10;
 /// A compilation that needs no more than this reserves nothing. Only four run at a time.
 const COMPILE_BYTES_FREE: usize = 1 << 20;
+/// A large graph leaves this much more, because its snapshots need memory while they are written.
+const SNAPSHOT_MARGIN_BYTES: u64 = 32 << 20;
 /// Shares are taken of at least this part of the limit, so that a tenant can still read and delete when the graphs are full.
 const AVAILABLE_PERCENT_MIN: u64 = 5;
 
@@ -130,8 +132,9 @@ impl TenantMemory {
         if let Some(quota) = quota.filter(|quota| size > **quota) {
             return Some(format!("{quota} bytes (shares.bytes_by_database)"));
         }
+        let headroom = memory.headroom() - (size / 4).min(SNAPSHOT_MARGIN_BYTES).cast_signed();
         let fits = |held: u64| {
-            size <= database.share_of((growth.graph_bytes + held).saturating_add_signed(memory.headroom()))
+            size <= database.share_of((growth.graph_bytes + held).saturating_add_signed(headroom))
         };
         // What statements hold is given back soon, and must not stop a graph.
         (!fits(0) && !fits(memory_usage.lock().total)).then(|| {

@@ -168,7 +168,8 @@ impl Scheduler for TenantScheduler {
     fn checkpoint(&self) -> Duration {
         match (self.limited_now(), CHARGED.get()) {
             (None, _) => CHARGED.set(None),
-            (Some(now), Some((since, _))) if now < since + TIME_SLICE => {}
+            // A write passes several threads, and none of them should wait for the end of this slice.
+            (Some(now), Some((since, _))) if now < since + TIME_SLICE => std::thread::yield_now(),
             (Some(now), _) => {
                 let pause = self.charge(now);
                 // The next slice begins after the pause.
