@@ -132,6 +132,9 @@ estimates: build ## where the planner misjudges numbers of rows by more than ten
 fuzz: build ## long: an hour of texts for the Cypher front end; MINUTES, SEED
 	@$(BIN)/python -m tests.language.fuzz --minutes $(MINUTES) --seed $(SEED)
 
+large-arguments: build ## long: calls that need far more memory or time than their limits allow (Linux); ONLY='words json'
+	@$(BIN)/python -m tests.language.hostile.large_arguments $(ONLY)
+
 fuzz-parsers: setup ## long: every Rust parser of foreign bytes under libFuzzer, on a small stack; MINUTES for each, ONLY='json csv' (needs a C++ compiler)
 	@$(BIN)/python tools/fuzz_parsers.py --minutes $(MINUTES) $(ONLY)
 

@@ -32,3 +32,8 @@ pub const REGEX_UNICODE_SETS_MAX: usize = 64;
 
 /// How many steps of a loop may pass before the clock and the cancel flag are checked again.
 pub(crate) const STEPS_PER_CHECK: usize = 1_024;
+
+/// Maximum length of a pattern for dates in bytes.
+pub const DATE_PATTERN_BYTES_MAX: usize = 4 << 10;
+/// Maximum length in bytes of the name of a new label, type, property key, index or constraint.
+pub const NAME_BYTES_MAX: usize = 16_383;

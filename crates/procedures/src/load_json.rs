@@ -4,7 +4,7 @@
 use std::io::Read as _;
 
 use samyama_exec::ExecError;
-use samyama_exec::expression::functions::json::from_json;
+use samyama_exec::expression::functions::json::{from_json, parsed_bytes};
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Action, Map, Value};
 
@@ -18,9 +18,6 @@ pub const PROCEDURES: &[Native] = &[Native {
     privileges: &[Action::Load],
     ..Native::read(load)
 }];
-
-/// Estimated memory of a parsed document, as a multiple of its text.
-const GROWTH: usize = 8;
 
 fn load(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let [Value::String(url), path, _] = arguments else {
@@ -38,15 +35,18 @@ fn load(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let ended = |error: ExecError| wait_limits.check().err().unwrap_or(error);
     let mut file = context.open_file(url).map_err(ended)?;
     let refuse = |why: String| ended(ExecError::call_failed("procedure", "apoc.load.json", &why));
-    let mut text = Vec::new();
+    let (mut text, mut bytes) = (Vec::new(), 0);
     let mut piece = vec![0; 1 << 16];
     loop {
         wait_limits.check()?;
         match file.read(&mut piece).map_err(|error| refuse(format!("{url}: {error}")))? {
             0 => break,
-            read => text.extend_from_slice(&piece[..read]),
+            read => {
+                text.extend_from_slice(&piece[..read]);
+                bytes += read + parsed_bytes(&piece[..read]);
+            }
         }
-        context.ensure_memory(text.len().saturating_mul(GROWTH))?;
+        context.ensure_memory(bytes)?;
     }
     let mut found = Vec::new();
     for document in serde_json::Deserializer::from_slice(&text).into_iter::<serde_json::Value>() {

@@ -11,6 +11,7 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use samyama_api::RecordSink;
+use samyama_exec::expression::value_bytes;
 use samyama_exec::procedure::{
     Declaration, Procedure, ProcedureContext, ProcedureRegistry, ProcedureRows, RowCursor,
 };
@@ -130,6 +131,8 @@ impl Procedure for PythonProcedure {
         arguments: &[Value],
         context: &mut dyn ProcedureContext,
     ) -> Result<Box<dyn RowCursor>, ExecError> {
+        // Python gets a copy of each part of an argument, also if the parts are shared here.
+        context.ensure_memory(2 * arguments.iter().map(value_bytes).sum::<usize>())?;
         let pure_call =
             self.declaration.is_deterministic.then(|| format!("{}{arguments:?}", self.declaration.name));
         if let Some((earlier, rows)) = &*context.caller().waits.pure_call.lock()

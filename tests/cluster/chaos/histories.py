@@ -124,6 +124,8 @@ def record_history(
                 driver.execute_query(f"CREATE DATABASE `{name}` IF NOT EXISTS WAIT")
             for statement in SETUP:
                 driver.execute_query(statement, parameters, database_=name)
+    # A stale read on a follower must find its counter.
+    cluster.wait_equal()
     counters = list(range(parameters["counter_from"], parameters["counter_to"] + 1))
     specification = RegisterSpecification(
         seed=seed,

@@ -69,6 +69,24 @@ _WRAPPERS = {
 
 HOSTILE = (
     Hostile("a list of ten thousand million", "RETURN size(range(1, 10000000000)) AS s", "memory"),
+    Hostile(
+        "JSON of many small lists",
+        "RETURN size(apoc.convert.fromJsonList($s)) AS s",
+        "memory",
+        {"s": f"[{'[[[[1]]]],' * 200_000}1]"},
+    ),
+    Hostile(
+        "a long pattern for dates",
+        "RETURN apoc.date.format(0, 'ms', $s) AS s",
+        "bad argument",
+        {"s": "d " * 5_000},
+    ),
+    Hostile(
+        "a long name of an index",
+        "CREATE INDEX $s FOR (n:N) ON (n.i)",
+        "bad argument",
+        {"s": "d" * 20_000},
+    ),
     Hostile("a list without bounds", f"RETURN range({-(2**63)}, {2**63 - 1}) AS l", "memory"),
     Hostile(
         "rows without end", "UNWIND range(1, 1000000000000) AS x RETURN count(x) AS c", "either"

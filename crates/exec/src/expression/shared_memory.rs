@@ -84,7 +84,7 @@ impl<'a> Share<'a> {
             Some(left @ 1..) => left,
             _ => {
                 self.memory.check_growth(Growth {
-                    graph_bytes: graph.size_bytes(),
+                    graph,
                     statement_bytes: growth + next,
                     next_bytes: counted,
                 })?;

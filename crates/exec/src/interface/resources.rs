@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
-use samyama_graph::{Map, Value};
+use samyama_graph::{Graph, Map, Value};
 
 use super::WaitLimits;
 use super::procedure::ProcedureRegistry;
@@ -164,10 +164,10 @@ pub trait SpillFile {
 }
 
 /// How much a statement wants to add to a graph.
-#[derive(Clone, Copy, Debug)]
-pub struct Growth {
-    /// The size of the graph, with the changes of the transaction so far.
-    pub graph_bytes: u64,
+#[derive(Clone, Copy)]
+pub struct Growth<'g> {
+    /// The graph, with the changes of the transaction so far.
+    pub graph: &'g Graph,
     /// What the statement has added, with what it may add before it asks again.
     pub statement_bytes: usize,
     /// What its next change adds.
@@ -181,7 +181,7 @@ pub trait SharedMemory: Send + Sync {
     fn give_back(&self, bytes: usize);
     /// # Errors
     /// The graph may not grow by that much.
-    fn check_growth(&self, growth: Growth) -> Result<(), ExecError>;
+    fn check_growth(&self, growth: Growth<'_>) -> Result<(), ExecError>;
     /// Counts a statement that fails because `take` gave it nothing, and returns its error.
     fn refusal(&self) -> ExecError;
     /// Returns the number of statements that wait for memory. The statements count themselves.

@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 
 use crate::fulltext::{texts, words};
+use crate::index::Index;
 use crate::index::schema_catalog::Numbers;
 use crate::index::trigrams::TEXT_BYTES_MAX;
 use crate::{Effect, EntityKind, Graph, IndexDefinition, IndexKind, KeyId, Value};
@@ -19,10 +20,24 @@ const WORD_BYTES: usize = 220;
 /// `WORD_LENGTH` bytes.
 const UNCOUNTED_BYTES_MAX: usize = 1_024;
 const WORD_LENGTH: usize = 7;
+/// The words of a text are counted in pieces of this size.
+const PIECE_BYTES: usize = 256 << 10;
+/// While a text is indexed, all its words are in memory and take up to this many times its size. That matters for long texts.
+const ANALYSIS_FACTOR: usize = 24;
 /// What a vector takes in an index apart from one byte for each number: mostly the links to its neighbours.
 const VECTOR_BYTES: usize = 300;
 
 impl Graph {
+    /// Returns about how much memory all indexes take. The time grows with their number.
+    pub fn index_bytes(&self) -> u64 {
+        let bytes = |index: &Index| {
+            let has_words = matches!(index.definition.kind, IndexKind::Fulltext { .. } | IndexKind::Text);
+            index.statistics().0 * (if has_words { WORD_BYTES } else { ENTRY_BYTES / 2 }) as u64
+                + index.definition.name.len() as u64
+        };
+        self.indexes.iter().map(bytes).sum()
+    }
+
     /// Returns about how many bytes the indexes grow at most while an effect is applied.
     pub fn index_growth_bytes(&self, effect: &Effect) -> usize {
         let of_type = |type_id| self.indexes.about(std::iter::once(EntityKind::Relationship(type_id)));
@@ -81,9 +96,13 @@ impl Graph {
 fn value_bytes(kind: &IndexKind, value: &Value) -> usize {
     match (kind, value) {
         (_, Value::Null) => 0,
-        (IndexKind::Fulltext { analyzer, .. }, _) => {
-            texts(value).into_iter().map(|text| WORD_BYTES * (1 + different_words(analyzer, text))).sum()
-        }
+        (IndexKind::Fulltext { analyzer, .. }, _) => texts(value)
+            .into_iter()
+            .map(|text| {
+                WORD_BYTES * (1 + different_words(analyzer, text))
+                    + ANALYSIS_FACTOR * text.len().saturating_sub(PIECE_BYTES)
+            })
+            .sum(),
         (IndexKind::Text, Value::String(text)) if text.len() <= TEXT_BYTES_MAX => {
             ENTRY_BYTES + TRIGRAM_BYTES * text.len()
         }
@@ -96,7 +115,6 @@ fn value_bytes(kind: &IndexKind, value: &Value) -> usize {
 /// Returns about how many different words a text has. It is cut into pieces first, so that counting takes little memory. A word
 /// that occurs in several pieces counts several times.
 fn different_words(analyzer: &str, mut text: &str) -> usize {
-    const PIECE_BYTES: usize = 256 << 10;
     if text.len() <= UNCOUNTED_BYTES_MAX {
         return text.len().div_ceil(WORD_LENGTH);
     }

@@ -11,6 +11,8 @@ use samyama_exec::ExecError;
 
 /// Maximum nesting depth of parentheses.
 const DEPTH_MAX: usize = 32;
+/// Maximum length of a query. Parsed, it takes fifty times as much memory.
+const TEXT_BYTES_MAX: usize = 64 << 10;
 const RANGE_FORM: &str = "a range is written [a TO b] or {a TO b}";
 
 #[derive(Clone, Debug, PartialEq)]
@@ -62,6 +64,9 @@ struct Parser<'a> {
 }
 
 pub(crate) fn parse(text: &str) -> Result<Query, ExecError> {
+    if text.len() > TEXT_BYTES_MAX {
+        return Err(refused(format!("it is longer than {TEXT_BYTES_MAX} bytes")));
+    }
     let mut parser = Parser { rest: text.chars().peekable(), depth: 0 };
     let query = parser.clauses(None)?;
     match parser.rest.peek() {

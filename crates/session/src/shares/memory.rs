@@ -123,19 +123,22 @@ impl TenantMemory {
     }
 
     /// Returns the limit that the graph would pass, if there is one.
-    fn exceeded_size_limit(&self, growth: Growth) -> Option<String> {
+    fn exceeded_size_limit(&self, growth: Growth<'_>) -> Option<String> {
         let (database, Shares { settings, memory, memory_usage, .. }) =
             (self.tenant.database.as_ref()?, &*self.shares);
-        let size = growth.graph_bytes + growth.next_bytes as u64;
+        let (mut size, next) = (growth.graph.size_bytes(), growth.next_bytes as u64);
         let quota =
             settings.bytes_by_database.get(&*database.name).or_else(|| settings.bytes_by_database.get("*"));
-        if let Some(quota) = quota.filter(|quota| size > **quota) {
+        if let Some(quota) = quota.filter(|quota| size + next > **quota) {
             return Some(format!("{quota} bytes (shares.bytes_by_database)"));
         }
+        // Adding up the indexes takes time, and only matters when memory runs short.
+        if memory.headroom() < (memory.bytes_max / 2).cast_signed() {
+            size += growth.graph.index_bytes();
+        }
         let headroom = memory.headroom() - (size / 4).min(SNAPSHOT_MARGIN_BYTES).cast_signed();
-        let fits = |held: u64| {
-            size <= database.share_of((growth.graph_bytes + held).saturating_add_signed(headroom))
-        };
+        let fits =
+            |held: u64| size + next <= database.share_of((size + held).saturating_add_signed(headroom));
         // What statements hold is given back soon, and must not stop a graph.
         (!fits(0) && !fits(memory_usage.lock().total)).then(|| {
             format!("{} % of the memory that other databases leave (settings `shares`)", database.percent)
@@ -164,7 +167,7 @@ impl SharedMemory for TenantMemory {
         self.shares.memory_usage.lock().remove(&self.tenant, bytes as u64);
     }
 
-    fn check_growth(&self, growth: Growth) -> Result<(), ExecError> {
+    fn check_growth(&self, growth: Growth<'_>) -> Result<(), ExecError> {
         let memory = &self.shares.memory;
         let refusal = || ExecError::graph_may_not_grow(memory.bytes_max, growth.next_bytes);
         if !memory.may_grow(growth.statement_bytes) {

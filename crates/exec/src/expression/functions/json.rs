@@ -17,13 +17,32 @@ pub(super) static FUNCTIONS: &[Function] = &[
         c.memory.ensure_string(out.len())?;
         Ok(out.into())
     }),
-    strict("apoc.convert.fromjsonmap", 1..=1, |a, _| {
+    strict("apoc.convert.fromjsonmap", 1..=1, |a, c| {
+        ensure_parsed(&a[0], c)?;
         parse("apoc.convert.fromJsonMap", &a[0], |value| matches!(value, Value::Map(_) | Value::Null))
     }),
-    strict("apoc.convert.fromjsonlist", 1..=1, |a, _| {
+    strict("apoc.convert.fromjsonlist", 1..=1, |a, c| {
+        ensure_parsed(&a[0], c)?;
         parse("apoc.convert.fromJsonList", &a[0], |value| matches!(value, Value::List(_) | Value::Null))
     }),
 ];
+
+/// Estimates the memory that parsing a text needs. A small object takes a hundred times as much as its text.
+pub fn parsed_bytes(text: &[u8]) -> usize {
+    let bytes = |byte: &u8| match byte {
+        b'{' => 640,
+        b'[' => 200,
+        b',' => 64,
+        _ => 2,
+    };
+    text.iter().map(bytes).sum()
+}
+
+fn ensure_parsed(text: &Value, context: &Context<'_>) -> Result<(), ExecError> {
+    let Value::String(text) = text else { return Ok(()) };
+    context.memory.ensure(parsed_bytes(text.as_bytes()))?;
+    context.check()
+}
 
 pub(crate) fn parse(function: &str, text: &Value, fits: fn(&Value) -> bool) -> Result<Value, ExecError> {
     let text = string_argument(function, text)?;

@@ -6,7 +6,7 @@ use samyama_graph::{Map, Value, ValueType, simple_type};
 use super::text::plain;
 use super::{Function, lenient, strict, string_argument, wrong_type};
 use crate::ExecError;
-use crate::expression::Context;
+use crate::expression::{Context, value_bytes};
 
 pub(super) static FUNCTIONS: &[Function] = &[
     lenient("exists", 1..=1, |a, _| Ok(Value::Boolean(!a[0].is_null()))),
@@ -55,6 +55,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
         let [Value::Map(map), Value::List(keys), Value::List(values)] = a else {
             return Err(wrong_type("apoc.map.clean", "a Map and two Lists", &Value::from(a.to_vec())));
         };
+        context.memory.ensure(value_bytes(&a[0]))?;
         let is_unwanted = |key: &str, value: &Value| {
             value.is_null()
                 || keys.iter().any(|one| matches!(one, Value::String(one) if **one == *key))

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use samyama_graph::{Effect, KeyId, LabelId, TokenKind, TypeId, Value};
 
-use crate::expression::shared_memory::growth_of;
+use crate::expression::shared_memory::{BYTES_FREE, growth_of};
 use crate::expression::statement::is_simple;
 use crate::expression::{Context, value_bytes};
+use crate::limits::NAME_BYTES_MAX;
 use crate::operators::schema::errors;
 use crate::{Access, ExecError, Read};
 
@@ -16,6 +17,11 @@ impl Context<'_> {
         let growth = growth_of(effect);
         if growth == 0 {
             return Ok(());
+        }
+        if !matches!(effect, Effect::CreateIndex(_) | Effect::CreateConstraint { .. }) && growth > BYTES_FREE
+        {
+            // A list of one shared string is small here, and large in an index and in the log.
+            self.memory.ensure(growth)?;
         }
         let index_growth = self.graph().index_growth_bytes(effect);
         let Err(refusal) = self.memory.ensure_growth(self.graph(), growth, index_growth) else {
@@ -41,6 +47,7 @@ impl Context<'_> {
 
     /// Changes the graph and keeps the effect.
     pub(crate) fn apply(&mut self, effect: Effect) -> Result<(), ExecError> {
+        check_name(&effect)?;
         self.check_growth(&effect)?;
         let Access::Write(draft) = &mut self.access else {
             return Err(ExecError::internal("a plan that writes was run on a graph that is only read"));
@@ -167,4 +174,21 @@ pub(crate) fn check_storable(value: &Value) -> Result<(), ExecError> {
             value.type_name()
         )),
     }
+}
+
+/// Returns an error if the effect adds a name that is too long. The planner gets copies of the names.
+fn check_name(effect: &Effect) -> Result<(), ExecError> {
+    let name = match effect {
+        Effect::CreateToken { name, .. } => name,
+        Effect::CreateIndex(index) => &index.name,
+        Effect::CreateConstraint { constraint, .. } => &constraint.name,
+        _ => return Ok(()),
+    };
+    if name.len() <= NAME_BYTES_MAX {
+        return Ok(());
+    }
+    Err(ExecError::argument_error(
+        "InvalidArgumentValue",
+        format!("The name `{name:.40}…` is longer than {NAME_BYTES_MAX} bytes."),
+    ))
 }

@@ -5,6 +5,7 @@ use super::civil::{Civil, YEAR_MAX, civil_of, day_of_week, day_of_year, days_in_
 use super::invalid;
 use super::zone::{ZoneName, at_instant, instant_of, offset_seconds, offset_text, parse_offset};
 use crate::ExecError;
+use crate::limits::DATE_PATTERN_BYTES_MAX;
 
 /// The pattern that applies if none is given.
 pub(super) const DEFAULT: &str = "yyyy-MM-dd HH:mm:ss";
@@ -36,6 +37,9 @@ enum PatternToken {
 
 /// Splits a pattern into its pieces. Fails if a letter has no meaning.
 fn pieces(pattern: &str) -> Result<Vec<PatternToken>, ExecError> {
+    if pattern.len() > DATE_PATTERN_BYTES_MAX {
+        return Err(invalid(format!("A pattern for dates may have {DATE_PATTERN_BYTES_MAX} bytes")));
+    }
     let mut pieces = Vec::new();
     let mut characters = pattern.chars().peekable();
     while let Some(c) = characters.next() {
