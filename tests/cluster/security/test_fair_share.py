@@ -91,7 +91,7 @@ def test_others_are_served_and_an_administrator_can_end_it(node: Node, name: str
     with abused(node, name, 2 * CONNECTIONS_MAX):
         if name in ("sleeping_reads", "endless_reads"):
             wait_until("busy threads", lambda: node.metrics()["samyama_pool_threads_busy"] >= 16)
-        assert node.metrics()["samyama_memory_used_bytes"] < 0.9 * (400 << 20)
+        assert node.metrics()["samyama_memory_used_bytes"] < 400 << 20
         with connect(node, "good") as good, connect(node) as administrator:
             assert good.run(LONG_READ).value == 100_000
             good.begin()

@@ -84,7 +84,8 @@ where
         if failure.is_terminated() && self.input.reset_is_queued() {
             self.answer_ignored();
         } else {
-            self.answer_failure(&failure);
+            // Input that is refused interrupts the running request, and clients read only the first failure.
+            self.answer_failure(&self.input.refusal().filter(|_| failure.is_terminated()).unwrap_or(failure));
         }
         self.fail_session().await;
         RequestOutcome::Failed

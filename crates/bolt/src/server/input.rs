@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
-use samyama_api::{PipelinedStatement, ReceiveMemory};
+use samyama_api::{Failure, PipelinedStatement, ReceiveMemory};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::time::Sleep;
 
@@ -162,6 +162,15 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
     /// of no use to it.
     pub fn has_ended(&self) -> bool {
         self.end.is_some()
+    }
+
+    /// Returns the failure for a client whose input the server has stopped reading.
+    pub fn refusal(&self) -> Option<Failure> {
+        match self.end.as_ref()? {
+            End::Broken(reason) => Some(Failure::invalid_request(reason.clone())),
+            End::OutOfMemory => Some(Failure::out_of_memory()),
+            End::Closed | End::Io(_) => None,
+        }
     }
 
     /// Returns the reason why no more requests come. Call this when [`InputBuffer::next`] returns None.

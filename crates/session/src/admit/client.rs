@@ -75,7 +75,9 @@ impl ClientContext {
         }
         let principal = self.interrupt.guard(Box::pin(security.log_on(&auth, origin))).await??;
         if let Some(connection) = self.registration.connection() {
-            let tenant = self.node_context.shares.tenant(&self.node_context.catalog(), &principal, SYSTEM);
+            let catalog = self.node_context.catalog();
+            let tenant =
+                self.node_context.shares.tenant(&catalog, principal.system_rights(&catalog).as_ref(), SYSTEM);
             connection.assign(&tenant).map_err(refused)?;
         }
         self.unchecked = matches!(principal, Principal::Claimed(_)).then_some(auth);

@@ -96,7 +96,7 @@ impl SessionDatabase {
         principal: &Principal,
     ) -> Arc<Self> {
         let (shares, catalog) = (&node_context.shares, node_context.catalog());
-        let tenant = shares.tenant(&catalog, principal, &database.name);
+        let tenant = shares.tenant(&catalog, principal.system_rights(&catalog).as_ref(), &database.name);
         let (memory, scheduler) = (TenantMemory::new(shares, &tenant), TenantScheduler::new(shares, &tenant));
         let directory =
             node_context.settings.data_directory.as_deref().filter(|_| shares.spill_bytes.capacity > 0);

@@ -204,10 +204,11 @@ impl MemoryManager {
             return true;
         }
         // What the statement has added is in use already. As much again is needed to write it to the log.
-        let may_grow =
-            self.measured(|figures| figures.used().saturating_add(bytes as u64) <= self.growth_bytes_max());
-        self.growth_refused.fetch_add(u64::from(!may_grow), Ordering::Relaxed);
-        may_grow
+        self.measured(|figures| figures.used().saturating_add(bytes as u64) <= self.growth_bytes_max())
+    }
+
+    pub(crate) fn note_growth_refusal(&self) {
+        self.growth_refused.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Counts a request that has failed for lack of memory.
@@ -311,6 +312,5 @@ mod tests {
         let small = MemoryManager::new(1);
         assert!(!small.take(1));
         assert!(!small.may_grow(1), "the process uses more than that already");
-        assert_eq!(small.figures().growth_refused, 1);
     }
 }

@@ -16,6 +16,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
+use crate::shares::address_slots::network_of;
+
 /// The same numbers as in Neo4j.
 const FAILURES_MAX: u32 = 3;
 const PAUSE: Duration = Duration::from_secs(5);
@@ -99,14 +101,6 @@ impl Attempts {
         }
         Arc::clone(all.entry(guesser).or_default())
     }
-}
-
-/// Returns the address, or for IPv6 the network that belongs to one customer.
-pub fn network_of(address: Option<SocketAddr>) -> Option<IpAddr> {
-    Some(match address?.ip().to_canonical() {
-        IpAddr::V6(address) => IpAddr::V6((address.to_bits() >> 64 << 64).into()),
-        address => address,
-    })
 }
 
 #[cfg(test)]

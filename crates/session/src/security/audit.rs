@@ -18,7 +18,7 @@ use samyama_base::log_throttle::LogThrottle;
 use samyama_raft::MemberId;
 use serde::Serialize;
 
-use super::network_of;
+use crate::shares::address_slots::network_of;
 
 const NAME_BYTES_MAX: usize = 256;
 /// The longest statement, or reason for a refusal.

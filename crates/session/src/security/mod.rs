@@ -34,7 +34,6 @@ mod passwords;
 pub mod principal;
 pub mod redaction;
 
-pub use self::attempts::network_of;
 pub use self::audit::{Actor, Audit, AuditedChange, Event};
 pub use self::authority::Authority;
 pub use self::connection_throttle::ConnectionThrottle;

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use samyama_exec::ExternalUser;
-use samyama_replica::catalog::SystemCatalog;
+use samyama_graph::Rights;
+use samyama_replica::catalog::{SYSTEM, SystemCatalog};
 use serde::{Deserialize, Serialize};
 
 /// Who a client is, as far as this node knows.
@@ -70,6 +71,13 @@ impl Principal {
             Principal::Claimed(name) => name,
             Principal::User(user) => &user.name,
         }
+    }
+
+    /// Returns the rights of the user on `system`, which are none if the user is gone. Returns None if there is no user.
+    pub fn system_rights(&self, catalog: &SystemCatalog) -> Option<Rights> {
+        let user = self.user()?;
+        let rights = catalog.rights(&user.name, user.external().map(Arc::as_ref), SYSTEM);
+        Some(rights.unwrap_or_else(|| Rights::new(&user.name, SYSTEM, Vec::new(), Vec::new())))
     }
 
     pub fn user(&self) -> Option<&Logon> {

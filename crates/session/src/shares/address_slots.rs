@@ -11,8 +11,6 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::security::network_of;
-
 #[derive(Default)]
 pub struct AddressSlots(Mutex<SlotsByAddress>);
 
@@ -94,4 +92,12 @@ impl Drop for AddressSlot {
     fn drop(&mut self) {
         self.release();
     }
+}
+
+/// Returns the address, or for IPv6 the network that belongs to one customer.
+pub fn network_of(address: Option<SocketAddr>) -> Option<IpAddr> {
+    Some(match address?.ip().to_canonical() {
+        IpAddr::V6(address) => IpAddr::V6((address.to_bits() >> 64 << 64).into()),
+        address => address,
+    })
 }

@@ -19,6 +19,8 @@ const STEP_BYTES: usize = 64 << 10;
 const COMPILE_BYTES_FREE: usize = 1 << 20;
 /// A large graph leaves this much more, because its snapshots need memory while they are written.
 const SNAPSHOT_MARGIN_BYTES: u64 = 32 << 20;
+/// The part of the limit by which small graphs may pass the threshold for growth.
+const SMALL_GRAPHS_PERCENT: u64 = 6;
 /// Shares are taken of at least this part of the limit, so that a tenant can still read and delete when the graphs are full.
 const AVAILABLE_PERCENT_MIN: u64 = 5;
 
@@ -122,6 +124,29 @@ impl TenantMemory {
         fits
     }
 
+    /// Returns how far a graph of this size may pass the threshold of the node. Only small ones beside others may.
+    fn reserve_for(&self, graph_bytes: u64) -> u64 {
+        let has_share = self.tenant.database.as_ref().is_some_and(|database| database.percent < 100);
+        if has_share {
+            (self.shares.memory.bytes_max / 100 * SMALL_GRAPHS_PERCENT).saturating_sub(2 * graph_bytes)
+        } else {
+            0
+        }
+    }
+
+    /// Returns whether the node has passed the threshold for growth only because of other tenants. Their memory is estimated, so
+    /// their shares cannot rule that out.
+    fn may_pass_threshold(&self, Growth { graph, statement_bytes, .. }: Growth<'_>) -> bool {
+        let Shares { memory, memory_usage, .. } = &*self.shares;
+        let excess = (statement_bytes as u64).saturating_sub_signed(memory.headroom());
+        let of_others = self.tenant.user.as_ref().map_or(0, |_| {
+            let usage = memory_usage.lock();
+            usage.total - usage.of(&self.tenant)[0]
+        });
+        excess < of_others + self.reserve_for(graph.size_bytes() + graph.index_bytes())
+            && memory.figures().used_bytes + (statement_bytes as u64) < memory.bytes_max
+    }
+
     /// Returns the limit that the graph would pass, if there is one.
     fn exceeded_size_limit(&self, growth: Growth<'_>) -> Option<String> {
         let (database, Shares { settings, memory, memory_usage, .. }) =
@@ -140,7 +165,7 @@ impl TenantMemory {
         let fits =
             |held: u64| size + next <= database.share_of((size + held).saturating_add_signed(headroom));
         // What statements hold is given back soon, and must not stop a graph.
-        (!fits(0) && !fits(memory_usage.lock().total)).then(|| {
+        (!fits(0) && !fits(memory_usage.lock().total + self.reserve_for(size))).then(|| {
             format!("{} % of the memory that other databases leave (settings `shares`)", database.percent)
         })
     }
@@ -170,7 +195,8 @@ impl SharedMemory for TenantMemory {
     fn check_growth(&self, growth: Growth<'_>) -> Result<(), ExecError> {
         let memory = &self.shares.memory;
         let refusal = || ExecError::graph_may_not_grow(memory.bytes_max, growth.next_bytes);
-        if !memory.may_grow(growth.statement_bytes) {
+        if !memory.may_grow(growth.statement_bytes) && !self.may_pass_threshold(growth) {
+            memory.note_growth_refusal();
             return Err(refusal());
         }
         let Some(limit) = self.exceeded_size_limit(growth) else { return Ok(()) };

@@ -19,7 +19,7 @@ use std::sync::atomic::AtomicUsize;
 
 use parking_lot::Mutex;
 use samyama_config::{Config, SharesSection};
-use samyama_graph::Action;
+use samyama_graph::{Action, Rights};
 use samyama_replica::catalog::{SYSTEM, SystemCatalog};
 
 use self::processor::Processor;
@@ -29,7 +29,6 @@ use crate::limits::{
     COMPILATIONS_OF_USERS_MAX, COMPOSITES_MAX, POOL_THREADS_MAX, PYTHON_CALLS_MAX, STREAMS_WAITING_MAX,
 };
 use crate::memory::MemoryManager;
-use crate::security::principal::Principal;
 
 /// The resources of a node, with who holds how much of each.
 pub struct Shares {
@@ -72,18 +71,16 @@ impl Shares {
         })
     }
 
-    /// Returns who pays for what a client does in a database. A user who impersonates another one pays for that too.
-    pub fn tenant(&self, catalog: &SystemCatalog, principal: &Principal, database: &str) -> Arc<Tenant> {
-        let (settings, user) = (&self.settings, principal.user());
-        let rights =
-            user.and_then(|user| catalog.rights(&user.name, user.external().map(Arc::as_ref), SYSTEM));
+    /// Returns who pays for what a client does in a database. `rights` are those of its user on `system`, if it has one.
+    pub fn tenant(&self, catalog: &SystemCatalog, rights: Option<&Rights>, database: &str) -> Arc<Tenant> {
+        let settings = &self.settings;
         let has_others = catalog.standard_databases().nth(1).is_some();
         let database = Some(database).filter(|name| *name != SYSTEM);
         Arc::new(Tenant {
             is_administrator: rights.is_some_and(|rights| rights.allow(&Action::ServerManagement.into())),
-            user: user.map(|user| Holder {
-                name: Arc::clone(&user.name),
-                percent: *settings.percent_by_user.get(&*user.name).unwrap_or(&settings.user_percent),
+            user: rights.map(|Rights { user, .. }| Holder {
+                name: Arc::clone(user),
+                percent: *settings.percent_by_user.get(&**user).unwrap_or(&settings.user_percent),
             }),
             database: database.map(|name| Holder {
                 name: name.into(),
