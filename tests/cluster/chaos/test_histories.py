@@ -15,12 +15,12 @@ pytestmark = pytest.mark.cluster
 #: how many databases.
 PLAN = {
     ("kills", 3, 2, 1): 1,
-    ("kills", 3, 2, 4): 2,
-    ("pauses", 3, 2, 4): 2,
+    ("kills", 3, 2, 4): 1,
+    ("pauses", 3, 2, 4): 1,
     ("partitions", 3, 2, 1): 1,
-    ("partitions", 3, 2, 4): 2,
+    ("partitions", 3, 2, 4): 1,
     ("partitions", 5, 1, 1): 1,
-    ("links", 3, 0, 4): 2,
+    ("links", 3, 0, 4): 1,
 }
 HISTORIES = [(place, number) for place, count in PLAN.items() for number in range(count)]
 

@@ -10,7 +10,7 @@ from tests.cluster.security.tenants import administer, audit, connect, create_us
 
 from samyama.testing import Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
-from samyama.testing.bolt.connection import LOGOFF, LOGON
+from samyama.testing.bolt.connection import LOGOFF, LOGON, PULL, RUN
 
 pytestmark = pytest.mark.cluster
 
@@ -141,3 +141,13 @@ def test_settings_give_single_users_and_databases_their_shares(tmp_path: Path) -
         with pytest.raises(BoltFailure, match="bytes_by_database"):
             administer(node, create)
         administer(node, "MATCH (n) DELETE n", create)
+
+
+def test_a_client_that_sends_too_much_ahead_is_told_so(tmp_path: Path) -> None:
+    with (
+        secured(1, tmp_path, limits={"message_bytes_max": 4_096}) as cluster,
+        connect(cluster.nodes[0]) as connection,
+    ):
+        connection.send(*[(RUN, "CALL apoc.util.sleep(600000)", {}, {}), (PULL, {"n": -1})] * 1_000)
+        with pytest.raises(BoltFailure, match="sent ahead"):
+            connection.summary(), connection.summary()
