@@ -1,7 +1,9 @@
 """A user who is removed, or loses a privilege, is out: on every member, and also with what was open before."""
 
+import base64
 from collections.abc import Iterator
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
+from http.client import HTTPConnection
 from pathlib import Path
 
 import pytest
@@ -112,6 +114,29 @@ def test_batches_end(cluster: Cluster, how: str) -> None:
                 )
             ),
         )
+
+
+@pytest.mark.parametrize("path", ["/members/remove", "/seed"])
+def test_http_checks_again_when_the_body_has_arrived(cluster: Cluster, path: str) -> None:
+    create_user(node := cluster.nodes[0], "ada", "admin")
+    body, credentials = b'{"id": 9}', base64.b64encode(f"ada:{PASSWORD}".encode()).decode()
+    headers = {
+        "Authorization": f"Basic {credentials}",
+        "X-Samyama-Request": "1",
+        "Content-Length": str(len(body)),
+    }
+    with (
+        closing(HTTPConnection(node.http, timeout=60)) as connection,
+        connect(node) as administrator,
+    ):
+        connection.request("POST", path, headers=headers)
+        wait_until(
+            "the first check", lambda: any(line["what"] == f"POST {path}" for line in audit(node))
+        )
+        administrator.run("REVOKE ROLE admin FROM ada")
+        connection.send(body)
+        # On a very slow machine the body comes too late.
+        assert connection.getresponse().status in (403, 408)
 
 
 def test_connections_are_closed_on_every_member(cluster: Cluster) -> None:

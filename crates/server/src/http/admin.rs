@@ -2,7 +2,8 @@
 //! `POST /members/add`, `/members/promote` and `/members/remove` (`members.rs`), `POST /seed` (`seed.rs`),
 //! and `POST /rebuild/DATABASE`.
 //!
-//! `access.rs` has checked who asks. In addition, a request needs the header `X-Samyama-Request`. A page of another
+//! `access.rs` has checked who asks, and does so again after a body has arrived, because the client decides when that is.
+//! In addition, a request needs the header `X-Samyama-Request`. A page of another
 //! origin may only send that header if the node allows it when the browser asks, and the node never does.
 
 use std::sync::Arc;
@@ -17,6 +18,7 @@ use samyama_replica::catalog::SYSTEM;
 use samyama_session::database::Database;
 use serde_json::json;
 
+use super::access::RequestOrigin;
 use super::routes::PostRoute;
 use super::{Handlers, NOT_SERVED, json, members, refused, seed, served, text};
 use crate::limits::TRANSFER_TIMEOUT;
@@ -26,6 +28,7 @@ const PURPOSE: &str = "x-samyama-request";
 
 pub async fn answer(
     handlers: &Handlers,
+    origin: &RequestOrigin,
     route: Option<PostRoute>,
     variable: &str,
     request: Request<Incoming>,
@@ -35,8 +38,8 @@ pub async fn answer(
         return text(StatusCode::FORBIDDEN, why.into());
     }
     match route {
-        Some(PostRoute::Seed) => seed::answer(handlers, request.into_body()).await,
-        Some(PostRoute::Members) => members::answer(handlers, variable, request.into_body()).await,
+        Some(PostRoute::Seed) => seed::answer(handlers, origin, request.into_body()).await,
+        Some(PostRoute::Members) => members::answer(handlers, origin, variable, request.into_body()).await,
         Some(PostRoute::Rebuild) => rebuild(handlers, variable),
         Some(PostRoute::TransferLeadership) if variable.is_empty() => {
             transfer(served(handlers, &request), None).await

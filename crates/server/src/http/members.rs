@@ -15,6 +15,7 @@ use samyama_raft::{Change, ChangeError, NodeAddress};
 use serde::Deserialize;
 use serde_json::json;
 
+use super::access::RequestOrigin;
 use super::{Handlers, json, refused, text};
 
 pub const PATH: &str = "/members/";
@@ -44,7 +45,12 @@ struct Remove {
     id: u64,
 }
 
-pub async fn answer(handlers: &Handlers, step: &str, body: Incoming) -> Response<Full<Bytes>> {
+pub async fn answer(
+    handlers: &Handlers,
+    origin: &RequestOrigin,
+    step: &str,
+    body: Incoming,
+) -> Response<Full<Bytes>> {
     let reading = Limited::new(body, BODY_BYTES_MAX).collect();
     let body = match tokio::time::timeout(BODY_TIMEOUT, reading).await {
         Ok(Ok(body)) => body.to_bytes(),
@@ -56,6 +62,9 @@ pub async fn answer(handlers: &Handlers, step: &str, body: Incoming) -> Response
             return refused(StatusCode::REQUEST_TIMEOUT, &why, None);
         }
     };
+    if let Err(refusal) = origin.check(handlers).await {
+        return refusal;
+    }
     let change = match read(step, &body) {
         Some(Ok(change)) => change,
         Some(Err(error)) => {

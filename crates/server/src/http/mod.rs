@@ -203,7 +203,8 @@ async fn answer(
             }
         };
     };
-    let user = match RequestOrigin::of(&request, route, peer).check(handlers).await {
+    let origin = RequestOrigin::of(&request, route, peer);
+    let user = match origin.check(handlers).await {
         Ok(user) => user,
         Err(refusal) => return refusal,
     };
@@ -215,10 +216,16 @@ async fn answer(
             text(StatusCode::NOT_FOUND, format!("there are {all}\n"))
         }
         Route::Post(route) => {
-            let path = request.uri().path().to_owned();
-            let response = admin::answer(handlers, route, &variable, request).await;
-            let what = format!("POST {path}: {}", response.status());
-            handlers.node_context.security.audit.note(Event::Administration, Actor::new(&user, peer), &what);
+            let (audit, what) =
+                (&handlers.node_context.security.audit, format!("POST {}", request.uri().path()));
+            // A change goes on if its client leaves, and then has no second line.
+            audit.note(Event::Administration, Actor::new(&user, peer), &what);
+            let response = admin::answer(handlers, &origin, route, &variable, request).await;
+            audit.note(
+                Event::Administration,
+                Actor::new(&user, peer),
+                &format!("{what}: {}", response.status()),
+            );
             response
         }
         Route::OtherMethod => {

@@ -12,13 +12,18 @@ use samyama_base::panics;
 use samyama_session::node::databases::seeds;
 use tokio::sync::mpsc;
 
+use super::access::RequestOrigin;
 use super::{Handlers, json, refused};
 
 /// A client that sends nothing for this long is given up.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 const PIECES_QUEUED_MAX: usize = 16;
 
-pub async fn answer(handlers: &Handlers, mut body: Incoming) -> Response<Full<Bytes>> {
+pub async fn answer(
+    handlers: &Handlers,
+    origin: &RequestOrigin,
+    mut body: Incoming,
+) -> Response<Full<Bytes>> {
     if body.is_end_stream() {
         // The client only wants to know whether it may send a seed.
         return json("{}".into());
@@ -35,6 +40,9 @@ pub async fn answer(handlers: &Handlers, mut body: Incoming) -> Response<Full<By
         drop(sender.send(frame.into_data().unwrap_or_default()).await);
     }
     drop(sender);
+    if let Err(refusal) = origin.check(handlers).await {
+        return refusal;
+    }
     match reading.await {
         Ok(Ok(Ok(seed))) => {
             json(serde_json::json!({ "seed": handlers.node_context.seeds.keep(seed) }).to_string())
