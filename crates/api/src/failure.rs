@@ -2,6 +2,9 @@
 
 use samyama_graph::Map;
 
+/// A longer message is cut. It can quote a value of any size, and waits in memory until its client reads it.
+const MESSAGE_BYTES_MAX: usize = 16 * 1024;
+
 /// GQL statuses and their standard subconditions. Sorted by status.
 const DESCRIPTIONS: &[(&str, &str)] = &[
     ("08007", "transaction resolution unknown"),
@@ -117,12 +120,11 @@ pub struct Failure {
 
 impl Failure {
     pub fn new(code: impl Into<String>, gql_status: impl Into<String>, message: impl Into<String>) -> Self {
-        Self {
-            code: code.into(),
-            gql_status: gql_status.into(),
-            message: message.into(),
-            diagnostics: Map::new(),
+        let mut message: String = message.into();
+        if message.len() > MESSAGE_BYTES_MAX {
+            message = format!("{}…", &message[..message.floor_char_boundary(MESSAGE_BYTES_MAX)]);
         }
+        Self { code: code.into(), gql_status: gql_status.into(), message, diagnostics: Map::new() }
     }
 
     /// Creates the failure for a request that breaks the rules of the protocol.

@@ -86,7 +86,9 @@ def define_user(
         raise operation.failed("User already exists.", USER_EXISTS)
     if mode == "alter" and not before:
         raise operation.failed("User does not exist.", NO_SUCH_USER)
-    _check_name(name)
+    # A token can name its user in any way, and a suspended user of that name locks it out.
+    if operation.verb == "create" and (not is_suspended or name in ("", "*")):
+        _check_name(name)
     if is_replaced := mode == "replace" and bool(before):
         _delete(context, name, "replace")
     if is_suspended and name == current_user(context):

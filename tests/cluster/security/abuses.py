@@ -185,6 +185,16 @@ def idle_buffers(abuser: Abuser) -> None:
 
 
 @abuse
+def long_errors(abuser: Abuser) -> None:
+    query = """CALL apoc.periodic.iterate('UNWIND range(1, 100) AS i RETURN i',
+        'CALL apoc.util.validate(true, i + $s, []) RETURN 1', {batchSize: 1, params: {s: $s}})
+        YIELD total RETURN total"""
+    with connect(abuser.node, "evil") as connection:
+        assert connection.run(query, {"s": MEGABYTES}).value == 100
+    abuser.start("CALL apoc.util.validate(true, reduce(s = 'x', i IN range(1, 23) | s + s), [])")
+
+
+@abuse
 def metadata(abuser: Abuser) -> None:
     def fill(connection: BoltConnection) -> None:
         connection.begin(mode="r")

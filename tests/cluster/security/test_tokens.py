@@ -137,6 +137,13 @@ def signed_as_secret(provider: Provider, claims: dict[str, Any]) -> str:
     return f"{text}.{encode(hmac.digest(secret, text.encode(), hashlib.sha256))}"
 
 
+def test_a_user_with_any_name_can_be_locked_out(node: Node, provider: Provider) -> None:
+    auth = bearer(provider.token("f:12:Jörg L", groups=["authors"]))
+    assert ask(node, WHO, auth) == ["f:12:Jörg L"]
+    ask(node, "CREATE USER `f:12:Jörg L` SET PASSWORD 'never used' SET STATUS SUSPENDED")
+    assert refusal(node, auth) == "Unauthorized"
+
+
 def test_other_tokens_are_refused(node: Node, provider: Provider) -> None:
     admins = {"groups": ["db admins"]}
     good = provider.token("mallory", **admins)

@@ -299,12 +299,15 @@ where
     /// Sends all answers. Continues to read meanwhile, because a client may be unable to read before it has
     /// sent everything that it is sending.
     pub async fn flush(&mut self) -> Result<(), ConnectionError> {
-        {
-            let mut output = self.output.lock();
-            output.push(&mut self.messages);
-            if output.is_empty() {
-                return Ok(());
-            }
+        let output = self.output.get_mut();
+        output.push(&mut self.messages);
+        if output.is_empty() {
+            return Ok(());
+        }
+        // The session pays for records. Names of columns and plans can be large as well.
+        let is_large = output.len() > 3 * FLUSH_BYTES;
+        if is_large && !self.input.hold_unsent(output.len()) {
+            return Err(ConnectionError::OutOfMemory);
         }
         let watch = Watch {
             interrupter: None,
@@ -313,6 +316,9 @@ where
         };
         let flushing = std::pin::pin!(flush(&self.output));
         drive(&mut self.input, &self.output, watch, flushing).await?;
+        if is_large {
+            self.input.hold_unsent(0);
+        }
         Ok(())
     }
 

@@ -60,6 +60,8 @@ pub(super) struct InputBuffer<R> {
     received: Instant,
     queued_bytes: usize,
     queued_decoded_bytes: usize,
+    /// The size of a large answer that the client has not read yet.
+    unsent_bytes: usize,
     /// Counts the bytes of waiting requests and of messages that have not arrived completely.
     memory: Received,
     resets_queued: usize,
@@ -106,6 +108,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
             queue: VecDeque::new(),
             queued_bytes: 0,
             queued_decoded_bytes: 0,
+            unsent_bytes: 0,
             resets_queued: 0,
             end: None,
             ticker: None,
@@ -191,8 +194,14 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
         self.count_memory();
     }
 
+    /// Counts an answer that waits to be sent in the memory of the connection. Returns false if there is none left for it.
+    pub fn hold_unsent(&mut self, bytes: usize) -> bool {
+        self.unsent_bytes = bytes;
+        self.memory.hold(self.held_bytes())
+    }
+
     fn held_bytes(&self) -> usize {
-        self.queued_bytes + self.queued_decoded_bytes + self.dechunker.pending_bytes()
+        self.queued_bytes + self.queued_decoded_bytes + self.unsent_bytes + self.dechunker.pending_bytes()
     }
 
     /// Counts the memory of what has arrived, and ends the connection if there is none left for it.

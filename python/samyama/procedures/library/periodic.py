@@ -17,9 +17,11 @@ from samyama.procedures import EMPTY, Context, Map, ProcedureError, Row, procedu
 
 #: The number of different error messages, and of failed batches, that are returned.
 ERROR_MESSAGES_MAX = 1_000
+#: A longer message is cut, because nobody is charged for its memory.
+ERROR_CHARACTERS_MAX = 1_000
 
-#: The second query is parsed here, before the engine can refuse it for its size.
-ACTION_CHARACTERS_MAX = 1 << 20
+#: The second query is parsed here, before the engine can refuse it for the memory that this takes.
+ACTION_CHARACTERS_MAX = 1 << 15
 
 _ROW_BY_ROW = """
     UNWIND $_batch AS row
@@ -118,6 +120,7 @@ def iterate(
         while (error := context.commit(query, **values)) is not None and attempts < options.retries:
             attempts += 1
         retries += attempts
+        error = error and error[:ERROR_CHARACTERS_MAX]
         if error is not None and (error in errors or len(errors) < ERROR_MESSAGES_MAX):
             errors[error] += 1
         if (
