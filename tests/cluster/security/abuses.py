@@ -195,6 +195,18 @@ def long_errors(abuser: Abuser) -> None:
 
 
 @abuse
+def repeated_nodes(abuser: Abuser) -> None:
+    with connect(abuser.node, "evil") as connection:
+        connection.run("CREATE (:Large {text: $text})", {"text": MEGABYTES})
+    query = "MATCH (n:Large) RETURN [i IN range(1, 100) | n]"
+    connection = abuser.enter_context(connect(abuser.node, "evil"))
+    connection.send((RUN, query, {}, {}))
+    connection.summary()
+    connection.send((PULL, {"n": -1}))
+    wait_until("the answer", connection.waiting_bytes)
+
+
+@abuse
 def metadata(abuser: Abuser) -> None:
     def fill(connection: BoltConnection) -> None:
         connection.begin(mode="r")

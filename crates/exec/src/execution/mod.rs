@@ -1,12 +1,13 @@
 //! Runs a plan: `Execution::open` binds it to a graph, `next` returns the rows batch by batch,
 //! `finish` returns the effects.
 
+pub(crate) mod row_size;
 pub(crate) mod runner;
 
 use samyama_graph::{Effect, Value};
 
 use self::runner::Runner;
-use crate::expression::{Context, value_bytes};
+use crate::expression::Context;
 use crate::stack::with_room;
 use crate::{
     Access, Batch, Caller, CancelFlag, ClockAndSeed, Counters, ExecError, Limits, Parameters, Plan, PlanKind,
@@ -126,11 +127,9 @@ impl<'a> Execution<'a> {
                     break;
                 }
             }
-            for slot in &self.slots {
-                let value = &self.row[*slot];
-                batch.bytes += value_bytes(value);
-                batch.values.push(value.clone());
-            }
+            let row = self.slots.iter().map(|slot| &self.row[*slot]);
+            batch.bytes += row_size::row_bytes(row.clone(), &self.context)?;
+            batch.values.extend(row.cloned());
             batch.rows += 1;
         }
         self.batch_rows = (self.batch_rows * 2).min(BATCH_ROWS_MAX);
