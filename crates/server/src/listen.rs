@@ -31,9 +31,7 @@ pub struct BoltListener {
     connections: Arc<Connections>,
     bolt: Arc<ServerConfig>,
     encryption: Arc<Encryption>,
-
     node_context: Arc<NodeContext>,
-
     /// Limits how often connections that end with an error are logged.
     endings: LogThrottle,
 }
@@ -54,7 +52,6 @@ impl BoltListener {
         let scheme = if encryption.serves_plain() { "http" } else { "https" };
         let mut bolt = ServerConfig::new(format!("{scheme}://{}/", config.advertised().http), limits);
         bolt.zones = Arc::new(BundledZones);
-
         bolt.pages = Arc::new(WebPages::new(config.security.web_origins.clone(), Arc::clone(&node_context)));
         let connections_max = files::connections_max(config, files_max);
         let why_full = why_full(connections_max < config.limits.connections_max);
@@ -68,9 +65,7 @@ impl BoltListener {
             ),
             bolt: Arc::new(bolt),
             encryption,
-
             node_context,
-
             endings: LogThrottle::default(),
         }
     }
@@ -79,10 +74,8 @@ impl BoltListener {
     /// its clients.
     fn serve(self: &Arc<Self>, stream: PeerStream, forwarded_by: Option<u64>) {
         notice_lost_peers(stream.socket());
-
         samyama_base::polling::watch(stream.socket());
         let bolt_listener = Arc::clone(self);
-
         // At log level debug, each line about the connection names it by this span. At other levels the span
         // is off and costs nothing.
         let address = stream.socket().peer_addr().ok();

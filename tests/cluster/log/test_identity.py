@@ -16,10 +16,9 @@ from samyama.inspect import Damage, read_identity, verify
 from samyama.salvage import salvage
 from samyama.testing import Cluster, Node, StartFailed, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt.connection import ROUTE
 
 pytestmark = pytest.mark.cluster
-
-ROUTE = 0x66
 
 
 def refusal(node: Node) -> str:

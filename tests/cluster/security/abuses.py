@@ -3,7 +3,6 @@
 ``test_fair_share.py`` runs the same abuses against lower limits, and checks that no request fails.
 """
 
-import base64
 import http.client
 import itertools
 import socket
@@ -19,6 +18,7 @@ import click
 from tests.cluster.security.tenants import (
     PASSWORD,
     administer,
+    basic_auth,
     connect,
     create_user,
     logon,
@@ -76,11 +76,8 @@ def http_status(
     node: Node, user: str, path: str = "/status", source: str = SOURCE, **headers: str
 ) -> int:
     connection = http.client.HTTPConnection(node.http, timeout=60, source_address=(source, 0))
-    credentials = base64.b64encode(f"{user}:{PASSWORD}".encode()).decode()
     try:
-        connection.request(
-            "GET", path, headers={"Authorization": f"Basic {credentials}", **headers}
-        )
+        connection.request("GET", path, headers={"Authorization": basic_auth(user), **headers})
         return connection.getresponse().status
     finally:
         connection.close()

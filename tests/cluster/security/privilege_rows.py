@@ -11,9 +11,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Literal
 
+from tests.cluster.security.tenants import PASSWORD
+
 from samyama.procedures import built_in
 
-PASSWORD = "the first password"
 #: A ready hash saves the time for hashing.
 HASHED = "SET ENCRYPTED PASSWORD '$argon2id$v=19$m=19456,t=2,p=1$c2FsdHNhbHQ$aGFzaGhhc2g'"
 

@@ -1,5 +1,6 @@
 """A cluster with authentication, and plain connections of its users."""
 
+import base64
 import json
 from pathlib import Path
 from typing import Any
@@ -7,7 +8,16 @@ from typing import Any
 from samyama.testing import Cluster, Node
 from samyama.testing.bolt import BoltConnection, Reply
 
-__all__ = ["PASSWORD", "administer", "audit", "connect", "create_user", "logon", "secured"]
+__all__ = [
+    "PASSWORD",
+    "administer",
+    "audit",
+    "basic_auth",
+    "connect",
+    "create_user",
+    "logon",
+    "secured",
+]
 
 #: Every user has this password.
 PASSWORD = "the first password"
@@ -28,6 +38,11 @@ def secured(
 
 def logon(user: str, password: str = PASSWORD) -> dict[str, str]:
     return {"scheme": "basic", "principal": user, "credentials": password}
+
+
+def basic_auth(user: str) -> str:
+    """Return the value of the HTTP header ``Authorization``."""
+    return "Basic " + base64.b64encode(f"{user}:{PASSWORD}".encode()).decode()
 
 
 def connect(node: Node, user: str = "neo4j", **options: Any) -> BoltConnection:

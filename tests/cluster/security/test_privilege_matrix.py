@@ -7,7 +7,6 @@ the names and paths in turn.
 
 from __future__ import annotations
 
-import base64
 import http.client
 import json
 import re
@@ -18,7 +17,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.cluster.security.privilege_rows import PASSWORD, ROWS, SETUP, Row
+from tests.cluster.security.privilege_rows import ROWS, SETUP, Row
+from tests.cluster.security.tenants import PASSWORD, basic_auth, connect, secured
 from tests.paths import ROOT
 
 from samyama.cypher.privileges import COMMANDS
@@ -97,9 +97,7 @@ class Matrix:
 
     def connection(self, user: str, node: Node) -> BoltConnection:
         if (user, node.id) not in self.connections:
-            auth = {"scheme": "basic", "principal": user, "credentials": PASSWORD}
-            connection = BoltConnection(node.bolt, auth=auth)
-            self.connections[user, node.id] = self.stack.enter_context(connection)
+            self.connections[user, node.id] = self.stack.enter_context(connect(node, user))
         return self.connections[user, node.id]
 
     def administer(self, statement: str, database: str = "system") -> list[list[Any]]:
@@ -175,9 +173,7 @@ def http_status(node: Node, row: Row, user: str | None) -> int:
     method, path = row.text.split()
     headers = {"X-Samyama-Request": "1"}
     if user is not None:
-        headers["Authorization"] = (
-            "Basic " + base64.b64encode(f"{user}:{PASSWORD}".encode()).decode()
-        )
+        headers["Authorization"] = basic_auth(user)
     with closing(http.client.HTTPConnection(node.http, timeout=60)) as connection:
         connection.request(method, path, headers=headers)
         return connection.getresponse().status
@@ -200,14 +196,11 @@ def matrix(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Matrix]:
     (files / "one").write_text("{}\n", "utf-8")
     write_procedures(files / "bodies.toml")
     settings: dict[str, dict[str, Any]] = {
-        "security": {"authentication": "on"},
         "procedures": {"file": str(files / "bodies.toml")},
         "load": {"csv_directory": str(files)},
         "log": {"slow_query_ms": SLOW_MS},
     }
-    cluster = Cluster(3, settings=settings, directory=tmp_path_factory.mktemp("matrix"))
-    for node in cluster:
-        node.environment["SAMYAMA_INITIAL_PASSWORD"] = PASSWORD
+    cluster = secured(3, tmp_path_factory.mktemp("matrix"), **settings)
     with cluster, ExitStack() as stack:
         yield Matrix(cluster, stack)
 

@@ -10,12 +10,12 @@ from typing import Any
 import neo4j
 import pytest
 from neo4j.exceptions import ClientError, Forbidden
+from tests.cluster.security.tenants import PASSWORD, secured
 
-from samyama.testing import Cluster, Node
+from samyama.testing import Node
 
 pytestmark = pytest.mark.cluster
 
-PASSWORD = "the first password"
 COUNT = "MATCH (n) RETURN count(n)"
 #: The bodies of user-defined procedures, each with the privilege that it needs.
 BODIES = {
@@ -81,14 +81,11 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
     )
     (files / "own.toml").write_text("".join(definitions), "utf-8")
     settings: dict[str, dict[str, Any]] = {
-        "security": {"authentication": "on"},
         "procedures": {"file": str(files / "own.toml")},
         "load": {"csv_directory": str(files)},
         "log": {"slow_query_ms": 50},
     }
-    cluster = Cluster(1, settings=settings, directory=directory)
-    cluster.nodes[0].environment["SAMYAMA_INITIAL_PASSWORD"] = PASSWORD
-    with cluster, ExitStack() as stack:
+    with secured(1, directory, **settings) as cluster, ExitStack() as stack:
         admin = Client(cluster.nodes[0], stack)
         admin.ask("CREATE DATABASE theirs WAIT")
         admin.ask("CREATE COMPOSITE DATABASE whole WAIT")

@@ -1,6 +1,5 @@
 """A user who is removed, or loses a privilege, is out: on every member, and also with what was open before."""
 
-import base64
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, suppress
 from http.client import HTTPConnection
@@ -12,6 +11,7 @@ from tests.cluster.security.tenants import (
     PASSWORD,
     administer,
     audit,
+    basic_auth,
     connect,
     create_user,
     secured,
@@ -119,9 +119,9 @@ def test_batches_end(cluster: Cluster, how: str) -> None:
 @pytest.mark.parametrize("path", ["/members/remove", "/seed"])
 def test_http_checks_again_when_the_body_has_arrived(cluster: Cluster, path: str) -> None:
     create_user(node := cluster.nodes[0], "ada", "admin")
-    body, credentials = b'{"id": 9}', base64.b64encode(f"ada:{PASSWORD}".encode()).decode()
+    body = b'{"id": 9}'
     headers = {
-        "Authorization": f"Basic {credentials}",
+        "Authorization": basic_auth("ada"),
         "X-Samyama-Request": "1",
         "Content-Length": str(len(body)),
     }

@@ -26,7 +26,6 @@ pub struct ServerConfig {
     pub limits: ProtocolLimits,
     /// Decides which web pages may connect.
     pub pages: Arc<dyn PagePolicy>,
-
     /// The number in the next connection id.
     connections: AtomicU64,
 }
@@ -41,7 +40,6 @@ impl ServerConfig {
             zones: Arc::new(UtcOnly),
             limits,
             pages: Arc::new(NoPages),
-
             connections: AtomicU64::new(1),
         }
     }

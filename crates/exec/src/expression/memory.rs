@@ -206,10 +206,7 @@ pub fn map_bytes(map: &Map) -> usize {
 fn copied_bytes(copied: &Copied) -> usize {
     match copied {
         Copied::Path(parts) => 40 + parts.iter().map(|part| copied_bytes(part)).sum::<usize>(),
-        one => {
-            let properties = one.properties().into_iter().flat_map(|map| map.iter());
-            160 + properties.map(|(key, value)| key.len() + 32 + value_bytes(value)).sum::<usize>()
-        }
+        one => 160 + one.properties().map_or(0, |map| map_bytes(map)),
     }
 }
 

@@ -64,8 +64,10 @@ pub(crate) fn compile(java: &str) -> Result<regex::Regex, String> {
 
 /// Like [`compile`], but returns None if the pattern is wrong or would take more than a few milliseconds.
 pub(crate) fn compile_quickly(java: &str) -> Option<regex::Regex> {
-    let translated =
-        translate(java).ok().filter(|one| one.unicode_sets <= 1 && java.len() <= QUICK_OPERAND_LENGTH_MAX)?;
+    if java.len() > QUICK_OPERAND_LENGTH_MAX {
+        return None;
+    }
+    let translated = translate(java).ok().filter(|one| one.unicode_sets <= 1)?;
     build(&translated.out, QUICK_REGEX_BYTES_MAX).ok()
 }
 

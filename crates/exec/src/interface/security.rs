@@ -72,8 +72,8 @@ impl SecurityContext {
     ///
     /// # Errors
     /// See [`Authorization::check`].
-    pub fn check_current(&self, head: Option<&Graph>) -> Result<(), ExecError> {
-        self.authorization.as_ref().map_or(Ok(()), |authorization| authorization.check(head))
+    pub fn check_current(&self) -> Result<(), ExecError> {
+        self.authorization.as_ref().map_or(Ok(()), |authorization| authorization.check(None))
     }
 
     /// Checks that the user may run a plan.

@@ -34,7 +34,7 @@ impl<T: Runtime> Replicas<T> {
         let system = Arc::clone(&self.0.system.inner);
         Box::pin(async move {
             let ask = |node| system.call(node, Channel::Read, &Request::Applied { index }, ANSWER_TIMEOUT);
-            let others: Vec<_> = system.cluster_membership.others().into_iter().collect();
+            let others = system.cluster_membership.others();
             let answers = join_all(others.iter().copied().map(ask)).await;
             let unconfirmed = others.into_iter().zip(answers).filter_map(|(node, answer)| {
                 (!matches!(answer.map(Response::decode), Ok(Ok(Response::ReadIndex { .. })))).then_some(node)

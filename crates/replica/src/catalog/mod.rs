@@ -142,6 +142,12 @@ impl SystemCatalog {
         Some(self.rights_of_roles(name, self.roles_of(name, token)?, database))
     }
 
+    /// Like [`SystemCatalog::rights`], but a user who may not log on gets rights that allow nothing.
+    pub fn rights_or_empty(&self, name: &str, token: Option<&ExternalUser>, database: &str) -> Rights {
+        self.rights(name, token, database)
+            .unwrap_or_else(|| Rights::new(name, database, Vec::new(), Vec::new()))
+    }
+
     fn rights_of_roles(&self, name: &str, roles: Vec<Arc<str>>, database: &str) -> Rights {
         let home =
             self.users.get(name).and_then(|user| user.home_database.as_deref()).unwrap_or(DEFAULT_DATABASE);

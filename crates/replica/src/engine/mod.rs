@@ -176,7 +176,7 @@ pub fn run_write(
     draft: &mut Draft,
     run_on: RunOn,
 ) -> Result<WriteResult, Failed> {
-    let check = |dirty| statement.security.check_current(None).map_err(|error| Failed { error, dirty });
+    let check = |dirty| statement.security.check_current().map_err(|error| Failed { error, dirty });
     check(false)?;
     draft.act_for(statement.security.rights.as_ref());
     let result = panics::contained(|| {
@@ -268,7 +268,7 @@ pub fn run_read(
     sink: impl FnMut(Batch) -> bool,
 ) -> Result<ReadDone, ExecError> {
     require_loaded(view)?;
-    statement.security.check_current(None)?;
+    statement.security.check_current()?;
     let timed = match (statement.was_long(), run_on) {
         // The work on a serving thread would be thrown away again.
         (Some(was_long), RunOn::SharedThreadUntil(_)) if was_long.load(Ordering::Relaxed) => {

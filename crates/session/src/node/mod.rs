@@ -63,7 +63,6 @@ pub struct NodeContext {
     pub shares: Arc<Shares>,
     /// Keeps the memory of the process below its limit.
     pub memory: Arc<MemoryManager>,
-
     /// Lets administration commands run one after the other, because any two of them conflict.
     pub(crate) command_lock: Arc<tokio::sync::Mutex<()>>,
     /// Whether the node is being stopped. Its own clients cannot begin anything new then.
@@ -90,7 +89,6 @@ pub struct Settings {
     /// How long a statement may keep the other writes of its database waiting.
     pub exclusive_write_timeout: Duration,
     pub query_memory_bytes_max: usize,
-
     /// The address at which clients reach this node.
     pub own_address: OwnAddress,
     /// Every setting with its value as a string, for SHOW SETTINGS.
@@ -113,9 +111,7 @@ impl NodeContext {
         databases.system.plans.define_procedures(Arc::clone(&declarations));
         let resources = Resources {
             procedures,
-
             cores: Some(&*CORES),
-
             files: Some(Arc::new(Sources::new(&config.load).map_err(io::Error::other)?)),
             ..Resources::default()
         };
@@ -129,7 +125,6 @@ impl NodeContext {
                 query_timeout: (timeout_ms > 0).then(|| Duration::from_millis(timeout_ms)),
                 exclusive_write_timeout: Duration::from_millis(config.limits.exclusive_write_timeout_ms),
                 query_memory_bytes_max: config.limits.query_memory_bytes_max,
-
                 own_address: OwnAddress::new(config),
                 listed: config.listed.clone(),
                 data_directory: (!directory.is_empty()).then(|| directory.into()),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{ExecError, SecurityContext};
-use samyama_graph::{Action, Requirement, Rights};
+use samyama_graph::{Action, Requirement};
 use samyama_replica::catalog::{SYSTEM, SystemCatalog};
 
 use super::session;
@@ -22,7 +22,7 @@ impl CallerPrivileges {
     pub fn of(context: &dyn ProcedureContext) -> Result<Self, ExecError> {
         let catalog = Arc::clone(&session(context)?.node_context.catalog());
         // The name of the caller may stand for another user by now.
-        context.caller().security.check_current(None)?;
+        context.caller().security.check_current()?;
         Ok(Self { catalog, caller: context.caller().security.clone(), by_database: BTreeMap::new() })
     }
 
@@ -34,8 +34,7 @@ impl CallerPrivileges {
     pub fn on(&mut self, database: &str) -> &SecurityContext {
         self.by_database.entry(database.into()).or_insert_with(|| {
             let rights = self.caller.user.as_ref().map(|user| {
-                let rights = self.catalog.rights(user, self.caller.external.as_deref(), database);
-                Arc::new(rights.unwrap_or_else(|| Rights::new(user, database, Vec::new(), Vec::new())))
+                Arc::new(self.catalog.rights_or_empty(user, self.caller.external.as_deref(), database))
             });
             SecurityContext { rights, ..self.caller.clone() }
         })

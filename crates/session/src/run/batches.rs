@@ -250,7 +250,7 @@ impl ClientSession {
         done: &mut BatchesResult,
     ) -> Result<BatchOutcome, AttemptError<Failure>> {
         // ON ERROR CONTINUE must not go on without the rights.
-        statement.security.check_current(None).map_err(|error| of_execution(&error, false))?;
+        statement.security.check_current().map_err(|error| of_execution(&error, false))?;
         self.client.wait_for_turn(&pending.admitted.settings.database).await?;
         let reply = pending.admitted.settings.database.writer.run(JobKind::Write { statement }).await;
         let outcome = match reply {

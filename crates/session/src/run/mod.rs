@@ -139,7 +139,6 @@ impl Session for ClientSession {
         if !self.client.identity.is_forwarded() {
             self.client.authorize(|| self.client.security_context(&settings)).await?;
         }
-
         let mut reply = Map::new();
         if settings.unnamed {
             reply.insert(Arc::from("db"), Value::String(Arc::clone(&settings.database.name)));

@@ -37,7 +37,6 @@ pub struct ExplicitTransaction {
     pub mode: Mode,
     /// The databases for which statements have said WAIT.
     pub awaited: Vec<Awaited>,
-
     /// Whether a command about users or databases has been admitted.
     pub changes_system: bool,
     _permit: Permit,
@@ -96,7 +95,6 @@ impl ExplicitTransaction {
             began_ns: now_ns(),
             mode,
             awaited: Vec::new(),
-
             changes_system: false,
             _permit: permit,
         })

@@ -76,8 +76,7 @@ impl Principal {
     /// Returns the rights of the user on `system`, which are none if the user is gone. Returns None if there is no user.
     pub fn system_rights(&self, catalog: &SystemCatalog) -> Option<Rights> {
         let user = self.user()?;
-        let rights = catalog.rights(&user.name, user.external().map(Arc::as_ref), SYSTEM);
-        Some(rights.unwrap_or_else(|| Rights::new(&user.name, SYSTEM, Vec::new(), Vec::new())))
+        Some(catalog.rights_or_empty(&user.name, user.external().map(Arc::as_ref), SYSTEM))
     }
 
     pub fn user(&self) -> Option<&Logon> {

@@ -127,8 +127,9 @@ impl TenantScheduler {
     /// Returns when a new statement may start, or None if it may at once. Waiting statements get different times, because the
     /// clock only moves after they have run.
     pub fn start_time(&self) -> Option<Instant> {
+        let clock = self.clock.as_ref().filter(|_| self.percent < 100)?;
         let now = Instant::now();
-        let mut times = self.clock.as_ref().filter(|_| self.percent < 100)?.times.lock();
+        let mut times = clock.times.lock();
         let start = times.paid_at.checked_sub(BURST)?.max(times.next_start);
         (start > now).then(|| {
             times.next_start = (start + times.mean_cost).min(now + DEBT_MAX);

@@ -45,15 +45,16 @@ impl Quota {
 
     /// Waits for one unit. Of the tenants that wait, the one that holds least is served first.
     pub async fn acquire(self: &Arc<Self>, tenant: &Arc<Tenant>) -> Permit {
-        let (sender, receiver) = oneshot::channel();
-        {
+        let receiver = {
             let mut state = self.state.lock();
             if self.fits(&state.usage, tenant, 1) {
                 return self.grant(&mut state.usage, tenant, 1);
             }
             state.waiting.retain(|(_, sender)| !sender.is_closed());
+            let (sender, receiver) = oneshot::channel();
             state.waiting.push((Arc::clone(tenant), sender));
-        }
+            receiver
+        };
         receiver.await.unwrap_or_else(|_| unreachable!("a sender is only dropped after its receiver"))
     }
 

@@ -105,7 +105,7 @@ impl ClientSession {
             running.counters = transaction.take_counters();
         }
         if is_write && is_alone {
-            running.security.check_current(None).map_err(|error| of_execution(&error, false))?;
+            running.security.check_current().map_err(|error| of_execution(&error, false))?;
             // A client that has sent a write has to be told what became of it, so this is not interrupted.
             running.bookmark = transaction.commit().await?;
         } else if is_alone {
