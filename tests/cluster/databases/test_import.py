@@ -150,6 +150,7 @@ def test_a_graph_that_does_not_fit_is_refused_and_the_node_goes_on(tmp_path: Pat
             cwd=tmp_path,
         )
         assert (done.returncode, "does not fit" in done.stderr) == (4, True), done.stderr
+        assert node.metrics()['samyama_memory_refusals_total{wanted_by="graph"}'] == 1
         assert [one.name for one in node.status().databases] == ["neo4j"]
 
 

@@ -78,6 +78,7 @@ impl<R> WithinMemory<'_, R> {
         if self.memory.may_grow(MEASURED_BYTES) {
             return Ok(());
         }
+        self.memory.note_growth_refusal();
         let why = "the graph does not fit into the memory of this node (limits.memory_bytes_max)";
         Err(io::Error::new(io::ErrorKind::OutOfMemory, why))
     }
