@@ -14,7 +14,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.language.against_neo4j.neo4j import Neo4j, bulk_import
+from tests.language.against_neo4j.neo4j import CURRENT, Neo4j, bulk_import
 from tests.paths import ROOT
 from tools.bench_neo4j import network
 from tools.bench_neo4j.client import TimingConnection
@@ -65,7 +65,9 @@ class Stores:
 
     def __init__(self, cache: Path, relationships: int, seed: int) -> None:
         self.relationships, self.seed = relationships, seed
-        recipe = hashlib.sha256(f"{network.VERSION} {seed} {SCHEMA}".encode()).hexdigest()[:8]
+        recipe = hashlib.sha256(
+            f"{network.VERSION} {CURRENT} {seed} {SCHEMA}".encode()
+        ).hexdigest()[:8]
         self.directory = cache.resolve() / f"{relationships}-{recipe}"
 
     def csv(self) -> Path:
@@ -100,7 +102,7 @@ class Stores:
 
 @contextmanager
 def _neo4j(directory: Path, *options: str) -> Iterator[Server]:
-    with Neo4j(directory, JAVA_OPTIONS + options) as neo4j:
+    with Neo4j(directory, JAVA_OPTIONS + options, CURRENT) as neo4j:
         with TimingConnection(neo4j.address, timeout_s=TIMEOUT_S) as connection:
             yield Server("neo4j", neo4j.pid, connection)
         neo4j.stop()

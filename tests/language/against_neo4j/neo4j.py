@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import subprocess
 import tempfile
@@ -13,11 +14,14 @@ from tests.paths import ROOT
 
 from samyama.testing.ports import PortBlock
 
-__all__ = ["Neo4j", "NotThere", "bulk_import"]
+__all__ = ["CURRENT", "LTS", "Neo4j", "NotThere", "bulk_import"]
 
 HERE = Path(__file__).parent
 #: Nothing of Neo4j is kept in the repository: ``make clean`` removes it.
 TARGET = ROOT / "target" / "neo4j"
+#: The release with long-term support judges answers, and the current one speed and search.
+LTS, CURRENT = "5.26.30", "2026.08.1"
+_JAVA_MIN = {LTS: 17, CURRENT: 21}
 _OPTIONS = (
     "-Xmx1g",
     "-XX:+UseSerialGC",
@@ -41,14 +45,16 @@ class Neo4j:
     ``home`` holds the store and is kept; None means an empty, temporary one. ``options`` are for Java.
     """
 
-    def __init__(self, home: Path | None = None, options: Sequence[str] = _OPTIONS) -> None:
+    def __init__(
+        self, home: Path | None = None, options: Sequence[str] = _OPTIONS, version: str = LTS
+    ) -> None:
         self._ports = PortBlock(1)
         port = self._ports.ports[0]
         self.address = f"127.0.0.1:{port}"
         self._data = Path(tempfile.mkdtemp(prefix="neo4j-"))
         self._process: subprocess.Popen[str] | None = None
         try:
-            self._process = _start(home or self._data, port, options)
+            self._process = _start(home or self._data, port, options, version)
             self.pid = self._process.pid
         except BaseException:
             self.close()
@@ -76,11 +82,11 @@ class Neo4j:
 
 
 def bulk_import(home: Path, arguments: Sequence[str]) -> None:
-    """Make a store in ``home`` with ``neo4j-admin database import full``."""
+    """Make a store of the current release in ``home`` with ``neo4j-admin database import full``."""
     (home / "conf").mkdir()
     (home / "conf" / "neo4j.conf").write_text("db.tx_log.preallocate=false\n")
     command = [
-        *_java(["-Xmx2g", "-XX:+UseParallelGC", "-XX:TieredStopAtLevel=1"]),
+        *_java(["-Xmx2g", "-XX:+UseParallelGC", "-XX:TieredStopAtLevel=1"], CURRENT),
         "org.neo4j.cli.AdminTool",
     ]
     done = subprocess.run(
@@ -95,17 +101,28 @@ def bulk_import(home: Path, arguments: Sequence[str]) -> None:
         raise NotThere(f"Neo4j's import has failed:\n{done.stdout[-2000:]}{done.stderr}")
 
 
-def _java(options: Sequence[str]) -> list[str]:
-    for tool in ("java", "javac", "mvn"):
-        if shutil.which(tool) is None:
-            raise NotThere(f"`{tool}` is missing: install a JDK of version 17 or newer, and Maven")
-    libraries = _fetched()
-    classes = _compiled(libraries)
-    return ["java", *options, *_OPENS, "-cp", f"{classes}:{libraries}/*"]
+def _jdk(release_min: int) -> Path:
+    """Return the folder with the programs of the first JDK that is new enough."""
+    homes = [Path(home) for home in [os.environ.get("JAVA_HOME")] if home]
+    homes += [Path(javac).resolve().parents[1] for javac in [shutil.which("javac")] if javac]
+    for home in [*homes, *sorted(Path("/usr/lib/jvm").glob("*"))]:
+        if (home / "bin" / "javac").exists() and (home / "release").exists():
+            found = re.search(r'JAVA_VERSION="(\d+)', (home / "release").read_text())
+            if found and int(found[1]) >= release_min:
+                return home / "bin"
+    raise NotThere(f"Install a JDK of version {release_min} or newer, and set JAVA_HOME to it")
 
 
-def _start(data: Path, port: int, options: Sequence[str]) -> subprocess.Popen[str]:
-    command = [*_java(options), "ComparisonServer"]
+def _java(options: Sequence[str], version: str) -> list[str]:
+    if shutil.which("mvn") is None:
+        raise NotThere("`mvn` is missing: install Maven")
+    jdk, libraries = _jdk(_JAVA_MIN[version]), _fetched(version)
+    classes = _compiled(libraries, jdk)
+    return [str(jdk / "java"), *options, *_OPENS, "-cp", f"{classes}:{libraries}/*"]
+
+
+def _start(data: Path, port: int, options: Sequence[str], version: str) -> subprocess.Popen[str]:
+    command = [*_java(options, version), "ComparisonServer"]
     log = (data.parent / f"{data.name}.log").open("w+")
     process = subprocess.Popen(
         [*command, str(data), str(port)],
@@ -125,25 +142,36 @@ def _start(data: Path, port: int, options: Sequence[str]) -> subprocess.Popen[st
     raise NotThere(f"Neo4j has ended before it was ready: {log.name} says why")
 
 
-def _fetched() -> Path:
-    """The folder with Neo4j's jars. They are fetched anew when the versions in pom.xml have changed."""
-    pom, libraries, stamp = HERE / "server" / "pom.xml", TARGET / "lib", TARGET / "pom.xml"
+def _fetched(version: str) -> Path:
+    """The folder with Neo4j's jars. They are fetched anew when pom.xml has changed."""
+    target = TARGET / version
+    pom, libraries, stamp = HERE / "server" / "pom.xml", target / "lib", target / "pom.xml"
     if not stamp.exists() or stamp.read_bytes() != pom.read_bytes():
-        shutil.rmtree(TARGET, ignore_errors=True)
-        TARGET.mkdir(parents=True)
+        shutil.rmtree(target, ignore_errors=True)
+        target.mkdir(parents=True)
         command = ["mvn", "--quiet", "--batch-mode", "-f", str(pom), "dependency:copy-dependencies"]
-        done = subprocess.run([*command, f"-DoutputDirectory={libraries}"], check=False)
+        done = subprocess.run(
+            [*command, f"-Dneo4j.version={version}", f"-DoutputDirectory={libraries}"], check=False
+        )
         if done.returncode != 0:
             raise NotThere("Maven could not fetch Neo4j: it needs Maven Central")
         stamp.write_bytes(pom.read_bytes())
     return libraries
 
 
-def _compiled(libraries: Path) -> Path:
-    classes = TARGET / "classes"
+def _compiled(libraries: Path, jdk: Path) -> Path:
+    classes = libraries.parent / "classes"
     source = HERE / "server" / "ComparisonServer.java"
     built = classes / "ComparisonServer.class"
     if not built.exists() or built.stat().st_mtime < source.stat().st_mtime:
-        command = ["javac", "-cp", f"{libraries}/*", "-d", str(classes), str(source)]
+        command = [
+            str(jdk / "javac"),
+            "-proc:none",
+            "-cp",
+            f"{libraries}/*",
+            "-d",
+            str(classes),
+            str(source),
+        ]
         subprocess.run(command, check=True)
     return classes

@@ -11,12 +11,12 @@
     <dependency>
       <groupId>org.neo4j</groupId>
       <artifactId>neo4j</artifactId>
-      <version>5.26.30</version>
+      <version>${neo4j.version}</version>
     </dependency>
     <dependency>
       <groupId>org.neo4j</groupId>
       <artifactId>neo4j-bolt</artifactId>
-      <version>5.26.30</version>
+      <version>${neo4j.version}</version>
     </dependency>
   </dependencies>
 </project>
