@@ -1,5 +1,6 @@
 //! Utilities that know nothing of graphs, Raft or Cypher. Any crate may use them.
 
+pub mod allocator;
 pub mod clock;
 pub mod failpoints;
 pub mod histogram;

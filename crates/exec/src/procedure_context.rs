@@ -3,8 +3,11 @@
 use std::any::Any;
 use std::sync::Arc;
 
+use samyama_base::allocator::untracked;
 use samyama_graph::{Graph, Map, NodeId, RelationshipId, Value};
 
+use crate::execution::row_size::row_bytes;
+use crate::expression::transfer::export_map;
 use crate::expression::{Context, functions};
 use crate::interface::procedure::{
     Declaration, Procedure, ProcedureContext, ProcedureMode, ProcedureRows, RowCursor,
@@ -12,7 +15,9 @@ use crate::interface::procedure::{
 use crate::operators::nested_query::NestedQuery;
 use crate::operators::procedure::{CallContext, all_rows};
 use crate::operators::writes::{create, set};
-use crate::{Caller, CompiledText, ExecError, InnerOutcome, Plan, PlanKind, PlanMode, Read, WaitLimits};
+use crate::{
+    Caller, CompiledText, ExecError, InnerOutcome, Parameters, Plan, PlanKind, PlanMode, Read, WaitLimits,
+};
 
 /// The greatest depth to which queries of procedures may call procedures that run queries. A query can call itself through a
 /// parameter.
@@ -88,6 +93,10 @@ impl ProcedureContext for CallContext<'_, '_> {
 
     fn ensure_memory(&self, bytes: usize) -> Result<(), ExecError> {
         self.context.memory.ensure(bytes)
+    }
+
+    fn ensure_copy(&self, rows: &[Vec<Value>]) -> Result<(), ExecError> {
+        self.ensure_memory(row_bytes(rows.iter().flatten(), self.context)?.saturating_mul(2))
     }
 
     fn wait_limits(&self) -> WaitLimits {
@@ -188,9 +197,7 @@ impl ProcedureContext for CallContext<'_, '_> {
             Some(query) if !is_closing => query.next(self.context)?,
             _ => None,
         };
-        if let Some(ended) = open.take_if(|_| row.is_none()) {
-            ended.close(self.context);
-        }
+        open.take_if(|_| row.is_none());
         Ok(row.map(|row| vec![row]))
     }
 
@@ -199,7 +206,11 @@ impl ProcedureContext for CallContext<'_, '_> {
             _ if query.plan.mode() == PlanMode::Explain => {
                 Err(self.failed("a query with EXPLAIN cannot be committed"))
             }
-            Some(transactions) if self.declaration.commits => transactions.commit(query),
+            Some(transactions) if self.declaration.commits => {
+                let parameters =
+                    Parameters { named: export_map(&query.parameters.named), ..query.parameters };
+                untracked(|| transactions.commit(CompiledText { parameters, ..query }))
+            }
             _ => Err(self.failed("it has not declared that it commits transactions")),
         }
     }

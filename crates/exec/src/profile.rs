@@ -73,19 +73,21 @@ fn separate(operator: &Operator, measured: &[ProfileEntry], own: &mut Vec<Profil
 pub(crate) fn describe(plan: &Plan, rows: u64, has_columns: bool, context: &Context<'_>) -> Value {
     let mut all = vec![ProfileEntry { rows, ..ProfileEntry::default() }];
     separate(&plan.root().input, &context.statement.profile, &mut all);
+    // Measured memory can depend on data that the user may not see.
+    let shown = |bytes: usize| if context.graph().is_restricted() { 0 } else { bytes as u64 };
     let integer = |name: &str, value: u64| (Arc::from(name), Value::Integer(value as i64));
     plan.describe_with(&mut |number| {
         let (own, memory) = (all[number], &context.memory);
         let time_ns = own.time.as_nanos() as u64;
         // Drivers read these values from `entries`, cypher-shell reads them from `arguments`.
         let mut arguments = vec![
-            integer("Memory", memory.operator_peak_bytes(number) as u64),
+            integer("Memory", shown(memory.operator_peak_bytes(number))),
             integer("Rows", own.rows),
             integer("DbHits", own.hits),
             integer("Time", time_ns),
         ];
         if number == 0 {
-            arguments.push(integer("GlobalMemory", memory.peak_bytes() as u64));
+            arguments.push(integer("GlobalMemory", shown(memory.peak_bytes())));
             arguments.push(integer("Threads", 1 + context.statement.helpers as u64));
             arguments.push(integer("SpilledBytes", context.statement.spilled_bytes));
             arguments.push((Arc::from("runtime"), runtime_name(has_columns).into()));

@@ -14,10 +14,17 @@ use samyama_graph::{
     Direction, EntityKind, Graph, IndexDefinition, LabelId, NodeId, RelationshipId, TypeId, Value,
 };
 
+use crate::ExecError;
+use crate::procedure::ProcedureContext;
+
 type Properties = Vec<(Arc<str>, Value)>;
 
 /// Returns the list of nodes and the list of relationships of the schema graph.
-pub fn parts(graph: &Graph) -> (Value, Value) {
+///
+/// # Errors
+/// The statement has too little memory or time. There can be a relationship for each pair of labels.
+pub fn parts(context: &dyn ProcedureContext) -> Result<(Value, Value), ExecError> {
+    let graph = context.graph();
     let (labels, types, _) = graph.token_counts();
     let labels: Vec<_> =
         (0..labels).map(|id| LabelId(id as u16)).filter(|id| graph.label_count(*id) > 0).collect();
@@ -28,13 +35,14 @@ pub fn parts(graph: &Graph) -> (Value, Value) {
             labels.iter().filter(count)
         };
         for start in with(Direction::Outgoing) {
+            context.check()?;
             for end in with(Direction::Incoming) {
                 relationships.push(Value::Relationship(RelationshipId::of_pattern(*start, type_id, *end)));
             }
         }
     }
     let nodes: Vec<_> = labels.iter().map(|label| Value::Node(NodeId::of_label(*label))).collect();
-    (nodes.into(), relationships.into())
+    Ok((nodes.into(), relationships.into()))
 }
 
 /// Returns the properties of the node that represents a label: its name, the number of nodes with it, its

@@ -21,14 +21,7 @@ fn aggregate(function: F, distinct: bool, rows: &[Value], percentile: Option<f64
         Some(p) => accumulator.add(&[row.clone(), Value::Float(p)], &mut context),
         None => accumulator.add(std::slice::from_ref(row), &mut context),
     });
-    let result = match result {
-        Ok(()) => accumulator.finish(&mut context),
-        Err(error) => {
-            accumulator.abandon(&mut context);
-            Err(error)
-        }
-    };
-    assert_eq!(context.memory.used_bytes(), 0, "everything charged is released");
+    let result = result.and_then(|()| accumulator.finish());
     result.map_or_else(|error| format!("{}: {}", error.error_type, error.detail), |value| to_text(&value))
 }
 

@@ -58,6 +58,8 @@ struct SearchOptions {
     rows_max: usize,
 }
 
+const FILTER_BYTES_MAX: usize = 64 << 10;
+
 /// The options that are supported.
 const KNOWN: [&str; 8] = [
     "relationshipFilter",
@@ -89,6 +91,9 @@ impl SearchOptions {
             _ => None,
         };
         let (relationships, labels) = (text("relationshipFilter"), text("labelFilter"));
+        if relationships.len().max(labels.len()) > FILTER_BYTES_MAX {
+            return Err(refuse(format!("a filter can have at most {FILTER_BYTES_MAX} bytes")));
+        }
         if relationships.contains(',') || labels.contains(',') {
             return Err(refuse(
                 "sequences of filters, written with a comma, are not supported here".to_owned(),
@@ -118,6 +123,7 @@ impl SearchOptions {
         while !border.is_empty() {
             let mut entered = Vec::new();
             for node in border {
+                context.step()?;
                 let is_free = level == 0 && !self.filters_start;
                 let (is_answer, goes_on) =
                     self.labels.judge(context.graph_for(Read::Node(node)), node, is_free);
@@ -135,7 +141,6 @@ impl SearchOptions {
                 break;
             }
             border = self.next(&entered, &mut seen, context)?;
-            context.ensure_memory(seen.len().saturating_mul(4 * size_of::<Value>()))?;
             level += 1;
         }
         Ok(found)

@@ -60,6 +60,6 @@ fn property_keys(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
 }
 
 fn visualization(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let (nodes, relationships) = schema_graph::parts(context.graph());
+    let (nodes, relationships) = schema_graph::parts(context)?;
     rows(vec![vec![nodes, relationships]])
 }

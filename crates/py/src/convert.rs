@@ -48,10 +48,15 @@ pub struct Opaque {
 }
 
 impl Opaque {
-    pub fn new(value: Value, held_bytes: &Arc<AtomicUsize>) -> Self {
-        let bytes = value_bytes(&value) + size_of::<Self>();
+    pub fn new(value: &Value, held_bytes: &Arc<AtomicUsize>) -> Self {
+        let bytes = value_bytes(value) + size_of::<Self>();
         held_bytes.fetch_add(bytes, Ordering::Relaxed);
-        Self { value, bytes, held_bytes: Arc::clone(held_bytes) }
+        // The thread of the procedure frees the value.
+        Self {
+            value: samyama_exec::expression::transfer::export(value),
+            bytes,
+            held_bytes: Arc::clone(held_bytes),
+        }
     }
 }
 

@@ -23,11 +23,6 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use samyama_raft::LogStore;
 
-/// mimalloc is used because glibc's allocator takes a third of the time of a write: what one thread
-/// allocates, another frees.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 /// Returns the engine's version.
 #[pyfunction]
 fn version() -> &'static str {

@@ -11,7 +11,6 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use samyama_api::RecordSink;
-use samyama_exec::expression::value_bytes;
 use samyama_exec::procedure::{
     Declaration, Procedure, ProcedureContext, ProcedureRegistry, ProcedureRows, RowCursor,
 };
@@ -131,8 +130,7 @@ impl Procedure for PythonProcedure {
         arguments: &[Value],
         context: &mut dyn ProcedureContext,
     ) -> Result<Box<dyn RowCursor>, ExecError> {
-        // Python gets a copy of each part of an argument, also if the parts are shared here.
-        context.ensure_memory(2 * arguments.iter().map(value_bytes).sum::<usize>())?;
+        context.ensure_copy(&[arguments.to_vec()])?;
         let pure_call =
             self.declaration.is_deterministic.then(|| format!("{}{arguments:?}", self.declaration.name));
         if let Some((earlier, rows)) = &*context.caller().waits.pure_call.lock()
@@ -148,7 +146,7 @@ impl Procedure for PythonProcedure {
         let is_command = self.declaration.is_internal && self.declaration.mode.may_write();
         let scheduler = context.caller().resources.scheduler.as_ref().filter(|_| !is_command);
         let _permit = scheduler.map(|one| one.reserve_call().ok_or_else(too_many_calls)).transpose()?;
-        let reply = Some(HostReply::table(&[], &[arguments.to_vec()], context));
+        let reply = Some(HostReply::table(&[], &[arguments.to_vec()], context)?);
         Ok(Box::new(PythonCall {
             call: in_python(context, |py| self.start.call0(py))?,
             reply,
@@ -175,7 +173,12 @@ impl HostQuery {
 
 impl HostReply {
     /// Copies rows with the content of their nodes and relationships, and records these as read.
-    fn table(columns: &[Arc<str>], values: &[Vec<Value>], context: &dyn ProcedureContext) -> Self {
+    fn table(
+        columns: &[Arc<str>],
+        values: &[Vec<Value>],
+        context: &dyn ProcedureContext,
+    ) -> Result<Self, ExecError> {
+        context.ensure_copy(values)?;
         let entities = GraphEntities {
             graph: context.graph_for(Read::Schema),
             uuid: &context.caller().resources.database_uuid,
@@ -188,7 +191,7 @@ impl HostReply {
         for id in rows.entities.relationships.keys().filter(|id| id.as_pattern().is_none()) {
             context.graph_for(Read::Relationship(*id));
         }
-        Self::Table { columns: columns.iter().map(ToString::to_string).collect(), rows }
+        Ok(Self::Table { columns: columns.iter().map(ToString::to_string).collect(), rows })
     }
 
     fn into_python(self, py: Python<'_>) -> PyResult<Bound<'_, PyAny>> {
@@ -243,8 +246,9 @@ impl PythonCall {
                 self.stream = None;
                 break;
             };
+            context.ensure_copy(&batch)?;
             let as_map = |row: Vec<Value>| Map::from_pairs(query.fields.iter().cloned().zip(row)).into();
-            rows.extend(batch.into_iter().map(|row| Opaque::new(as_map(row), &self.held_bytes)));
+            rows.extend(batch.into_iter().map(|row| Opaque::new(&as_map(row), &self.held_bytes)));
             context.ensure_memory(self.held_bytes.load(Ordering::Relaxed))?;
         }
         Ok(HostReply::Opaque(rows))
@@ -282,11 +286,11 @@ impl RowCursor for PythonCall {
                     return Ok(Some(rows));
                 }
                 HostRequest::Columns(query) => {
-                    HostReply::table(&query.compile(context)?.fields, &[], context)
+                    HostReply::table(&query.compile(context)?.fields, &[], context)?
                 }
                 HostRequest::Run(query) => {
                     let query = query.compile(context)?;
-                    HostReply::table(&query.fields, &context.fetch_all(&query)?, context)
+                    HostReply::table(&query.fields, &context.fetch_all(&query)?, context)?
                 }
                 HostRequest::Stream(_) if self.stream.is_some() => {
                     return Err(failed(context, "it has not read its last stream to the end"));
@@ -304,7 +308,7 @@ impl RowCursor for PythonCall {
                     let callee = callee.ok_or_else(|| ExecError::procedure_not_found(&name))?;
                     let columns: Vec<_> =
                         callee.declaration().columns.iter().map(|column| Arc::clone(&column.name)).collect();
-                    HostReply::table(&columns, &context.call_procedure(&*callee, &arguments)?, context)
+                    HostReply::table(&columns, &context.call_procedure(&*callee, &arguments)?, context)?
                 }
                 HostRequest::Refuse(error) => return Err(error),
                 HostRequest::Fail(why) => return Err(failed(context, &why)),

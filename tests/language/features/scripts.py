@@ -132,9 +132,7 @@ def _plan(plan: dict[str, Any], depth: int = 0) -> list[str]:
     own = "  " * depth + plan["operatorType"]
     if "dbHits" in plan:
         time = "measured" if "time" in arguments or "time" in plan else "?"
-        own += (
-            f" rows={plan['rows']} hits={plan['dbHits']} memory={arguments['Memory']} time={time}"
-        )
+        own += f" rows={plan['rows']} hits={plan['dbHits']} memory={arguments['Memory'] and 'measured'} time={time}"
     return [own, *(line for child in plan.get("children", []) for line in _plan(child, depth + 1))]
 
 

@@ -1,4 +1,4 @@
-"""Sorts and groupings that do not fit into memory use the disk, and give the same rows in the same order."""
+"""Sorts, groupings and joins that do not fit into memory use the disk, and give the same rows in the same order."""
 
 from __future__ import annotations
 
@@ -13,9 +13,10 @@ from samyama.errors import SamyamaError
 
 QUERIES = (
     "MATCH (a:A)-[r:R]->(b) RETURN a.i, b.day, [r.w, {s: b.s}] ORDER BY b.mixed DESC, a.s",
-    "MATCH (a:A)-[r:R]->(b) RETURN a.i ORDER BY b.s SKIP 9000 LIMIT 100",
+    "MATCH (a:A)-[r:R]->(b) RETURN a.i ORDER BY b.s, a.s, b.mixed SKIP 9000 LIMIT 100",
     "MATCH (a:A)-[r:R]->(b) RETURN b.i, a.mixed, count(*), sum(a.f), collect(DISTINCT r.w)",
     "MATCH (a:A)-[:R]->(b) WITH a, b, count(*) AS n RETURN a.i, b.i ORDER BY n",
+    "MATCH (a:A)-[:R]->(b), (c:A)-[:R]->(d) WHERE b.i = d.i + 1 RETURN a.i, c.i LIMIT 5000",
 )
 
 

@@ -140,19 +140,14 @@ impl<'a> Chunk<'a> {
         }
     }
 
-    /// Appends some rows of another chunk, and returns their memory in bytes.
-    pub(super) fn append(&mut self, other: &Chunk<'a>, rows: &[u32]) -> usize {
+    /// Appends some rows of another chunk.
+    pub(super) fn append(&mut self, other: &Chunk<'a>, rows: &[u32]) {
         self.rows += rows.len();
-        self.columns.iter_mut().map(|(slot, own)| append(own, other.column(*slot), rows)).sum()
+        self.columns.iter_mut().for_each(|(slot, own)| append(own, other.column(*slot), rows));
     }
 }
 
-/// Appends some values of one column to another, and returns their memory in bytes.
-pub(super) fn append<'a>(own: &mut ChunkColumn<'a>, other: &ChunkColumn<'a>, rows: &[u32]) -> usize {
-    let mut bytes = 0;
-    for row in rows {
-        own.push_from(other, *row as usize);
-        bytes += other.bytes(*row as usize);
-    }
-    bytes
+/// Appends some values of one column to another.
+pub(super) fn append<'a>(own: &mut ChunkColumn<'a>, other: &ChunkColumn<'a>, rows: &[u32]) {
+    rows.iter().for_each(|row| own.push_from(other, *row as usize));
 }

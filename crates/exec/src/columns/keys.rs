@@ -10,8 +10,6 @@ use smallvec::SmallVec;
 use super::cell::NONE;
 use super::column::ChunkColumn;
 
-/// The memory of a key in the map.
-const ENTRY_BYTES: usize = 24;
 /// An odd number whose bits look random.
 const MIXER: u64 = 0x9e37_79b9_7f4a_7c15;
 
@@ -110,8 +108,6 @@ pub(super) struct Inserted {
     pub(super) numbers: Vec<u32>,
     /// The rows whose keys were new.
     pub(super) new: Vec<u32>,
-    /// The memory of the new keys.
-    pub(super) bytes: usize,
 }
 
 impl<'a> KeyTable<'a> {
@@ -129,7 +125,7 @@ impl<'a> KeyTable<'a> {
             self.exact = None;
         }
         let is_exact = self.exact.is_some();
-        let (mut numbers, mut new, mut bytes) = (Vec::with_capacity(rows), Vec::new(), 0);
+        let (mut numbers, mut new) = (Vec::with_capacity(rows), Vec::new());
         for (row, mut code) in codes(columns, rows).into_iter().enumerate() {
             let count = self.numbers.len() as u32;
             numbers.push(loop {
@@ -143,7 +139,6 @@ impl<'a> KeyTable<'a> {
                     Entry::Vacant(place) => {
                         for (own, column) in self.columns.iter_mut().zip(columns) {
                             own.push_from(column, row);
-                            bytes += column.bytes(row);
                         }
                         new.push(row as u32);
                         break *place.insert(count);
@@ -151,7 +146,7 @@ impl<'a> KeyTable<'a> {
                 }
             });
         }
-        Inserted { bytes: bytes + new.len() * ENTRY_BYTES, numbers, new }
+        Inserted { numbers, new }
     }
 
     /// Returns the number of the key of each row, or [`NONE`] if the table does not have the key.

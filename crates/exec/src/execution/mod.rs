@@ -4,10 +4,11 @@
 pub(crate) mod row_size;
 pub(crate) mod runner;
 
+use samyama_base::allocator::untracked;
 use samyama_graph::{Effect, Value};
 
 use self::runner::Runner;
-use crate::expression::Context;
+use crate::expression::{Context, transfer};
 use crate::stack::with_room;
 use crate::{
     Access, Batch, Caller, CancelFlag, ClockAndSeed, Counters, ExecError, Limits, Parameters, Plan, PlanKind,
@@ -21,6 +22,10 @@ const BATCH_ROWS_MAX: usize = 1_024;
 /// A batch ends with the row that brings it to this size. So the batches that wait for
 /// a slow client stay small.
 const BATCH_BYTES_MAX: usize = 256 * 1024;
+
+/// Result rows share their values with the execution only while that has less than this fraction of its limit. The caller may then be
+/// the one who frees them, so the measurement stays too high by at most as much.
+const SHARED_ROWS_DIVISOR: usize = 64;
 
 /// The result of an execution besides its rows. It is available after the last row, or
 /// when the caller stops early.
@@ -51,6 +56,8 @@ pub struct Execution<'a> {
     is_finished: bool,
     /// An error that occurred after the rows of the last batch. The next call of `next` returns it.
     failure: Option<ExecError>,
+    /// What the execution owned when it last returned to its caller.
+    used_bytes: usize,
 }
 
 impl<'a> Execution<'a> {
@@ -84,6 +91,7 @@ impl<'a> Execution<'a> {
         }
         Ok(Execution {
             plan,
+            used_bytes: context.memory.used_bytes(),
             context,
             runner,
             row: vec![Value::Null; plan.slots()],
@@ -111,8 +119,15 @@ impl<'a> Execution<'a> {
         if self.is_finished {
             return Ok(None);
         }
+        self.context.memory.resume(self.used_bytes);
         self.context.check()?;
-        with_room(self.plan.levels(), || if self.slots.is_empty() { self.run_out() } else { self.batch() })
+        let batch =
+            with_room(
+                self.plan.levels(),
+                || if self.slots.is_empty() { self.run_out() } else { self.batch() },
+            );
+        self.used_bytes = self.context.memory.used_bytes();
+        batch
     }
 
     fn batch(&mut self) -> Result<Option<Batch>, ExecError> {
@@ -129,7 +144,12 @@ impl<'a> Execution<'a> {
             }
             let row = self.slots.iter().map(|slot| &self.row[*slot]);
             batch.bytes += row_size::row_bytes(row.clone(), &self.context)?;
-            batch.values.extend(row.cloned());
+            if self.context.memory.used_bytes() < self.context.limits.memory_bytes_max / SHARED_ROWS_DIVISOR {
+                untracked(|| batch.values.extend(row.cloned()));
+            } else {
+                self.context.memory.ensure_shared(batch.bytes)?;
+                untracked(|| batch.values.extend(row.map(transfer::export)));
+            }
             batch.rows += 1;
         }
         self.batch_rows = (self.batch_rows * 2).min(BATCH_ROWS_MAX);
@@ -163,6 +183,7 @@ impl<'a> Execution<'a> {
     /// # Errors
     /// Too little shared memory is left.
     pub fn keep(&mut self, batch: &Batch) -> Result<(), ExecError> {
+        self.context.memory.resume(self.used_bytes);
         self.context.memory.keep(batch.bytes)
     }
 

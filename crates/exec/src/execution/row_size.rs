@@ -15,11 +15,17 @@ const PROPERTY_BYTES_FREE: usize = 64 << 10;
 ///
 /// # Errors
 /// The statement does not have that much.
-pub(super) fn row_bytes<'v>(
+pub(crate) fn row_bytes<'v>(
     mut row: impl Iterator<Item = &'v Value> + Clone,
     context: &Context<'_>,
 ) -> Result<usize, ExecError> {
-    let (bytes, mut properties) = (row.clone().map(value_bytes).sum(), 0);
+    let (mut bytes, mut properties) = (0, 0);
+    for value in row.clone() {
+        bytes += value_bytes(value);
+        if bytes > context.limits.memory_bytes_max {
+            return Err(context.memory.exceeded());
+        }
+    }
     if bytes > SMALL_ROW_BYTES {
         row.try_for_each(|value| add_properties(value, &mut properties, context))?;
     }

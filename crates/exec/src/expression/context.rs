@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
+use samyama_base::allocator::untracked;
 use samyama_graph::{Graph, KeyId, Value};
 
 use super::membership::Lists;
@@ -129,7 +130,14 @@ impl<'a> Context<'a> {
         let Some(files) = &self.caller.resources.files else {
             return Err(ExecError::argument_error("InvalidArgumentValue", "No files can be read here"));
         };
-        files.open(url, &self.wait_limits(), self.may_run_on_writer().then_some(&self.caller.waits.downloads))
+        // Downloads outlive the execution, and have a limit of their own.
+        untracked(|| {
+            files.open(
+                url,
+                &self.wait_limits(),
+                self.may_run_on_writer().then_some(&self.caller.waits.downloads),
+            )
+        })
     }
 
     /// Prepares further contexts. Together they may use half of the memory that this one has left.
@@ -150,7 +158,7 @@ impl<'a> Context<'a> {
     pub(crate) fn begin_again(&mut self) {
         self.subplans.clear();
         self.lists = Lists::default();
-        self.memory.release_all();
+        self.memory.forget_operators();
         self.statement.profile.clear();
         (self.statement.helpers, self.statement.waits_for_columns) = (0, false);
     }
@@ -170,12 +178,13 @@ impl<'a> Context<'a> {
         self.tokens.key(key, self.access.graph())
     }
 
-    /// Returns an error if the statement was cancelled or has used up its time. Called at every batch, and
+    /// Returns an error if the statement was cancelled or has used up its time or its memory. Called at every batch, and
     /// about every thousand iterations of a loop. A statement that has used more than its share of the processor pauses here.
     pub fn check(&self) -> Result<(), ExecError> {
         if self.cancel.is_raised() || self.stop.as_ref().is_some_and(CancelFlag::is_raised) {
             return Err(ExecError::cancelled());
         }
+        self.memory.check()?;
         if let Some(scheduler) = self.caller.resources.scheduler.as_ref().filter(|_| self.limits.may_wait) {
             let pause = scheduler.checkpoint();
             if !pause.is_zero() {
@@ -222,7 +231,7 @@ impl<'a> Context<'a> {
 
     /// Computes `value IN list`. None stands for null.
     pub(crate) fn is_in(&mut self, value: &Value, list: &Value) -> Option<bool> {
-        self.lists.contain(value, list, &mut self.memory)
+        self.lists.contain(value, list, &self.memory)
     }
 
     /// Returns whether a Java pattern matches a whole string. Keeps the last compiled pattern, so that it is not compiled for every

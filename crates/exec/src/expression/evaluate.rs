@@ -4,7 +4,7 @@ use samyama_graph::{Map, Value, ValueType};
 use smallvec::SmallVec;
 
 use super::functions::Function;
-use super::memory::check_depth;
+use super::value_size::check_depth;
 use super::{Context, Expression, ExpressionNode, KeyRef, Labels, arithmetic, entity, iterate, logic, path};
 use crate::ExecError;
 use crate::plan::{BinaryOperator, ComparisonOperator};
@@ -324,6 +324,7 @@ fn map_literal(
         let value = value.evaluate(row, context)?;
         check_depth(&value)?;
         map.insert(key.clone(), value);
+        context.memory.check()?;
     }
     Ok(Value::from(map))
 }

@@ -1,15 +1,14 @@
 //! Expressions that create a list or iterate over one: list literals, comprehensions,
 //! quantifiers and `reduce`.
 //!
-//! The variable of the iteration is a slot of the row. The memory of a list is charged while the list grows
-//! and released when it is complete. From then on, the operator that keeps the value charges for it.
+//! The variable of the iteration is a slot of the row.
 
 use std::mem::take;
 
 use samyama_graph::Value;
 
-use super::memory::check_depth;
-use super::{Context, ExpressionNode, logic, value_bytes};
+use super::value_size::check_depth;
+use super::{Context, ExpressionNode, logic};
 use crate::ExecError;
 use crate::limits::LIST_LENGTH_MAX;
 use crate::plan::QuantifierKind;
@@ -27,40 +26,19 @@ pub(super) fn list_literal(
     row: &mut [Value],
     context: &mut Context<'_>,
 ) -> Result<Value, ExecError> {
-    build(context, |list, context| {
-        items.iter().try_for_each(|item| list.push(item.evaluate(row, context)?, context))
-    })
+    let mut list = Vec::with_capacity(items.len());
+    items.iter().try_for_each(|item| push(&mut list, item.evaluate(row, context)?, context))?;
+    Ok(list.into())
 }
 
-/// A list under construction, with the memory charged for it.
-struct Growing {
-    items: Vec<Value>,
-    charged_bytes: usize,
-}
-
-impl Growing {
-    fn push(&mut self, item: Value, context: &mut Context<'_>) -> Result<(), ExecError> {
-        check_depth(&item)?;
-        let bytes = value_bytes(&item);
-        context.memory.charge(bytes)?;
-        self.charged_bytes += bytes;
-        if self.items.len() >= LIST_LENGTH_MAX {
-            context.memory.ensure_list(LIST_LENGTH_MAX + 1)?;
-        }
-        self.items.push(item);
-        Ok(())
+fn push(list: &mut Vec<Value>, item: Value, context: &Context<'_>) -> Result<(), ExecError> {
+    check_depth(&item)?;
+    context.check_if_long(&item)?;
+    if list.len() >= LIST_LENGTH_MAX {
+        context.memory.ensure_list(LIST_LENGTH_MAX + 1)?;
     }
-}
-
-/// Creates a list with `fill`. Releases the charged memory, also if `fill` fails.
-fn build(
-    context: &mut Context<'_>,
-    fill: impl FnOnce(&mut Growing, &mut Context<'_>) -> Result<(), ExecError>,
-) -> Result<Value, ExecError> {
-    let mut list = Growing { items: Vec::new(), charged_bytes: 0 };
-    let result = fill(&mut list, context);
-    context.memory.release(list.charged_bytes);
-    result.map(|()| Value::from(list.items))
+    list.push(item);
+    context.memory.check()
 }
 
 pub(super) fn comprehension(
@@ -72,23 +50,22 @@ pub(super) fn comprehension(
     context: &mut Context<'_>,
 ) -> Result<Value, ExecError> {
     let Some(items) = list.elements(row, context)? else { return Ok(Value::Null) };
-    build(context, |list, context| {
-        for (i, item) in items.enumerate() {
-            turn(i, context)?;
-            row[slot] = item;
-            if let Some(predicate) = predicate
-                && !logic::is_true(&predicate.evaluate(row, context)?)?
-            {
-                continue;
-            }
-            let value = match projection {
-                Some(projection) => projection.evaluate(row, context)?,
-                None => row[slot].clone(),
-            };
-            list.push(value, context)?;
+    let mut list = Vec::new();
+    for (i, item) in items.enumerate() {
+        turn(i, context)?;
+        row[slot] = item;
+        if let Some(predicate) = predicate
+            && !logic::is_true(&predicate.evaluate(row, context)?)?
+        {
+            continue;
         }
-        Ok(())
-    })
+        let value = match projection {
+            Some(projection) => projection.evaluate(row, context)?,
+            None => row[slot].clone(),
+        };
+        push(&mut list, value, context)?;
+    }
+    Ok(list.into())
 }
 
 /// Evaluates `all`, `any`, `none` or `single`. It stops as soon as the result is certain: `all` at the

@@ -9,8 +9,8 @@ use rustc_hash::FxHashSet;
 use samyama_graph::compare::equals;
 use samyama_graph::{Equivalent, Value};
 
+use super::Memory;
 use super::logic::contained;
-use super::{Memory, value_bytes};
 
 /// In shorter lists it is faster to look at each element.
 const LENGTH_MIN: usize = 16;
@@ -37,7 +37,6 @@ struct Elements {
     has_null: bool,
     /// An element is a list or map with a null inside. A comparison with it can be null.
     has_null_inside: bool,
-    charged_bytes: usize,
 }
 
 /// Returns whether a list or map contains a null.
@@ -52,14 +51,13 @@ fn has_null_inside(value: &Value) -> bool {
 
 impl Elements {
     /// Returns None if there is too little memory. The list can still be searched without.
-    fn new(list: &[Value], memory: &mut Memory<'_>) -> Option<Elements> {
-        let charged_bytes = list.iter().map(|item| 16 + value_bytes(item)).sum();
-        memory.charge(charged_bytes).ok()?;
+    fn new(list: &[Value], memory: &Memory<'_>) -> Option<Elements> {
+        // A hash table has up to 2.3 places for each element.
+        memory.ensure(3 * size_of_val(list)).ok()?;
         Some(Elements {
             values: list.iter().filter(|item| !item.is_null()).cloned().map(Equivalent).collect(),
             has_null: list.iter().any(Value::is_null),
             has_null_inside: list.iter().any(has_null_inside),
-            charged_bytes,
         })
     }
 
@@ -82,14 +80,14 @@ impl Elements {
 
 impl Lists {
     /// Computes `value IN list`. None stands for null.
-    pub(super) fn contain(&mut self, value: &Value, list: &Value, memory: &mut Memory<'_>) -> Option<bool> {
+    pub(super) fn contain(&mut self, value: &Value, list: &Value, memory: &Memory<'_>) -> Option<bool> {
         let Value::List(items) = list else { return contained(value, list) };
         if items.len() < LENGTH_MIN {
             return contained(value, list);
         }
         let Some(known) = self.known.iter_mut().find(|known| known.list.as_ptr() == Arc::as_ptr(items))
         else {
-            self.remember(items, memory);
+            self.remember(items);
             return contained(value, list);
         };
         if known.elements.is_none() {
@@ -99,14 +97,13 @@ impl Lists {
         found.unwrap_or_else(|| contained(value, list))
     }
 
-    fn remember(&mut self, list: &Arc<Vec<Value>>, memory: &mut Memory<'_>) {
+    fn remember(&mut self, list: &Arc<Vec<Value>>) {
         let new = Known { list: Arc::downgrade(list), elements: None };
         if self.known.len() < LISTS_MAX {
             self.known.push(new);
             return;
         }
-        let old = std::mem::replace(&mut self.known[self.next], new);
-        memory.release(old.elements.map_or(0, |elements| elements.charged_bytes));
+        self.known[self.next] = new;
         self.next = (self.next + 1) % LISTS_MAX;
     }
 }
@@ -155,9 +152,9 @@ mod tests {
                 items.remove(left_out);
                 items.extend(more.clone());
                 let searched = list(items);
-                let (mut lists, mut memory) = (Lists::default(), Memory::new(usize::MAX));
+                let (mut lists, memory) = (Lists::default(), Memory::new(usize::MAX));
                 for value in asked.iter().chain(&asked) {
-                    let found = lists.contain(value, &searched, &mut memory);
+                    let found = lists.contain(value, &searched, &memory);
                     assert_eq!(found, contained(value, &searched), "{value:?} IN {searched:?}");
                 }
                 assert!(lists.known[0].elements.is_some(), "the elements are found by hash");
@@ -166,24 +163,12 @@ mod tests {
     }
 
     #[test]
-    fn memory_is_released_with_the_list() {
-        let (mut lists, mut memory) = (Lists::default(), Memory::new(usize::MAX));
-        for first in 0..LISTS_MAX as i64 + 3 {
-            let searched = list((first..first + 20).map(Value::Integer).collect());
-            assert_eq!(lists.contain(&Value::Integer(first), &searched, &mut memory), Some(true));
-            assert_eq!(lists.contain(&Value::Integer(first - 1), &searched, &mut memory), Some(false));
-        }
-        let one = 20 * (16 + size_of::<Value>());
-        assert_eq!(memory.used_bytes(), LISTS_MAX * one);
-    }
-
-    #[test]
     fn without_memory_the_list_is_searched() {
-        let (mut lists, mut memory) = (Lists::default(), Memory::new(100));
+        let (mut lists, memory) = (Lists::default(), Memory::new(100));
         let searched = list((0..20).map(Value::Integer).collect());
         for _ in 0..3 {
-            assert_eq!(lists.contain(&Value::Integer(7), &searched, &mut memory), Some(true));
+            assert_eq!(lists.contain(&Value::Integer(7), &searched, &memory), Some(true));
         }
-        assert_eq!(memory.used_bytes(), 0);
+        assert!(lists.known[0].elements.is_none());
     }
 }

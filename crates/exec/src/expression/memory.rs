@@ -1,29 +1,30 @@
-//! Accounts for the memory of one execution and enforces its limit.
+//! Measures the memory of one execution and enforces its limit.
 //!
-//! Memory that an operator keeps (sort buffers, hash tables, lists under construction) is charged and later
-//! released. Memory that an expression is about to allocate is checked first with `ensure`: its size is
-//! computed beforehand, so a single function call cannot exhaust the memory of the process. For PROFILE, the
-//! charges are also counted per operator; `run_as` sets the operator that runs.
+//! The execution owns whatever its thread allocates while it runs ([`samyama_base::allocator`]). An operator that keeps rows only
+//! calls [`Memory::track`] afterwards. An allocation cannot be refused, so code that may allocate much more than it has been given,
+//! such as `range()`, asks [`Memory::ensure`] first. [`super::transfer`] deals with values that change their owner.
 //!
-//! What goes beyond a small amount is also taken from the memory that all statements share
-//! ([`crate::expression::shared_memory`]). It is given back when the execution ends, because a value that was only checked
-//! with `ensure` may live as long.
+//! What goes beyond a small amount is also taken from the memory that all statements share ([`super::shared_memory`]), until the
+//! execution ends.
 
 use std::cell::Cell;
-use std::sync::Arc;
 
-use samyama_graph::{Copied, Graph, Map, Value};
+use samyama_base::allocator::balance_bytes;
+use samyama_graph::{Graph, Value};
 
 use super::shared_memory::{BYTES_FREE, Share};
 use crate::ExecError;
-use crate::limits::{LIST_LENGTH_MAX, STRING_BYTES_MAX, VALUE_DEPTH_MAX};
+use crate::limits::{LIST_LENGTH_MAX, STRING_BYTES_MAX};
 
 /// The memory of one execution.
 pub struct Memory<'a> {
-    used_bytes: usize,
-    peak_bytes: usize,
+    /// The balance that the thread would have if the execution owned nothing.
+    base_bytes: Cell<isize>,
+    /// What the execution owned at the last call of `track`.
+    tracked_bytes: usize,
+    peak_bytes: Cell<usize>,
     max_bytes: usize,
-    /// The charges by operator number. Empty unless operators are profiled.
+    /// The memory by operator number. Empty unless operators are profiled.
     operators: Vec<Held>,
     /// The number of the operator that runs, if operators are profiled.
     running: Option<usize>,
@@ -45,8 +46,9 @@ struct Held {
 impl<'a> Memory<'a> {
     pub fn new(max_bytes: usize) -> Self {
         Memory {
-            used_bytes: 0,
-            peak_bytes: 0,
+            base_bytes: Cell::new(balance_bytes()),
+            tracked_bytes: 0,
+            peak_bytes: Cell::new(0),
             max_bytes,
             operators: Vec::new(),
             running: None,
@@ -75,7 +77,13 @@ impl<'a> Memory<'a> {
     pub(crate) fn keep(&mut self, bytes: usize) -> Result<(), ExecError> {
         self.kept_bytes += bytes;
         self.covered_bytes.set(self.covered_bytes.get().saturating_sub(bytes));
-        if self.covered_bytes.get() < self.used_bytes { self.cover(self.used_bytes) } else { Ok(()) }
+        if self.covered_bytes.get() <= self.used_bytes() { self.cover(self.used_bytes()) } else { Ok(()) }
+    }
+
+    /// Takes shared memory for a short-lived copy, which does not count towards the limit of the execution.
+    pub(crate) fn ensure_shared(&self, bytes: usize) -> Result<(), ExecError> {
+        let total = self.used_bytes().saturating_add(bytes);
+        if total > self.covered_bytes.get() { self.cover(total) } else { Ok(()) }
     }
 
     /// Returns an error if the graph may not grow by `bytes`, and its indexes by `index_bytes`.
@@ -88,7 +96,7 @@ impl<'a> Memory<'a> {
         self.share.as_ref().map_or(Ok(()), |share| share.grow(graph, bytes, index_bytes))
     }
 
-    /// Counts the next charges for `operator`. Returns the operator that was set before, so that
+    /// Attributes the next calls of `track` to `operator`. Returns the operator that was set before, so that
     /// the caller can restore it.
     pub fn run_as(&mut self, operator: Option<usize>) -> Option<usize> {
         std::mem::replace(&mut self.running, operator)
@@ -107,19 +115,31 @@ impl<'a> Memory<'a> {
         self.operators.get_mut(operator)
     }
 
+    /// Returns what the execution owns. Freeing what others have allocated earns it no credit.
+    #[inline]
     pub fn used_bytes(&self) -> usize {
-        self.used_bytes
+        let balance = balance_bytes();
+        usize::try_from(balance.wrapping_sub(self.base_bytes.get())).unwrap_or_else(|_| {
+            self.base_bytes.set(balance);
+            0
+        })
+    }
+
+    /// Goes on measuring after the thread has done other work. `used_bytes` is what the execution owned before that.
+    pub(crate) fn resume(&mut self, used_bytes: usize) {
+        self.base_bytes.set(balance_bytes().wrapping_sub_unsigned(used_bytes));
     }
 
     pub fn peak_bytes(&self) -> usize {
-        self.peak_bytes
+        self.peak_bytes.get()
     }
 
     /// Returns an error if `bytes` more would exceed the limit, or are not left for all statements together.
-    /// Charges nothing to this one.
     #[inline]
     pub fn ensure(&self, bytes: usize) -> Result<(), ExecError> {
-        match self.used_bytes.checked_add(bytes) {
+        let used = self.used_bytes();
+        self.peak_bytes.set(self.peak_bytes.get().max(used));
+        match used.checked_add(bytes) {
             Some(total) if total <= self.max_bytes.min(self.covered_bytes.get()) => Ok(()),
             Some(total) if total <= self.max_bytes => self.cover(total),
             _ => Err(self.exceeded()),
@@ -135,29 +155,28 @@ impl<'a> Memory<'a> {
         ))
     }
 
-    pub(crate) fn release_all(&mut self) {
-        self.used_bytes = 0;
+    pub(crate) fn forget_operators(&mut self) {
         self.operators.clear();
     }
 
-    /// Charges `bytes`, until they are released.
-    pub fn charge(&mut self, bytes: usize) -> Result<(), ExecError> {
-        self.ensure(bytes)?;
-        self.used_bytes += bytes;
-        self.peak_bytes = self.peak_bytes.max(self.used_bytes);
-        if let Some(held) = self.running() {
-            held.bytes += bytes;
-            held.peak_bytes = held.peak_bytes.max(held.bytes);
-        }
-        Ok(())
+    /// Returns an error if the execution has too much memory.
+    #[inline]
+    pub fn check(&self) -> Result<(), ExecError> {
+        self.ensure(0)
     }
 
-    pub fn release(&mut self, bytes: usize) {
-        debug_assert!(bytes <= self.used_bytes, "more memory is released than was charged");
-        self.used_bytes = self.used_bytes.saturating_sub(bytes);
-        if let Some(held) = self.running() {
-            held.bytes = held.bytes.saturating_sub(bytes);
+    /// Does the same as `check`. PROFILE also shows the growth since the last call as memory of the operator that runs.
+    #[inline]
+    pub fn track(&mut self) -> Result<(), ExecError> {
+        if self.running.is_some() {
+            let used = self.used_bytes();
+            let before = std::mem::replace(&mut self.tracked_bytes, used);
+            if let Some(held) = self.running() {
+                held.bytes = (held.bytes + used).saturating_sub(before).min(used);
+                held.peak_bytes = held.peak_bytes.max(held.bytes);
+            }
         }
+        self.check()
     }
 
     /// Returns an error if a list of `length` elements is too long or does not fit into the memory limit.
@@ -179,77 +198,4 @@ impl<'a> Memory<'a> {
         }
         self.ensure(bytes)
     }
-}
-
-/// Estimates the memory of a value with everything it contains. Shared parts are counted each time.
-pub fn value_bytes(value: &Value) -> usize {
-    let heap = match value {
-        Value::String(s) => s.len() + 16,
-        Value::Bytes(b) => b.len() + 16,
-        Value::List(items) => 40 + items.iter().map(value_bytes).sum::<usize>(),
-        Value::Map(map) => 40 + map_bytes(map),
-        Value::Path(path) => 48 + path.steps.len() * size_of::<samyama_graph::PathStep>(),
-        Value::VirtualRelationship(one) => 120 + map_bytes(&one.properties),
-        Value::Copied(copied) => copied_bytes(copied),
-        Value::DateTime(_) | Value::Duration(_) | Value::Point(_) => 56,
-        _ => 0,
-    };
-    size_of::<Value>() + heap
-}
-
-/// Estimates the memory of the entries of a map.
-pub fn map_bytes(map: &Map) -> usize {
-    map.iter().map(|(key, value)| key.len() + 32 + value_bytes(value)).sum()
-}
-
-/// Estimates the memory of a copy. The names of labels and types are shared by all rows.
-fn copied_bytes(copied: &Copied) -> usize {
-    match copied {
-        Copied::Path(parts) => 40 + parts.iter().map(|part| copied_bytes(part)).sum::<usize>(),
-        one => 160 + one.properties().map_or(0, |map| map_bytes(map)),
-    }
-}
-
-/// Returns an error if a list or map that contains `item` would nest too deeply, or if `item` has too many parts.
-/// Everything that puts a value into a new list or map has to call this, or [`check_new`] on the result.
-pub(crate) fn check_depth(item: &Value) -> Result<(), ExecError> {
-    visit(item, VALUE_DEPTH_MAX - 1, &mut { LIST_LENGTH_MAX })
-}
-
-/// Does the same as [`check_depth`] for the parts of a value that was just made. A value that something else refers
-/// to was checked when it was made.
-pub(crate) fn check_new(value: &Value) -> Result<(), ExecError> {
-    let is_new = match value {
-        Value::List(items) => Arc::strong_count(items) == 1,
-        Value::Map(map) => Arc::strong_count(map) == 1,
-        Value::VirtualRelationship(_) => true,
-        _ => false,
-    };
-    if is_new { visit(value, VALUE_DEPTH_MAX, &mut { LIST_LENGTH_MAX }) } else { Ok(()) }
-}
-
-/// Goes through a value, at most `levels` deep. A part that is contained twice counts twice: a map that contains
-/// another one twice, a hundred times over, needs little memory, but nothing could ever compare or send it.
-fn visit(value: &Value, levels: usize, parts_left: &mut usize) -> Result<(), ExecError> {
-    let mut enter = |parts: usize| {
-        if levels == 0 {
-            let what = format!("A list or map nests more than {VALUE_DEPTH_MAX} levels deep.");
-            return Err(ExecError::too_deep(what));
-        }
-        *parts_left = parts_left.checked_sub(parts).ok_or_else(|| {
-            ExecError::memory_limit(format!("A list or map has more than {LIST_LENGTH_MAX} parts in all."))
-        })?;
-        Ok(())
-    };
-    let map = match value {
-        Value::List(items) => {
-            enter(items.len())?;
-            return items.iter().try_for_each(|item| visit(item, levels - 1, parts_left));
-        }
-        Value::Map(map) => map,
-        Value::VirtualRelationship(one) => &one.properties,
-        _ => return Ok(()),
-    };
-    enter(map.len())?;
-    map.iter().try_for_each(|(_, item)| visit(item, levels - 1, parts_left))
 }

@@ -25,6 +25,8 @@ mod pattern_class;
 pub(crate) mod shared_memory;
 pub(crate) mod statement;
 mod tokens;
+pub mod transfer;
+mod value_size;
 
 use std::sync::Arc;
 
@@ -41,10 +43,11 @@ pub(crate) use elements::Elements;
 pub(crate) use evaluate::apply_binary;
 pub(crate) use logic::compare as compare_values;
 pub use logic::{is_true, truth};
-pub use memory::{Memory, map_bytes, value_bytes};
-pub(crate) use memory::{check_depth, check_new};
+pub use memory::Memory;
 pub use shared_memory::growth_of;
 pub use tokens::{KeyRef, LabelRef, TokenCache, TypeRef};
+pub(crate) use value_size::{check_depth, check_new};
+pub use value_size::{map_bytes, value_bytes};
 
 pub(crate) use entity::{as_list, deleted_node, deleted_relationship, entity_properties, property_by_name};
 

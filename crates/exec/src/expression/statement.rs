@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rustc_hash::FxHashMap;
+use samyama_base::allocator::untracked;
 use samyama_graph::{Effect, KeyId, NodeId, RelationshipEnds, RelationshipId, Value};
 
 use super::Context;
@@ -113,7 +114,8 @@ impl Context<'_> {
     /// Records in the read set what the result depends on, without counting an access to the store.
     pub(crate) fn depend_on(&mut self, read: impl FnOnce() -> Read) {
         if let Some(reads) = &mut self.statement.reads {
-            reads.add(read());
+            // The read set has a bound of its own.
+            untracked(|| reads.add(read()));
         }
     }
 }

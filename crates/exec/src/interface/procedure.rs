@@ -128,6 +128,9 @@ pub trait ProcedureContext {
     /// Fails if the statement may not use this much more memory.
     fn ensure_memory(&self, bytes: usize) -> Result<(), ExecError>;
 
+    /// Fails if the statement has no memory for a copy of these rows in Python, where no part is shared and each node has its properties.
+    fn ensure_copy(&self, rows: &[Vec<Value>]) -> Result<(), ExecError>;
+
     fn wait_limits(&self) -> WaitLimits;
 
     fn sleep(&self, time: Duration) -> Result<(), ExecError> {

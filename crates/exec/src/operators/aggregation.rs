@@ -7,11 +7,12 @@
 use rustc_hash::FxHashMap;
 use samyama_graph::{Equivalent, Value};
 
-use super::sorter::{Sorter, should_spill};
+use super::sorter::Sorter;
+use super::spill::SpillTrigger;
 use super::{RowOperator, Source};
 use crate::ExecError;
 use crate::expression::functions::aggregation::Accumulator;
-use crate::expression::{Context, Expression, value_bytes};
+use crate::expression::{Context, Expression};
 use crate::plan::AggregateFunction;
 
 /// One aggregate function; see [`crate::plan::Aggregate`].
@@ -44,8 +45,8 @@ impl Aggregation {
         }
         let mut places = RowGroups::default();
         let mut groups: Vec<(Vec<Equivalent>, Vec<Accumulator>)> = Vec::new();
-        let (mut charged, mut key, mut arguments) = (0, Vec::new(), Vec::new());
-        let (mut others, mut number, used_bytes) = (None, 0, context.memory.used_bytes());
+        let (mut key, mut arguments) = (Vec::new(), Vec::new());
+        let (mut others, mut number, mut trigger) = (None, 0, SpillTrigger::default());
         while self.input.next(row, context)? {
             context.step()?;
             key.clear();
@@ -56,11 +57,9 @@ impl Aggregation {
             for expression in self.aggregates.iter().flat_map(|aggregate| &aggregate.arguments) {
                 arguments.push(expression.evaluate(row, context)?);
             }
-            let own_bytes =
-                if groups.is_empty() { 0 } else { context.memory.used_bytes().saturating_sub(used_bytes) };
             let place = match places.get(&key) {
                 Some(place) => *place,
-                None if others.is_some() || should_spill(own_bytes, context)? => {
+                None if others.is_some() || (!self.keys.is_empty() && trigger.should_spill(context)?) => {
                     number += 1;
                     let sorter =
                         others.get_or_insert_with(|| Sorter::new(vec![false; key.len()], usize::MAX));
@@ -69,10 +68,7 @@ impl Aggregation {
                     continue;
                 }
                 None => {
-                    let bytes = 128 * (1 + self.aggregates.len())
-                        + key.iter().map(|k| 2 * value_bytes(&k.0)).sum::<usize>();
-                    context.memory.charge(bytes)?;
-                    charged += bytes;
+                    context.memory.track()?;
                     places.insert(key.clone(), groups.len());
                     groups.push((key.clone(), self.accumulators()));
                     groups.len() - 1
@@ -80,15 +76,15 @@ impl Aggregation {
             };
             self.add(&mut groups[place].1, &arguments, context)?;
         }
-        self.spilled = others.map(|rows| self.group_sorted(rows, context)).transpose()?;
         if groups.is_empty() && self.keys.is_empty() {
             groups.push((Vec::new(), self.accumulators()));
         }
+        drop(places);
         let mut results = Vec::with_capacity(groups.len());
         for (key, accumulators) in groups {
-            results.push(finished(key.into_iter().map(|key| key.0).collect(), accumulators, context)?);
+            results.push(finished(key.into_iter().map(|key| key.0).collect(), accumulators)?);
         }
-        context.memory.release(charged);
+        self.spilled = others.map(|rows| self.group_sorted(rows, context)).transpose()?;
         Ok(results)
     }
 
@@ -121,9 +117,8 @@ impl Aggregation {
             }
             first.truncate(width + 1);
             first.rotate_right(1);
-            results.push(finished(first, group, context)?, context)?;
+            results.push(finished(first, group)?, context)?;
         }
-        records.release(context);
         results.finish(context)?;
         Ok(results)
     }
@@ -152,13 +147,9 @@ impl Aggregation {
 }
 
 /// Appends the results of a group to its key.
-fn finished(
-    mut values: Vec<Value>,
-    group: Vec<Accumulator>,
-    context: &mut Context<'_>,
-) -> Result<Vec<Value>, ExecError> {
+fn finished(mut values: Vec<Value>, group: Vec<Accumulator>) -> Result<Vec<Value>, ExecError> {
     for accumulator in group {
-        values.push(accumulator.finish(context)?);
+        values.push(accumulator.finish()?);
     }
     Ok(values)
 }
@@ -167,9 +158,7 @@ impl RowOperator for Aggregation {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
         self.results = None;
-        if let Some(mut sorter) = self.spilled.take() {
-            sorter.release(context);
-        }
+        self.spilled = None;
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {

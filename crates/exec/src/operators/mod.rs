@@ -3,7 +3,7 @@
 //! All operators of an execution share one row, which has a value per slot. An operator writes the slots that
 //! it owns and leaves the others as its input set them, so nothing is copied between operators. This is safe
 //! because the planner gives every variable a slot of its own. An operator that must keep rows (to sort,
-//! group or buffer them) copies them and charges their memory.
+//! group or buffer them) copies them.
 //!
 //! Scans and expansions read ids from the graph in chunks, into a buffer of the operator. So no operator
 //! holds a borrow of the graph while another one writes.
@@ -11,7 +11,7 @@
 //! [`RowOperator::count`] returns the number of remaining rows. Some operators compute it without producing the
 //! rows; an expansion, for example, adds up the degrees of the nodes.
 //!
-//! Sorts and groupings that outgrow their memory use the disk (`sorter.rs`).
+//! Sorts, groupings and joins that outgrow their memory use the disk (`spill.rs`).
 
 mod aggregation;
 mod apply;
@@ -30,6 +30,7 @@ pub(crate) mod schema;
 mod sides;
 mod sort;
 mod sorter;
+mod spill;
 mod subplan;
 mod walk;
 pub(crate) mod writes;

@@ -24,11 +24,9 @@ pub(crate) struct NestedQuery {
     plan: Arc<Plan>,
     source: Source,
     bindings: Bindings,
-    /// The cache of `IN`, which charges memory too.
+    /// The cache of `IN`.
     lists: Lists,
     row: Vec<Value>,
-    /// The part of the statement's memory that these operators have charged.
-    charged_bytes: usize,
 }
 
 impl NestedQuery {
@@ -42,7 +40,6 @@ impl NestedQuery {
             source,
             bindings,
             lists: Lists::default(),
-            charged_bytes: 0,
             row: vec![Value::Null; plan.slots()],
         })
     }
@@ -58,21 +55,14 @@ impl NestedQuery {
         Ok(None)
     }
 
-    /// Gives back the memory that the operators have charged to the statement.
-    pub(crate) fn close(self, context: &mut Context<'_>) {
-        context.memory.release(self.charged_bytes);
-    }
-
     fn advance(&mut self, context: &mut Context<'_>) -> Result<bool, ExecError> {
-        let (outer_plan, others_bytes) =
-            (context.statement.plan.take(), context.memory.used_bytes().saturating_sub(self.charged_bytes));
+        let outer_plan = context.statement.plan.take();
         context.statement.depth += 1;
         self.swap_bindings(context);
         let done = with_room(self.plan.levels(), || self.source.next(&mut self.row, context));
         self.swap_bindings(context);
         context.statement.depth -= 1;
         context.statement.plan = outer_plan;
-        self.charged_bytes = context.memory.used_bytes().saturating_sub(others_bytes);
         done
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use samyama_graph::Value;
 
 use super::{RowOperator, Source};
-use crate::expression::{Context, Expression, value_bytes};
+use crate::expression::{Context, Expression};
 use crate::interface::procedure::{Declaration, Procedure, ProcedureRows, RowCursor};
 use crate::{ExecError, Read};
 
@@ -72,11 +72,10 @@ pub(crate) fn all_rows(
     mut cursor: Box<dyn RowCursor>,
     call: &mut CallContext<'_, '_>,
 ) -> Result<ProcedureRows, ExecError> {
-    let (mut rows, mut bytes) = (Vec::new(), 0);
+    let mut rows = Vec::new();
     while let Some(batch) = cursor.next(call)? {
-        bytes += batch.iter().flatten().map(value_bytes).sum::<usize>() + size_of_val(&*batch);
-        call.context.memory.ensure(bytes)?;
         rows.extend(batch);
+        call.context.memory.track()?;
     }
     Ok(rows)
 }

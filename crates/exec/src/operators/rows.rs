@@ -9,7 +9,7 @@ use samyama_graph::{Equivalent, Value};
 use super::scans::lookahead::{Lookahead, WINDOW};
 use super::{RowOperator, Source};
 use crate::ExecError;
-use crate::expression::{Context, Elements, Expression, value_bytes};
+use crate::expression::{Context, Elements, Expression};
 
 /// Returns the row once, as it is.
 pub(super) struct Argument {
@@ -79,14 +79,12 @@ pub(super) struct Distinct {
     pub(super) input: Source,
     pub(super) slots: Vec<usize>,
     pub(super) seen: FxHashSet<Vec<Equivalent>>,
-    pub(super) charged_bytes: usize,
 }
 
 impl RowOperator for Distinct {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
         self.seen.clear();
-        context.memory.release(std::mem::take(&mut self.charged_bytes));
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
@@ -94,9 +92,7 @@ impl RowOperator for Distinct {
             context.step()?;
             let key: Vec<_> = self.slots.iter().map(|slot| Equivalent(row[*slot].clone())).collect();
             if !self.seen.contains(&key) {
-                let bytes = 32 + key.iter().map(|value| value_bytes(&value.0)).sum::<usize>();
-                context.memory.charge(bytes)?;
-                self.charged_bytes += bytes;
+                context.memory.track()?;
                 self.seen.insert(key);
                 return Ok(true);
             }
@@ -159,8 +155,6 @@ pub(super) struct Limit {
     pub(super) left: Option<u64>,
     /// Rows that are still to be returned, if the input has already run to its end.
     pub(super) kept: VecDeque<Vec<Value>>,
-    /// The memory of all rows that were kept, charged until the operator starts again.
-    pub(super) charged_bytes: usize,
 }
 
 impl Limit {
@@ -169,9 +163,7 @@ impl Limit {
         while self.input.next(row, context)? {
             context.step()?;
             if (self.kept.len() as u64) < count {
-                let bytes = 24 + row.iter().map(value_bytes).sum::<usize>();
-                context.memory.charge(bytes)?;
-                self.charged_bytes += bytes;
+                context.memory.track()?;
                 self.kept.push_back(row.to_vec());
             }
         }
@@ -184,7 +176,6 @@ impl RowOperator for Limit {
         self.input.restart(context);
         self.left = None;
         self.kept.clear();
-        context.memory.release(std::mem::take(&mut self.charged_bytes));
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
@@ -292,18 +283,15 @@ impl RowOperator for Union {
     }
 }
 
-/// Rows that were copied from the shared row. Their memory is charged, and they are returned in order.
+/// Rows that were copied from the shared row.  They are returned in order.
 #[derive(Default)]
 pub(crate) struct Buffer {
     pub(super) rows: VecDeque<Vec<Value>>,
-    charged_bytes: usize,
 }
 
 impl Buffer {
     pub(super) fn push(&mut self, row: &[Value], context: &mut Context<'_>) -> Result<(), ExecError> {
-        let bytes = 24 + row.iter().map(value_bytes).sum::<usize>();
-        context.memory.charge(bytes)?;
-        self.charged_bytes += bytes;
+        context.memory.track()?;
         self.rows.push_back(row.to_vec());
         Ok(())
     }
@@ -312,9 +300,8 @@ impl Buffer {
         self.rows.pop_front().map(|kept| row.clone_from_slice(&kept)).is_some()
     }
 
-    pub(super) fn clear(&mut self, context: &mut Context<'_>) {
+    pub(super) fn clear(&mut self) {
         self.rows.clear();
-        context.memory.release(std::mem::take(&mut self.charged_bytes));
     }
 }
 
@@ -327,7 +314,7 @@ pub(super) struct Eager {
 impl RowOperator for Eager {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
-        self.buffer.clear(context);
+        self.buffer.clear();
         self.is_full = false;
     }
 

@@ -4,9 +4,11 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use samyama_base::allocator::untracked;
 use samyama_graph::{Map, Value};
 
 use super::{RowOperator, Source};
+use crate::expression::transfer::{export, import};
 use crate::expression::{Context, Expression, value_bytes};
 use crate::{ExecError, GraphQuery, GraphRows, NamePiece, Parameters};
 
@@ -37,14 +39,18 @@ impl GraphQueryTemplate {
             if has_copies(&value) {
                 return Err(ExecError::import_of_entity(name.trim_start_matches('@'), &graph));
             }
-            Arc::make_mut(&mut parameters).insert(Arc::clone(name), value);
+            context.memory.ensure(value_bytes(&value))?;
+            untracked(|| Arc::make_mut(&mut parameters).insert(Arc::clone(name), export(&value)));
         }
         let Some(constituents) = &context.caller.resources.constituents else {
             return Err(ExecError::only_on_composite("USE of several graphs"));
         };
         let (text, by_element_id, writes) = (Arc::clone(&self.text), self.by_element_id, self.writes);
-        let query = GraphQuery { graph, by_element_id, text, parameters, writes };
-        constituents.run(query, &context.wait_limits())
+        // Another thread runs the statement and frees its parts.
+        untracked(|| {
+            let query = GraphQuery { graph: Arc::from(&*graph), by_element_id, text, parameters, writes };
+            constituents.run(query, &context.wait_limits())
+        })
     }
 }
 
@@ -87,10 +93,10 @@ impl GraphResponse {
     fn next(&mut self, context: &Context<'_>) -> Result<Option<Vec<Value>>, ExecError> {
         loop {
             if let Some(row) = self.ready.next() {
-                return Ok(Some(row));
+                return Ok(Some(import(row)));
             }
-            match self.rows.next(&context.wait_limits())? {
-                Some(rows) => self.ready = rows.into_iter(),
+            match untracked(|| self.rows.next(&context.wait_limits()))? {
+                Some(rows) => untracked(|| self.ready = rows.into_iter()),
                 None => return Ok(None),
             }
         }
@@ -109,7 +115,6 @@ fn fill(row: &mut [Value], slots: &[usize], values: Vec<Value>) -> Result<(), Ex
 /// An input row with the answer to its question.
 struct GraphRequest {
     row: Vec<Value>,
-    charged_bytes: usize,
     answer: GraphResponse,
 }
 
@@ -136,10 +141,9 @@ impl RunOnGraph {
             self.is_over = !self.input.next(row, context)?;
             if !self.is_over {
                 let rows = self.question.ask(row, context)?;
-                let charged_bytes = 24 + row.iter().map(value_bytes).sum::<usize>();
-                context.memory.charge(charged_bytes)?;
+                context.memory.track()?;
                 let answer = GraphResponse { rows, ready: Vec::new().into_iter() };
-                self.asked.push_back(GraphRequest { row: row.to_vec(), charged_bytes, answer });
+                self.asked.push_back(GraphRequest { row: row.to_vec(), answer });
             }
         }
         Ok(())
@@ -149,8 +153,7 @@ impl RunOnGraph {
 impl RowOperator for RunOnGraph {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
-        let asked = std::mem::take(&mut self.asked);
-        asked.iter().for_each(|asked| context.memory.release(asked.charged_bytes));
+        self.asked.clear();
         self.is_over = false;
     }
 
@@ -167,12 +170,11 @@ impl RowOperator for RunOnGraph {
                 }
                 continue;
             }
-            if let Some(done) = self.asked.pop_front() {
-                context.memory.release(done.charged_bytes);
-                if self.slots.is_empty() {
-                    row.clone_from_slice(&done.row);
-                    return Ok(true);
-                }
+            if let Some(done) = self.asked.pop_front()
+                && self.slots.is_empty()
+            {
+                row.clone_from_slice(&done.row);
+                return Ok(true);
             }
         }
     }
@@ -187,14 +189,13 @@ pub(super) struct RunOnGraphOnce {
     answer: Option<GraphResponse>,
     /// The rows of the answer that have arrived.
     known: Vec<Vec<Value>>,
-    charged_bytes: usize,
     /// The next row to return for the current input row. None before there is one.
     at: Option<usize>,
 }
 
 impl RunOnGraphOnce {
     pub(super) fn new(input: Source, question: GraphQueryTemplate, slots: Vec<usize>) -> Self {
-        Self { input, question, slots, answer: None, known: Vec::new(), charged_bytes: 0, at: None }
+        Self { input, question, slots, answer: None, known: Vec::new(), at: None }
     }
 
     /// Returns a row of the answer. Returns None if it has fewer rows.
@@ -203,9 +204,7 @@ impl RunOnGraphOnce {
             && let Some(answer) = &mut self.answer
             && let Some(values) = answer.next(context)?
         {
-            let bytes = 24 + values.iter().map(value_bytes).sum::<usize>();
-            context.memory.charge(bytes)?;
-            self.charged_bytes += bytes;
+            context.memory.track()?;
             self.known.push(values);
         }
         Ok(self.known.get(at).cloned())

@@ -53,9 +53,7 @@ impl Sort {
 impl RowOperator for Sort {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
-        if let Some(mut sorter) = self.sorted.take() {
-            sorter.release(context);
-        }
+        self.sorted = None;
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {

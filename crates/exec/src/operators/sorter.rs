@@ -6,11 +6,12 @@
 use std::cmp::Ordering;
 use std::ops::Range;
 
+use samyama_base::allocator::untracked;
+use samyama_graph::Value;
 use samyama_graph::compare::order;
-use samyama_graph::limits::VALUE_DEPTH_MAX;
-use samyama_graph::{Value, decode_value, encode_value};
 
-use crate::expression::{Context, value_bytes};
+use super::spill::{self, SpillTrigger, can_be_written};
+use crate::expression::Context;
 use crate::{ExecError, SpillFile};
 
 /// With a limit, surplus records are removed when there are twice as many as the limit, but not before there
@@ -26,9 +27,9 @@ pub(super) struct Sorter {
     descending: Vec<bool>,
     /// How many records are still to be returned, at most.
     limit: usize,
-    /// The records in memory, each with its size in bytes. After `finish`, the next one is the last.
-    records: Vec<(SortRecord, usize)>,
-    charged_bytes: usize,
+    /// The records in memory. After `finish`, the next one is the last.
+    records: Vec<SortRecord>,
+    trigger: SpillTrigger,
     file: Option<Box<dyn SpillFile>>,
     /// After `finish`, the runs are ordered by their heads, and the next one is the last.
     runs: Vec<Run>,
@@ -52,46 +53,27 @@ fn compare(descending: &[bool], a: &[Value], b: &[Value]) -> Ordering {
         .unwrap_or(Ordering::Equal)
 }
 
-/// Returns whether a value is the same after it was written and read.
-fn can_be_written(value: &Value, depth: usize) -> bool {
-    match value {
-        _ if depth >= VALUE_DEPTH_MAX => false,
-        Value::Copied(_) | Value::VirtualRelationship(_) => false,
-        Value::List(items) => items.iter().all(|item| can_be_written(item, depth + 1)),
-        Value::Map(map) => map.iter().all(|(_, item)| can_be_written(item, depth + 1)),
-        _ => true,
-    }
-}
-
-/// Returns whether an operator that keeps `own_bytes` should use the disk for more.
-///
-/// # Errors
-/// Of kind `BudgetSpent`: the statement has to move to a thread that may wait for the disk.
-pub(super) fn should_spill(own_bytes: usize, context: &Context<'_>) -> Result<bool, ExecError> {
-    let bytes_max = context.limits.memory_bytes_max;
-    let is_over = context.memory.used_bytes() > bytes_max / 2 && own_bytes > bytes_max / 16;
-    if !is_over || context.caller.resources.spill.as_ref().is_none() {
-        return Ok(false);
-    }
-    if context.limits.budget.is_some() { Err(ExecError::budget_spent()) } else { Ok(context.limits.may_wait) }
-}
-
 impl Sorter {
     pub(super) fn new(descending: Vec<bool>, limit: usize) -> Self {
-        Sorter { descending, limit, records: Vec::new(), charged_bytes: 0, file: None, runs: Vec::new() }
+        Sorter {
+            descending,
+            limit,
+            records: Vec::new(),
+            trigger: SpillTrigger::default(),
+            file: None,
+            runs: Vec::new(),
+        }
     }
 
     pub(super) fn push(&mut self, record: SortRecord, context: &mut Context<'_>) -> Result<(), ExecError> {
-        let bytes = 72 + record.iter().map(value_bytes).sum::<usize>();
-        context.memory.charge(bytes)?;
-        self.charged_bytes += bytes;
-        self.records.push((record, bytes));
+        self.records.push(record);
+        context.memory.track()?;
         if self.records.len() >= self.limit.saturating_mul(2).max(CUT_AT_LEAST) {
-            self.cut(context);
+            self.cut();
         }
         // Records that cannot be written stay in memory as long as they fit.
-        if should_spill(self.charged_bytes, context)?
-            && self.records.iter().take(1).flat_map(|(first, _)| first).all(|value| can_be_written(value, 0))
+        if self.trigger.should_spill(context)?
+            && self.records.iter().take(1).flatten().all(|value| can_be_written(value, 0))
         {
             self.write_run(context)?;
         }
@@ -99,35 +81,25 @@ impl Sorter {
     }
 
     /// Sorts the records in memory, and drops those behind the limit.
-    fn cut(&mut self, context: &mut Context<'_>) {
-        self.records.sort_by(|a, b| compare(&self.descending, &a.0, &b.0));
-        let bytes: usize = self.records.iter().skip(self.limit).map(|(_, bytes)| bytes).sum();
+    fn cut(&mut self) {
+        self.records.sort_by(|a, b| compare(&self.descending, a, b));
         self.records.truncate(self.limit);
-        context.memory.release(bytes);
-        self.charged_bytes -= bytes;
     }
 
     fn write_run(&mut self, context: &mut Context<'_>) -> Result<(), ExecError> {
-        self.cut(context);
-        let Some(space) = context.caller.resources.spill.as_ref() else {
-            return Err(ExecError::internal("records are written although there is no space for them"));
-        };
+        self.cut();
         let file = match &mut self.file {
             Some(file) => file,
-            none => none.insert(space.create()?),
+            none => none.insert(spill::create_file(context)?),
         };
         let block_bytes = BLOCK_BYTES_MAX.min(context.limits.memory_bytes_max / 1_024);
         let (first, mut block) = (self.runs.last().map_or(0, |run| run.blocks.end), Vec::new());
         let mut run = Run { blocks: first..first, bytes: Vec::new(), at: 0, head: Vec::new() };
-        for (at, (record, _)) in self.records.iter().enumerate() {
-            context.step()?;
-            if !record.iter().all(|value| can_be_written(value, 0)) {
-                return Err(context.memory.exceeded());
-            }
-            record.iter().for_each(|value| encode_value(value, &mut block));
+        for (at, record) in self.records.iter().enumerate() {
+            spill::encode(record, &mut block, context)?;
             if block.len() >= block_bytes || at + 1 == self.records.len() {
-                file.write(&block)?;
-                context.statement.spilled_bytes += block.len() as u64;
+                // The list of blocks grows with the file, which has a limit of its own.
+                untracked(|| file.write(&block))?;
                 block.clear();
                 run.blocks.end += 1;
                 run.head.resize(record.len(), Value::Null);
@@ -135,36 +107,33 @@ impl Sorter {
         }
         self.runs.push(run);
         self.records = Vec::new();
-        self.release(context);
+        self.trigger = SpillTrigger::default();
         Ok(())
     }
 
     /// Ends the input. After this, `pop` returns the records in order.
     pub(super) fn finish(&mut self, context: &mut Context<'_>) -> Result<(), ExecError> {
         if self.runs.is_empty() {
-            self.cut(context);
+            self.cut();
             self.records.reverse();
             return Ok(());
         }
         self.write_run(context)?;
         for run in std::mem::take(&mut self.runs) {
-            let bytes = self.advance(run)?;
-            context.memory.charge(bytes)?;
-            self.charged_bytes += bytes;
+            self.advance(run)?;
+            context.memory.track()?;
         }
         Ok(())
     }
 
-    /// Reads the next record of a run, and puts the run at its place among the others. Returns its memory.
-    fn advance(&mut self, mut run: Run) -> Result<usize, ExecError> {
+    /// Reads the next record of a run, and puts the run at its place among the others.
+    fn advance(&mut self, mut run: Run) -> Result<(), ExecError> {
         if run.at == run.bytes.len() {
-            let (Some(block), Some(file)) = (run.blocks.next(), &self.file) else { return Ok(0) };
+            let (Some(block), Some(file)) = (run.blocks.next(), &self.file) else { return Ok(()) };
             (run.bytes, run.at) = (file.read(block)?, 0);
         }
         let (mut rest, bytes) = (&run.bytes[run.at..], run.bytes.len());
-        for value in &mut run.head {
-            *value = decode_value(&mut rest).map_err(|error| ExecError::internal(error.to_string()))?;
-        }
+        spill::decode(&mut run.head, &mut rest)?;
         run.at = bytes - rest.len();
         // Of two records with equal keys, the one from the earlier run comes first.
         let is_later = |other: &Run| {
@@ -173,20 +142,15 @@ impl Sorter {
                 .is_gt()
         };
         self.runs.insert(self.runs.partition_point(is_later), run);
-        Ok(bytes)
+        Ok(())
     }
 
     pub(super) fn pop(&mut self) -> Result<Option<SortRecord>, ExecError> {
         let Some(left) = self.limit.checked_sub(1) else { return Ok(None) };
         self.limit = left;
-        let Some(run) = self.runs.pop() else { return Ok(self.records.pop().map(|(record, _)| record)) };
+        let Some(run) = self.runs.pop() else { return Ok(self.records.pop()) };
         let record = run.head.clone();
         self.advance(run)?;
         Ok(Some(record))
-    }
-
-    /// Releases the memory that was charged.
-    pub(super) fn release(&mut self, context: &mut Context<'_>) {
-        context.memory.release(std::mem::take(&mut self.charged_bytes));
     }
 }

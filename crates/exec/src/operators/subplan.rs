@@ -4,7 +4,7 @@ use samyama_graph::Value;
 
 use super::Source;
 use crate::ExecError;
-use crate::expression::{Context, RowSubplan, check_depth, value_bytes};
+use crate::expression::{Context, RowSubplan, check_depth};
 use crate::plan::SubplanKind;
 
 /// The subplan of an expression. `slot` is the column that COLLECT returns.
@@ -24,12 +24,11 @@ impl RowSubplan for Subplan {
                 let Some(slot) = self.slot else {
                     return Err(ExecError::internal("a COLLECT without a column"));
                 };
-                let (mut items, mut bytes) = (Vec::new(), 0);
+                let mut items = Vec::new();
                 while self.source.next(row, context)? {
                     context.step()?;
                     check_depth(&row[slot])?;
-                    bytes += value_bytes(&row[slot]);
-                    context.memory.ensure(bytes)?;
+                    context.memory.check()?;
                     items.push(row[slot].clone());
                 }
                 Ok(Value::from(items))

@@ -399,13 +399,13 @@ impl Graph {
     /// the executor checks the entities again.
     pub fn index_seek(&self, index: IndexId, range: &IndexRange, out: &mut Vec<u64>) {
         let Some(index) = self.index(index) else { return };
-        let before = out.len();
-        index.seek(range, out);
-        if self.filter.is_some() {
-            let (entity, keys) = (index.definition.entity, &index.definition.keys);
-            let found = out.split_off(before);
-            out.extend(found.into_iter().filter(|id| self.sees_values(entity, *id, keys)));
+        if self.filter.is_none() {
+            return index.seek(range, out);
         }
+        // Not even the capacity of `out` may depend on hidden entities, because the memory of a statement is measured.
+        let (entity, keys, mut found) = (index.definition.entity, &index.definition.keys, Vec::new());
+        index.seek(range, &mut found);
+        out.extend(found.into_iter().filter(|id| self.sees_values(entity, *id, keys)));
     }
 
     /// Returns the first `count` entities between the bounds of a range, from either end. The index has one key.

@@ -139,8 +139,7 @@ impl MemoryManager {
         if resident + figures.taken > self.bytes_max / 100 * PURGE_PERCENT
             && self.purged_at.lock().elapsed() >= PURGE_INTERVAL
         {
-            // SAFETY: The function has no preconditions. Any thread may call it, and it touches no block that is in use.
-            unsafe { libmimalloc_sys::mi_collect(true) };
+            samyama_base::allocator::purge();
             (*self.purged_at.lock(), resident) = (Instant::now(), self.meter.bytes());
             figures.returned = 0;
         }

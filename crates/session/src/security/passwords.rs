@@ -34,10 +34,10 @@ const HASH_BYTES: usize = 32;
 const REMEMBERED_FOR: Duration = Duration::from_secs(60);
 /// The largest number of passwords that are remembered.
 const REMEMBERED_MAX: usize = 10_000;
-/// The nice value of the threads. With 10, such a thread gets a tenth of the time of a normal one when
-/// all cores are busy.
+/// The nice value of the threads. With 3, such a thread gets half the time of a normal one when all cores are busy. With a much
+/// lower priority, the long reads of one user would delay a logon by many seconds.
 #[cfg(target_os = "linux")]
-const NICENESS: i32 = 10;
+const NICENESS: i32 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Costs {

@@ -31,7 +31,6 @@ pub(super) struct ColumnAggregate<'a> {
     seen: KeyTable<'a>,
     /// The rows that are added when this part is merged. None in the first part.
     deferred: Option<Vec<AggregateInput<'a>>>,
-    charged_bytes: usize,
 }
 
 enum States {
@@ -60,32 +59,20 @@ impl<'a> ColumnAggregate<'a> {
             F::Max => States::Extremes(Vec::new(), Ordering::Greater),
             _ => States::Others(Vec::new()),
         };
-        ColumnAggregate {
-            plan,
-            states,
-            seen: KeyTable::default(),
-            deferred: (!is_first).then(Vec::new),
-            charged_bytes: 0,
-        }
-    }
-
-    fn charge(&mut self, bytes: usize, context: &mut Context<'a>) -> Result<()> {
-        self.charged_bytes += bytes;
-        context.memory.charge(bytes)
+        ColumnAggregate { plan, states, seen: KeyTable::default(), deferred: (!is_first).then(Vec::new) }
     }
 
     pub(super) fn add_groups(&mut self, count: usize, context: &mut Context<'a>) -> Result<()> {
-        fn grow<T>(states: &mut Vec<T>, count: usize, new: impl FnMut() -> T) -> usize {
+        fn grow<T>(states: &mut Vec<T>, count: usize, new: impl FnMut() -> T) {
             states.resize_with(states.len() + count, new);
-            count * size_of::<T>()
         }
-        let bytes = match &mut self.states {
+        match &mut self.states {
             States::Counts(counts) => grow(counts, count, || 0),
             States::Sums(sums) => grow(sums, count, Sum::default),
             States::Extremes(values, _) => grow(values, count, Value::default),
             States::Others(others) => grow(others, count, || Accumulator::new(self.plan.function, false)),
-        };
-        self.charge(bytes, context)
+        }
+        context.memory.track()
     }
 
     pub(super) fn add(
@@ -102,7 +89,7 @@ impl<'a> ColumnAggregate<'a> {
             if inserted.new.is_empty() {
                 return Ok(());
             }
-            self.charge(inserted.bytes, context)?;
+            context.memory.track()?;
             let arguments = input.arguments.iter().map(|column| column.pick(&inserted.new)).collect();
             (input, weights) =
                 (AggregateInput { groups: pick(&input.groups, &inserted.new), arguments }, None);
@@ -120,9 +107,8 @@ impl<'a> ColumnAggregate<'a> {
         };
         match &mut self.deferred {
             Some(deferred) if depends_on_earlier_rows() => {
-                let bytes = rows.map(|row| input.arguments[0].bytes(row)).sum();
                 deferred.push(input);
-                self.charge(bytes, context)
+                context.memory.track()
             }
             _ => self.update(&input, weights, context),
         }
@@ -224,8 +210,7 @@ impl<'a> ColumnAggregate<'a> {
     }
 
     /// Returns the result of each group.
-    pub(super) fn finish(self, context: &mut Context<'a>) -> Result<ChunkColumn<'a>> {
-        context.memory.release(self.charged_bytes);
+    pub(super) fn finish(self) -> Result<ChunkColumn<'a>> {
         match self.states {
             States::Counts(counts) => {
                 let counts: Option<_> = counts.into_iter().map(|count| i64::try_from(count).ok()).collect();
@@ -236,7 +221,7 @@ impl<'a> ColumnAggregate<'a> {
             }
             States::Sums(sums) => sums.into_iter().map(Sum::total).collect(),
             States::Extremes(values, _) => Ok(values.into_iter().collect()),
-            States::Others(others) => others.into_iter().map(|one| one.finish(context)).collect(),
+            States::Others(others) => others.into_iter().map(Accumulator::finish).collect(),
         }
     }
 }

@@ -17,7 +17,6 @@ pub(in crate::columns) struct Grouping<'a> {
     /// The arguments of each aggregate.
     arguments: Vec<Vec<VectorizedExpression<'a>>>,
     groups: ColumnGroups<'a>,
-    charged_bytes: usize,
 }
 
 pub(in crate::columns) struct ColumnGroups<'a> {
@@ -42,8 +41,7 @@ impl<'a> Grouping<'a> {
         }
         let is_one = keys.iter().all(|key| matches!(key, ChunkColumn::Same(_)));
         let inserted = self.groups.keys.insert(keys, if is_one { 1 } else { rows });
-        self.charged_bytes += inserted.bytes;
-        context.memory.charge(inserted.bytes)?;
+        context.memory.track()?;
         for aggregate in &mut self.groups.aggregates {
             aggregate.add_groups(inserted.new.len(), context)?;
         }
@@ -75,7 +73,7 @@ impl<'a> Sink<'a> for Grouping<'a> {
             .map(|plan| VectorizedExpression::compile_all(&plan.arguments, setting, context))
             .collect::<Result<_>>()?;
         let groups = ColumnGroups { keys: KeyTable::default(), aggregates };
-        let mut grouping = Grouping { key_slots, keys, arguments, groups, charged_bytes: 0 };
+        let mut grouping = Grouping { key_slots, keys, arguments, groups };
         if key_slots.is_empty() {
             // Without keys there is one group, even without rows.
             grouping.groups_of(&[], 1, context)?;
@@ -118,15 +116,15 @@ impl<'a> Sink<'a> for Grouping<'a> {
         pairs.try_for_each(|(own, other)| own.merge(other, &groups, context))
     }
 
-    fn finish(self, context: &mut Context<'a>) -> Result<(Chunk<'a>, usize)> {
+    fn finish(self) -> Result<Chunk<'a>> {
         let mut result = Chunk::new(self.groups.keys.len());
         self.key_slots
             .iter()
             .zip(self.groups.keys.columns)
             .for_each(|(slot, column)| result.set(*slot, column));
         for aggregate in self.groups.aggregates {
-            result.set(aggregate.plan.slot, aggregate.finish(context)?);
+            result.set(aggregate.plan.slot, aggregate.finish()?);
         }
-        Ok((result, self.charged_bytes))
+        Ok(result)
     }
 }

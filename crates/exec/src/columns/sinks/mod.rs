@@ -38,8 +38,8 @@ pub(super) trait Sink<'a>: Sized {
     /// Has the same result as adding the rows from which the part was made.
     fn merge(&mut self, part: Self::Part, context: &mut Context<'a>) -> Result<()>;
 
-    /// Returns all rows of the result, and the memory that is still charged for them.
-    fn finish(self, context: &mut Context<'a>) -> Result<(Chunk<'a>, usize)>;
+    /// Returns all rows of the result.
+    fn finish(self) -> Result<Chunk<'a>>;
 }
 
 /// The stage that fills a sink, and then returns its result in chunks.
@@ -48,7 +48,6 @@ struct Collected<'a, S> {
     /// The input and the sink, until they have run.
     work: Option<(Pipeline<'a>, S)>,
     result: Chunk<'a>,
-    charged_bytes: usize,
     at: usize,
 }
 
@@ -60,7 +59,7 @@ pub(super) fn stage<'a, S: Sink<'a> + 'a>(
 ) -> Built<'a> {
     let input = Pipeline::of(input, step.number_of(0), S::need(step), setting, context)?;
     let work = Some((input, S::new(step, true, setting, context)?));
-    Ok(Box::new(Collected { step: step.clone(), work, result: Chunk::default(), charged_bytes: 0, at: 0 }))
+    Ok(Box::new(Collected { step: step.clone(), work, result: Chunk::default(), at: 0 }))
 }
 
 impl<'a, S: Sink<'a>> Stage<'a> for Collected<'a, S> {
@@ -70,14 +69,13 @@ impl<'a, S: Sink<'a>> Stage<'a> for Collected<'a, S> {
         };
         pipeline.feed(input);
         parallel::fill(&mut sink, &self.step, &mut pipeline, context)?;
-        (self.result, self.charged_bytes) = sink.finish(context)?;
+        self.result = sink.finish()?;
         Ok(())
     }
 
-    fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+    fn next(&mut self, wanted: usize, _: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
         if self.at >= self.result.rows {
             self.result = Chunk::default();
-            context.memory.release(std::mem::take(&mut self.charged_bytes));
             return Ok(None);
         }
         if self.at == 0 && self.result.rows <= wanted {

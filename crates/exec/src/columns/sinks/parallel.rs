@@ -9,8 +9,11 @@
 
 use std::collections::VecDeque;
 use std::ops::Range;
+use std::sync::atomic::{AtomicIsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use samyama_base::allocator::{add_to_balance, balance_bytes, untracked};
 
 use super::Sink;
 use crate::columns::chunk::{Chunk, positions};
@@ -127,6 +130,8 @@ struct ParallelState<'a, P> {
     /// The stretches of morsels that are still to be done. Each belongs to one sink.
     stretches: Mutex<Vec<Range<usize>>>,
     done: Mutex<Vec<Done<P>>>,
+    /// The memory that the helpers have left behind, which the statement takes over.
+    left_bytes: AtomicIsize,
 }
 
 /// A sink that was filled from a stretch of morsels.
@@ -216,6 +221,7 @@ impl<'a> Round<'_, 'a> {
             setting: pipeline.setting,
             stretches: Mutex::new(std::iter::once(at..self.morsels.len()).collect()),
             done: Mutex::default(),
+            left_bytes: AtomicIsize::new(0),
         };
         let stretches: Vec<usize> = (0..helpers).map_while(|_| shared.split()).collect();
         let help = |helper: usize| self.help::<S>(Some(stretches[helper]), shared);
@@ -233,6 +239,7 @@ impl<'a> Round<'_, 'a> {
             // The helpers finish the morsels that they have begun.
             std::mem::forget(stop);
         });
+        add_to_balance(shared.left_bytes.load(Ordering::Relaxed));
         outcome?;
         context.statement.helpers = context.statement.helpers.max(times.len());
         if let Some(number) = self.step.number {
@@ -251,12 +258,17 @@ impl<'a> Round<'_, 'a> {
 
     /// Fills sinks from one stretch after the other, until none is left or one fails.
     fn help<S: Sink<'a>>(&self, mut stretch: Option<usize>, shared: &ParallelState<'a, S::Part>) {
-        let mut context = shared.fork.context();
-        while let Some(own) = stretch
-            && self.fill_part::<S>(own, shared, &mut context).is_ok()
-        {
-            stretch = shared.split();
-        }
+        untracked(|| {
+            let before = balance_bytes();
+            let mut context = shared.fork.context();
+            while let Some(own) = stretch
+                && self.fill_part::<S>(own, shared, &mut context).is_ok()
+            {
+                stretch = shared.split();
+            }
+            drop(context);
+            shared.left_bytes.fetch_add(balance_bytes().wrapping_sub(before), Ordering::Relaxed);
+        });
     }
 
     fn fill_part<S: Sink<'a>>(

@@ -23,7 +23,6 @@ pub(in crate::columns) struct Sorting<'a> {
     kept: Kept<'a>,
     /// `limit` rows are known whose first key is not behind this value.
     bound: Option<Value>,
-    charged_bytes: usize,
 }
 
 /// Rows with their sort keys.
@@ -85,14 +84,11 @@ impl<'a> Sorting<'a> {
         if let (Some(last), Some(key)) = (taken.last().filter(|_| rows.rows > self.limit), keys.first()) {
             self.bound = Some(key.value(*last as usize));
         }
-        let mut bytes = self.kept.rows.append(rows, &taken) + taken.len() * size_of::<(u64, u32)>();
-        bytes +=
-            self.kept.keys.iter_mut().zip(keys).map(|(own, key)| append(own, key, &taken)).sum::<usize>();
-        self.charged_bytes += bytes;
-        context.memory.charge(bytes)?;
+        self.kept.rows.append(rows, &taken);
+        self.kept.keys.iter_mut().zip(keys).for_each(|(own, key)| append(own, key, &taken));
+        context.memory.track()?;
         if self.kept.rows.rows > self.limit.saturating_mul(2) {
             let all = std::mem::replace(&mut self.kept, Kept::new(self.slots, keys.len()));
-            context.memory.release(std::mem::take(&mut self.charged_bytes));
             return self.keep(&all.rows, &all.keys, context);
         }
         Ok(())
@@ -115,7 +111,6 @@ impl<'a> Sink<'a> for Sorting<'a> {
             slots,
             kept: Kept::new(slots, plan.keys.len()),
             bound: None,
-            charged_bytes: 0,
         })
     }
 
@@ -153,8 +148,8 @@ impl<'a> Sink<'a> for Sorting<'a> {
         self.keep(&part.rows, &part.keys, context)
     }
 
-    fn finish(self, _: &mut Context<'a>) -> Result<(Chunk<'a>, usize)> {
+    fn finish(self) -> Result<Chunk<'a>> {
         let sorted = self.first_rows(&self.kept.keys, self.kept.rows.rows);
-        Ok((self.kept.rows.pick(&sorted, SlotSet::ALL), self.charged_bytes))
+        Ok(self.kept.rows.pick(&sorted, SlotSet::ALL))
     }
 }

@@ -72,7 +72,7 @@ impl<'a> Stage<'a> for ByRow<'a> {
                 column.push(value.clone());
             }
         }
-        context.memory.ensure(bytes)?;
+        context.memory.check()?;
         let mut chunk = self.input.repeat(&parents, self.passed);
         chunk.columns.append(&mut columns);
         Ok((chunk.rows > 0).then_some(chunk))

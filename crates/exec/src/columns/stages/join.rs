@@ -74,7 +74,8 @@ impl<'a> JoinStage<'a> {
             let rows = select(chunk.rows, |row| keys.iter().all(|key| equals_itself(key.cell(row))));
             let inserted = self.keys.insert(&Vec::from_iter(&keys), chunk.rows);
             numbers.extend(rows.iter().map(|row| inserted.numbers[*row as usize]));
-            context.memory.charge(inserted.bytes + self.kept.append(&chunk, &rows) + 8 * rows.len())?;
+            self.kept.append(&chunk, &rows);
+            context.memory.track()?;
         }
         (self.first, self.after) = (vec![NONE; self.keys.len()], vec![NONE; numbers.len()]);
         for (row, number) in numbers.into_iter().enumerate().rev() {

@@ -109,7 +109,7 @@ impl<'a> Stage<'a> for UnwindStage<'a> {
             return Ok(None);
         }
         context.steps(parents.len())?;
-        context.memory.ensure(bytes)?;
+        context.memory.check()?;
         let mut chunk = self.input.repeat(&parents, self.needed);
         chunk.set(self.slot, column);
         Ok(Some(chunk.only(self.needed)))

@@ -112,7 +112,7 @@ fn for_rows<'a>(
         bytes += if rows > 1 { new_bytes(&value, &column) } else { 0 };
         column.push(value);
     }
-    context.memory.ensure(bytes)?;
+    context.memory.check()?;
     Ok(column)
 }
 

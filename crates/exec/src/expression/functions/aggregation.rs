@@ -1,8 +1,7 @@
 //! Aggregate functions. An [`Accumulator`] holds the state of one aggregate for one group, and gets the
 //! group's rows one by one.
 //!
-//! All functions except `count(*)` ignore nulls. DISTINCT compares by equivalence. The memory that an
-//! accumulator keeps is charged, and released when the accumulator is finished or abandoned.
+//! All functions except `count(*)` ignore nulls. DISTINCT compares by equivalence.
 
 use std::cmp::Ordering;
 
@@ -12,7 +11,7 @@ use samyama_graph::{Equivalent, Value};
 
 use super::sum::Sum;
 use crate::ExecError;
-use crate::expression::{Context, check_depth, value_bytes};
+use crate::expression::{Context, check_depth};
 use crate::plan::AggregateFunction;
 
 /// The state of one aggregate over one group.
@@ -21,7 +20,6 @@ pub struct Accumulator {
     state: AggregateState,
     /// The values that were already counted, if the aggregate is DISTINCT.
     seen: Option<FxHashSet<Equivalent>>,
-    charged_bytes: usize,
 }
 
 #[derive(Debug)]
@@ -65,7 +63,7 @@ impl Accumulator {
             F::StDev => AggregateState::Deviation { count: 0, mean: 0.0, squares: 0.0, population: false },
             F::StDevP => AggregateState::Deviation { count: 0, mean: 0.0, squares: 0.0, population: true },
         };
-        Accumulator { state, seen: distinct.then(FxHashSet::default), charged_bytes: 0 }
+        Accumulator { state, seen: distinct.then(FxHashSet::default) }
     }
 
     /// Adds one row. `arguments` holds the values of the aggregate's arguments, and is empty for `count(*)`.
@@ -94,20 +92,17 @@ impl Accumulator {
             AggregateState::Extreme(wanted, best) => {
                 if best.as_ref().is_none_or(|best| order(value, best) == *wanted) {
                     *best = Some(value.clone());
+                    context.memory.track()?;
                 }
             }
             AggregateState::Collect(values) => {
                 check_depth(value)?;
-                let bytes = value_bytes(value);
-                context.memory.charge(bytes)?;
-                self.charged_bytes += bytes;
+                context.memory.track()?;
                 values.push(value.clone());
             }
             AggregateState::Percentile { values, .. } => {
                 number("percentile", value)?;
-                let bytes = size_of::<Value>();
-                context.memory.charge(bytes)?;
-                self.charged_bytes += bytes;
+                context.memory.track()?;
                 values.push(value.clone());
             }
             AggregateState::Deviation { count, mean, squares, .. } => {
@@ -127,16 +122,11 @@ impl Accumulator {
         if !seen.insert(Equivalent(value.clone())) {
             return Ok(false);
         }
-        let bytes = value_bytes(value) + 8;
-        context.memory.charge(bytes)?;
-        self.charged_bytes += bytes;
+        context.memory.track()?;
         Ok(true)
     }
 
-    /// Returns the result. Releases the charged memory, because the operator that keeps
-    /// the result charges for it.
-    pub fn finish(self, context: &mut Context<'_>) -> Result<Value, ExecError> {
-        context.memory.release(self.charged_bytes);
+    pub fn finish(self) -> Result<Value, ExecError> {
         Ok(match self.state {
             AggregateState::Count(count) => Value::Integer(count),
             AggregateState::Sum(sum) => sum.total()?,
@@ -153,11 +143,6 @@ impl Accumulator {
                 Value::Float((squares / divisor as f64).sqrt())
             }
         })
-    }
-
-    /// Releases the memory of an accumulator that will not be finished.
-    pub fn abandon(self, context: &mut Context<'_>) {
-        context.memory.release(self.charged_bytes);
     }
 }
 

@@ -67,6 +67,9 @@ impl Function {
         let result = (self.body)(arguments, context)?;
         arguments.iter().chain([&result]).try_for_each(|value| context.check_if_long(value))?;
         check_new(&result)?;
+        if matches!(result, Value::String(_) | Value::List(_) | Value::Map(_)) {
+            context.memory.check()?;
+        }
         Ok(result)
     }
 }

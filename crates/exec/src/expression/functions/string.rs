@@ -7,6 +7,7 @@ use rustc_hash::FxHashSet;
 use samyama_graph::Value;
 use smallvec::{SmallVec, smallvec};
 use unicode_normalization::UnicodeNormalization as _;
+use unicode_normalization::char::is_combining_mark;
 
 use super::{Function, strict, string_argument, whole_argument, wrong_type};
 use crate::ExecError;
@@ -35,12 +36,12 @@ pub(super) static FUNCTIONS: &[Function] = &[
     strict("rtrim", 1..=2, |a, _| trim("rtrim", a, false, true)),
     strict("replace", 3..=4, replace),
     strict("split", 2..=2, split),
-    strict("normalize", 1..=2, |a, _| {
-        normal(string_argument("normalize", &a[0])?, a.get(1)).map(Value::from)
+    strict("normalize", 1..=2, |a, c| {
+        normal(string_argument("normalize", &a[0])?, a.get(1), c).map(Value::from)
     }),
     // The operator IS NORMALIZED. The result is null if the value is not a string.
-    strict("is normalized", 2..=2, |a, _| match &a[0] {
-        Value::String(text) => Ok(Value::Boolean(normal(text, a.get(1))? == **text)),
+    strict("is normalized", 2..=2, |a, c| match &a[0] {
+        Value::String(text) => Ok(Value::Boolean(normal(text, a.get(1), c)? == **text)),
         _ => Ok(Value::Null),
     }),
 ];
@@ -64,12 +65,24 @@ fn with_case(text: &str, change_ascii: fn(&mut str), convert: fn(&str) -> String
 }
 
 /// Returns the text in a Unicode normal form. The default is NFC.
-fn normal(text: &str, form: Option<&Value>) -> Result<String, ExecError> {
+fn normal(text: &str, form: Option<&Value>, context: &Context<'_>) -> Result<String, ExecError> {
+    // The library buffers a whole run of combining marks, and one character can become eighteen.
+    context.memory.ensure(text.chars().filter(|c| is_combining_mark(*c)).count() * 48)?;
+    let collect = |characters: &mut dyn Iterator<Item = char>| {
+        let mut result = String::new();
+        for (at, character) in characters.enumerate() {
+            if (at + 1).is_multiple_of(QUICK_OPERAND_LENGTH_MAX) {
+                context.check()?;
+            }
+            result.push(character);
+        }
+        Ok(result)
+    };
     match form.map_or(Ok("NFC"), |form| string_argument("normalize", form))? {
-        "NFC" => Ok(text.nfc().collect()),
-        "NFD" => Ok(text.nfd().collect()),
-        "NFKC" => Ok(text.nfkc().collect()),
-        "NFKD" => Ok(text.nfkd().collect()),
+        "NFC" => collect(&mut text.nfc()),
+        "NFD" => collect(&mut text.nfd()),
+        "NFKC" => collect(&mut text.nfkc()),
+        "NFKD" => collect(&mut text.nfkd()),
         other => Err(ExecError::argument_error(
             "InvalidArgumentValue",
             format!("Unknown normal form '{other}': NFC, NFD, NFKC or NFKD"),
@@ -182,6 +195,7 @@ fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecEr
     // Upper limit for the number of parts.
     context.memory.ensure_list(text.len() + 1)?;
     if delimiters.contains(&"") {
+        context.memory.ensure_list(2 * text.len())?;
         return Ok(Value::from(text.chars().map(|c| Value::from(c.to_string())).collect::<Vec<_>>()));
     }
     if let [delimiter] = delimiters[..]

@@ -297,7 +297,6 @@ impl<'p> OperatorBuilder<'p> {
             Plan::Distinct(o) => Box::new(Distinct {
                 slots: slots(&o.slots),
                 seen: FxHashSet::default(),
-                charged_bytes: 0,
                 input: self.build(&o.input)?,
             }),
             Plan::Sort(o) => Box::new(Sort {
@@ -318,7 +317,6 @@ impl<'p> OperatorBuilder<'p> {
                 exhaust: o.exhaust,
                 left: None,
                 kept: Default::default(),
-                charged_bytes: 0,
                 input: self.build(&o.input)?,
             }),
             Plan::Unwind(o) => Box::new(Unwind {
@@ -336,13 +334,15 @@ impl<'p> OperatorBuilder<'p> {
             Plan::Apply(o) => self.apply(&o.input, &o.right, Keep::Rows)?,
             Plan::SemiApply(o) => self.apply(&o.input, &o.right, Keep::If(!o.anti))?,
             Plan::OptionalApply(o) => self.apply(&o.input, &o.right, Keep::OrNulls(slots(&o.slots)))?,
-            Plan::CartesianProduct(o) => self.join(&o.input, &o.right, slots(&o.right_slots), None)?,
+            Plan::CartesianProduct(o) => {
+                self.join(&o.input, &o.right, slots(&o.right_slots), JoinKeys::default())?
+            }
             Plan::HashJoin(o) => {
                 let keys = JoinKeys {
                     left: self.compile_all(&o.left_keys)?,
                     right: self.compile_all(&o.right_keys)?,
                 };
-                self.join(&o.input, &o.right, slots(&o.right_slots), Some(keys))?
+                self.join(&o.input, &o.right, slots(&o.right_slots), keys)?
             }
             Plan::Eager(o) => {
                 Box::new(Eager { buffer: Buffer::default(), is_full: false, input: self.build(&o.input)? })
@@ -399,7 +399,7 @@ impl<'p> OperatorBuilder<'p> {
         input: &Plan,
         right: &Plan,
         right_slots: Vec<usize>,
-        keys: Option<JoinKeys>,
+        keys: JoinKeys,
     ) -> Result<Source, ExecError> {
         Ok(Box::new(Join::new(self.build(input)?, self.build(right)?, right_slots, keys)))
     }
@@ -414,9 +414,7 @@ struct Profiled {
 
 impl RowOperator for Profiled {
     fn restart(&mut self, context: &mut Context<'_>) {
-        let before = context.memory.run_as(Some(self.number));
         self.source.restart(context);
-        context.memory.run_as(before);
     }
 
     fn next(

@@ -65,7 +65,6 @@ impl OperatorBuilder<'_> {
                     min: o.min,
                     max: o.max.unwrap_or(u64::MAX),
                     waiting: Vec::new(),
-                    charged_bytes: 0,
                 })
             }
             Plan::SelectPaths(o) => Box::new(SelectPaths {

@@ -8,6 +8,8 @@
 //! Some conditions must be fulfilled by at least one relationship of the path. The distances take them into
 //! account: a node is no use if no way from it to the end contains a relationship that is still needed.
 
+use std::collections::hash_map::Entry;
+
 use rustc_hash::FxHashMap;
 use samyama_graph::{NodeId, RelationshipId, Value};
 
@@ -21,8 +23,6 @@ type Fulfilled = u8;
 /// Maximum number of conditions that the search considers. The filter above this operator checks
 /// all of them in any case.
 const CONDITIONS_MAX: usize = 3;
-/// Bytes of one entry of `distances` or `known`.
-const ENTRY_BYTES: usize = 48;
 
 /// The conditions on the relationships, besides their types.
 pub(crate) struct HopConditions<'a> {
@@ -63,7 +63,6 @@ pub(crate) struct PathEnumerator {
     /// The relationships of the current path.
     trail: Vec<RelationshipId>,
     frames: Vec<Frame>,
-    charged_bytes: usize,
 }
 
 /// The steps from one node of the current path. `fulfilled` holds the conditions that the path
@@ -88,18 +87,7 @@ impl PathEnumerator {
             known: FxHashMap::default(),
             trail: Vec::new(),
             frames: Vec::new(),
-            charged_bytes: 0,
         }
-    }
-
-    pub(crate) fn release(&mut self, context: &mut Context<'_>) {
-        context.memory.release(std::mem::take(&mut self.charged_bytes));
-    }
-
-    fn charge(&mut self, context: &mut Context<'_>) -> Result<(), ExecError> {
-        context.memory.charge(ENTRY_BYTES)?;
-        self.charged_bytes += ENTRY_BYTES;
-        Ok(())
     }
 
     /// Returns the next path, or None if there are no more.
@@ -195,9 +183,9 @@ impl PathEnumerator {
                         continue;
                     };
                     let reached = (step.neighbour, fulfilled | more);
-                    if !self.distances.contains_key(&reached) {
-                        self.charge(context)?;
-                        self.distances.insert(reached, distance);
+                    if let Entry::Vacant(entry) = self.distances.entry(reached) {
+                        context.memory.track()?;
+                        entry.insert(distance);
                         next.push(reached);
                     }
                 }
@@ -231,7 +219,7 @@ impl PathEnumerator {
         } else {
             None
         };
-        self.charge(context)?;
+        context.memory.track()?;
         self.known.insert(relationship, found);
         Ok(found)
     }

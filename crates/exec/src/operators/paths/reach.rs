@@ -19,11 +19,6 @@ use crate::expression::Context;
 use crate::operators::walk::{Hop, Walk, is_used};
 use crate::plan::PatternDirection;
 
-/// Memory of a visited node in the map and the lists.
-const VISITED_BYTES: usize = 72;
-/// The same without the map.
-const LISTED_BYTES: usize = 24;
-
 /// The parameters of the search; see [`crate::plan::VarLengthExpand`].
 pub(crate) struct Reach<'a> {
     pub(crate) walk: &'a Walk,
@@ -76,19 +71,6 @@ impl Reach<'_> {
         row: &mut [Value],
         context: &mut Context<'_>,
     ) -> Result<Vec<NodeId>, ExecError> {
-        let mut charged = 0;
-        let ends = self.search(from, row, context, &mut charged);
-        context.memory.release(charged);
-        ends
-    }
-
-    fn search(
-        &self,
-        from: NodeId,
-        row: &mut [Value],
-        context: &mut Context<'_>,
-        charged: &mut usize,
-    ) -> Result<Vec<NodeId>, ExecError> {
         let mut ends = Vec::new();
         let mut back = self.min > 0;
         if !back {
@@ -104,11 +86,10 @@ impl Reach<'_> {
         for depth in 1..=self.max {
             // The ways serve only to find a path back to the start. Without them, a large search is several times
             // as fast.
-            if !back && layer.len() > 2 + words / 1024 && context.memory.charge(8 * words).is_ok() {
-                *charged += 8 * words;
+            if !back && layer.len() > 2 + words / 1024 && context.memory.ensure(8 * words).is_ok() {
                 let mut visited = Visited(vec![0; words]);
                 ways.into_keys().for_each(|node| visited.insert(node));
-                return self.finish(Rest { visited, layer, depth, ends }, row, context, charged);
+                return self.finish(Rest { visited, layer, depth, ends }, row, context);
             }
             for node in layer.drain(..) {
                 let way = ways[&node];
@@ -122,8 +103,7 @@ impl Reach<'_> {
                     let branch = way.branch.or(Some(step.relationship));
                     let known = ways.get(&step.neighbour).copied();
                     if known.is_none() {
-                        context.memory.charge(VISITED_BYTES)?;
-                        *charged += VISITED_BYTES;
+                        context.memory.track()?;
                         let last = Some(step.relationship);
                         ways.insert(step.neighbour, Way { depth, branch, last });
                         next.push(step.neighbour);
@@ -159,7 +139,6 @@ impl Reach<'_> {
         Rest { mut visited, mut layer, depth, mut ends }: Rest,
         row: &mut [Value],
         context: &mut Context<'_>,
-        charged: &mut usize,
     ) -> Result<Vec<NodeId>, ExecError> {
         let mut steps = Vec::new();
         for _ in depth..=self.max {
@@ -168,7 +147,6 @@ impl Reach<'_> {
                 steps.clear();
                 self.walk.steps_from(node, context, &mut steps);
                 context.steps(steps.len())?;
-                let before = ends.len();
                 for step in &steps {
                     if !visited.contains(step.neighbour) && self.allows(step.relationship, row, context)? {
                         visited.insert(step.neighbour);
@@ -178,9 +156,7 @@ impl Reach<'_> {
                         }
                     }
                 }
-                let bytes = (ends.len() - before) * LISTED_BYTES;
-                context.memory.charge(bytes)?;
-                *charged += bytes;
+                context.memory.track()?;
             }
             if ends.len() == known {
                 break;

@@ -28,7 +28,6 @@ pub(crate) struct Repeat {
     pub(crate) max: u64,
     /// Paths that may still be extended or returned. The next one is last.
     pub(crate) waiting: Vec<Partial>,
-    pub(crate) charged_bytes: usize,
 }
 
 /// A path after a number of repetitions.
@@ -38,13 +37,6 @@ pub(crate) struct Partial {
     relationships: Vec<Value>,
     /// The values of the pattern's variables: one list per variable, with one element per repetition.
     groups: Vec<Vec<Value>>,
-}
-
-impl Partial {
-    fn bytes(&self) -> usize {
-        let values = self.relationships.len() + self.groups.iter().map(Vec::len).sum::<usize>();
-        96 + values * size_of::<Value>()
-    }
 }
 
 fn list(values: &[Value]) -> Value {
@@ -80,19 +72,12 @@ impl Repeat {
                 group.push(row[*slot].clone());
             }
             let longer = Partial { node, rounds: partial.rounds + 1, relationships, groups };
-            let bytes = longer.bytes();
-            context.memory.charge(bytes)?;
-            self.charged_bytes += bytes;
+            context.memory.track()?;
             self.waiting.push(longer);
         }
         // The last path in `waiting` is taken first, so reversing keeps the order in which they were found.
         self.waiting[first..].reverse();
         Ok(())
-    }
-
-    fn release(&mut self, bytes: usize, context: &mut Context<'_>) {
-        self.charged_bytes -= bytes;
-        context.memory.release(bytes);
     }
 }
 
@@ -100,16 +85,12 @@ impl RowOperator for Repeat {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
         self.waiting.clear();
-        context.memory.release(std::mem::take(&mut self.charged_bytes));
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
         loop {
             while let Some(partial) = self.waiting.pop() {
                 context.step()?;
-                if partial.rounds > 0 {
-                    self.release(partial.bytes(), context);
-                }
                 // `extend` runs the body, which writes to the shared row. So `to` is read before that, and
                 // the results are written afterwards.
                 let wanted = if self.into { node_at(self.to, row)? } else { None };

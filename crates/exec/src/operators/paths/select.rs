@@ -52,7 +52,7 @@ impl RowOperator for SelectPaths {
                 // All paths have the same end nodes, and the remaining ones are at least as long.
                 return Ok(false);
             }
-            context.memory.ensure(self.seen.len() * 96)?;
+            context.memory.track()?;
         }
         Ok(false)
     }

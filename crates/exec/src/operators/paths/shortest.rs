@@ -45,9 +45,6 @@ pub(crate) struct Shortest {
     pub(crate) others: Option<PathEnumerator>,
 }
 
-/// Memory of a reached node with one relationship that leads to it.
-const WAY_BYTES: usize = 88;
-
 /// For each reached node, the layer and the relationships that lead to it, each with the node before.
 type Reached = FxHashMap<NodeId, (u64, SmallVec<[(RelationshipId, NodeId); 1]>)>;
 
@@ -102,7 +99,6 @@ impl Shortest {
         let Some(others) = &mut self.others else { return Ok(None) };
         let found = others.next(&HopConditions { hop: &self.hop, some: &self.some }, row, context)?;
         if found.is_none() {
-            others.release(context);
             self.others = None;
         }
         Ok(found)
@@ -160,7 +156,6 @@ impl Shortest {
         let mut ahead = SearchFrontier::new(from, self.walk.clone());
         let reverse = Walk { types: self.walk.types.clone(), direction: self.walk.direction.reversed() };
         let mut behind = SearchFrontier::new(to, reverse);
-        let mut charged = 0;
         let mut found = Ok(Vec::new());
         while ahead.depth + behind.depth < self.bound && !ahead.layer.is_empty() && !behind.layer.is_empty() {
             let (near, far) = if ahead.layer.len() <= behind.layer.len() {
@@ -169,7 +164,7 @@ impl Shortest {
                 (&mut behind, &ahead)
             };
             let search = ShortestSearch { all: self.all, bound: self.bound, without, hop: &self.hop };
-            found = search.grow(near, far, row, context, &mut charged);
+            found = search.grow(near, far, row, context);
             if found.as_ref().map_or(true, |meeting| !meeting.is_empty()) {
                 break;
             }
@@ -177,15 +172,13 @@ impl Shortest {
         // With `without`, the path has one more relationship before this part, so `min`
         // does not apply to this part.
         let min = if without.is_some() { 0 } else { self.min };
-        let traced = found.and_then(|meeting| {
+        found.and_then(|meeting| {
             if ahead.depth + behind.depth >= min {
                 self.join(&meeting, &ahead, &behind, context)
             } else {
                 Ok(())
             }
-        });
-        context.memory.release(charged);
-        traced
+        })
     }
 
     /// Creates the paths: every way from the start to a meeting node, combined with every
@@ -205,7 +198,7 @@ impl Shortest {
                 for tail in &tails {
                     context.step()?;
                     let path: Vec<_> = head.iter().rev().chain(tail).copied().collect();
-                    context.memory.ensure((self.paths.len() + 1) * (24 + path.len() * 8))?;
+                    context.memory.track()?;
                     self.paths.push(path);
                 }
             }
@@ -234,7 +227,6 @@ impl ShortestSearch<'_> {
         far: &SearchFrontier,
         row: &mut [Value],
         context: &mut Context<'_>,
-        charged: &mut usize,
     ) -> Result<Vec<NodeId>, ExecError> {
         near.depth += 1;
         // No layer follows the last one, so only its meeting nodes have to be remembered.
@@ -260,8 +252,7 @@ impl ShortestSearch<'_> {
                     (depth, SmallVec::new())
                 });
                 if entry.0 == depth && (self.all || entry.1.is_empty()) {
-                    context.memory.charge(WAY_BYTES)?;
-                    *charged += WAY_BYTES;
+                    context.memory.track()?;
                     entry.1.push((step.relationship, node));
                 }
                 if !self.all && !meeting.is_empty() {
@@ -297,7 +288,7 @@ impl SearchFrontier {
         let mut ways = Vec::new();
         while let Some((node, way)) = stack.pop() {
             context.step()?;
-            context.memory.ensure((ways.len() + stack.len() + 1) * (32 + way.len() * 8))?;
+            context.memory.track()?;
             if node == self.root {
                 ways.push(way);
                 continue;
@@ -316,9 +307,7 @@ impl RowOperator for Shortest {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
         self.paths.clear();
-        if let Some(mut others) = self.others.take() {
-            others.release(context);
-        }
+        self.others = None;
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {

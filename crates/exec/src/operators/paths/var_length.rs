@@ -110,7 +110,7 @@ impl VarLength {
             self.search.trail.push(step.relationship);
             let length = self.search.trail.len() as u64;
             if length < self.max {
-                context.memory.ensure(length as usize * 64)?;
+                context.memory.track()?;
                 self.push_frame(step.neighbour, context);
             }
             if length >= self.min {

@@ -4,10 +4,12 @@
 //! later clauses find neither. The statement fails at its end unless it has deleted these
 //! relationships as well ([`Dangling`]).
 
+use rustc_hash::FxHashSet;
+use samyama_base::allocator::untracked;
 use samyama_graph::{Direction, Effect, NodeId, RelationshipId, Value};
 
 use crate::expression::statement::Dangling;
-use crate::expression::{Context, Expression, value_bytes};
+use crate::expression::{Context, Expression};
 use crate::operators::rows::Buffer;
 use crate::operators::{RowOperator, Source};
 use crate::{ExecError, Read, Side};
@@ -56,22 +58,28 @@ impl PendingDeletes {
 
     fn remove(mut self, detach: bool, context: &mut Context<'_>) -> Result<(), ExecError> {
         if detach {
-            for node in &self.nodes {
+            let nodes: FxHashSet<NodeId> = self.nodes.iter().copied().collect();
+            for node in &nodes {
+                context.step()?;
                 for direction in [Direction::Outgoing, Direction::Incoming] {
                     context.note(|| Read::Adjacency(Side { node: *node, direction, types: None }));
                     let entries = context.graph().adjacency(*node, direction, None).flatten();
                     self.relationships.extend(entries.map(|entry| entry.relationship()));
                 }
-                let left = context.statement.dangling.iter();
-                let left = left.filter(|(_, one)| one.ends.start == *node || one.ends.end == *node);
-                self.relationships.extend(left.map(|(id, _)| *id));
             }
+            let left = context.statement.dangling.iter();
+            let left =
+                left.filter(|(_, one)| nodes.contains(&one.ends.start) || nodes.contains(&one.ends.end));
+            self.relationships.extend(left.map(|(id, _)| *id));
         }
         // In the order of their ids, the records and properties of relationships lie next to each other.
         self.relationships.sort_unstable();
         self.relationships.dedup();
-        context.statement.deleted_relationships.reserve(self.relationships.len());
-        context.statement.effects.reserve(self.relationships.len());
+        // These are changes of the transaction, which have a limit of their own.
+        untracked(|| {
+            context.statement.deleted_relationships.reserve(self.relationships.len());
+            context.statement.effects.reserve(self.relationships.len());
+        });
         for id in self.relationships {
             context.step()?;
             // The relationship may already be deleted.
@@ -104,7 +112,7 @@ fn leave_behind(deleted: NodeId, context: &mut Context<'_>) -> Result<(), ExecEr
             // A self-loop is listed in both directions.
             let Some(ends) = context.graph().relationship(id) else { continue };
             let properties: Vec<_> = context.graph().relationship_properties(id).collect();
-            context.memory.ensure(properties.iter().map(|(_, value)| value_bytes(value)).sum())?;
+            context.memory.check()?;
             context.statement.deleted_relationships.insert(id, ends);
             context.statement.dangling.insert(id, Dangling { ends, deleted, properties });
             context.apply(Effect::DeleteRelationship { id })?;
@@ -121,7 +129,6 @@ impl Delete {
             for target in &self.targets {
                 doomed.add(&target.evaluate(row, context)?)?;
             }
-            context.memory.ensure(doomed.nodes.len() * 8 + doomed.relationships.len() * 8)?;
             self.buffer.push(row, context)?;
         }
         doomed.remove(self.detach, context)
@@ -131,7 +138,7 @@ impl Delete {
 impl RowOperator for Delete {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
-        self.buffer.clear(context);
+        self.buffer.clear();
         self.is_done = false;
     }
 

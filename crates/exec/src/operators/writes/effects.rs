@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use samyama_base::allocator::{add_to_balance, untracked};
 use samyama_graph::{Effect, KeyId, LabelId, TokenKind, TypeId, Value};
 
 use crate::expression::shared_memory::{BYTES_FREE, growth_of};
@@ -11,8 +12,34 @@ use crate::limits::NAME_BYTES_MAX;
 use crate::operators::schema::errors;
 use crate::{Access, ExecError, Read};
 
+/// Returns at most how much memory passes from a statement to its transaction with an effect.
+fn owned_bytes(effect: &Effect) -> usize {
+    // Each string may be rounded up by 7 bytes, and each date may have the name of a time zone.
+    let of_item = |value: &Value| match value_bytes(value) - size_of::<Value>() {
+        0 => 0,
+        bytes => bytes + if matches!(value, Value::DateTime(_)) { 64 } else { 8 },
+    };
+    let of_value = |value: &Value| match value {
+        Value::List(items) => {
+            40 + items.capacity() * size_of::<Value>() + items.iter().map(of_item).sum::<usize>()
+        }
+        _ => of_item(value),
+    };
+    match effect {
+        Effect::CreateNode { properties, .. } | Effect::CreateRelationship { properties, .. } => {
+            16 + properties.capacity() * size_of::<(KeyId, Value)>()
+                + properties.iter().map(|(_, value)| of_value(value)).sum::<usize>()
+        }
+        Effect::SetNodeProperty { value, .. } | Effect::SetRelationshipProperty { value, .. } => {
+            of_value(value)
+        }
+        _ => 0,
+    }
+}
+
 impl Context<'_> {
-    /// Returns an error if the effect makes the graph grow while it may not.
+    /// Returns an error if the effect makes the graph grow while it may not. Values that count as growth no longer count as
+    /// memory of the statement.
     fn check_growth(&self, effect: &Effect) -> Result<(), ExecError> {
         let growth = growth_of(effect);
         if growth == 0 {
@@ -25,6 +52,7 @@ impl Context<'_> {
         }
         let index_growth = self.graph().index_growth_bytes(effect);
         let Err(refusal) = self.memory.ensure_growth(self.graph(), growth, index_growth) else {
+            add_to_balance(-owned_bytes(effect).cast_signed());
             return Ok(());
         };
         // A value that takes the place of one of the same size does not make the graph grow.
@@ -49,6 +77,11 @@ impl Context<'_> {
     pub(crate) fn apply(&mut self, effect: Effect) -> Result<(), ExecError> {
         check_name(&effect)?;
         self.check_growth(&effect)?;
+        untracked(|| self.apply_to_draft(effect))?;
+        self.memory.check()
+    }
+
+    fn apply_to_draft(&mut self, effect: Effect) -> Result<(), ExecError> {
         let Access::Write(draft) = &mut self.access else {
             return Err(ExecError::internal("a plan that writes was run on a graph that is only read"));
         };

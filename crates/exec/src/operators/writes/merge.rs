@@ -39,7 +39,7 @@ impl Merge {
 impl RowOperator for Merge {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
-        self.matches.clear(context);
+        self.matches.clear();
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
@@ -47,7 +47,7 @@ impl RowOperator for Merge {
             if self.matches.pop(row) {
                 return Ok(true);
             }
-            self.matches.clear(context);
+            self.matches.clear();
             context.step()?;
             if !self.input.next(row, context)? {
                 return Ok(false);

@@ -1,0 +1,74 @@
+//! The global allocator. It counts what each thread allocates and frees, so that the memory of a statement is measured and not
+//! estimated (decision 0539).
+//!
+//! The allocator is installed here and not by each program, because the memory limits would silently not hold without it. It wraps
+//! mimalloc, because glibc's allocator takes a third of the time of a write: what one thread allocates, another frees.
+
+use std::alloc::{GlobalAlloc, Layout};
+use std::cell::Cell;
+
+use mimalloc::MiMalloc;
+
+thread_local! {
+    static BALANCE_BYTES: Cell<isize> = const { Cell::new(0) };
+}
+
+struct CountingAllocator;
+
+#[global_allocator]
+static ALLOCATOR: CountingAllocator = CountingAllocator;
+
+// SAFETY: Each method passes its arguments to mimalloc unchanged and returns its result, so the contract is that of `MiMalloc`. The
+// counter has a constant initializer and no destructor. Using it neither allocates nor panics, even while its thread ends.
+unsafe impl GlobalAlloc for CountingAllocator {
+    #[inline]
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        add_to_balance(layout.size().cast_signed());
+        unsafe { MiMalloc.alloc(layout) }
+    }
+
+    #[inline]
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        add_to_balance(layout.size().cast_signed());
+        unsafe { MiMalloc.alloc_zeroed(layout) }
+    }
+
+    #[inline]
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        add_to_balance(-layout.size().cast_signed());
+        unsafe { MiMalloc.dealloc(block, layout) }
+    }
+
+    #[inline]
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, new_size: usize) -> *mut u8 {
+        add_to_balance(new_size.cast_signed() - layout.size().cast_signed());
+        unsafe { MiMalloc.realloc(block, layout, new_size) }
+    }
+}
+
+/// Returns what this thread has allocated, minus what it has freed. Only the difference of two balances has a meaning.
+#[inline]
+pub fn balance_bytes() -> isize {
+    BALANCE_BYTES.get()
+}
+
+/// Corrects the balance for memory that this thread takes over from another owner or, if `bytes` is negative, passes on.
+#[inline]
+pub fn add_to_balance(bytes: isize) {
+    BALANCE_BYTES.with(|balance| balance.set(balance.get().wrapping_add(bytes)));
+}
+
+/// Runs `work` without changing the balance of this thread.
+#[inline]
+pub fn untracked<T>(work: impl FnOnce() -> T) -> T {
+    let before = balance_bytes();
+    let result = work();
+    BALANCE_BYTES.set(before);
+    result
+}
+
+/// Returns freed memory to the operating system.
+pub fn purge() {
+    // SAFETY: The function has no preconditions. Any thread may call it, and it touches no block that is in use.
+    unsafe { libmimalloc_sys::mi_collect(true) };
+}

@@ -1,0 +1,86 @@
+//! The size and the depth of values.
+
+use std::sync::Arc;
+
+use samyama_graph::{Copied, Map, Value};
+
+use crate::ExecError;
+use crate::limits::{LIST_LENGTH_MAX, VALUE_DEPTH_MAX};
+
+/// Estimates the memory of a value with everything it contains. Shared parts are counted each time.
+pub fn value_bytes(value: &Value) -> usize {
+    let heap = match value {
+        Value::String(s) => s.len() + 16,
+        Value::Bytes(b) => b.len() + 16,
+        Value::List(items) => 40 + items.iter().map(value_bytes).sum::<usize>(),
+        Value::Map(map) => 40 + map_bytes(map),
+        Value::Path(path) => 48 + path.steps.len() * size_of::<samyama_graph::PathStep>(),
+        Value::VirtualRelationship(one) => 120 + map_bytes(&one.properties),
+        Value::Copied(copied) => copied_bytes(copied),
+        Value::DateTime(_) | Value::Duration(_) | Value::Point(_) => 56,
+        _ => 0,
+    };
+    size_of::<Value>() + heap
+}
+
+/// Estimates the memory of the entries of a map.
+pub fn map_bytes(map: &Map) -> usize {
+    map.iter().map(|(key, value)| key.len() + 32 + value_bytes(value)).sum()
+}
+
+/// Estimates the memory of a copy. The names of labels and types are shared by all rows.
+fn copied_bytes(copied: &Copied) -> usize {
+    match copied {
+        Copied::Path(parts) => 40 + parts.iter().map(|part| copied_bytes(part)).sum::<usize>(),
+        one => 160 + one.properties().map_or(0, |map| map_bytes(map)),
+    }
+}
+
+/// Returns an error if a list or map that contains `item` would nest too deeply, or if `item` has too many parts.
+/// Everything that puts a value into a new list or map has to call this, or [`check_new`] on the result.
+pub(crate) fn check_depth(item: &Value) -> Result<(), ExecError> {
+    visit(item, VALUE_DEPTH_MAX - 1, &mut { LIST_LENGTH_MAX })
+}
+
+/// Does the same as [`check_depth`] for the parts of a value that was just made. A value that something else refers
+/// to was checked when it was made.
+pub(crate) fn check_new(value: &Value) -> Result<(), ExecError> {
+    let is_new = match value {
+        Value::List(items) => Arc::strong_count(items) == 1,
+        Value::Map(map) => Arc::strong_count(map) == 1,
+        Value::VirtualRelationship(_) => true,
+        _ => false,
+    };
+    if is_new { visit(value, VALUE_DEPTH_MAX, &mut { LIST_LENGTH_MAX }) } else { Ok(()) }
+}
+
+/// Goes through a value, at most `levels` deep. A part that is contained twice counts twice: a map that contains
+/// another one twice, a hundred times over, needs little memory, but nothing could ever compare or send it.
+fn visit(value: &Value, levels: usize, parts_left: &mut usize) -> Result<(), ExecError> {
+    let mut enter = |parts: usize| {
+        if levels == 0 {
+            let what = format!("A list or map nests more than {VALUE_DEPTH_MAX} levels deep.");
+            return Err(ExecError::too_deep(what));
+        }
+        count(parts, parts_left)
+    };
+    let map = match value {
+        Value::List(items) => {
+            enter(items.len())?;
+            return items.iter().try_for_each(|item| visit(item, levels - 1, parts_left));
+        }
+        Value::String(text) => return count(text.len() / size_of::<Value>(), parts_left),
+        Value::Map(map) => map,
+        Value::VirtualRelationship(one) => &one.properties,
+        _ => return Ok(()),
+    };
+    enter(map.len())?;
+    map.iter().try_for_each(|(_, item)| visit(item, levels - 1, parts_left))
+}
+
+fn count(parts: usize, parts_left: &mut usize) -> Result<(), ExecError> {
+    *parts_left = parts_left.checked_sub(parts).ok_or_else(|| {
+        ExecError::memory_limit(format!("A list or map has more than {LIST_LENGTH_MAX} parts in all."))
+    })?;
+    Ok(())
+}
