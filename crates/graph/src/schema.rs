@@ -96,15 +96,16 @@ pub struct ConstraintDefinition {
     pub index: Option<IndexId>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub enum Bound {
+    #[default]
     Unbounded,
     Included(Value),
     Excluded(Value),
 }
 
 /// The range of an index lookup: values for the first keys, then at most one range on the next key.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct IndexRange {
     /// Values that the first keys must equal under Cypher's `=`. A null or NaN here finds nothing.
     pub equal: Vec<Value>,
@@ -117,6 +118,9 @@ pub struct IndexRange {
     /// A string that the value of the only key should contain. A text index leaves out most entities without it, and
     /// other indexes ignore it, so the caller has to test the entities that are found.
     pub fragment: Option<Arc<str>>,
+    /// The lower and the upper corner of a box in which the value of the only key must lie. The height is not tested. If the
+    /// lower corner has the greater x, the box crosses the 180th meridian.
+    pub area: Option<Box<[crate::Point; 2]>>,
 }
 
 /// Describes an entity that violates a constraint.

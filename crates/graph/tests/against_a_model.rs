@@ -306,8 +306,14 @@ fn index_look_ups_are_what_a_scan_would_find() {
     }
     let seek = |equal: &[Value], lower: Bound, upper: Bound, prefix: Option<&str>| {
         let mut out = Vec::new();
-        let range =
-            IndexRange { equal: equal.to_vec(), lower, upper, prefix: prefix.map(Arc::from), fragment: None };
+        let range = IndexRange {
+            equal: equal.to_vec(),
+            lower,
+            upper,
+            prefix: prefix.map(Arc::from),
+            fragment: None,
+            area: None,
+        };
         draft.index_seek(IndexId(0), &range, &mut out);
         out
     };

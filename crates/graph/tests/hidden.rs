@@ -294,6 +294,7 @@ fn lookups(graph: &Graph, out: &mut String) {
         upper: Bound::Unbounded,
         prefix: None,
         fragment: None,
+        area: None,
     };
     let from_one = || Bound::Included(Value::Integer(1));
     let ranges = [

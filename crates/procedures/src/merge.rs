@@ -150,7 +150,8 @@ fn by_index(graph: &Graph, labels: &[LabelId], keys: &[(KeyId, &Value)]) -> Opti
         let values: Option<Vec<Value>> = index.keys.iter().map(value).collect();
         let Some(equal) = values else { continue };
         let (lower, upper) = (Bound::Unbounded, Bound::Unbounded);
-        let range = IndexRange { equal: equal.clone(), lower, upper, prefix: None, fragment: None };
+        let range =
+            IndexRange { equal: equal.clone(), lower, upper, prefix: None, fragment: None, area: None };
         let mut found = Vec::new();
         graph.index_seek(index.id, &range, &mut found);
         let keys = index.keys.iter().map(|key| Arc::clone(graph.property_key_name(*key))).collect();

@@ -327,9 +327,6 @@ class PathPattern(Node):
     shortest: str | None = None
     selector: Selector | None = None
     where: Expr | None = None
-    #: The search for a shortest path may return to its start node. The planner sets this where it
-    #: replaces a selector by such a search.
-    cycles: bool = False
 
 
 # ------------------------------------------------------------------------------------------------------ clauses

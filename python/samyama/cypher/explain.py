@@ -79,9 +79,30 @@ def _walk(operator: p.Expand | p.VarLengthExpand) -> str:
     if isinstance(operator, p.VarLengthExpand):
         what += f"*{operator.min}..{'' if operator.max is None else operator.max}"
         into += " pruned" if operator.distinct_ends else ""
+        into += f" where {_text(operator.predicate)}" if operator.predicate else ""
+        into += f" at most {_texts(operator.longest)}" if operator.longest else ""
     return (
         f"({_slot(operator.from_)}){_arrow(operator.direction, what)}({_slot(operator.to)}){into}"
     )
+
+
+def _stateful(operator: p.StatefulShortestPath) -> str:
+    text = (
+        f"{_text(operator.count)}{' groups' if operator.groups else ''} ({_slot(operator.from_)})"
+    )
+    for segment in operator.segments:
+        text += "()".join(
+            _arrow(step.direction, ":" * bool(step.types) + "|".join(step.types))
+            for step in segment.steps
+        )
+        if segment.is_list:
+            text += f"{{{segment.min},{'' if segment.max is None else segment.max}}}"
+        text += f"({_slot(segment.end)})"
+    return text + (" into" if operator.into else "")
+
+
+def _without(operator: p.Eager) -> str:
+    return f"without {', '.join(map(_slot, operator.dead))}" if operator.dead else ""
 
 
 def _hash_join(operator: p.HashJoin) -> str:
@@ -126,10 +147,13 @@ def _seek(operator: p.NodeIndexSeek | p.RelationshipIndexSeek) -> str:
         texts.append(f"{key} starts_with {_text(operator.prefix)}")
     if operator.fragment:
         texts.append(f"{key} may contain {_text(operator.fragment)}")
+    if operator.area:
+        texts.append(f"{key} may lie in {_text(operator.area)}")
     if operator.lower is not None:
         texts.append(f"{key} >{'=' if operator.lower_included else ''} {_text(operator.lower)}")
     if operator.upper is not None:
         texts.append(f"{key} <{'=' if operator.upper_included else ''} {_text(operator.upper)}")
+    texts = texts or [f"{key} is not null"]
     if isinstance(operator, p.NodeIndexSeek) and isinstance(operator.descending, bool):
         texts.append("descending" if operator.descending else "ascending")
     return ", ".join(texts)
@@ -190,6 +214,11 @@ _DETAILS: dict[type, Callable[[Any], str]] = {
     p.RelationshipIndexSeek: _relationship_seek,
     p.RelationshipScan: _relationship_scan,
     p.HashJoin: _hash_join,
+    p.StatefulShortestPath: _stateful,
+    p.Eager: _without,
+    p.DynamicLabelNodeLookup: lambda o: (
+        f"{_slot(o.slot)}:$({_text(o.labels)}) {_pairs(o.keys, o.values)}".strip()
+    ),
     p.CountStore: lambda o: f"{_slot(o.slot)} = {_counted(o)}",
     p.Delete: lambda o: _texts(o.targets),
     p.Expand: _walk,

@@ -27,6 +27,8 @@ from typing import Literal as Lit
 import msgspec
 
 __all__ = [
+    "BOX_AROUND",
+    "RELATIONSHIPS_BY_ID",
     "HAS_ALL_LABELS",
     "HAS_ANY_LABEL",
     "IR_VERSION",
@@ -165,6 +167,7 @@ class HasLabels(Node_, tag="HasLabels", frozen=True):
 #: Functions that only the planner uses. The semantic analysis does not know them, so no query can
 #: call them.
 MAP_PROJECTION, HAS_ALL_LABELS, HAS_ANY_LABEL = "map projection", "has all labels", "has any label"
+BOX_AROUND, RELATIONSHIPS_BY_ID = "box around", "relationships by id"
 
 
 class Function(Node_, tag="Function", frozen=True):
@@ -309,6 +312,20 @@ class NodeByLabelScan(Operator_, tag="NodeByLabelScan", frozen=True):
     label: str
 
 
+class DynamicLabelNodeLookup(Operator_, tag="DynamicLabelNodeLookup", frozen=True):
+    """Finds nodes whose labels are given as values, by an index or a label that it chooses when it runs.
+
+    It returns at least the nodes with all ``labels`` whose properties ``keys`` equal ``values``. A filter has to
+    follow.
+    """
+
+    input: Operator
+    slot: int
+    labels: Expression
+    keys: list[str]
+    values: list[Expression]
+
+
 class NodeByIdSeek(Operator_, tag="NodeByIdSeek", frozen=True):
     """Writes the nodes with these ids into ``slot``, for each input row.
 
@@ -346,7 +363,9 @@ class NodeIndexSeek(Operator_, tag="NodeIndexSeek", frozen=True):
     prefix: Expression | None = None
     #: A string that the value should contain. The seek may return other rows too, so a filter has to follow.
     fragment: Expression | None = None
-    #: If this is given, the nodes come in the order of their keys. Only for a range on a single key.
+    #: The two corners of a box in which the value should lie, as a list. A filter has to follow.
+    area: Expression | None = None
+    #: If this is given, the nodes come in the order of their keys. Only for a range, or everything, of a single key.
     descending: bool | None = None
 
 
@@ -373,6 +392,8 @@ class RelationshipIndexSeek(Operator_, tag="RelationshipIndexSeek", frozen=True)
     prefix: Expression | None = None
     #: A string that the value should contain. The seek may return other rows too, so a filter has to follow.
     fragment: Expression | None = None
+    #: The two corners of a box in which the value should lie, as a list. A filter has to follow.
+    area: Expression | None = None
 
 
 class RelationshipScan(Operator_, tag="RelationshipScan", frozen=True):
@@ -432,6 +453,8 @@ class VarLengthExpand(Operator_, tag="VarLengthExpand", frozen=True):
     hop: int | None = None
     predicate: Expression | None = None
     distinct_ends: bool = False
+    #: Upper limits for the length of a path, which all apply.
+    longest: list[Expression] = []
 
 
 class BoundRelationships(Operator_, tag="BoundRelationships", frozen=True):
@@ -460,8 +483,8 @@ class Repeat(Operator_, tag="Repeat", frozen=True):
     """Matches a quantified path pattern: follows ``body`` repeatedly, starting at ``from_``.
 
     The number of repetitions is between ``min`` and ``max``. Before each one the operator writes
-    the current node into ``inner_start``, and the list of the relationships used so far into
-    ``used``. A row of ``body`` has the next node in ``inner_end`` and the relationships it followed
+    the current node into ``inner_start``.
+    A row of ``body`` has the next node in ``inner_end`` and the relationships it followed
     in ``inner_relationships``. No path uses a relationship twice.
 
     Afterwards each slot of ``groups`` holds a list of values. These are the values that the slot at
@@ -476,7 +499,6 @@ class Repeat(Operator_, tag="Repeat", frozen=True):
     inner_start: int
     inner_end: int
     inner_relationships: list[int]
-    used: int
     relationships: int
     inner: list[int]
     groups: list[int]
@@ -485,18 +507,62 @@ class Repeat(Operator_, tag="Repeat", frozen=True):
 
 
 class SelectPaths(Operator_, tag="SelectPaths", frozen=True):
-    """Keeps the first paths of each partition.
+    """Keeps the shortest paths of an input that is ordered by ``length``."""
 
-    A partition consists of the rows with equal values in the slots ``partition``. Without
-    ``groups`` the operator keeps the first ``count`` rows. With ``groups`` it keeps all rows that
-    have one of the first ``count`` lengths.
+    input: Operator
+    length: Expression
+
+
+class SegmentStep(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """One relationship of a ``PathSegment``. ``predicate`` reads it and its nodes from the three slots."""
+
+    start: int
+    relationship: int
+    end: int
+    types: list[str]
+    direction: Direction
+    predicate: Expression | None = None
+
+
+class PathSegment(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Steps that are repeated ``min`` to ``max`` times, and the node ``end`` behind them.
+
+    ``relationships`` receives a list if ``is_list`` is true, and else the only relationship. ``inner`` and ``groups``
+    are as in ``Repeat``. ``predicate`` is a condition on several steps of each repetition.
+    """
+
+    steps: list[SegmentStep]
+    min: int
+    max: int | None
+    relationships: int
+    end: int
+    is_list: bool = True
+    inner: list[int] = []
+    groups: list[int] = []
+    predicate: Expression | None = None
+    end_predicate: Expression | None = None
+
+
+class StatefulShortestPath(Operator_, tag="StatefulShortestPath", frozen=True):
+    """Finds the shortest paths of a pattern from one node to each other one, for selectors such as ``SHORTEST 3``.
+
+    For each end node it returns ``count`` paths or, with ``groups``, all paths of ``count`` lengths. Paths for which
+    ``predicate`` is not true do not count. No path uses a relationship twice.
     """
 
     input: Operator
-    partition: list[int]
-    length: Expression
+    from_: int = msgspec.field(name="from")
+    #: In the order of the search.
+    segments: list[PathSegment]
+    #: The end of the last segment already holds a node, at which the path must end.
+    into: bool
     count: Expression
-    groups: bool
+    groups: bool = False
+    #: The search runs against the order of the pattern, so all lists are reversed.
+    reversed: bool = False
+    predicate: Expression | None = None
+    #: Upper limits for the length of a path, which all apply.
+    longest: list[Expression] = []
 
 
 class ShortestPath(Operator_, tag="ShortestPath", frozen=True):
@@ -518,8 +584,6 @@ class ShortestPath(Operator_, tag="ShortestPath", frozen=True):
     all: bool
     hop: int | None = None
     predicate: Expression | None = None
-    #: The path may return to its start node.
-    cycles: bool = False
     #: After the shortest paths, return the other paths too, shorter ones first.
     longer: bool = False
     #: Conditions on the other paths: each must be true for at least one relationship of the path.
@@ -586,6 +650,8 @@ class Sort(Operator_, tag="Sort", frozen=True):
     limit: Expression | None = None
     #: The input is in the order of the first key already, so it need not be read to its end.
     presorted: bool = False
+    #: Slots that nothing reads afterwards. The rows are kept without them.
+    dead: list[int] = []
 
 
 class Skip(Operator_, tag="Skip", frozen=True):
@@ -679,6 +745,8 @@ class Eager(Operator_, tag="Eager", frozen=True):
     """Reads all input rows before it returns the first one."""
 
     input: Operator
+    #: Slots that nothing reads afterwards. The rows are kept without them.
+    dead: list[int] = []
 
 
 class CreateNode(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -793,6 +861,8 @@ class Delete(Operator_, tag="Delete", frozen=True):
     input: Operator
     targets: list[Expression]
     detach: bool
+    #: Slots that nothing reads afterwards. The rows are kept without them.
+    dead: list[int] = []
 
 
 class Foreach(Operator_, tag="Foreach", frozen=True):
@@ -973,6 +1043,7 @@ Operator = (
     Argument
     | AllNodesScan
     | NodeByLabelScan
+    | DynamicLabelNodeLookup
     | NodeByIdSeek
     | NodeIndexSeek
     | RelationshipIndexSeek
@@ -983,6 +1054,7 @@ Operator = (
     | ShortestPath
     | Repeat
     | SelectPaths
+    | StatefulShortestPath
     | Filter
     | Projection
     | Aggregation

@@ -1,4 +1,4 @@
-"""The memory of a statement is what it has allocated: all of that counts, and nothing that it shares or has passed on."""
+"""A statement is charged for all that it has allocated, and for nothing that it shares or has passed on."""
 
 from __future__ import annotations
 

@@ -16,7 +16,7 @@ QUERIES = (
     "MATCH (a:A)-[r:R]->(b) RETURN a.i ORDER BY b.s, a.s, b.mixed SKIP 9000 LIMIT 100",
     "MATCH (a:A)-[r:R]->(b) RETURN b.i, a.mixed, count(*), sum(a.f), collect(DISTINCT r.w)",
     "MATCH (a:A)-[:R]->(b) WITH a, b, count(*) AS n RETURN a.i, b.i ORDER BY n",
-    "MATCH (a:A)-[:R]->(b), (c:A)-[:R]->(d) WHERE b.i = d.i + 1 RETURN a.i, c.i LIMIT 5000",
+    "CYPHER runtime=slotted MATCH (a:A)-[:R]->(b), (c:A)-[:R]->(d) WHERE b.i = d.i + 1 RETURN a.i, c.i LIMIT 5000",
 )
 
 

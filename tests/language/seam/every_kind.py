@@ -99,10 +99,18 @@ def operators() -> list[p.Operator]:
         p.VarLengthExpand(a, 0, 1, 2, [], "in", 0, 7, into=True, exclude=[3]),
         p.BoundRelationships(a, 0, True, 1, True, 2, False, ["T"], "out", 0, 4, [3]),
         p.ShortestPath(
-            a, 0, 1, 2, ["T"], "both", 1, 5, True, 3, ONE, True, True, some=[ONE], longest=[ONE]
+            a, 0, 1, 2, ["T"], "both", 1, 5, True, 3, ONE, True, some=[ONE], longest=[ONE]
         ),
-        p.Repeat(a, a, 0, 1, True, 2, 3, [1], 2, 3, [1], [2], 0, None),
-        p.SelectPaths(a, [0], ONE, ONE, True),
+        p.Repeat(a, a, 0, 1, True, 2, 3, [1], 3, [1], [2], 0, None),
+        p.SelectPaths(a, ONE),
+        p.StatefulShortestPath(
+            a,
+            0,
+            [p.PathSegment([p.SegmentStep(0, 1, 2, ["T"], "in", ONE)], 1, None, 2, 3)],
+            True,
+            ONE,
+        ),
+        p.DynamicLabelNodeLookup(a, 0, ONE, ["k"], [ONE]),
         p.Filter(a, ONE),
         p.Projection(a, [0], [ONE]),
         p.Aggregation(a, [0], [ONE], aggregates),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use samyama_graph::{Direction, Graph};
 
-use crate::plan::{Expression, LabelExpression, Operator, PatternDirection, SlotSet};
+use crate::plan::{Expand, Expression, LabelExpression, Operator, PatternDirection, SlotSet};
 
 /// What the operators above need from the rows of an operator.
 #[derive(Clone, Copy)]
@@ -25,6 +25,8 @@ pub(super) struct PlanStep<'a> {
     pub(super) need: Need,
     /// The conditions that a filter has to test.
     pub(super) conditions: Vec<&'a Expression>,
+    /// The expansion below this one, if both are only counted. It then has no step of its own.
+    pub(super) counted_with: Option<&'a Expand>,
 }
 
 /// How the stage of an operator depends on its input.
@@ -132,15 +134,32 @@ pub(super) fn chain<'a>(
         add_conjuncts(&filter.predicate, &mut conditions);
         conditions.retain(|condition| !is_certain(condition, &filter.input, graph));
     }
-    let step = PlanStep { operator, number, need, conditions };
+    let mut step = PlanStep { operator, number, need, conditions, counted_with: None };
     let mut steps = match operator.input() {
         Some(input) if step.role() != StepRole::Source => {
             chain(input, step.number_of(0), step.need_below(), graph)
         }
         _ => Vec::with_capacity(8),
     };
+    if let Some((at, first)) = counted_pair(&steps, &step) {
+        steps.truncate(at);
+        step.counted_with = Some(first);
+    }
     steps.push(step);
     steps
+}
+
+/// Returns the last of `steps` that does anything, with its position, if it and `step` are two consecutive expansions of which
+/// nothing but the number of rows is needed.
+fn counted_pair<'a>(steps: &[PlanStep<'a>], step: &PlanStep<'a>) -> Option<(usize, &'a Expand)> {
+    let Operator::Expand(second) = step.operator else { return None };
+    let at = steps
+        .iter()
+        .rposition(|one| !(matches!(one.operator, Operator::Filter(_)) && one.conditions.is_empty()))?;
+    let Operator::Expand(first) = steps[at].operator else { return None };
+    let written = SlotSet::of(&[first.relationship, first.to, second.relationship, second.to]);
+    let is_counted = step.need.takes_weights && step.need.slots & written == SlotSet::NONE;
+    (is_counted && second.from == first.to && !first.into && !second.into).then_some((at, first))
 }
 
 fn add_conjuncts<'a>(predicate: &'a Expression, conjuncts: &mut Vec<&'a Expression>) {

@@ -8,10 +8,10 @@ use std::mem::take;
 use samyama_graph::Value;
 
 use super::value_size::check_depth;
-use super::{Context, ExpressionNode, logic};
+use super::{Context, ExpressionNode, apply_binary, logic};
 use crate::ExecError;
 use crate::limits::LIST_LENGTH_MAX;
-use crate::plan::QuantifierKind;
+use crate::plan::{BinaryOperator, QuantifierKind};
 
 /// How many iterations may pass before the clock and the cancel flag are checked again.
 const CHECK_EVERY: usize = 1024;
@@ -123,4 +123,32 @@ pub(super) fn reduce(
         row[accumulator] = next;
     }
     Ok(take(&mut row[accumulator]))
+}
+
+/// Returns the body of a `reduce` with [`ExpressionNode::Accumulate`] wherever nothing reads the accumulator afterwards.
+pub(super) fn accumulating(mut body: ExpressionNode, slot: usize) -> ExpressionNode {
+    match &mut body {
+        ExpressionNode::Binary(BinaryOperator::Add, left, right) if matches!(**left, ExpressionNode::Slot(own) if own == slot) =>
+        {
+            return ExpressionNode::Accumulate(slot, right.clone());
+        }
+        ExpressionNode::SearchedCase(branches, otherwise)
+        | ExpressionNode::SimpleCase(_, branches, otherwise) => {
+            for result in branches.iter_mut().map(|(_, then)| then).chain(otherwise.as_deref_mut()) {
+                *result = accumulating(std::mem::replace(result, ExpressionNode::Slot(slot)), slot);
+            }
+        }
+        _ => {}
+    }
+    body
+}
+
+pub(super) fn accumulate(
+    slot: usize,
+    value: &ExpressionNode,
+    row: &mut [Value],
+    context: &mut Context<'_>,
+) -> Result<Value, ExecError> {
+    let value = value.evaluate(row, context)?;
+    apply_binary(BinaryOperator::Add, take(&mut row[slot]), value, context)
 }

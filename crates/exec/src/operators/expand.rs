@@ -7,6 +7,8 @@ use super::{RowOperator, Source};
 use crate::expression::Context;
 use crate::{ExecError, Read};
 
+const FIRST_STEPS: usize = 256;
+
 /// Runs [`crate::plan::Expand`].
 pub(super) struct Expand {
     pub(super) input: Source,
@@ -19,6 +21,8 @@ pub(super) struct Expand {
     /// The relationships to return for the current input row. `at` is the next one.
     pub(super) steps: Vec<TraversalStep>,
     pub(super) at: usize,
+    /// The node, if `steps` has only the first of its relationships.
+    pub(super) unfinished: Option<NodeId>,
 }
 
 impl Expand {
@@ -40,7 +44,10 @@ impl Expand {
         self.steps.clear();
         self.at = 0;
         if !self.into {
-            self.walk.steps_from(from, context, &mut self.steps);
+            // EXISTS and LIMIT often need only the first relationships of a hub. A statement that writes may change the others meanwhile.
+            let most = if context.statement.writes { usize::MAX } else { FIRST_STEPS };
+            self.walk.first_steps_from(from, most, context, &mut self.steps);
+            self.unfinished = (self.steps.len() >= most).then_some(from);
             return Ok(());
         }
         let Some(to) = node_at(self.to, row)? else { return Ok(()) };
@@ -73,6 +80,7 @@ impl Expand {
 impl RowOperator for Expand {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
+        self.unfinished = None;
         self.steps.clear();
         self.at = 0;
     }
@@ -93,6 +101,11 @@ impl RowOperator for Expand {
                 }
                 return Ok(true);
             }
+            if let Some(from) = self.unfinished.take() {
+                self.steps.clear();
+                self.walk.steps_from(from, context, &mut self.steps);
+                continue;
+            }
             match self.pull(row, context)? {
                 None => return Ok(false),
                 Some(None) => self.steps.clear(),
@@ -104,7 +117,7 @@ impl RowOperator for Expand {
     /// If possible, adds up the degrees of the nodes and subtracts the relationships
     /// that must not be used again.
     fn count(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<u64, ExecError> {
-        if self.into || self.at < self.steps.len() {
+        if self.into || self.unfinished.is_some() || self.at < self.steps.len() {
             let mut rows = 0;
             while self.next(row, context)? {
                 rows += 1;

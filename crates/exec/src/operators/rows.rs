@@ -287,17 +287,25 @@ impl RowOperator for Union {
 #[derive(Default)]
 pub(crate) struct Buffer {
     pub(super) rows: VecDeque<Vec<Value>>,
+    /// The slots that are not kept.
+    dead: Vec<usize>,
 }
 
 impl Buffer {
+    pub(super) fn without(dead: Vec<usize>) -> Self {
+        Self { rows: VecDeque::new(), dead }
+    }
+
     pub(super) fn push(&mut self, row: &[Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         context.memory.track()?;
-        self.rows.push_back(row.to_vec());
+        let mut kept = row.to_vec();
+        self.dead.iter().for_each(|slot| kept[*slot] = Value::Null);
+        self.rows.push_back(kept);
         Ok(())
     }
 
     pub(super) fn pop(&mut self, row: &mut [Value]) -> bool {
-        self.rows.pop_front().map(|kept| row.clone_from_slice(&kept)).is_some()
+        self.rows.pop_front().map(|mut kept| row.swap_with_slice(&mut kept)).is_some()
     }
 
     pub(super) fn clear(&mut self) {

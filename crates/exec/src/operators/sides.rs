@@ -10,9 +10,6 @@ use crate::plan::PatternDirection;
 /// Relationship types in ascending order. A single None stands for all types.
 pub(crate) type TypeIds = SmallVec<[Option<TypeId>; 4]>;
 
-/// Among this many relationships a neighbour is found at once, so the other node need not be looked at.
-const FEW_ENTRIES: u64 = 256;
-
 /// Looks up the types of a pattern. A pattern without types matches all.
 pub(crate) fn type_ids(names: &[Arc<str>], graph: &Graph) -> TypeIds {
     sorted_types(names.iter().map(|name| graph.relationship_type(name)))
@@ -55,6 +52,20 @@ impl Sides {
     /// Visits the relationships of a node, as slices.
     #[inline]
     pub(crate) fn for_each<'g>(&self, graph: &'g Graph, node: NodeId, mut visit: impl FnMut(&'g [Adjacent])) {
+        self.for_each_while(graph, node, |entries| {
+            visit(entries);
+            true
+        });
+    }
+
+    /// Does the same as `for_each` until `visit` returns false.
+    #[inline]
+    pub(crate) fn for_each_while<'g>(
+        &self,
+        graph: &'g Graph,
+        node: NodeId,
+        mut visit: impl FnMut(&'g [Adjacent]) -> bool,
+    ) {
         for (number, side) in self.direction.sides().iter().enumerate() {
             for type_id in &self.types {
                 for mut entries in graph.adjacency(node, *side, *type_id) {
@@ -63,16 +74,20 @@ impl Sides {
                         && let loops = leading_to(entries, node)
                         && !loops.is_empty()
                     {
-                        visit(&entries[..loops.start]);
+                        if !visit(&entries[..loops.start]) {
+                            return;
+                        }
                         entries = &entries[loops.end..];
                     }
-                    visit(entries);
+                    if !visit(entries) {
+                        return;
+                    }
                 }
             }
         }
     }
 
-    /// Visits the relationships between two nodes. The neighbour in the entries can be either node.
+    /// Visits the relationships between two nodes.
     pub(crate) fn for_each_between(
         &self,
         graph: &Graph,
@@ -82,15 +97,8 @@ impl Sides {
     ) {
         let sides = self.direction.sides();
         for side in if from == to { &sides[..1] } else { sides } {
-            let opposite =
-                if *side == Direction::Outgoing { Direction::Incoming } else { Direction::Outgoing };
             for type_id in &self.types {
-                let degree = graph.degree(from, *side, *type_id);
-                let is_turned = degree > FEW_ENTRIES && graph.degree(to, opposite, *type_id) < degree;
-                let (node, side, other) = if is_turned { (to, opposite, from) } else { (from, *side, to) };
-                for entries in graph.adjacency(node, side, *type_id) {
-                    visit(&entries[leading_to(entries, other)]);
-                }
+                graph.adjacency_towards(from, *side, *type_id, to, &mut visit);
             }
         }
     }
@@ -106,11 +114,9 @@ impl Sides {
     /// Returns the number of relationships of a node that are not among `used`.
     #[inline]
     pub(crate) fn count(&self, graph: &Graph, node: NodeId, used: &[RelationshipId]) -> u64 {
-        let mut count = 0;
+        let mut count = self.entries(graph, node);
         if self.direction == PatternDirection::Both {
-            self.for_each(graph, node, |entries| count += entries.len() as u64);
-        } else {
-            count = self.entries(graph, node);
+            self.for_each_between(graph, node, node, |loops| count -= loops.len() as u64);
         }
         for (at, id) in used.iter().enumerate() {
             let is_counted = graph.relationship(*id).is_some_and(|ends| self.other_end(node, ends).is_some());
@@ -121,7 +127,7 @@ impl Sides {
 
     /// Returns the node to which a relationship leads from `from`, or None if the relationship does not match.
     #[inline]
-    pub(super) fn other_end(&self, from: NodeId, ends: RelationshipEnds) -> Option<NodeId> {
+    pub(crate) fn other_end(&self, from: NodeId, ends: RelationshipEnds) -> Option<NodeId> {
         let out = (ends.start == from).then_some(ends.end);
         let into = (ends.end == from).then_some(ends.start);
         let end = match self.direction {

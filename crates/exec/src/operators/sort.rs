@@ -15,6 +15,7 @@ pub(super) struct Sort {
     pub(super) descending: Vec<bool>,
     pub(super) limit: Option<Expression>,
     pub(super) presorted: bool,
+    pub(super) dead: Vec<usize>,
     /// Each record has the sort keys, and then the whole row.
     pub(super) sorted: Option<Sorter>,
 }
@@ -44,6 +45,7 @@ impl Sort {
                 (rows, last_key) = (rows + 1, key.clone());
             }
             record.extend_from_slice(row);
+            self.dead.iter().for_each(|slot| record[self.keys.len() + slot] = Value::Null);
             sorter.push(record, context)?;
         }
         sorter.finish(context)

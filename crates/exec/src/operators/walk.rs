@@ -59,6 +59,10 @@ pub(crate) struct Walk {
 }
 
 impl Walk {
+    pub(super) fn reversed(&self) -> Walk {
+        Walk { types: self.types.clone(), direction: self.direction.reversed() }
+    }
+
     #[inline]
     pub(super) fn sides(&self, context: &mut Context<'_>) -> Sides {
         Sides { types: self.types.resolve(context), direction: self.direction }
@@ -75,12 +79,25 @@ impl Walk {
     /// Appends the relationships of a node to `steps`. With direction `Both`, a
     /// self-loop is appended only once.
     pub(super) fn steps_from(&self, from: NodeId, context: &mut Context<'_>, steps: &mut Vec<TraversalStep>) {
+        self.first_steps_from(from, usize::MAX, context, steps);
+    }
+
+    /// Does the same as `steps_from`, but stops when `steps` has `most` elements.
+    #[inline]
+    pub(super) fn first_steps_from(
+        &self,
+        from: NodeId,
+        most: usize,
+        context: &mut Context<'_>,
+        steps: &mut Vec<TraversalStep>,
+    ) {
         self.note(from, self.direction.sides(), context);
-        self.sides(context).for_each(context.graph(), from, |entries| {
-            steps.extend(entries.iter().map(|entry| TraversalStep {
+        self.sides(context).for_each_while(context.graph(), from, |entries| {
+            steps.extend(entries.iter().take(most - steps.len()).map(|entry| TraversalStep {
                 relationship: entry.relationship(),
                 neighbour: entry.neighbour(),
             }));
+            steps.len() < most
         });
     }
 }

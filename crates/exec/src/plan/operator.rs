@@ -61,7 +61,7 @@ operators! {
     CartesianProduct(input, right), HashJoin(input, right), Eager(input), Create(input), Merge(input, right),
     Set(input), Delete(input), Foreach(input, body), ProcedureCall(input), LoadCsv(input), RunOnGraph(input),
     CountStore(input), CreateIndex(), DropIndex(), CreateConstraint(), DropConstraint(),
-    ProduceResults(input),
+    DynamicLabelNodeLookup(input), StatefulShortestPath(input), ProduceResults(input),
 }
 
 impl Operator {
@@ -111,14 +111,14 @@ impl Operator {
             O::NodeByIdSeek(o) => visit(&o.ids),
             O::NodeIndexSeek(o) => {
                 o.equal.iter().for_each(&mut *visit);
-                [&o.in_list, &o.lower, &o.upper, &o.prefix, &o.fragment]
+                [&o.in_list, &o.lower, &o.upper, &o.prefix, &o.fragment, &o.area]
                     .into_iter()
                     .flatten()
                     .for_each(visit);
             }
             O::RelationshipIndexSeek(o) => {
                 o.equal.iter().for_each(&mut *visit);
-                [&o.in_list, &o.lower, &o.upper, &o.prefix, &o.fragment]
+                [&o.in_list, &o.lower, &o.upper, &o.prefix, &o.fragment, &o.area]
                     .into_iter()
                     .flatten()
                     .for_each(visit);
@@ -126,9 +126,14 @@ impl Operator {
             O::CreateIndex(o) => o.options.iter().chain(&o.name_from).for_each(visit),
             O::CreateConstraint(o) => o.name_from.iter().for_each(visit),
             O::DropIndex(o) | O::DropConstraint(o) => o.name_from.iter().for_each(visit),
-            O::VarLengthExpand(o) => o.predicate.iter().for_each(visit),
+            O::VarLengthExpand(o) => o.predicate.iter().chain(&o.longest).for_each(visit),
             O::ShortestPath(o) => o.predicate.iter().chain(&o.some).chain(&o.longest).for_each(visit),
-            O::SelectPaths(o) => [&o.length, &o.count].into_iter().for_each(visit),
+            O::SelectPaths(o) => visit(&o.length),
+            O::StatefulShortestPath(o) => {
+                let of_segments = o.segments.iter().flat_map(PathSegment::expressions);
+                of_segments.chain(&o.predicate).chain(&o.longest).chain([&o.count]).for_each(visit);
+            }
+            O::DynamicLabelNodeLookup(o) => o.values.iter().chain([&o.labels]).for_each(visit),
             O::Filter(o) => visit(&o.predicate),
             O::Projection(o) => o.expressions.iter().for_each(visit),
             O::Aggregation(o) => {

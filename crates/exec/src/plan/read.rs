@@ -65,6 +65,19 @@ pub struct NodeByLabelScan {
     pub label: Arc<str>,
 }
 
+/// For each input row, returns at least the nodes that have the labels which `labels` names, and these values for `keys`. It
+/// chooses an index or a label when it runs. A filter has to test the rows.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct DynamicLabelNodeLookup {
+    pub info: Info,
+    pub input: Operator,
+    pub slot: u32,
+    pub labels: Expression,
+    pub keys: Vec<Arc<str>>,
+    pub values: Vec<Expression>,
+}
+
 /// For each input row, returns the nodes with the given ids. `ids` gives one id, as an integer or as an
 /// element id (a string), or a list of ids. An id without a node is skipped.
 #[derive(Clone, Debug, Deserialize)]
@@ -104,7 +117,9 @@ pub struct NodeIndexSeek {
     pub prefix: Option<Expression>,
     /// See [`samyama_graph::IndexRange::fragment`]. A filter has to test the rows.
     pub fragment: Option<Expression>,
-    /// If this is given, the nodes come in the order of their keys. Only for a range on an index with one key.
+    /// The two corners of a box as a list; see [`samyama_graph::IndexRange::area`]. A filter has to test the rows.
+    pub area: Option<Expression>,
+    /// If this is given, the nodes come in the order of their keys. Only for a range, or for everything, in an index with one key.
     pub descending: Option<bool>,
 }
 
@@ -131,6 +146,8 @@ pub struct RelationshipIndexSeek {
     pub prefix: Option<Expression>,
     /// See [`samyama_graph::IndexRange::fragment`]. A filter has to test the rows.
     pub fragment: Option<Expression>,
+    /// The two corners of a box as a list; see [`samyama_graph::IndexRange::area`]. A filter has to test the rows.
+    pub area: Option<Expression>,
 }
 
 /// For each input row, returns every relationship of the given types with its end nodes. An empty
@@ -190,6 +207,8 @@ pub struct VarLengthExpand {
     pub hop: Option<u32>,
     /// A condition that every relationship of the path must fulfil.
     pub predicate: Option<Expression>,
+    /// Further upper bounds for the length of a path, beside `max`.
+    pub longest: Vec<Expression>,
     /// The query uses only the last nodes and not the paths, so each reachable node is returned once.
     pub distinct_ends: bool,
 }
@@ -237,8 +256,6 @@ pub struct ShortestPath {
     pub hop: Option<u32>,
     /// A condition that every relationship of the path must fulfil.
     pub predicate: Option<Expression>,
-    /// A path may end at the node where it began.
-    pub cycles: bool,
     /// Return the longer paths too, after the shortest ones and in the order of their lengths.
     pub longer: bool,
     /// Conditions for the longer paths. Each condition must be fulfilled by at least one
@@ -266,8 +283,6 @@ pub struct Repeat {
     pub inner_end: u32,
     /// The slots where `body` writes the relationships that it followed.
     pub inner_relationships: Vec<u32>,
-    /// The slot that holds the list of all relationships followed so far, for `body` to read.
-    pub used: u32,
     /// The slot for the list of all relationships of the path.
     pub relationships: u32,
     /// The slots of the variables inside the pattern. `groups[i]` gets the list of the values that `inner[i]`
@@ -278,18 +293,78 @@ pub struct Repeat {
     pub max: Option<u64>,
 }
 
-/// Selects the shortest paths for SHORTEST k. The input must be ordered by length. Returns the first `count`
-/// rows of each group of rows that have equal values in `partition`; with `groups`, returns all rows that
-/// have one of the first `count` different lengths.
+/// Returns the rows up to the first one whose `length` differs from that of the first row. The input is ordered by length.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SelectPaths {
     pub info: Info,
     pub input: Operator,
-    pub partition: Vec<u32>,
     pub length: Expression,
+}
+
+/// Finds the `count` shortest paths of a pattern from the node in `from` to each node, or with `groups` all paths of the `count`
+/// shortest lengths. No relationship occurs twice in a path.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct StatefulShortestPath {
+    pub info: Info,
+    pub input: Operator,
+    pub from: u32,
+    /// At least one. They are in the order of the search.
+    pub segments: Vec<PathSegment>,
+    /// The end of the last segment is already bound, and the path must end at that node.
+    pub into: bool,
+    /// The search runs against the order of the pattern, so all lists are reversed.
+    pub reversed: bool,
     pub count: Expression,
     pub groups: bool,
+    /// A condition on the whole path. Paths that fail it do not count.
+    pub predicate: Option<Expression>,
+    /// Upper bounds for the length of a path.
+    pub longest: Vec<Expression>,
+}
+
+/// A sequence of steps that is repeated `min` to `max` times, and the node behind it.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PathSegment {
+    /// At least one.
+    pub steps: Vec<SegmentStep>,
+    pub min: u64,
+    pub max: Option<u64>,
+    /// The slot for the relationships: a list if `is_list`, and else the only one.
+    pub relationships: u32,
+    pub is_list: bool,
+    /// As in [`Repeat`].
+    pub inner: Vec<u32>,
+    pub groups: Vec<u32>,
+    /// A condition on several steps of each repetition.
+    pub predicate: Option<Expression>,
+    pub end: u32,
+    pub end_predicate: Option<Expression>,
+}
+
+/// One relationship of a [`PathSegment`]. `predicate` reads it and its nodes from the three slots.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SegmentStep {
+    pub start: u32,
+    pub relationship: u32,
+    pub end: u32,
+    pub types: Vec<Arc<str>>,
+    pub direction: PatternDirection,
+    pub predicate: Option<Expression>,
+}
+
+impl PathSegment {
+    pub(super) fn slots(&self) -> impl Iterator<Item = &u32> {
+        let of_steps = self.steps.iter().flat_map(|step| [&step.start, &step.relationship, &step.end]);
+        of_steps.chain(&self.inner).chain(&self.groups).chain([&self.relationships, &self.end])
+    }
+
+    pub(super) fn expressions(&self) -> impl Iterator<Item = &Expression> {
+        self.steps.iter().flat_map(|step| &step.predicate).chain(&self.predicate).chain(&self.end_predicate)
+    }
 }
 
 /// Writes a count that the store keeps into `slot`, without a scan.

@@ -87,6 +87,8 @@ pub struct Sort {
     pub limit: Option<Expression>,
     /// The input is in the order of the first key already.
     pub presorted: bool,
+    /// Slots that nothing reads afterwards. The rows are kept without them.
+    pub dead: Vec<u32>,
 }
 
 /// Skips the first `count` rows.
@@ -191,6 +193,8 @@ pub struct HashJoin {
 pub struct Eager {
     pub info: Info,
     pub input: Operator,
+    /// Slots that nothing reads afterwards. The rows are kept without them.
+    pub dead: Vec<u32>,
 }
 
 /// Calls a procedure for each input row and returns its rows. Column `yield_columns[i]` goes to slot

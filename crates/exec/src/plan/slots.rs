@@ -2,7 +2,7 @@
 
 use std::ops::{BitAnd, BitOr, BitOrAssign, Sub};
 
-use super::{Expression, Operator};
+use super::{Expression, Operator, PathSegment};
 
 /// A set of slots below [`SlotSet::SLOTS_MAX`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -79,6 +79,8 @@ impl Operator {
             O::NodeByLabelScan(o) => SlotSet::of([&o.slot]),
             O::NodeByIdSeek(o) => SlotSet::of([&o.slot]),
             O::NodeIndexSeek(o) => SlotSet::of([&o.slot]),
+            O::DynamicLabelNodeLookup(o) => SlotSet::of([&o.slot]),
+            O::StatefulShortestPath(o) => SlotSet::of(o.segments.iter().flat_map(PathSegment::slots)),
             O::CountStore(o) => SlotSet::of([&o.slot]),
             O::Unwind(o) => SlotSet::of([&o.slot]),
             O::LoadCsv(o) => SlotSet::of([&o.slot]),
@@ -88,9 +90,7 @@ impl Operator {
             O::Expand(o) => SlotSet::of(&[o.relationship, o.to]),
             O::VarLengthExpand(o) => SlotSet::of(&[o.relationships, o.to]),
             O::ShortestPath(o) => SlotSet::of([&o.relationships]),
-            O::Repeat(o) => {
-                SlotSet::of(&[o.to, o.inner_start, o.used, o.relationships]) | SlotSet::of(&o.groups)
-            }
+            O::Repeat(o) => SlotSet::of(&[o.to, o.inner_start, o.relationships]) | SlotSet::of(&o.groups),
             O::Projection(o) => SlotSet::of(&o.slots),
             O::Aggregation(o) => SlotSet::of(o.aggregates.iter().map(|a| &a.slot).chain(&o.key_slots)),
             O::Union(o) => SlotSet::of(&o.slots),
@@ -135,7 +135,7 @@ impl Operator {
             O::Repeat(o) => {
                 SlotSet::of(o.inner.iter().chain(&o.inner_relationships).chain(&[o.from, o.inner_end]))
             }
-            O::SelectPaths(o) => SlotSet::of(&o.partition),
+            O::StatefulShortestPath(o) => SlotSet::of([&o.from]),
             O::Distinct(o) => SlotSet::of(&o.slots),
             O::Union(o) => SlotSet::of(o.mappings.iter().flatten()),
             _ => SlotSet::NONE,

@@ -78,9 +78,14 @@ impl Check {
                     o.lower.is_some() || o.upper.is_some(),
                     o.prefix.is_some(),
                     o.fragment.is_some(),
+                    o.area.is_some(),
                 ];
                 seek_shape(name, o.keys.len(), o.equal.len(), others)?;
-                if o.descending.is_some() && (o.keys.len() != 1 || !others[1]) {
+                if o.descending.is_some()
+                    && (o.keys.len() != 1
+                        || !o.equal.is_empty()
+                        || !matches!(others, [false, _, false, false, false]))
+                {
                     return Err(format!("{name} has an order, but no range on a single key"));
                 }
                 self.slot(name, o.slot)
@@ -91,6 +96,7 @@ impl Check {
                     o.lower.is_some() || o.upper.is_some(),
                     o.prefix.is_some(),
                     o.fragment.is_some(),
+                    o.area.is_some(),
                 ];
                 seek_shape(name, o.keys.len(), o.equal.len(), others)?;
                 self.slots(name, &[o.relationship, o.start, o.end])
@@ -121,9 +127,15 @@ impl Check {
                 [&o.inner, &o.groups, &o.inner_relationships]
                     .into_iter()
                     .try_for_each(|s| self.slots(name, s))?;
-                self.slots(name, &[o.from, o.to, o.inner_start, o.inner_end, o.used, o.relationships])
+                self.slots(name, &[o.from, o.to, o.inner_start, o.inner_end, o.relationships])
             }
-            O::SelectPaths(o) => self.slots(name, &o.partition),
+            O::StatefulShortestPath(o) => self.segments(name, &o.segments).and(self.slot(name, o.from)),
+            O::DynamicLabelNodeLookup(o) => {
+                equal_lengths("keys and values of a lookup", o.keys.len(), o.values.len())
+                    .and(self.slot(name, o.slot))
+            }
+            O::Eager(o) => self.slots(name, &o.dead),
+            O::Delete(o) => self.slots(name, &o.dead),
             O::CountStore(o) => {
                 if o.start_label.is_some() && o.end_label.is_some() {
                     return Err("CountStore has a label on both ends".to_owned());
@@ -144,7 +156,8 @@ impl Check {
                 self.slots(name, &o.key_slots)
             }
             O::Distinct(o) => self.slots(name, &o.slots),
-            O::Sort(o) => equal_lengths("keys and directions of Sort", o.keys.len(), o.descending.len()),
+            O::Sort(o) => equal_lengths("keys and directions of Sort", o.keys.len(), o.descending.len())
+                .and(self.slots(name, &o.dead)),
             O::Unwind(o) => self.slot(name, o.slot),
             O::LoadCsv(o) => self.slot(name, o.slot),
             O::RunOnGraph(o) => {
@@ -182,6 +195,16 @@ impl Check {
             O::ProduceResults(_) => Err("ProduceResults below the root".to_owned()),
             _ => Ok(()),
         }
+    }
+
+    fn segments(self, name: &str, segments: &[super::PathSegment]) -> Result<(), String> {
+        if segments.is_empty() || segments.iter().any(|segment| segment.steps.is_empty()) {
+            return Err(format!("{name} has no segment, or one without steps"));
+        }
+        segments.iter().try_for_each(|segment| {
+            equal_lengths("inner slots and groups of a segment", segment.inner.len(), segment.groups.len())?;
+            segment.slots().try_for_each(|slot| self.slot(name, *slot))
+        })
     }
 
     fn created(
@@ -251,8 +274,8 @@ fn hop(name: &str, hop: Option<u32>, predicate: Option<&Expression>) -> Result<(
     Ok(())
 }
 
-/// Checks the predicates of an index seek. `others` says whether it has a list, a range, a prefix and a fragment.
-fn seek_shape(name: &str, keys: usize, equal: usize, others: [bool; 4]) -> Result<(), String> {
+/// Checks the predicates of an index seek. `others` says whether it has a list, a range, a prefix, a fragment and an area.
+fn seek_shape(name: &str, keys: usize, equal: usize, others: [bool; 5]) -> Result<(), String> {
     let [in_list, ..] = others;
     let others = others.into_iter().filter(|given| *given).count();
     if others > 1 {

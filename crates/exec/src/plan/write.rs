@@ -145,6 +145,8 @@ pub struct Delete {
     pub input: Operator,
     pub targets: Vec<Expression>,
     pub detach: bool,
+    /// Slots that nothing reads afterwards. The rows are kept without them.
+    pub dead: Vec<u32>,
 }
 
 /// For each input row and each element of `list`, runs `body` to its end, with the element in `slot`.

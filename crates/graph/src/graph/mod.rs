@@ -254,6 +254,27 @@ impl Graph {
         Slices { chunks: self.sides[direction as usize].chunks(id, type_id), restricted, rest: &[] }
     }
 
+    /// Visits the part of [`Graph::adjacency`] that has one neighbour. The time does not grow with the number of other neighbours.
+    #[inline]
+    pub fn adjacency_towards(
+        &self,
+        id: NodeId,
+        direction: Direction,
+        type_id: Option<TypeId>,
+        neighbour: NodeId,
+        mut visit: impl FnMut(&[Adjacent]),
+    ) {
+        let Ok(neighbour) = u32::try_from(neighbour.0) else { return };
+        self.sides[direction as usize].towards(id, type_id, neighbour, |entries| {
+            match self.relationship_filter() {
+                None => visit(entries),
+                Some(_) => {
+                    entries.chunks(1).filter(|one| self.first_seen(one).is_some()).for_each(&mut visit)
+                }
+            }
+        });
+    }
+
     #[inline]
     pub fn degree(&self, id: NodeId, direction: Direction, type_id: Option<TypeId>) -> u64 {
         match self.relationship_filter() {

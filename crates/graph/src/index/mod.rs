@@ -6,6 +6,7 @@
 //! checked with the same set. The planner uses the number of distinct keys.
 
 pub(crate) mod entries;
+mod points;
 pub(crate) mod schema_catalog;
 pub(crate) mod trigrams;
 
@@ -228,6 +229,9 @@ impl Index {
                 Some(ids) => out.extend(ids),
                 None => out.extend(self.entries.with_fragment(fragment)),
             };
+        }
+        if let Some(corners) = &range.area {
+            return points::seek(&self.entries, **corners, out);
         }
         if self.seek_directly(range, out) || range.equal.iter().any(never_equal) {
             return;

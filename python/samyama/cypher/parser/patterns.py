@@ -160,6 +160,8 @@ class Patterns(Cursor):
                     "A path in parentheses needs a quantifier such as + or {1,3} here", at=start
                 )
             path.nodes, path.relationships, path.where = inner.nodes, inner.relationships, where
+            if not any(map(self.is_op, "-<(")):
+                path.variable = path.variable or inner.variable
             return
         if not inner.relationships:
             self.fail("A quantified pattern needs at least one relationship", at=start)

@@ -64,7 +64,7 @@ def relationship_scan(relationship: Relationship, cost: float) -> Access:
             start=relationship.left,
             end=relationship.right,
             types=relationship.types,
-            direction=relationship.direction,  # type: ignore[arg-type]
+            direction=relationship.direction,
         )
 
     binds = {relationship.slot, relationship.left, relationship.right}

@@ -142,7 +142,7 @@ def _sought(seek: p.NodeIndexSeek | p.RelationshipIndexSeek, catalog: Catalog) -
         return each
     if seek.in_list is not None:
         return each * list_length(seek.in_list)
-    share = PREFIX_SHARE if seek.prefix or seek.fragment else RANGE_SHARE
+    share = PREFIX_SHARE if seek.prefix or seek.fragment or seek.area else RANGE_SHARE
     if seek.lower is not None and seek.upper is not None:
         share = BETWEEN_SHARE
     return index.entries * share / (max(1, index.distinct) if seek.equal else 1)

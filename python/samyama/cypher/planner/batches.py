@@ -131,8 +131,7 @@ def _outer(
     own = _separate(context)
     own.committing_call = call if isinstance(call, ast.ProcedureCall) else None
     part = Part(own, p.Argument(), {}, top=True)
-    for clause in clauses:
-        part.clause(clause)
+    part.run(clauses)
     if own.writes:
         message = "CALL { } IN TRANSACTIONS after a clause that writes is not supported"
         own.not_supported(call, message)
@@ -172,8 +171,7 @@ def _over_rows(context: Context, names: list[str]) -> Part:
 
 
 def _plan(context: Context, source: p.Operator, columns: list[Column], kind: str) -> p.Plan:
-    source = improved(context, source)
-    root = p.ProduceResults(input=source, slots=[slot for _, slot, _ in columns])
+    root = improved(context, source, [slot for _, slot, _ in columns])
     return p.Plan(
         version=p.IR_VERSION,
         kind=kind,  # type: ignore[arg-type]

@@ -46,6 +46,8 @@ class Context:
         self.slot_names: dict[int, str] = {}
         self.parameters: list[str] = []
         self.writes = False
+        #: A pattern has a relationship of variable length or a quantifier.
+        self.has_long_paths = False
         #: Some clause writes, perhaps one that is not planned yet. It is only set on a composite database.
         self.statement_writes = False
         #: The statement calls a function that gives a new value for every row, such as rand().

@@ -200,7 +200,9 @@ def path_rows(low: int, high: int | None, degree: float, onward: float) -> float
     longest = LENGTH_GUESS if high is None else min(high, LENGTH_GUESS)
     if high is None or low <= high:
         longest = max(low, longest)
-    rows = sum(degree * onward ** min(length - 1, 20) for length in range(max(1, low), longest + 1))
+    # Longer paths would change no decision, and their number would overflow.
+    lengths = range(max(1, low), longest + 1)
+    rows = sum(degree * onward ** min(length - 1, 20) for length in lengths)
     return min(rows + (low == 0), 1e12)
 
 

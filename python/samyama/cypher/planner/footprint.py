@@ -20,6 +20,7 @@ Names = set[str] | None
 #: What functions read, by name: those that users call, and those that only the planner writes.
 _FUNCTIONS = READS | {
     p.MAP_PROJECTION: frozenset([Reads.PROPERTIES]),
+    p.RELATIONSHIPS_BY_ID: frozenset([Reads.RELATIONSHIPS]),
     p.HAS_ALL_LABELS: frozenset([Reads.LABELS]),
     p.HAS_ANY_LABEL: frozenset([Reads.LABELS]),
 }
@@ -34,7 +35,14 @@ _DELETIONS_AND_COMMANDS = (
     p.CreateConstraint,
     p.DropConstraint,
 )
-_WALKS = (p.RelationshipScan, p.Expand, p.VarLengthExpand, p.ShortestPath, p.BoundRelationships)
+_WALKS = (
+    p.RelationshipScan,
+    p.Expand,
+    p.VarLengthExpand,
+    p.ShortestPath,
+    p.BoundRelationships,
+    p.SegmentStep,
+)
 
 
 def _add(one: Names, other: Names) -> Names:
@@ -211,6 +219,10 @@ def _scan(_: p.AllNodesScan | p.NodeByIdSeek, found: Footprint) -> None:
     found.scanned = None
 
 
+def _dynamic_lookup(node: p.DynamicLabelNodeLookup, found: Footprint) -> None:
+    found.scanned, found.read = None, _add(found.read, set(node.keys))
+
+
 def _label_scan(node: p.NodeByLabelScan, found: Footprint) -> None:
     found.scanned = _add(found.scanned, {node.label})
 
@@ -273,6 +285,7 @@ _NOTES: dict[type, Any] = {
     p.Index: _index,
     p.AllNodesScan: _scan,
     p.NodeByIdSeek: _scan,
+    p.DynamicLabelNodeLookup: _dynamic_lookup,
     p.NodeByLabelScan: _label_scan,
     p.NodeIndexSeek: _node_seek,
     p.RelationshipIndexSeek: _relationship_seek,

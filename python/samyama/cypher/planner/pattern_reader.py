@@ -27,6 +27,8 @@ from samyama.cypher.tree import conjuncts
 
 __all__ = ["PatternReader"]
 
+_DIRECTIONS: dict[str, p.Direction] = {"out": "out", "in": "in", "both": "both", "arrows": "both"}
+
 
 class PatternReader:
     """Adds patterns to ``graph``."""
@@ -89,8 +91,9 @@ class PatternReader:
                 relationship = self._add_quantified(names, pattern, left, right)
             else:
                 relationship = self._add_relationship(names, pattern, left, right)
-                relationship.shortest, relationship.cycles = path.shortest, path.cycles
+                relationship.shortest = path.shortest
             self.graph.relationships.append(relationship)
+            self.context.has_long_paths |= relationship.length is not None
             between.append(relationship)
             slots += [relationship.slot, right]
         if path.variable is not None:
@@ -148,7 +151,7 @@ class PatternReader:
             -1,
             left,
             right,
-            "both" if pattern.direction == "arrows" else pattern.direction,
+            _DIRECTIONS[pattern.direction],
             type_names(pattern.types) or [],
             pattern.length,
             name is not None,
@@ -225,7 +228,7 @@ class PatternReader:
         relationship.hop_predicate = p.And(conditions) if len(conditions) > 1 else conditions[0]
 
 
-def _inner_types(pattern: ast.Quantified) -> tuple[list[str], str]:
+def _inner_types(pattern: ast.Quantified) -> tuple[list[str], p.Direction]:
     """Returns the types of all relationships inside a quantified path pattern, and their direction.
 
     No types means any type. The direction is only used for estimates.
@@ -237,7 +240,7 @@ def _inner_types(pattern: ast.Quantified) -> tuple[list[str], str]:
         if not isinstance(inner, ast.RelationshipPattern) or not names:
             return [], "both"
         types += names
-        directions.add(inner.direction)
+        directions.add(_DIRECTIONS[inner.direction])
     is_one_way = len(directions) == 1 and directions <= {"out", "in"}
     return list(dict.fromkeys(types)), directions.pop() if is_one_way else "both"
 

@@ -13,25 +13,20 @@ carries out their decisions.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 from samyama.cypher import ast
 from samyama.cypher import plan as p
 from samyama.cypher.parser.expressions import IS_TYPE
 from samyama.cypher.planner.access import (
-    HINTED,
     Access,
-    all_nodes,
-    label_scan,
-    relationship_scan,
-    scan_cost,
 )
 from samyama.cypher.planner.context import Context, Names
-from samyama.cypher.planner.estimates import Estimates, label_of
+from samyama.cypher.planner.estimates import Estimates
 from samyama.cypher.planner.expressions import Lowering, filtered
 from samyama.cypher.planner.hints import usable_hints
 from samyama.cypher.planner.pattern_reader import PatternReader
-from samyama.cypher.planner.quantified import plan_repeat, plan_selected
+from samyama.cypher.planner.quantified import plan_repeat
 from samyama.cypher.planner.query_graph import (
     AT_THE_END,
     Predicate,
@@ -45,15 +40,15 @@ from samyama.cypher.planner.query_graph import (
 from samyama.cypher.planner.rules import (
     expand_direction,
     hash_join,
-    id_seek,
-    index_seek,
     keep_side,
     once_per_row,
     plain_repeat,
+    seek_neighbour,
     start_point,
-    union_seek,
 )
+from samyama.cypher.planner.selectors import plan_selected
 from samyama.cypher.planner.slots import is_drawn
+from samyama.cypher.planner.starts import Starts
 from samyama.cypher.planner.steps import bound_step, shortest_step, step
 from samyama.cypher.tree import conjuncts
 
@@ -69,7 +64,7 @@ class Patterns:
     def __init__(self, context: Context) -> None:
         self.context = context
         self.single = True  # each input row gives at most one row
-        self.hints: dict[int, ast.Hint] = {}  # the hints that can be followed, by slot
+        self.starts = Starts(context)
         self.outer: Names = {}  # the variables from before the clause
         self.walked: list[Relationship] = []  # relationships that were used before this pattern
         self.rows = 1.0  # the estimated rows so far
@@ -88,8 +83,8 @@ class Patterns:
 
         Returns the operator, and the slots of all variables after the clause.
         """
-        if any(path.selector for path in paths):
-            return plan_selected(self, source, outer, paths, where)
+        if paths[0].selector and paths[0].relationships:
+            return plan_selected(self, source, outer, paths[0], where)
         names, graph = dict(outer), QueryGraph()
         self.outer = outer
         paths, renamed = plain_repeat.apply(paths, self.context.without)
@@ -101,7 +96,7 @@ class Patterns:
             reader.add_path_conditions(lowering, path, *slots)
         for condition in conjuncts(where):
             reader.add_predicate(lowering.lower(condition))
-        self.hints = usable_hints(self.context, names, hints)
+        self.starts.hints = usable_hints(self.context, names, hints)
         bound = set(outer.values())
         # A predicate has to wait only for slots that this clause binds.
         own = {
@@ -128,6 +123,16 @@ class Patterns:
             self._cut(graph)
         return self._join(source, graph, bound), names
 
+    def rows_at(self, node: int, graph: QueryGraph, bound: set[int]) -> float:
+        """Returns the estimated number of nodes that fulfil the predicates on one node."""
+        access = self.starts.node_access(node, graph, bound)
+        return access.cost * Estimates(self.context.catalog, graph).share_of_rest(access)
+
+    def bind(self, source: p.Operator, graph: QueryGraph, bound: set[int]) -> p.Operator:
+        """Plans a query graph that is a part of the clause, and adds its slots to ``bound``."""
+        self.estimates = Estimates(self.context.catalog, graph)
+        return self._join(source, graph, bound)
+
     # ---------------------------------------------------------------------------------------------------- joining
 
     def _join(self, source: p.Operator, graph: QueryGraph, bound: set[int]) -> p.Operator:
@@ -139,6 +144,7 @@ class Patterns:
         while True:
             relationship = self._next_step(pending, bound)
             if relationship is not None:
+                source = self._seek_end(source, graph, relationship, bound)
                 source = self._step(source, graph, relationship, used, bound)
                 pending.remove(relationship)
                 used.append(relationship)
@@ -152,12 +158,26 @@ class Patterns:
         return source
 
     def _filter(self, source: p.Operator, graph: QueryGraph, bound: set[int]) -> p.Operator:
-        """Adds the paths whose parts are bound, and then filters for the predicates whose slots are bound."""
+        """Adds filters for the predicates whose slots are bound, and the lists and paths whose parts are.
+
+        Building these takes time in proportion to their lengths, so the other filters come first.
+        """
+        lists, graph.backwards = graph.backwards, []
+        source = self._apply_predicates(source, graph, bound - set(lists))
+        if not lists and not graph.paths:
+            return source
+        for slot in lists:
+            source = p.Projection(source, [slot], [p.Function("reverse", [p.Slot(slot)])])
         for path in [path for path in graph.paths if path[0] not in bound]:
             slot, slots = path
             if all(part in bound for part in slots) and graph.walked.issuperset(slots[1::2]):
                 source = p.Projection(input=source, slots=[slot], expressions=[p.PathBuild(slots)])
                 bound.add(slot)
+        return self._apply_predicates(source, graph, bound)
+
+    def _apply_predicates(
+        self, source: p.Operator, graph: QueryGraph, bound: set[int]
+    ) -> p.Operator:
         ready = [predicate for predicate in graph.predicates if predicate.needs <= bound]
         for predicate in ready:
             graph.predicates.remove(predicate)
@@ -194,6 +214,23 @@ class Patterns:
         ready = (r for r in pending if expand_direction.cost(r, bound, self.estimates) is not None)
         return next(ready, None)
 
+    def _seek_end(
+        self, source: p.Operator, graph: QueryGraph, relationship: Relationship, bound: set[int]
+    ) -> p.Operator:
+        """Binds the far end of a relationship by a seek, if that is cheaper than testing all neighbours."""
+        start, end, _ = expand_direction.way(relationship, bound)
+        if end in bound or not is_plain(relationship) or "seek_neighbour" in self.context.without:
+            return source
+        access = self.starts.node_access(end, graph, bound)
+        if not seek_neighbour.wins(
+            access, self.rows, self.estimates.fan_out(relationship, start), self.estimates
+        ):
+            return source
+        for predicate in access.covers:
+            graph.predicates.remove(predicate)
+        bound.add(end)
+        return access.build(source)
+
     def _step(
         self,
         source: p.Operator,
@@ -213,7 +250,7 @@ class Patterns:
         if relationship.is_bound:
             return bound_step(self.context, source, relationship, exclude, bound)
         if relationship.quantified is not None:
-            return plan_repeat(self, source, relationship, exclude, bound)
+            return plan_repeat(self, source, graph, relationship, exclude, bound)
         if relationship.shortest is not None:
             return shortest_step(
                 self.context,
@@ -223,7 +260,7 @@ class Patterns:
                 bound,
                 lambda right: self._filter(right, graph, bound),
             )
-        return step(self.context, source, relationship, exclude, bound)
+        return step(self.context, source, graph, relationship, exclude, bound)
 
     # --------------------------------------------------------------------------------------------------- starting
 
@@ -255,39 +292,9 @@ class Patterns:
         """Returns the best way to begin a new part of the pattern."""
         if "start_point" in self.context.without:
             free = next(slot for slot in graph.nodes if slot not in bound)
-            return self._node_access(free, graph, bound)
-        accesses = self._accesses(graph, pending, bound)
+            return self.starts.node_access(free, graph, bound)
+        accesses = self.starts.accesses(graph, pending, bound)
         return start_point.choose(accesses, pending, bound, self.estimates)
-
-    def _accesses(
-        self, graph: QueryGraph, pending: list[Relationship], bound: set[int]
-    ) -> list[Access]:
-        found: list[Access] = []
-        for slot in graph.nodes:
-            if slot not in bound:
-                found += self._remembered(
-                    graph,
-                    slot,
-                    bound,
-                    lambda at=slot: [self._node_access(at, graph, bound)],  # type: ignore[misc]
-                )
-        return found + self._relationship_accesses(graph, pending, bound)
-
-    @staticmethod
-    def _remembered(
-        graph: QueryGraph, slot: int, bound: set[int], find: Callable[[], list[Access]]
-    ) -> list[Access]:
-        """Returns the ways to begin at a slot, and remembers them in the graph.
-
-        They change only when another predicate on the slot has all other slots that it needs.
-        """
-        known = graph.accesses.get(slot)
-        if known is not None and not known[0]:
-            return known[1]
-        waiting = sum(not q.needs - {slot} <= bound for q in graph.predicates.about((slot,)))
-        if known is None or known[0] != waiting:
-            known = graph.accesses[slot] = waiting, find()
-        return known[1]
 
     def _begin_with(
         self,
@@ -304,83 +311,6 @@ class Patterns:
         used.append(relationship)
         graph.walked.add(relationship.slot)
 
-    def _relationship_accesses(
-        self, graph: QueryGraph, pending: list[Relationship], bound: set[int]
-    ) -> list[Access]:
-        """Returns the seeks and scans for every relationship whose two nodes are not bound."""
-        found: list[Access] = []
-        for relationship in pending:
-            ends = {relationship.left, relationship.right}
-            if (
-                not is_plain(relationship)
-                or ends & bound
-                or len(ends) < 2
-                or not relationship.types
-            ):
-                continue
-            found += self._remembered(
-                graph,
-                relationship.slot,
-                bound,
-                lambda at=relationship: self._ways_to(at, graph, bound),  # type: ignore[misc]
-            )
-        return found
-
-    def _ways_to(
-        self, relationship: Relationship, graph: QueryGraph, bound: set[int]
-    ) -> list[Access]:
-        """Returns the seeks and scans for one relationship."""
-        found: list[Access] = []
-        hint = self.hints.get(relationship.slot)
-        if len(relationship.types) == 1 and "index_seek" not in self.context.without:
-            about = graph.predicates.about((relationship.slot,))
-            found += index_seek.relationship_seeks(
-                self.context.catalog, relationship, about, bound, hint
-            )
-        if hint is None and not {relationship.left, relationship.right} & set(self.hints):
-            counts = (self.context.catalog.types.get(name, 0) for name in relationship.types)
-            found.append(relationship_scan(relationship, scan_cost(sum(counts))))
-        return found
-
-    def _node_access(self, slot: int, graph: QueryGraph, bound: set[int]) -> Access:
-        """Returns the cheapest way to find one node."""
-        predicates = graph.predicates.about((slot,))
-        best = self._single_access(slot, predicates, bound)
-        if best.cost > 1 and "union_seek" not in self.context.without:
-            unions = union_seek.accesses(
-                slot, predicates, bound, lambda known: self._single_access(slot, known, bound)
-            )
-            best = min([best, *unions], key=lambda access: access.cost)
-        return best
-
-    def _single_access(self, slot: int, predicates: Sequence[Predicate], bound: set[int]) -> Access:
-        """Returns the cheapest way to find one node with a single scan or seek."""
-        catalog = self.context.catalog
-        best = all_nodes(slot, catalog.nodes)
-        if "id_seek" not in self.context.without:
-            ids = id_seek.access(slot, predicates, bound)
-            if ids is not None:
-                return ids
-        hint = self.hints.get(slot)
-        for predicate in predicates:
-            name = label_of(predicate.expression, slot)
-            if name is None:
-                continue
-            scan = label_scan(slot, name, predicate, scan_cost(catalog.labels.get(name, 0)))
-            if hint is not None and hint.kind == "scan" and hint.name == name:
-                scan.cost = HINTED
-                return scan
-            if scan.cost < best.cost:
-                best = scan
-            if "index_seek" in self.context.without:
-                continue
-            for seek in index_seek.node_seeks(
-                catalog, slot, predicate, name, predicates, bound, hint
-            ):
-                if seek.cost <= best.cost:
-                    best = seek
-        return best
-
     # ------------------------------------------------------------------------------------------------------ joins
 
     def _may_hash(self) -> bool:
@@ -395,7 +325,7 @@ class Patterns:
         is_small = 2 <= len(graph.relationships) <= hash_join.CUT_RELATIONSHIPS_MAX
         if not is_small or not self._may_hash():
             return
-        accesses = self._accesses(graph, graph.relationships, set())
+        accesses = self.starts.accesses(graph, graph.relationships, set())
         found = hash_join.cut(graph, accesses, self.estimates)
         if found is None:
             return
@@ -440,7 +370,7 @@ class Patterns:
         estimates = Estimates(self.context.catalog, alone)
         nested = start_point.followed(access, pending, bound, self.estimates)[0]
         best = start_point.choose(
-            self._accesses(alone, part.relationships, set()),
+            self.starts.accesses(alone, part.relationships, set()),
             part.relationships,
             set(),
             estimates,
@@ -451,15 +381,14 @@ class Patterns:
         is_exchanged = bool(found) and self.is_first and self.rows < rows
         if found:
             is_cut = any(predicate.expression in self.cuts for predicate in taken)
-            kept_rows = self.rows if is_exchanged else rows
-            if not is_cut and not hash_join.wins(self.rows, nested, cost, rows, kept_rows):
+            if not is_cut and not hash_join.wins(self.rows, nested, cost, rows):
                 return None
         elif "keep_side" in self.context.without or not keep_side.wins(
             self.rows, nested, cost, rows
         ):
             return None
         inner = Patterns(self.context)
-        inner.hints, inner.estimates = self.hints, estimates
+        inner.starts, inner.estimates = self.starts, estimates
         right = inner._join(p.Argument(), alone, set())
         for predicate in [*taken, *own]:
             graph.predicates.remove(predicate)

@@ -20,6 +20,7 @@ from samyama.cypher.planner.patterns import Patterns
 from samyama.cypher.planner.procedures import is_write as is_write_call
 from samyama.cypher.planner.procedures import plan_call
 from samyama.cypher.planner.projection import Column, plan_projection
+from samyama.cypher.planner.rules import early_filter
 from samyama.cypher.planner.visibility import reads_graph, writes_conflict
 from samyama.cypher.planner.writes import plan_write
 from samyama.cypher.privileges import COMMANDS
@@ -55,7 +56,9 @@ class Part:
         self.batch = False
 
     def run(self, clauses: list[ast.Clause]) -> None:
-        for clause in clauses:
+        for clause in (
+            clauses if "early_filter" in self.context.without else early_filter.apply(clauses)
+        ):
             self.clause(clause)
 
     def _eager(self) -> None:
@@ -165,10 +168,10 @@ class Part:
             return
         before = self.context.writes
         self.context.writes = False
-        if self.reads:
-            self._eager()
         right, columns = plan_inner(self.context, clause.query, self.names)
         wrote, self.context.writes = self.context.writes, before or self.context.writes
+        if self.reads and wrote:
+            self._eager()
         if not columns:
             # A subquery without columns must return one row for each input row, so its rows are
             # counted into one.

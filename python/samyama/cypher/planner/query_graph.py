@@ -42,7 +42,7 @@ class Relationship:
     slot: int
     left: int
     right: int
-    direction: str
+    direction: p.Direction
     types: list[str]
     #: The least and the greatest length of a variable-length path, or None.
     length: tuple[int, int | None] | None
@@ -61,8 +61,6 @@ class Relationship:
     quantified: ast.Quantified | None = None
     #: The variables of a quantified path pattern, with the slots that hold their lists.
     groups: dict[str, int] = field(default_factory=dict)
-    #: A shortest path may return to its start node.
-    cycles: bool = False
 
 
 #: A slot that no operator writes. A predicate that needs it is tested once for each match, after
@@ -127,6 +125,8 @@ class QueryGraph:
     #: The slots of relationships that the plan has already matched. A relationship from an earlier
     #: clause is added only when its nodes have been matched too.
     walked: set[int] = field(default_factory=set)
+    #: The slots of lists that a search has written against the order of the pattern, and that are not reversed yet.
+    backwards: list[int] = field(default_factory=list)
     #: The ways to begin at a node or relationship, by slot. The number is how many predicates on
     #: the slot needed other slots when these ways were computed.
     accesses: dict[int, tuple[int, list[Access]]] = field(default_factory=dict)

@@ -16,6 +16,7 @@ from typing import Any
 from samyama.cypher import plan as p
 from samyama.cypher.planner.context import Context
 from samyama.cypher.planner.expressions import holds_subplan
+from samyama.cypher.planner.slots import slot_uses
 
 __all__ = ["choose"]
 
@@ -26,7 +27,7 @@ ENTITIES_MIN = 500
 
 _ROW_RUNTIMES = ("slotted", "interpreted", "legacy")
 _SCANS = (p.AllNodesScan, p.NodeByLabelScan, p.RelationshipScan, p.VarLengthExpand, p.Repeat)
-_SEARCHES = (p.VarLengthExpand, p.Repeat, p.ShortestPath, p.Apply)
+_SEARCHES = (p.VarLengthExpand, p.Repeat, p.ShortestPath, p.StatefulShortestPath, p.Apply)
 _SEEKS = (p.NodeIndexSeek, p.RelationshipIndexSeek)
 
 
@@ -44,7 +45,12 @@ def choose(context: Context, source: p.Operator, asked: str) -> p.Chunks | None:
     if asked in ("pipelined", "parallel"):
         return p.Chunks(CHUNK_ROWS, "one" if asked == "pipelined" else "at_once")
     is_small = context.catalog.nodes + context.catalog.relationships < ENTITIES_MIN
-    if is_small or not _may_read_much(operators) or any(map(_cuts_off_a_search, operators)):
+    if (
+        is_small
+        or _has_long_lists(operators)
+        or not _may_read_much(operators)
+        or any(map(_cuts_off_a_search, operators))
+    ):
         return None
     return p.Chunks(CHUNK_ROWS, "if_large")
 
@@ -58,6 +64,21 @@ def _operators(operator: Any, ends: tuple[type, ...] = ()) -> Iterator[p.Operato
         yield one
         waiting += [getattr(one, name) for name in ("input", "right") if hasattr(one, name)]
         waiting += getattr(one, "inputs", ())
+
+
+def _has_long_lists(operators: list[p.Operator]) -> bool:
+    """Returns whether paths without a bound are needed as lists.
+
+    A chunk has a list for each, while a row reuses one.
+    """
+    lists = [
+        one.relationships
+        for one in operators
+        if isinstance(one, p.VarLengthExpand | p.Repeat) and one.max is None
+    ]
+    return bool(lists) and any(
+        count > 1 for slot, count in slot_uses(operators[0]).items() if slot in lists
+    )
 
 
 def _cuts_off_a_search(limit: p.Operator) -> bool:

@@ -6,12 +6,13 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import Any
 
 from samyama.cypher import plan as p
 from samyama.cypher.semantic.signatures import NEW_FOR_EACH_ROW, SAME_FOR_ONE_INPUT
 
-__all__ = ["is_drawn", "slots_read", "slots_written", "varies_with_input"]
+__all__ = ["is_drawn", "slot_uses", "slots_read", "slots_written", "varies_with_input"]
 
 #: Fields of the plan that hold an integer which is not a slot.
 _NUMBERS = ("min", "max", "value", "index")
@@ -24,16 +25,25 @@ _LISTS = ("slots", "key_slots", "right_slots", "yield_slots", "groups")
 
 def slots_read(value: Any) -> set[int]:
     """Returns every slot that occurs in a value, in the operators below it and in the expressions inside it."""
-    found: set[int] = set()
+    return set(_collected(value))
+
+
+def slot_uses(value: Any) -> Counter[int]:
+    """Returns how often each slot of ``slots_read`` occurs."""
+    return Counter(_collected(value))
+
+
+def _collected(value: Any) -> list[int]:
+    found: list[int] = []
     _collect(value, found)
     return found
 
 
-def _collect(value: Any, found: set[int]) -> None:
+def _collect(value: Any, found: list[int]) -> None:
     if isinstance(value, list | tuple):
         for item in value:
             if isinstance(item, int) and not isinstance(item, bool):
-                found.add(item)
+                found.append(item)
             else:
                 _collect(item, found)
     elif hasattr(value, "__struct_fields__"):
@@ -41,7 +51,7 @@ def _collect(value: Any, found: set[int]) -> None:
             item = getattr(value, name)
             if isinstance(item, int) and not isinstance(item, bool):
                 if name not in _NUMBERS:
-                    found.add(item)
+                    found.append(item)
             elif not isinstance(item, str | float):
                 _collect(item, found)
 
@@ -68,7 +78,7 @@ def _collect_written(operator: Any, found: set[int]) -> None:
         child = getattr(operator, name, None)
         if isinstance(child, p.Operator_):
             _collect_written(child, found)
-    for child in getattr(operator, "inputs", ()):
+    for child in (*getattr(operator, "inputs", ()), *getattr(operator, "segments", ())):
         _collect_written(child, found)
     created = getattr(operator, "relationships", None)
     if isinstance(created, list):

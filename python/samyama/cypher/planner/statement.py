@@ -59,10 +59,9 @@ def plan_statement(
         source, columns = plan_show(context, statement.body)
     else:
         source, columns, kind = _schema(context, statement.body), [], "s"
-    source = improved(context, source)
-    root = p.ProduceResults(input=source, slots=[slot for _, slot, _ in columns])
+    root = improved(context, source, [slot for _, slot, _ in columns])
     is_read = kind == "r" and isinstance(statement.body, ast.Query) and not catalog.composite
-    chunks = runtime.choose(context, source, statement.runtime) if is_read else None
+    chunks = runtime.choose(context, root, statement.runtime) if is_read else None
     return p.Plan(
         version=p.IR_VERSION,
         kind=kind,  # type: ignore[arg-type]

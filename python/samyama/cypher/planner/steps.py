@@ -6,9 +6,10 @@ from collections.abc import Callable, Set
 
 from samyama.cypher import plan as p
 from samyama.cypher.planner.context import Context
-from samyama.cypher.planner.path_predicates import guide
 from samyama.cypher.planner.query_graph import QueryGraph, Relationship
 from samyama.cypher.planner.rules import expand_direction, expand_into
+from samyama.cypher.planner.rules.path_predicates import Guide, guide
+from samyama.cypher.planner.trees import conjunction
 
 __all__ = ["bound_step", "shortest_step", "step"]
 
@@ -38,7 +39,7 @@ def bound_step(
         end=end,
         end_bound=right,
         types=relationship.types,
-        direction=relationship.direction,  # type: ignore[arg-type]
+        direction=relationship.direction,
         min=low,
         max=high,
         exclude=exclude,
@@ -49,6 +50,7 @@ def bound_step(
 def step(
     context: Context,
     source: p.Operator,
+    graph: QueryGraph,
     relationship: Relationship,
     exclude: list[int],
     bound: set[int],
@@ -72,12 +74,17 @@ def step(
             exclude=exclude,
         )
     else:
-        hop = _var_length(source, relationship, (from_, end, direction), exclude)
+        hop = _var_length(
+            source,
+            relationship,
+            (from_, end, direction),
+            exclude,
+            guide(context, graph, relationship, bound),
+        )
     if end != to:
         hop = _into(hop, end, to, context.without)
     if relationship.length is not None and from_ != relationship.left and relationship.is_seen:
-        reverse = p.Function("reverse", [p.Slot(relationship.slot)])
-        hop = p.Projection(input=hop, slots=[relationship.slot], expressions=[reverse])
+        graph.backwards.append(relationship.slot)
     bound |= {to, relationship.slot}
     return hop
 
@@ -94,8 +101,7 @@ def _var_length(
     relationship: Relationship,
     way: tuple[int, int, str],
     exclude: list[int],
-    *,
-    into: bool = False,
+    found: Guide,
 ) -> p.Operator:
     from_, to, direction = way
     low, high = relationship.length or (1, 1)
@@ -108,10 +114,10 @@ def _var_length(
         direction=direction,  # type: ignore[arg-type]
         min=low,
         max=high,
-        into=into,
         exclude=exclude,
-        hop=relationship.hop,
-        predicate=relationship.hop_predicate,
+        hop=found.hop,
+        predicate=conjunction([relationship.hop_predicate, *found.every]),
+        longest=found.longest,
     )
 
 
@@ -129,7 +135,7 @@ def shortest_step(
     """
     from_, to, direction = expand_direction.way(relationship, bound)
     paths = {slot for slot, slots in graph.paths if relationship.slot in slots}
-    found = guide(context, graph, relationship, paths, bound)
+    found = guide(context, graph, relationship, bound)
     bound.add(relationship.slot)
     every = [*found.every]
     if relationship.hop_predicate is not None:
@@ -154,8 +160,7 @@ def shortest_step(
         max=high,
         all=is_all,
         hop=found.hop if every else None,
-        predicate=p.And(every) if len(every) > 1 else next(iter(every), None),
-        cycles=relationship.cycles,
+        predicate=conjunction(every),
         longer=asks_more,
         some=some,
         longest=found.longest if asks_more else [],
@@ -165,9 +170,7 @@ def shortest_step(
     right = filtered(search)
     if is_all:
         size = p.Function("size", [p.Slot(relationship.slot)])
-        right = p.SelectPaths(
-            input=right, partition=[], length=size, count=p.Literal(1), groups=True
-        )
+        right = p.SelectPaths(input=right, length=size)
     else:
         right = p.Limit(input=right, count=p.Literal(1))
     return p.Apply(input=source, right=right)

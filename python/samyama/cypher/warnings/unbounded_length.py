@@ -26,7 +26,7 @@ def warn_of_lengths(context: Context, nodes: Nodes) -> None:
     searched = {
         id(part)
         for path in nodes.of(ast.PathPattern)
-        if path.shortest or path.selector or path.cycles
+        if path.shortest or path.selector
         for part in path.relationships
     }
     for node in unbounded:

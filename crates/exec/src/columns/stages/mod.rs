@@ -2,6 +2,7 @@
 
 mod apply;
 mod by_row;
+mod count_pairs;
 mod expand;
 mod join;
 mod scan;
@@ -30,6 +31,9 @@ pub(super) fn build<'a>(step: &PlanStep<'a>, setting: Setting<'a>, context: &mut
         O::AllNodesScan(o) => Ok(scan::nodes(o.slot, None, needed, setting.graph)),
         O::NodeByLabelScan(o) => Ok(scan::nodes(o.slot, Some(&o.label), needed, setting.graph)),
         O::RelationshipScan(o) => Ok(scan::relationships(o, needed, setting.graph)),
+        O::Expand(o) if let Some(first) = step.counted_with => {
+            Ok(count_pairs::build([first, o], needed, setting.graph))
+        }
         O::Expand(o) => Ok(Box::new(expand::ExpandStage::new(o, step.need, setting.graph))),
         O::Filter(_) => simple::filter(step, setting, context),
         O::Projection(o) => simple::projection(o, needed, setting, context),

@@ -33,7 +33,7 @@ where
     }
 }
 
-fn mapped<'a>(
+pub(super) fn mapped<'a>(
     function: impl FnMut(Chunk<'a>, &mut Context<'a>) -> Result<Option<Chunk<'a>>> + 'a,
 ) -> Box<dyn Stage<'a> + 'a> {
     Box::new(Mapped { function, output: None })

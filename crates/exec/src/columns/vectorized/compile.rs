@@ -96,14 +96,18 @@ fn kind<'a>(
         }
         E::Subplan { kind, input, .. } if is_counted_for_chunks(*kind, input) => {
             let need = Need { slots: SlotSet::NONE, takes_weights: true, takes_all: true };
-            ExpressionKind::Subplan(*kind, Pipeline::of(input, None, need, setting, context)?)
+            ExpressionKind::Subplan(*kind, expression, Pipeline::of(input, None, need, setting, context)?)
         }
         E::Once { value, .. } => ExpressionKind::Once(by_row(value, setting, context)?, None),
         _ => ExpressionKind::ByRow(by_row(expression, setting, context)?),
     })
 }
 
-fn by_row(expression: &Expression, setting: Setting<'_>, context: &mut Context<'_>) -> Result<ByRow> {
+pub(super) fn by_row(
+    expression: &Expression,
+    setting: Setting<'_>,
+    context: &mut Context<'_>,
+) -> Result<ByRow> {
     let expression = OperatorBuilder::within(context, None, |builder| builder.compile(expression))?;
     Ok(ByRow { expression, slots: setting.slots, row: Vec::new() })
 }

@@ -23,6 +23,8 @@ use crate::expression::functions::Function;
 use crate::expression::{Context, Expression, check_depth, property_by_name};
 use crate::plan::{BinaryOperator, ComparisonOperator, SlotSet, SubplanKind};
 
+const EXISTS_FAN_OUT_MAX: usize = 64;
+
 /// An expression that is compiled for chunks.
 pub(super) struct VectorizedExpression<'a> {
     kind: ExpressionKind<'a>,
@@ -52,7 +54,7 @@ enum ExpressionKind<'a> {
     Function(&'static Function, Vec<VectorizedExpression<'a>>),
     Map(&'a [Arc<str>], Vec<VectorizedExpression<'a>>),
     /// EXISTS or COUNT.
-    Subplan(SubplanKind, Pipeline<'a>),
+    Subplan(SubplanKind, &'a crate::plan::Expression, Pipeline<'a>),
     /// An expression that is computed again only if its slots have changed, with its last value.
     Once(ByRow, Option<Value>),
     ByRow(ByRow),
@@ -218,8 +220,15 @@ impl<'a> VectorizedExpression<'a> {
             ExpressionKind::Map(keys, values) => {
                 maps(keys, &Self::evaluate_all(values, chunk, context)?, rows, context)?
             }
-            ExpressionKind::Subplan(kind, pipeline) => {
-                subplan(*kind, pipeline, chunk.as_arguments(used), context)?
+            ExpressionKind::Subplan(kind, expression, pipeline) => {
+                match subplan(*kind, pipeline, chunk.as_arguments(used), context)? {
+                    Some(column) => column,
+                    None => {
+                        self.kind =
+                            ExpressionKind::ByRow(compile::by_row(expression, pipeline.setting, context)?);
+                        self.evaluate(chunk, context)?.into_owned()
+                    }
+                }
             }
             ExpressionKind::Once(by_row, last) => for_rows(rows, context, |row, context| match last {
                 Some(value) if by_row.had(chunk, row, used) => Ok(value.clone()),
@@ -265,15 +274,21 @@ fn maps<'a>(
     })
 }
 
+/// Returns None if EXISTS finds so many rows that it is faster to stop at the first one of each argument.
 fn subplan<'a>(
     kind: SubplanKind,
     pipeline: &mut Pipeline<'a>,
     arguments: Chunk<'a>,
     context: &mut Context<'a>,
-) -> Result<ChunkColumn<'a>> {
+) -> Result<Option<ChunkColumn<'a>>> {
+    let mut found_rows = 0;
     let mut counts = vec![0_i64; arguments.rows];
     pipeline.feed(arguments);
     while let Some(found) = pipeline.next_full(context)? {
+        found_rows += found.rows;
+        if kind == SubplanKind::Exists && found_rows > EXISTS_FAN_OUT_MAX * counts.len() {
+            return Ok(None);
+        }
         for (row, origin) in found.origins.iter().flatten().enumerate() {
             let count = &mut counts[*origin as usize];
             *count = count
@@ -281,10 +296,10 @@ fn subplan<'a>(
                 .ok_or_else(|| ExecError::integer_overflow("COUNT"))?;
         }
     }
-    Ok(match kind {
+    Ok(Some(match kind {
         SubplanKind::Exists => {
             ChunkColumn::Booleans(counts.into_iter().map(|count| Some(count > 0)).collect())
         }
         _ => ChunkColumn::Integers(counts),
-    })
+    }))
 }

@@ -23,6 +23,12 @@ pub(super) static FUNCTIONS: &[Function] = &[
     strict("labels", 1..=1, labels),
     // `n:$all(names)` and `n:$any(names)` compare the names with the labels of a node or with
     // the type of a relationship.
+    strict("relationships by id", 1..=1, |a, c| {
+        let mut ids: Vec<_> = ids_in(&a[0]).map(RelationshipId).collect();
+        ids.iter().for_each(|id| c.note(|| Read::Relationship(*id)));
+        ids.retain(|id| c.graph().relationship(*id).is_some());
+        Ok(ids.into_iter().map(Value::Relationship).collect::<Vec<_>>().into())
+    }),
     lenient("has all labels", 2..=2, |a, c| has_labels(a, c, |mut names, is_one| names.all(is_one))),
     lenient("has any label", 2..=2, |a, c| has_labels(a, c, |mut names, is_one| names.any(is_one))),
     strict("apoc.any.property", 2..=2, |a, c| {
@@ -203,6 +209,18 @@ pub fn names_in(value: &Value) -> Result<Vec<Arc<str>>, ExecError> {
         Value::List(items) => items.iter().map(name).collect(),
         single => name(single).map(|name| vec![name]),
     }
+}
+
+/// Yields each id once that a number, an element id, or a list of them may stand for.
+pub(crate) fn ids_in(value: &Value) -> impl Iterator<Item = u64> {
+    let ids = crate::expression::as_list(value).iter().filter_map(|item| match item {
+        Value::Integer(id) => u64::try_from(*id).ok(),
+        Value::Float(id) => Some(*id as u64),
+        Value::String(text) => text.rsplit(':').next()?.parse().ok(),
+        _ => None,
+    });
+    let mut seen = rustc_hash::FxHashSet::default();
+    ids.filter(move |id| seen.insert(*id))
 }
 
 /// Returns the element id that Bolt uses: `4:<database uuid>:<id>` for a node, `5:<database uuid>:<id>` for a

@@ -30,6 +30,7 @@ use samyama_graph::Value;
 use super::{Context, check_new};
 use crate::ExecError;
 
+pub(crate) use self::entity::ids_in;
 pub use self::entity::{element_id, names_in};
 pub(crate) use self::list::{Range, range_of};
 pub use self::space::point as point_of_map;

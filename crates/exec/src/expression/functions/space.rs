@@ -29,6 +29,12 @@ pub(super) static FUNCTIONS: &[Function] = &[
         (Value::Point(a), Value::Point(b)) => Ok(distance(a, b).map_or(Value::Null, Value::Float)),
         _ => Ok(Value::Null),
     }),
+    strict("box around", 2..=2, |a, _| match (&a[0], float_argument("point.distance", &a[1])) {
+        (Value::Point(centre), Ok(radius)) if radius >= 0.0 => {
+            Ok(box_around(centre, radius).map(|corner| Value::Point(Arc::new(corner))).to_vec().into())
+        }
+        _ => Ok(Value::Null),
+    }),
     strict("point.withinbbox", 3..=3, |a, _| match (&a[0], &a[1], &a[2]) {
         (Value::Point(point), Value::Point(low), Value::Point(high))
             if point.srid == low.srid && point.srid == high.srid =>
@@ -112,6 +118,25 @@ fn distance(a: &Point, b: &Point) -> Option<f64> {
     let mean_height = (a.z.unwrap_or(0.0) + b.z.unwrap_or(0.0)) / 2.0;
     let surface = 2.0 * (EARTH_RADIUS_METRES + mean_height) * h.sqrt().min(1.0).asin();
     Some((surface.powi(2) + height.powi(2)).sqrt())
+}
+
+/// Returns the corners of a box that contains all points within a distance, with a margin for rounding.
+fn box_around(centre: &Point, radius: f64) -> [Point; 2] {
+    let corners = |[west, east]: [f64; 2], dy: f64| {
+        [Point { x: west, y: centre.y - dy, ..*centre }, Point { x: east, y: centre.y + dy, ..*centre }]
+    };
+    let (radius, all) = (radius * (1.0 + 1e-6) + 1e-6, [f64::NEG_INFINITY, f64::INFINITY]);
+    if matches!(centre.srid, CARTESIAN | CARTESIAN_3D) {
+        return corners([centre.x - radius, centre.x + radius], radius);
+    }
+    // The same distance is a wider angle between points that lie deeper.
+    let depth = centre.z.map_or(0.0, |z| radius - z);
+    let angle = radius / (EARTH_RADIUS_METRES - depth).max(0.0);
+    if centre.y.abs() + angle.to_degrees() >= 89.0 {
+        return corners(all, angle.to_degrees());
+    }
+    let dx = (angle.sin() / centre.y.to_radians().cos()).asin().to_degrees();
+    corners([centre.x - dx, centre.x + dx].map(|x| (x + 180.0).rem_euclid(360.0) - 180.0), angle.to_degrees())
 }
 
 /// Returns whether a point is in a box. If the western edge of a geographic box is greater than its eastern

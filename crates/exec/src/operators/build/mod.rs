@@ -18,6 +18,7 @@ use super::procedure::ProcedureCall;
 use super::rows::*;
 use super::run_on_graph::{GraphQueryTemplate, RunOnGraph, RunOnGraphOnce, with_literals};
 use super::scans::count_store::CountStore;
+use super::scans::dynamic::DynamicLookup;
 use super::scans::ordered_seek::OrderedSeek;
 use super::scans::relationship_seek::RelationshipIndexSeek;
 use super::scans::scan::{NodeScan, NodeSelection, RelationshipScan};
@@ -180,6 +181,11 @@ impl<'p> OperatorBuilder<'p> {
                 let nodes = NodeSelection::ByIds(self.compile(&o.ids)?);
                 Box::new(NodeScan::new(self.build(&o.input)?, slot(o.slot), nodes))
             }
+            Plan::DynamicLabelNodeLookup(o) => {
+                let (labels, values) = (self.compile(&o.labels)?, self.compile_all(&o.values)?);
+                let nodes = NodeSelection::Dynamic(DynamicLookup { labels, keys: o.keys.clone(), values });
+                Box::new(NodeScan::new(self.build(&o.input)?, slot(o.slot), nodes))
+            }
             Plan::NodeIndexSeek(o) => self.index_seek(o)?,
             Plan::RelationshipIndexSeek(o) => self.relationship_seek(o)?,
             Plan::RelationshipScan(o) => {
@@ -196,12 +202,14 @@ impl<'p> OperatorBuilder<'p> {
                 exclude: slots(&o.exclude),
                 steps: Vec::new(),
                 at: 0,
+                unfinished: None,
                 input: self.build(&o.input)?,
             }),
             Plan::VarLengthExpand(_)
             | Plan::BoundRelationships(_)
             | Plan::ShortestPath(_)
             | Plan::Repeat(_)
+            | Plan::StatefulShortestPath(_)
             | Plan::SelectPaths(_) => self.build_path(operator)?,
             Plan::CountStore(o) => Box::new(CountStore {
                 slot: slot(o.slot),
@@ -233,8 +241,7 @@ impl<'p> OperatorBuilder<'p> {
         equal: &[plan::Expression],
         in_list: &Option<plan::Expression>,
         bounds: [(&Option<plan::Expression>, bool); 2],
-        prefix: &Option<plan::Expression>,
-        fragment: &Option<plan::Expression>,
+        [prefix, fragment, area]: [&Option<plan::Expression>; 3],
     ) -> Result<Predicates, ExecError> {
         let [(lower, lower_included), (upper, upper_included)] = bounds;
         Ok(Predicates {
@@ -244,12 +251,13 @@ impl<'p> OperatorBuilder<'p> {
             upper: self.optional(upper)?.map(|bound| (bound, upper_included)),
             prefix: self.optional(prefix)?,
             fragment: self.optional(fragment)?,
+            area: self.optional(area)?,
         })
     }
 
     fn index_seek(&mut self, o: &plan::NodeIndexSeek) -> Result<Source, ExecError> {
         let bounds = [(&o.lower, o.lower_included), (&o.upper, o.upper_included)];
-        let predicates = self.predicates(&o.equal, &o.in_list, bounds, &o.prefix, &o.fragment)?;
+        let predicates = self.predicates(&o.equal, &o.in_list, bounds, [&o.prefix, &o.fragment, &o.area])?;
         let seek = IndexSeek {
             slot: slot(o.slot),
             known_index: None,
@@ -268,7 +276,7 @@ impl<'p> OperatorBuilder<'p> {
 
     fn relationship_seek(&mut self, o: &plan::RelationshipIndexSeek) -> Result<Source, ExecError> {
         let bounds = [(&o.lower, o.lower_included), (&o.upper, o.upper_included)];
-        let predicates = self.predicates(&o.equal, &o.in_list, bounds, &o.prefix, &o.fragment)?;
+        let predicates = self.predicates(&o.equal, &o.in_list, bounds, [&o.prefix, &o.fragment, &o.area])?;
         Ok(Box::new(RelationshipIndexSeek {
             relationship: slot(o.relationship),
             start: slot(o.start),
@@ -304,6 +312,7 @@ impl<'p> OperatorBuilder<'p> {
                 descending: o.descending.clone(),
                 limit: self.optional(&o.limit)?,
                 presorted: o.presorted,
+                dead: slots(&o.dead),
                 sorted: None,
                 input: self.build(&o.input)?,
             }),
@@ -344,9 +353,11 @@ impl<'p> OperatorBuilder<'p> {
                 };
                 self.join(&o.input, &o.right, slots(&o.right_slots), keys)?
             }
-            Plan::Eager(o) => {
-                Box::new(Eager { buffer: Buffer::default(), is_full: false, input: self.build(&o.input)? })
-            }
+            Plan::Eager(o) => Box::new(Eager {
+                buffer: Buffer::without(slots(&o.dead)),
+                is_full: false,
+                input: self.build(&o.input)?,
+            }),
             Plan::LoadCsv(o) => Box::new(LoadCsv {
                 slot: slot(o.slot),
                 url: self.compile(&o.url)?,

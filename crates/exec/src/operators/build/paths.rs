@@ -7,6 +7,7 @@ use crate::operators::paths::bound::Bound;
 use crate::operators::paths::repeat::Repeat;
 use crate::operators::paths::select::SelectPaths;
 use crate::operators::paths::shortest::Shortest;
+use crate::operators::paths::stateful::{Automaton, Segment, StatefulShortest, Transition};
 use crate::operators::paths::var_length::{VarLength, VarLengthSearch};
 use crate::operators::walk::Hop;
 use crate::plan::{self, Operator as Plan};
@@ -37,13 +38,11 @@ impl OperatorBuilder<'_> {
                 min: o.min,
                 max: o.max.unwrap_or(u64::MAX),
                 all: o.all,
-                cycles: o.cycles,
                 hop: self.hop(o.hop, &o.predicate)?,
                 longer: o.longer,
                 some: self.compile_all(&o.some)?,
                 longest: self.compile_all(&o.longest)?,
-                bound: 0,
-                paths: Vec::new(),
+                paths: None,
                 others: None,
                 input: self.build(&o.input)?,
             }),
@@ -58,24 +57,20 @@ impl OperatorBuilder<'_> {
                     inner_start: slot(o.inner_start),
                     inner_end: slot(o.inner_end),
                     inner_relationships: slots(&o.inner_relationships),
-                    used: slot(o.used),
                     relationships: slot(o.relationships),
                     inner: slots(&o.inner),
                     groups: slots(&o.groups),
                     min: o.min,
                     max: o.max.unwrap_or(u64::MAX),
-                    waiting: Vec::new(),
+                    search: Default::default(),
                 })
             }
             Plan::SelectPaths(o) => Box::new(SelectPaths {
-                partition: slots(&o.partition),
                 length: self.compile(&o.length)?,
-                count: self.compile(&o.count)?,
-                groups: o.groups,
-                seen: Default::default(),
-                limit: None,
+                shortest: None,
                 input: self.build(&o.input)?,
             }),
+            Plan::StatefulShortestPath(o) => self.stateful(o)?,
             other => return Err(ExecError::internal(format!("operator {} has no paths", other.name()))),
         })
     }
@@ -95,10 +90,50 @@ impl OperatorBuilder<'_> {
             into: o.into,
             exclude: slots(&o.exclude),
             hop: self.hop(o.hop, &o.predicate)?,
+            longest: self.compile_all(&o.longest)?,
             distinct_ends: o.distinct_ends,
             search: VarLengthSearch::default(),
             input: self.build(&o.input)?,
         }))
+    }
+
+    fn stateful(&mut self, o: &plan::StatefulShortestPath) -> Result<Source, ExecError> {
+        let segments = o.segments.iter().map(|segment| self.segment(segment)).collect::<Result<_, _>>()?;
+        Ok(Box::new(StatefulShortest {
+            from: slot(o.from),
+            to: o.segments.last().filter(|_| o.into).map(|last| slot(last.end)),
+            automaton: Automaton::new(segments, o.reversed),
+            count: self.compile(&o.count)?,
+            groups: o.groups,
+            predicate: self.optional(&o.predicate)?,
+            longest: self.compile_all(&o.longest)?,
+            search: None,
+            input: self.build(&o.input)?,
+        }))
+    }
+
+    fn segment(&mut self, o: &plan::PathSegment) -> Result<Segment, ExecError> {
+        let mut steps = Vec::new();
+        for step in &o.steps {
+            steps.push(Transition {
+                slots: [step.start, step.relationship, step.end].map(slot),
+                walks: [step.direction, step.direction.reversed()]
+                    .map(|direction| self.walk(&step.types, direction)),
+                predicate: self.optional(&step.predicate)?,
+            });
+        }
+        Ok(Segment {
+            steps,
+            min: o.min,
+            max: o.max,
+            relationships: slot(o.relationships),
+            is_list: o.is_list,
+            inner: slots(&o.inner),
+            groups: slots(&o.groups),
+            predicate: self.optional(&o.predicate)?,
+            end: slot(o.end),
+            end_predicate: self.optional(&o.end_predicate)?,
+        })
     }
 
     fn hop(

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use samyama_graph::Value;
 
-use super::{OperatorBuilder, slot};
+use super::{OperatorBuilder, slot, slots};
 use crate::ExecError;
 use crate::expression::Expression;
 use crate::operators::Source;
@@ -38,7 +38,7 @@ impl OperatorBuilder<'_> {
             Plan::Delete(o) => Box::new(Delete {
                 targets: self.compile_all(&o.targets)?,
                 detach: o.detach,
-                buffer: Buffer::default(),
+                buffer: Buffer::without(slots(&o.dead)),
                 is_done: false,
                 input: self.build(&o.input)?,
             }),

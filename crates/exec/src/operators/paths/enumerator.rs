@@ -170,7 +170,7 @@ impl PathEnumerator {
         row: &mut [Value],
         context: &mut Context<'_>,
     ) -> Result<(), ExecError> {
-        let back = Walk { types: self.walk.types.clone(), direction: self.walk.direction.reversed() };
+        let back = self.walk.reversed();
         self.distances.insert((self.to, 0), 0);
         let (mut layer, mut next, mut steps) = (vec![(self.to, 0)], Vec::new(), Vec::new());
         for distance in 1..=self.max {

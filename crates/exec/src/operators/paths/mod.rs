@@ -6,4 +6,6 @@ pub(crate) mod reach;
 pub(crate) mod repeat;
 pub(crate) mod select;
 pub(crate) mod shortest;
+pub(crate) mod stateful;
+mod trail;
 pub(crate) mod var_length;

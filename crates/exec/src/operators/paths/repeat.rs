@@ -1,12 +1,11 @@
 //! Quantified path patterns: repeats a pattern, by a depth-first search. No
 //! relationship occurs twice in a path.
 
-use std::sync::Arc;
+use samyama_graph::{NodeId, RelationshipId, Value};
 
-use samyama_graph::{NodeId, Value};
-
+use super::trail::{ListStack, Trail};
 use crate::expression::Context;
-use crate::operators::walk::node_at;
+use crate::operators::walk::{add_relationships, node_at};
 use crate::operators::{RowOperator, Source};
 use crate::{ExecError, Read};
 
@@ -20,63 +19,80 @@ pub(crate) struct Repeat {
     pub(crate) inner_start: usize,
     pub(crate) inner_end: usize,
     pub(crate) inner_relationships: Vec<usize>,
-    pub(crate) used: usize,
     pub(crate) relationships: usize,
     pub(crate) inner: Vec<usize>,
     pub(crate) groups: Vec<usize>,
     pub(crate) min: u64,
     pub(crate) max: u64,
-    /// Paths that may still be extended or returned. The next one is last.
-    pub(crate) waiting: Vec<Partial>,
+    pub(crate) search: RepeatSearch,
 }
 
-/// A path after a number of repetitions.
-pub(crate) struct Partial {
+#[derive(Default)]
+pub(crate) struct RepeatSearch {
+    /// The repetitions that are still to be taken. The next one is last.
+    waiting: Vec<Repetition>,
+    trail: Trail,
+    /// The values of the pattern's variables along the current path.
+    groups: Vec<ListStack<Value>>,
+}
+
+struct Repetition {
+    /// The node at which it ends.
     node: NodeId,
+    /// The number of repetitions with this one. It is 0 for the start node.
     rounds: u64,
-    relationships: Vec<Value>,
-    /// The values of the pattern's variables: one list per variable, with one element per repetition.
-    groups: Vec<Vec<Value>>,
+    /// The length of the path before it.
+    after: usize,
+    relationships: Vec<RelationshipId>,
+    values: Vec<Value>,
 }
 
-fn list(values: &[Value]) -> Value {
-    Value::List(Arc::new(values.to_vec()))
-}
-
-fn append(value: &Value, out: &mut Vec<Value>) {
-    match value {
-        Value::List(items) => out.extend(items.iter().cloned()),
-        single => out.push(single.clone()),
+impl RepeatSearch {
+    /// Makes the current path end with the next repetition. Returns its node and its number.
+    fn advance(&mut self) -> Option<(NodeId, u64)> {
+        let next = self.waiting.pop()?;
+        self.trail.truncate(next.after);
+        next.relationships.into_iter().for_each(|id| self.trail.push(id));
+        self.groups.iter_mut().for_each(|group| group.truncate(next.rounds.saturating_sub(1) as usize));
+        self.groups.iter_mut().zip(next.values).for_each(|(group, value)| group.push(value));
+        Some((next.node, next.rounds))
     }
 }
 
 impl Repeat {
-    /// Adds a path to `waiting` for each way to repeat the pattern once more.
+    /// Adds an entry to `waiting` for each way to repeat the pattern once more.
     fn extend(
         &mut self,
-        partial: &Partial,
+        node: NodeId,
+        rounds: u64,
         row: &mut [Value],
         context: &mut Context<'_>,
     ) -> Result<(), ExecError> {
-        row[self.inner_start] = Value::Node(partial.node);
-        row[self.used] = list(&partial.relationships);
+        row[self.inner_start] = Value::Node(node);
         self.body.restart(context);
-        let first = self.waiting.len();
+        let first = self.search.waiting.len();
         while self.body.next(row, context)? {
             context.step()?;
             let Some(node) = node_at(self.inner_end, row)? else { continue };
-            let mut relationships = partial.relationships.clone();
-            self.inner_relationships.iter().for_each(|slot| append(&row[*slot], &mut relationships));
-            let mut groups = partial.groups.clone();
-            for (group, slot) in groups.iter_mut().zip(&self.inner) {
-                group.push(row[*slot].clone());
+            let mut relationships = Vec::new();
+            self.inner_relationships
+                .iter()
+                .for_each(|slot| add_relationships(&row[*slot], &mut relationships));
+            if !relationships.iter().any(|id| self.search.trail.contains(*id)) {
+                let (values, after) =
+                    (self.inner.iter().map(|slot| row[*slot].clone()).collect(), self.search.trail.len());
+                self.search.waiting.push(Repetition {
+                    node,
+                    rounds: rounds + 1,
+                    after,
+                    relationships,
+                    values,
+                });
+                context.memory.track()?;
             }
-            let longer = Partial { node, rounds: partial.rounds + 1, relationships, groups };
-            context.memory.track()?;
-            self.waiting.push(longer);
         }
         // The last path in `waiting` is taken first, so reversing keeps the order in which they were found.
-        self.waiting[first..].reverse();
+        self.search.waiting[first..].reverse();
         Ok(())
     }
 }
@@ -84,29 +100,29 @@ impl Repeat {
 impl RowOperator for Repeat {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
-        self.waiting.clear();
+        self.search.waiting.clear();
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
         loop {
-            while let Some(partial) = self.waiting.pop() {
+            while let Some((node, rounds)) = self.search.advance() {
                 context.step()?;
                 // `extend` runs the body, which writes to the shared row. So `to` is read before that, and
                 // the results are written afterwards.
                 let wanted = if self.into { node_at(self.to, row)? } else { None };
-                if partial.rounds < self.max {
-                    self.extend(&partial, row, context)?;
+                if rounds < self.max {
+                    self.extend(node, rounds, row, context)?;
                 }
-                if partial.rounds < self.min || (self.into && wanted != Some(partial.node)) {
+                if rounds < self.min || (self.into && wanted != Some(node)) {
                     continue;
                 }
-                context.note(|| Read::Node(partial.node));
+                context.note(|| Read::Node(node));
                 if !self.into {
-                    row[self.to] = Value::Node(partial.node);
+                    row[self.to] = Value::Node(node);
                 }
-                row[self.relationships] = list(&partial.relationships);
-                for (slot, values) in self.groups.iter().zip(&partial.groups) {
-                    row[*slot] = list(values);
+                self.search.trail.write(&mut row[self.relationships], context);
+                for (slot, group) in self.groups.iter().zip(&mut self.search.groups) {
+                    group.write(&mut row[*slot], Value::clone);
                 }
                 return Ok(true);
             }
@@ -115,8 +131,14 @@ impl RowOperator for Repeat {
                 return Ok(false);
             }
             if let Some(node) = node_at(self.from, row)? {
-                let groups = vec![Vec::new(); self.groups.len()];
-                self.waiting.push(Partial { node, rounds: 0, relationships: Vec::new(), groups });
+                self.search.groups.resize_with(self.groups.len(), ListStack::default);
+                self.search.waiting.push(Repetition {
+                    node,
+                    rounds: 0,
+                    after: 0,
+                    relationships: Vec::new(),
+                    values: Vec::new(),
+                });
             }
         }
     }

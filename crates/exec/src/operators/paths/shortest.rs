@@ -12,6 +12,7 @@ use samyama_graph::{NodeId, RelationshipId, Value};
 use smallvec::SmallVec;
 
 use super::enumerator::{HopConditions, PathEnumerator};
+use super::trail::length_max;
 use crate::expression::{Context, Expression};
 use crate::operators::walk::{Hop, Walk, node_at, relationship_list};
 use crate::operators::{RowOperator, Source};
@@ -27,8 +28,6 @@ pub(crate) struct Shortest {
     pub(crate) min: u64,
     pub(crate) max: u64,
     pub(crate) all: bool,
-    /// A path may end at the node where it began.
-    pub(crate) cycles: bool,
     pub(crate) hop: Option<Hop>,
     /// Return the longer paths too, after the shortest ones.
     pub(crate) longer: bool,
@@ -37,10 +36,8 @@ pub(crate) struct Shortest {
     pub(crate) some: Vec<Expression>,
     /// Upper bounds for the length of a path, beside `max`.
     pub(crate) longest: Vec<Expression>,
-    /// The greatest length for the current input row, from `max` and `longest`.
-    pub(crate) bound: u64,
     /// Shortest paths that are still to be returned.
-    pub(crate) paths: Vec<Vec<RelationshipId>>,
+    pub(crate) paths: Option<MeetingPaths>,
     /// The search for the longer paths.
     pub(crate) others: Option<PathEnumerator>,
 }
@@ -57,38 +54,36 @@ impl Shortest {
         row: &mut [Value],
         context: &mut Context<'_>,
     ) -> Result<(), ExecError> {
-        self.paths.clear();
-        if from != to {
-            return self.between(from, to, None, row, context);
+        let mut ahead = SearchFrontier::new(from, self.walk.clone());
+        let mut behind = SearchFrontier::new(to, self.walk.reversed());
+        let search = ShortestSearch {
+            all: self.all,
+            bound: length_max(self.max, &self.longest, row, context)?,
+            hop: &self.hop,
+        };
+        let mut meeting = if from == to { vec![from] } else { Vec::new() };
+        while meeting.is_empty()
+            && ahead.depth + behind.depth < search.bound
+            && !ahead.layer.is_empty()
+            && !behind.layer.is_empty()
+        {
+            let (near, far) = if ahead.layer.len() <= behind.layer.len() {
+                (&mut ahead, &behind)
+            } else {
+                (&mut behind, &ahead)
+            };
+            meeting = search.grow(near, far, row, context)?;
         }
-        if self.min == 0 {
-            self.paths.push(Vec::new());
-        } else if self.cycles {
-            self.around(from, row, context)?;
+        let length = ahead.depth + behind.depth;
+        if !meeting.is_empty() && length >= self.min {
+            // Unless all shortest paths were requested, there may be more paths of the same length.
+            let others = || {
+                PathEnumerator::new(from, to, self.walk.clone(), length + u64::from(self.all), search.bound)
+            };
+            self.others = (self.longer && from != to).then(others);
+            self.paths = Some(MeetingPaths { sides: [ahead, behind], meeting, choices: Vec::new() });
         }
         Ok(())
-    }
-
-    /// Creates the search for the paths that follow the shortest ones.
-    fn others(&self, from: NodeId, to: NodeId) -> Option<PathEnumerator> {
-        let shortest =
-            self.paths.first().filter(|_| self.longer && (from != to || self.cycles))?.len() as u64;
-        // Unless all shortest paths were requested, there may be more paths of the same length.
-        let length = if self.all { shortest + 1 } else { shortest };
-        Some(PathEnumerator::new(from, to, self.walk.clone(), length, self.bound))
-    }
-
-    /// Returns the greatest length that a path may have for this row.
-    fn bound(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<u64, ExecError> {
-        let mut bound = self.max;
-        for longest in &self.longest {
-            match longest.evaluate(row, context)? {
-                Value::Integer(length) => bound = bound.min(length.max(0) as u64),
-                Value::Float(length) => bound = bound.min(length.max(0.0) as u64),
-                _ => {}
-            }
-        }
-        Ok(bound)
     }
 
     fn next_other(
@@ -103,107 +98,39 @@ impl Shortest {
         }
         Ok(found)
     }
+}
 
-    /// Finds the shortest paths that lead from a node back to it. For each of its relationships, it searches
-    /// the shortest way back that does not use this relationship again.
-    fn around(
-        &mut self,
-        from: NodeId,
-        row: &mut [Value],
-        context: &mut Context<'_>,
-    ) -> Result<(), ExecError> {
-        let mut first = Vec::new();
-        self.walk.steps_from(from, context, &mut first);
-        let mut best: Vec<Vec<RelationshipId>> = Vec::new();
-        for step in first {
-            if !Hop::allows(&self.hop, step.relationship, row, context)? {
-                continue;
-            }
-            self.paths.clear();
-            if step.neighbour == from {
-                self.paths.push(Vec::new());
-            } else {
-                self.between(step.neighbour, from, Some(step.relationship), row, context)?;
-            }
-            for rest in std::mem::take(&mut self.paths) {
-                let path: Vec<_> = std::iter::once(step.relationship).chain(rest).collect();
-                let known = best.first().map_or(usize::MAX, Vec::len);
-                if path.len() as u64 > self.bound || path.len() > known {
-                    continue;
+/// Enumerates the shortest paths one at a time, because there can be exponentially many.
+pub(crate) struct MeetingPaths {
+    sides: [SearchFrontier; 2],
+    /// The nodes at which the sides meet. The next path goes through the last one.
+    meeting: Vec<NodeId>,
+    /// Which way the next path takes at each step, from the meeting node to the start and then to the end. Later steps take their first.
+    choices: Vec<usize>,
+}
+
+impl MeetingPaths {
+    fn next(&mut self) -> Option<Vec<RelationshipId>> {
+        let (middle, mut path, mut last_fork) = (*self.meeting.last()?, Vec::new(), None);
+        for side in &self.sides {
+            path.reverse();
+            let mut node = middle;
+            while node != side.root {
+                let (ways, choice) =
+                    (&side.reached[&node].1, self.choices.get(path.len()).copied().unwrap_or(0));
+                if choice + 1 < ways.len() {
+                    last_fork = Some(path.len());
                 }
-                if path.len() < known {
-                    best.clear();
-                }
-                if self.all || best.is_empty() {
-                    best.push(path);
-                }
+                path.push(ways[choice].0);
+                node = ways[choice].1;
             }
         }
-        self.paths = best;
-        Ok(())
-    }
-
-    /// Searches from two different nodes until the two sides meet. `without` is a
-    /// relationship that must not be used.
-    fn between(
-        &mut self,
-        from: NodeId,
-        to: NodeId,
-        without: Option<RelationshipId>,
-        row: &mut [Value],
-        context: &mut Context<'_>,
-    ) -> Result<(), ExecError> {
-        let mut ahead = SearchFrontier::new(from, self.walk.clone());
-        let reverse = Walk { types: self.walk.types.clone(), direction: self.walk.direction.reversed() };
-        let mut behind = SearchFrontier::new(to, reverse);
-        let mut found = Ok(Vec::new());
-        while ahead.depth + behind.depth < self.bound && !ahead.layer.is_empty() && !behind.layer.is_empty() {
-            let (near, far) = if ahead.layer.len() <= behind.layer.len() {
-                (&mut ahead, &behind)
-            } else {
-                (&mut behind, &ahead)
-            };
-            let search = ShortestSearch { all: self.all, bound: self.bound, without, hop: &self.hop };
-            found = search.grow(near, far, row, context);
-            if found.as_ref().map_or(true, |meeting| !meeting.is_empty()) {
-                break;
-            }
+        self.choices.resize(last_fork.map_or(0, |at| at + 1), 0);
+        match self.choices.last_mut() {
+            Some(choice) => *choice += 1,
+            None => drop(self.meeting.pop()),
         }
-        // With `without`, the path has one more relationship before this part, so `min`
-        // does not apply to this part.
-        let min = if without.is_some() { 0 } else { self.min };
-        found.and_then(|meeting| {
-            if ahead.depth + behind.depth >= min {
-                self.join(&meeting, &ahead, &behind, context)
-            } else {
-                Ok(())
-            }
-        })
-    }
-
-    /// Creates the paths: every way from the start to a meeting node, combined with every
-    /// way from there to the end.
-    fn join(
-        &mut self,
-        meeting: &[NodeId],
-        ahead: &SearchFrontier,
-        behind: &SearchFrontier,
-        context: &mut Context<'_>,
-    ) -> Result<(), ExecError> {
-        // If only one path was requested, there is one way to each node, and one meeting node is enough.
-        let meeting = if self.all { meeting } else { meeting.get(..1).unwrap_or_default() };
-        for &node in meeting {
-            let tails = behind.ways(node, context)?;
-            for head in ahead.ways(node, context)? {
-                for tail in &tails {
-                    context.step()?;
-                    let path: Vec<_> = head.iter().rev().chain(tail).copied().collect();
-                    context.memory.track()?;
-                    self.paths.push(path);
-                }
-            }
-        }
-        Ok(())
+        Some(path)
     }
 }
 
@@ -212,7 +139,6 @@ struct ShortestSearch<'a> {
     /// The greatest length of a path.
     bound: u64,
     all: bool,
-    without: Option<RelationshipId>,
     hop: &'a Option<Hop>,
 }
 
@@ -237,8 +163,7 @@ impl ShortestSearch<'_> {
             near.walk.steps_from(node, context, &mut steps);
             context.steps(steps.len())?;
             for step in &steps {
-                if self.without == Some(step.relationship)
-                    || (is_last && !far.reached.contains_key(&step.neighbour))
+                if (is_last && !far.reached.contains_key(&step.neighbour))
                     || !Hop::allows(self.hop, step.relationship, row, context)?
                 {
                     continue;
@@ -281,38 +206,19 @@ impl SearchFrontier {
         reached.insert(root, (0, SmallVec::new()));
         SearchFrontier { root, walk, reached, layer: vec![root], depth: 0 }
     }
-
-    /// Returns every shortest way from a node back to the root, in the order in which it is followed.
-    fn ways(&self, node: NodeId, context: &mut Context<'_>) -> Result<Vec<Vec<RelationshipId>>, ExecError> {
-        let mut stack = vec![(node, Vec::new())];
-        let mut ways = Vec::new();
-        while let Some((node, way)) = stack.pop() {
-            context.step()?;
-            context.memory.track()?;
-            if node == self.root {
-                ways.push(way);
-                continue;
-            }
-            for (relationship, before) in self.reached.get(&node).map_or(&[][..], |(_, ways)| &ways[..]) {
-                let mut longer = way.clone();
-                longer.push(*relationship);
-                stack.push((*before, longer));
-            }
-        }
-        Ok(ways)
-    }
 }
 
 impl RowOperator for Shortest {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
-        self.paths.clear();
+        self.paths = None;
         self.others = None;
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
         loop {
-            let path = match self.paths.pop() {
+            context.step()?;
+            let path = match self.paths.as_mut().and_then(MeetingPaths::next) {
                 Some(path) => Some(path),
                 None => self.next_other(row, context)?,
             };
@@ -325,9 +231,8 @@ impl RowOperator for Shortest {
                 return Ok(false);
             }
             if let (Some(from), Some(to)) = (node_at(self.from, row)?, node_at(self.to, row)?) {
-                self.bound = self.bound(row, context)?;
+                self.paths = None;
                 self.search(from, to, row, context)?;
-                self.others = self.others(from, to);
             }
         }
     }

@@ -2,11 +2,12 @@
 //! relationship occurs twice, by a depth-first search. If the query uses only the last nodes of the paths, a
 //! breadth-first search returns each reachable node once (see `reach.rs`).
 
-use samyama_graph::{NodeId, RelationshipId, Value};
+use samyama_graph::{NodeId, Value};
 
 use super::reach::Reach;
-use crate::expression::Context;
-use crate::operators::walk::{Hop, TraversalStep, Walk, is_used, node_at, relationship_list};
+use super::trail::{Trail, length_max};
+use crate::expression::{Context, Expression};
+use crate::operators::walk::{Hop, TraversalStep, Walk, is_used, node_at};
 use crate::operators::{RowOperator, Source};
 use crate::{ExecError, Read};
 
@@ -20,6 +21,7 @@ pub(crate) struct VarLength {
     pub(crate) walk: Walk,
     pub(crate) min: u64,
     pub(crate) max: u64,
+    pub(crate) longest: Vec<Expression>,
     pub(crate) into: bool,
     pub(crate) exclude: Vec<usize>,
     pub(crate) hop: Option<Hop>,
@@ -35,7 +37,9 @@ pub(crate) struct VarLengthSearch {
     /// For each depth, where its steps begin in `steps`.
     frames: Vec<usize>,
     /// The relationships of the current path.
-    trail: Vec<RelationshipId>,
+    trail: Trail,
+    /// The greatest length, from `max` and `longest`.
+    max: u64,
     /// The start node, if it still has to be returned as a path without relationships (`min` is 0).
     start: Option<NodeId>,
     /// The reachable nodes, if only they are needed. They are found all at once.
@@ -47,7 +51,7 @@ impl VarLengthSearch {
     fn clear(&mut self) {
         self.steps.clear();
         self.frames.clear();
-        self.trail.clear();
+        self.trail.truncate(0);
         self.ends.clear();
         (self.start, self.ends_at) = (None, 0);
     }
@@ -56,11 +60,12 @@ impl VarLengthSearch {
 impl VarLength {
     fn open(&mut self, from: NodeId, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         self.search.clear();
+        self.search.max = length_max(self.max, &self.longest, row, context)?;
         if self.distinct_ends && self.min <= 1 {
             let reach = Reach {
                 walk: &self.walk,
                 min: self.min,
-                max: self.max,
+                max: self.search.max,
                 exclude: &self.exclude,
                 hop: &self.hop,
                 goal: if self.into { node_at(self.to, row)? } else { None },
@@ -69,7 +74,7 @@ impl VarLength {
             return Ok(());
         }
         self.search.start = (self.min == 0).then_some(from);
-        if self.max > 0 && self.min <= self.max {
+        if self.search.max > 0 && self.min <= self.search.max {
             self.push_frame(from, context);
         }
         Ok(())
@@ -102,14 +107,14 @@ impl VarLength {
                 continue;
             };
             self.search.steps.pop();
-            let again = self.search.trail.contains(&step.relationship)
+            let again = self.search.trail.contains(step.relationship)
                 || (!self.exclude.is_empty() && is_used(step.relationship, &self.exclude, row));
             if again || !Hop::allows(&self.hop, step.relationship, row, context)? {
                 continue;
             }
             self.search.trail.push(step.relationship);
             let length = self.search.trail.len() as u64;
-            if length < self.max {
+            if length < self.search.max {
                 context.memory.track()?;
                 self.push_frame(step.neighbour, context);
             }
@@ -150,8 +155,7 @@ impl RowOperator for VarLength {
                     row[self.to] = Value::Node(end);
                 }
                 if let Some(slot) = self.relationships {
-                    self.search.trail.iter().for_each(|id| context.depend_on(|| Read::Relationship(*id)));
-                    row[slot] = relationship_list(&self.search.trail);
+                    self.search.trail.write(&mut row[slot], context);
                 }
                 return Ok(true);
             }

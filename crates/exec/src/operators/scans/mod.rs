@@ -1,6 +1,7 @@
 //! The operators that find the nodes and relationships at which a query starts.
 
 pub(crate) mod count_store;
+pub(crate) mod dynamic;
 pub(crate) mod lookahead;
 pub(crate) mod ordered_seek;
 pub(crate) mod relationship_seek;

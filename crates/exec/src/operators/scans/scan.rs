@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use samyama_graph::{NodeId, RelationshipId, Value};
 
+use super::dynamic::{Candidates, DynamicLookup};
+use crate::expression::functions::ids_in;
 use crate::expression::{Context, Expression};
 use crate::operators::walk::{Types, write_relationship};
 use crate::operators::{RowOperator, Source};
@@ -18,6 +20,7 @@ pub(crate) enum NodeSelection {
     All,
     Label(Arc<str>),
     ByIds(Expression),
+    Dynamic(DynamicLookup),
 }
 
 /// Runs [`crate::plan::AllNodesScan`], [`crate::plan::NodeByLabelScan`] and [`crate::plan::NodeByIdSeek`].
@@ -30,51 +33,38 @@ pub(crate) struct NodeScan {
     pub(crate) at: usize,
     /// The id from which the scan continues. None at the end.
     pub(crate) next: Option<NodeId>,
+    /// The label that is scanned, unless all nodes are.
+    label: Option<Arc<str>>,
 }
 
 impl NodeScan {
     pub(crate) fn new(input: Source, slot: usize, nodes: NodeSelection) -> Self {
-        NodeScan { input, slot, nodes, found: Vec::new(), at: 0, next: None }
+        NodeScan { input, slot, nodes, found: Vec::new(), at: 0, next: None, label: None }
     }
 
     /// Starts the scan for a new input row.
     fn open(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         self.found.clear();
         self.at = 0;
-        match &self.nodes {
-            NodeSelection::All => {
-                context.note(|| Read::AllNodes);
-                self.next = Some(NodeId(0));
-            }
-            NodeSelection::Label(name) => {
-                context.note(|| Read::Label(Arc::clone(name)));
-                self.next = Some(NodeId(0));
-            }
+        let candidates = match &self.nodes {
+            NodeSelection::All => Candidates::Scan(None),
+            NodeSelection::Label(name) => Candidates::Scan(Some(Arc::clone(name))),
+            NodeSelection::Dynamic(lookup) => lookup.candidates(row, context)?,
             NodeSelection::ByIds(ids) => {
-                self.next = None;
-                let ids = ids.evaluate(row, context)?;
-                match &ids {
-                    Value::List(items) => items.iter().for_each(|item| self.add_id(item, context)),
-                    single => self.add_id(single, context),
-                }
+                let mut ids: Vec<_> = ids_in(&ids.evaluate(row, context)?).map(NodeId).collect();
+                ids.iter().for_each(|id| context.note(|| Read::Node(*id)));
+                ids.retain(|id| context.graph().node_exists(*id));
+                Candidates::Found(ids)
+            }
+        };
+        match candidates {
+            Candidates::Found(ids) => (self.found, self.next) = (ids, None),
+            Candidates::Scan(label) => {
+                context.note(|| label.clone().map_or(Read::AllNodes, Read::Label));
+                (self.label, self.next) = (label, Some(NodeId(0)));
             }
         }
         Ok(())
-    }
-
-    /// Adds the node with this id, which is an integer or an element id, if the node exists.
-    fn add_id(&mut self, value: &Value, context: &mut Context<'_>) {
-        let id = match value {
-            Value::Integer(id) => u64::try_from(*id).ok(),
-            Value::String(text) => text.rsplit(':').next().and_then(|digits| digits.parse().ok()),
-            _ => None,
-        };
-        if let Some(id) = id.map(NodeId) {
-            context.note(|| Read::Node(id));
-            if context.graph().node_exists(id) && !self.found.contains(&id) {
-                self.found.push(id);
-            }
-        }
     }
 
     /// Reads the next ids from the store. Returns false if there are none.
@@ -84,13 +74,12 @@ impl NodeScan {
         self.found.clear();
         self.at = 0;
         let graph = context.access.graph();
-        self.next = match &self.nodes {
-            NodeSelection::All => graph.nodes_from(from, CHUNK, &mut self.found),
-            NodeSelection::Label(name) => match graph.label(name) {
+        self.next = match &self.label {
+            None => graph.nodes_from(from, CHUNK, &mut self.found),
+            Some(name) => match graph.label(name) {
                 Some(label) => graph.nodes_with_label_from(label, from, CHUNK, &mut self.found),
                 None => None,
             },
-            NodeSelection::ByIds(_) => None,
         };
         Ok(!self.found.is_empty())
     }

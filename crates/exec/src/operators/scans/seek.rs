@@ -5,6 +5,7 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
+use samyama_base::allocator::untracked;
 use samyama_graph::compare::{Comparison, compare, equals};
 use samyama_graph::{
     Bound, EntityKind, Equivalent, Graph, IndexId, IndexKind, IndexRange, KeyId, NodeId, RelationshipId,
@@ -26,6 +27,7 @@ pub(crate) struct Predicates {
     pub(crate) upper: Option<(Expression, bool)>,
     pub(crate) prefix: Option<Expression>,
     pub(crate) fragment: Option<Expression>,
+    pub(crate) area: Option<Expression>,
 }
 
 /// Runs [`crate::plan::NodeIndexSeek`].
@@ -73,21 +75,27 @@ impl Predicates {
             let Value::String(value) = expression.evaluate(row, context)? else { return Ok(SmallVec::new()) };
             *text = Some(value);
         }
+        let area = match p
+            .area
+            .as_ref()
+            .map(|corners| corners.evaluate(row, context))
+            .transpose()?
+            .as_ref()
+            .map(as_list)
+        {
+            None => None,
+            Some([Value::Point(low), Value::Point(high)]) => Some(Box::new([**low, **high])),
+            Some(_) => return Ok(SmallVec::new()),
+        };
         let Some(list) = &p.in_list else {
-            return Ok(smallvec![IndexRange { equal, lower, upper, prefix, fragment }]);
+            return Ok(smallvec![IndexRange { equal, lower, upper, prefix, fragment, area }]);
         };
         let list = list.evaluate(row, context)?;
         let mut distinct: Vec<_> =
             as_list(&list).iter().filter(|item| !item.is_null()).cloned().map(Equivalent).collect();
         distinct.sort();
         distinct.dedup();
-        let single = |Equivalent(value)| IndexRange {
-            equal: vec![value],
-            lower: Bound::Unbounded,
-            upper: Bound::Unbounded,
-            prefix: None,
-            fragment: None,
-        };
+        let single = |Equivalent(value)| IndexRange { equal: vec![value], ..IndexRange::default() };
         Ok(distinct.into_iter().map(single).collect())
     }
 }
@@ -96,15 +104,15 @@ impl IndexSeek {
     pub(crate) fn open(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         self.found.clear();
         self.at = 0;
-        let mut ranges = self.predicates.ranges(row, context)?;
-        if let (Some((index, epoch)), [range]) = (self.known_index, &mut ranges[..])
+        let ranges = self.predicates.ranges(row, context)?;
+        if let (Some((index, epoch)), [range]) = (self.known_index, &ranges[..])
             && epoch == context.graph().schema_epoch()
             && range.equal.iter().all(is_simple)
         {
             context.graph().index_seek(index, range, &mut self.found);
             context.statement.hits += 1;
             if let Some(reads) = &mut context.statement.reads {
-                reads.add_node_lookup(&self.label, &self.keys, std::mem::take(&mut range.equal));
+                untracked(|| reads.add_node_lookup(&self.label, &self.keys, range.equal.clone()));
             }
             return Ok(());
         }

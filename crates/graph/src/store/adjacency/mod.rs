@@ -204,6 +204,29 @@ impl Adjacency {
         }
     }
 
+    /// Visits the entries of a node that have one neighbour, as slices.
+    #[inline]
+    pub(crate) fn towards(
+        &self,
+        node: NodeId,
+        type_id: Option<TypeId>,
+        neighbour: u32,
+        mut visit: impl FnMut(&[Adjacent]),
+    ) {
+        for entries in self.blocks(node, type_id).iter().filter_map(|block| block.entries(slot(node))) {
+            let mut next = Some(Adjacent { neighbour, relationship: 0 });
+            while let Some(from) = next.filter(|from| from.neighbour == neighbour) {
+                let chunk;
+                (chunk, next) = match entries {
+                    Entries::Inline(chunk) => (chunk, None),
+                    Entries::Group(group) => group.chunk_at(from),
+                };
+                let rest = &chunk[chunk.partition_point(|entry| entry.neighbour < neighbour)..];
+                visit(&rest[..rest.iter().take_while(|entry| entry.neighbour == neighbour).count()]);
+            }
+        }
+    }
+
     /// Yields each type that occurs at a node, with its number of relationships.
     pub(crate) fn types(&self, node: NodeId) -> impl Iterator<Item = (TypeId, u64)> + '_ {
         let all = self.blocks(node, None).iter().map(move |block| (block.type_id, block.degree(slot(node))));

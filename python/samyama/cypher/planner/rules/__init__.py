@@ -5,7 +5,7 @@ There are two kinds of rules:
 
 - A *rewrite* takes an operator of a finished plan, and returns a cheaper one with the same rows, or
   None if the rule does not apply. Rewrites are tried from the bottom of the plan to its top, in the
-  order of ``REWRITES``. ``drop_eager`` and ``first_subquery`` come last and work on the whole plan.
+  order of ``REWRITES``. ``improved`` also applies those that work on the whole plan.
 - A *choice* is asked while a pattern is planned, for example where to begin.
 
 Every rule can be left out by its name. The scripts use this to show the plan without the rule, and
@@ -16,22 +16,23 @@ A rule must never change the result of a query.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Set
+from collections.abc import Callable
 from typing import Any
 
 import msgspec
 
 from samyama.cypher import plan as p
-from samyama.cypher.catalog import Catalog
 from samyama.cypher.planner.context import Context
 from samyama.cypher.planner.rules import (
     count_hops,
     count_store,
+    dead_slots,
     drop_eager,
     first_subquery,
     index_order,
     late_projection,
     limit_below_optional,
+    path_length,
     pruned_search,
     top_k,
 )
@@ -44,13 +45,13 @@ __all__ = [
     "rewrite_subplan",
 ]
 
-Rewrite = Callable[[Any, Catalog], Any]
+Rewrite = Callable[[Any, Context], Any]
 
 #: The name of each rewrite, the operators to which it may apply, and its function.
 REWRITES: tuple[tuple[str, tuple[type, ...], Rewrite], ...] = (
     ("top_k", (p.Limit,), top_k.apply),
     ("limit_below_optional", (p.Limit, p.Sort), limit_below_optional.apply),
-    ("index_order", (p.Limit, p.Sort), index_order.apply),
+    ("index_order", (p.Limit, p.Sort, p.Aggregation), index_order.apply),
     ("late_projection", (p.Limit, p.Sort), late_projection.apply),
     ("count_store", (p.Aggregation,), count_store.apply),
     ("count_hops", (p.Aggregation,), count_hops.apply),
@@ -68,9 +69,20 @@ CHOICES = (
     "union_seek",
     "once_per_row",
     "plain_repeat",
+    "early_filter",
+    "path_predicates",
+    "dynamic_label",
+    "seek_neighbour",
 )
 #: The names of all rules.
-RULES = (*(name for name, _, _ in REWRITES), *CHOICES, "drop_eager", "first_subquery")
+RULES = (
+    *(name for name, _, _ in REWRITES),
+    *CHOICES,
+    "path_length",
+    "drop_eager",
+    "first_subquery",
+    "dead_slots",
+)
 
 #: The fields of each operator that hold the operators below it.
 _CHILDREN: dict[type, tuple[str, ...]] = {
@@ -85,17 +97,20 @@ for _name, _types, _rule in REWRITES:
         _BY_TYPE.setdefault(_type, []).append((_name, _rule))
 
 
-def improved(context: Context, source: p.Operator) -> p.Operator:
-    """Applies all rules that work on finished plans."""
-    result: p.Operator = rewrite(source, context.catalog, context.without)
+def improved(context: Context, source: p.Operator, columns: list[int]) -> p.ProduceResults:
+    """Applies all rules that work on finished plans, and returns the root. ``columns`` has the slots of the result."""
+    if context.has_long_paths and "path_length" not in context.without:
+        source = path_length.apply(p.ProduceResults(source, columns)).input
+    source = rewrite(source, context)
     if context.writes and "drop_eager" not in context.without:
-        result = drop_eager.apply(result)
+        source = drop_eager.apply(source)
     if not (context.writes or context.calls_out or "first_subquery" in context.without):
-        result = first_subquery.apply(result)
-    return result
+        source = first_subquery.apply(source)
+    root = p.ProduceResults(source, columns)
+    return root if "dead_slots" in context.without else dead_slots.apply(root)
 
 
-def rewrite(operator: Any, catalog: Catalog, without: Set[str] = frozenset()) -> Any:
+def rewrite(operator: Any, context: Context) -> Any:
     """Applies the rewrites to an operator and to all operators below it.
 
     Plans inside expressions are not visited, because they were rewritten when they were made
@@ -108,33 +123,31 @@ def rewrite(operator: Any, catalog: Catalog, without: Set[str] = frozenset()) ->
     for name in _CHILDREN[kind]:
         child = getattr(operator, name)
         if name == "inputs":
-            new = [rewrite(one, catalog, without) for one in child]
+            new = [rewrite(one, context) for one in child]
         else:
-            new = rewrite(child, catalog, without)
+            new = rewrite(child, context)
         if new is not child:
             changes = changes or {}
             changes[name] = new
     if changes:
         operator = msgspec.structs.replace(operator, **changes)
-    return _apply(operator, catalog, without) if kind in _BY_TYPE else operator
+    return _apply(operator, context) if kind in _BY_TYPE else operator
 
 
 def rewrite_subplan(context: Context, subplan: p.Subplan) -> p.Subplan:
     """Applies the rewrites to a plan inside an expression."""
-    inner = msgspec.structs.replace(
-        subplan, input=rewrite(subplan.input, context.catalog, context.without)
-    )
-    result: p.Subplan = _apply(inner, context.catalog, context.without)
+    inner = msgspec.structs.replace(subplan, input=rewrite(subplan.input, context))
+    result: p.Subplan = _apply(inner, context)
     return result
 
 
-def _apply(node: Any, catalog: Catalog, without: Set[str]) -> Any:
+def _apply(node: Any, context: Context) -> Any:
     """Applies the rewrites for one operator. If the result is of another class, the rewrites for that class follow."""
     asked: set[type] = set()
     while (kind := type(node)) not in asked:
         asked.add(kind)
         for name, rule in _BY_TYPE.get(kind, ()):
-            new = None if name in without else rule(node, catalog)
+            new = None if name in context.without else rule(node, context)
             if new is not None:
                 node = new
                 if type(node) is not kind:

@@ -25,6 +25,7 @@ import msgspec
 
 from samyama.cypher import plan as p
 from samyama.cypher.catalog import Catalog
+from samyama.cypher.planner.context import Context
 from samyama.cypher.planner.slots import slots_read
 
 __all__ = ["apply"]
@@ -35,14 +36,14 @@ _CHAIN = (p.Filter, p.Projection, p.Expand, p.VarLengthExpand)
 _SCANS = (p.AllNodesScan, p.NodeByLabelScan, p.NodeByIdSeek, p.NodeIndexSeek)
 
 
-def apply(aggregation: p.Aggregation, catalog: Catalog) -> p.Operator | None:
+def apply(aggregation: p.Aggregation, context: Context) -> p.Operator | None:
     """Returns the new aggregation, or None if the rule does not apply."""
     counted = [_never_null(aggregate, aggregation.input) for aggregate in aggregation.aggregates]
     changed = counted != aggregation.aggregates
     hop = aggregation.input
     if not isinstance(hop, p.Expand) or not _is_only_counted(hop, aggregation.keys, counted):
         return msgspec.structs.replace(aggregation, aggregates=counted) if changed else None
-    if _fan_out(hop, catalog) < FAN_OUT_MIN:
+    if _fan_out(hop, context.catalog) < FAN_OUT_MIN:
         return msgspec.structs.replace(aggregation, aggregates=counted) if changed else None
     # Nothing uses the slot of the end node any more, so it holds the degree.
     number = p.Slot(hop.to)

@@ -16,12 +16,12 @@ from __future__ import annotations
 from typing import Any
 
 from samyama.cypher import plan as p
-from samyama.cypher.catalog import Catalog
+from samyama.cypher.planner.context import Context
 
 __all__ = ["apply"]
 
 
-def apply(aggregation: p.Aggregation, _: Catalog) -> p.Operator | None:
+def apply(aggregation: p.Aggregation, _: Context) -> p.Operator | None:
     """Returns the operators that read the counts, or None if the rule does not apply."""
     if aggregation.keys:
         return None

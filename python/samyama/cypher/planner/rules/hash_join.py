@@ -20,8 +20,7 @@ The rule does not apply
 - if a key is random or holds a subquery,
 - to parts with shortest paths, quantified path patterns, or relationships that an earlier clause
   has bound,
-- if an index seek for each row is cheaper,
-- if more than ``ROWS_MAX`` rows would be kept.
+- if an index seek for each row is cheaper.
 """
 
 from __future__ import annotations
@@ -55,8 +54,7 @@ __all__ = [
     "wins",
 ]
 
-#: The greatest estimated number of rows to keep in memory. They count against the memory limit of
-#: the query.
+#: The greatest estimated number of rows to keep where a plan without a join is possible. More would go to disk.
 ROWS_MAX = 500_000
 #: The cost of a row that is kept and found again, compared with a row that only passes.
 KEPT_COST = 2.0
@@ -129,16 +127,13 @@ def _is_of(expression: p.Expression, slots: set[int]) -> bool:
     return bool(needed) and needed <= slots and is_plain
 
 
-def wins(
-    rows: float, nested: float, right_cost: float, right_rows: float, kept_rows: float
-) -> bool:
+def wins(rows: float, nested: float, right_cost: float, right_rows: float) -> bool:
     """Returns whether a hash join is cheaper than matching the part again for each row.
 
     ``rows`` is the number of rows on the left, and ``nested`` the number of rows that the part
-    makes for each of them. On its own the part costs ``right_cost`` and returns ``right_rows``. Of
-    one of the two sides, ``kept_rows`` are kept in memory.
+    makes for each of them. On its own the part costs ``right_cost`` and returns ``right_rows``.
     """
-    if rows * nested < ROWS_MIN or kept_rows > ROWS_MAX:
+    if rows * nested < ROWS_MIN:
         return False
     return rows * nested > KEPT_COST * (right_cost + right_rows + rows)
 

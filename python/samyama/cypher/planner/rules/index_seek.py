@@ -1,13 +1,13 @@
 """Use an index to find the nodes or relationships that fulfil predicates, instead of testing each one.
 
-The predicates must require equality for the first keys of the index. If a key is left, it can have
-STARTS WITH, a lower and an upper bound or, in an index with a single key, IN. Several equalities of
-one key, joined by OR, count as IN. These predicates are removed from the plan. The index returns
+The predicates must require equality or IN for the first keys of the index. If a key is left, it can have
+STARTS WITH, a lower and an upper bound, or IS NOT NULL. Several equalities of one key that are joined by
+OR or by ``any()`` count as IN. These predicates are removed from the plan. The index returns
 exactly the entities that fulfil them under Cypher's comparison; null and values that cannot be
 compared are not found.
 
-A text index also serves CONTAINS and ENDS WITH. It only narrows the entities down, so these
-predicates stay in the plan.
+A text index also serves CONTAINS and ENDS WITH, and any index on one key serves ``point.distance`` and
+``point.withinBBox``. They only narrow the entities down, so these predicates stay in the plan.
 
 The rule does not apply
 
@@ -26,18 +26,20 @@ from samyama.cypher import ast
 from samyama.cypher import plan as p
 from samyama.cypher.catalog import Catalog, IndexInfo
 from samyama.cypher.planner.access import HINTED, Access
+from samyama.cypher.planner.context import Context
 from samyama.cypher.planner.estimates import list_length
 from samyama.cypher.planner.expressions import slots_of
 from samyama.cypher.planner.query_graph import Predicate, Relationship
-from samyama.cypher.planner.slots import is_drawn
 
-__all__ = ["node_seeks", "relationship_seeks"]
+__all__ = ["node_seeks", "property_test", "relationship_seeks"]
 
 #: The kinds of indexes that are ordered.
 ORDERED = ("range", "text", "point")
 #: What is assumed where the index does not know better: the share of entities on one side of a
 #: bound, between two bounds, and with a prefix or another fragment.
 RANGE_SHARE, BETWEEN_SHARE, PREFIX_SHARE = 0.3, 0.1, 0.1
+#: Reading a whole index costs this much for each entity, compared with the scan of a label.
+WHOLE_INDEX_COST = 3.0
 #: The bound that a comparison sets, and whether the value itself is included.
 COMPARED = {
     "<": ("upper", False),
@@ -56,7 +58,7 @@ _Make = Callable[..., Callable[[p.Operator], p.Operator]]
 
 
 def node_seeks(
-    catalog: Catalog,
+    context: Context,
     slot: int,
     label: Predicate,
     name: str,
@@ -78,14 +80,14 @@ def node_seeks(
         return make
 
     found = [
-        _access({slot}, slot, index, [label], predicates, bound, maker(index))
-        for index in _indexes(catalog, "node", name, hint)
+        _access(context, {slot}, slot, index, [label], predicates, bound, maker(index))
+        for index in _indexes(context.catalog, "node", name, hint)
     ]
     return _hinted(found, hint)
 
 
 def relationship_seeks(
-    catalog: Catalog,
+    context: Context,
     relationship: Relationship,
     predicates: Sequence[Predicate],
     bound: set[int],
@@ -102,7 +104,7 @@ def relationship_seeks(
                 start=relationship.left,
                 end=relationship.right,
                 type=name,
-                direction=relationship.direction,  # type: ignore[arg-type]
+                direction=relationship.direction,
                 keys=index.keys,
                 equal=equal,
                 **more,
@@ -112,8 +114,8 @@ def relationship_seeks(
 
     slot, binds = relationship.slot, {relationship.slot, relationship.left, relationship.right}
     found = [
-        _access(binds, slot, index, [], predicates, bound, maker(index))
-        for index in _indexes(catalog, "relationship", name, hint)
+        _access(context, binds, slot, index, [], predicates, bound, maker(index))
+        for index in _indexes(context.catalog, "relationship", name, hint)
     ]
     seeks = _hinted(found, hint)
     for seek in seeks:
@@ -143,6 +145,7 @@ def _indexes(catalog: Catalog, entity: str, name: str, hint: ast.Hint | None) ->
 
 
 def _access(
+    context: Context,
     binds: set[int],
     slot: int,
     index: IndexInfo,
@@ -155,72 +158,95 @@ def _access(
     tests = [
         (q, *test)
         for q in predicates
-        if q.needs - {slot} <= bound and (test := _test_of(q.expression, slot))
+        if q.needs - {slot} <= bound and (test := property_test(q.expression, slot))
     ]
     equal: list[p.Expression] = []
-    covers = [*labels]
+    lists: dict[int, p.Expression] = {}
+    covers, rows = [*labels], max(1.0, float(index.entries))
+    each = rows / max(1, index.distinct)
     for key in index.keys:
-        found = next(
-            (
-                (q, value)
-                for q, test_key, operator, value in tests
-                if test_key == key and operator == "="
-            ),
-            None,
-        )
-        if found is None:
+        found = [
+            (operator, q, value)
+            for q, own, operator, value in tests
+            if own == key and operator in ("=", "in")
+        ]
+        if not found:
             break
-        covers.append(found[0])
-        equal.append(found[1])
-    rows = max(1.0, float(index.entries))
-    distinct = max(1.0, float(index.distinct))
+        operator, predicate, value = min(found, key=lambda one: one[0] == "in")
+        covers.append(predicate)
+        if operator == "in":
+            # The length of a list is mostly unknown, and a seek is never much slower than a scan.
+            each = min(each * list_length(value), max(each, rows * RANGE_SHARE))
+            if len(index.keys) == 1:
+                return Access(binds, each, covers, False, make([], in_list=value))
+            lists[element := context.new_slot()] = value
+            value = p.Slot(element)
+        equal.append(value)
     if len(equal) == len(index.keys):
-        cost = 0.5 if index.unique else rows / distinct
-        return Access(binds, cost, covers, index.unique, make(equal))
-    if len(equal) + 1 < len(index.keys):
-        # An index with several keys contains only entities that have all of them, so there must be
-        # a predicate for each key.
-        return None
-    key = index.keys[len(equal)]
-    share = 1.0 if not equal else 1.0 / distinct
-    here = [(q, operator, value) for q, test_key, operator, value in tests if test_key == key]
-    listed = next(((q, value) for q, operator, value in here if operator == "in"), None)
-    if listed is not None and not equal and len(index.keys) == 1:
+        is_single = index.unique and not lists
         return Access(
-            binds,
-            list_length(listed[1]) * rows / distinct,
-            [*labels, listed[0]],
-            False,
-            make([], in_list=listed[1]),
+            binds, 0.5 if is_single else each, covers, is_single, _for_each(lists, make(equal))
         )
-    prefix = next(((q, value) for q, operator, value in here if operator == "prefix"), None)
-    if prefix is not None:
-        cost = rows * PREFIX_SHARE * share
-        return Access(binds, cost, [*covers, prefix[0]], False, make(equal, prefix=prefix[1]))
-    fragment = next((value for _, operator, value in here if operator == "fragment"), None)
-    if fragment and index.kind == "text" and not equal and not is_drawn([fragment]):
-        return Access(binds, rows * PREFIX_SHARE, covers, False, make([], fragment=fragment))
+    # An index with several keys contains only entities that have all of them, so there must be
+    # a predicate for each key.
+    if not {*index.keys} <= {key for _, key, _, _ in tests}:
+        return None
+    here = [
+        (q, operator, value) for q, key, operator, value in tests if key == index.keys[len(equal)]
+    ]
+    share, covered, fields = _narrowed(index, here)
+    return Access(
+        binds,
+        (each if equal else rows) * share,
+        covers + covered,
+        False,
+        _for_each(lists, make(equal, **fields)),
+    )
+
+
+def _narrowed(
+    index: IndexInfo, tests: list[tuple[Predicate, str, p.Expression]]
+) -> tuple[float, list[Predicate], dict[str, object]]:
+    """Uses the tests of the first key without an equality.
+
+    Returns the share of entries, what is covered, and fields of the seek.
+    """
+    first = {operator: (q, value) for q, operator, value in reversed(tests)}
+    if "prefix" in first:
+        return PREFIX_SHARE, [first["prefix"][0]], {"prefix": first["prefix"][1]}
+    for name in ("area", "fragment") if index.kind == "text" else ("area",):
+        if name in first and len(index.keys) == 1:
+            return PREFIX_SHARE, [], {name: first[name][1]}
     bounds: dict[str, object] = {}
-    for q, operator, value in here:
+    covers = []
+    for q, operator, value in tests:
         if operator in COMPARED and COMPARED[operator][0] not in bounds:
             side, included = COMPARED[operator]
             bounds |= {side: value, f"{side}_included": included}
             covers.append(q)
-    if bounds:
-        between = {"lower", "upper"} <= bounds.keys()
-        cost = rows * share * (BETWEEN_SHARE if between else RANGE_SHARE)
-        return Access(binds, cost, covers, False, make(equal, **bounds))
-    return None
+    return (WHOLE_INDEX_COST, RANGE_SHARE, BETWEEN_SHARE)[len(covers)], covers, bounds
 
 
-def _test_of(expression: p.Expression, slot: int) -> tuple[str, str, p.Expression] | None:
+def _for_each(
+    lists: dict[int, p.Expression], seek: Callable[[p.Operator], p.Operator]
+) -> Callable[[p.Operator], p.Operator]:
+    """Runs a seek for each distinct combination of the elements of the lists, which are written to their slots."""
+    if not lists:
+        return seek
+    elements: p.Operator = p.Argument()
+    for slot, values in lists.items():
+        elements = p.Unwind(elements, slot, values)
+    return lambda source: p.Apply(source, seek(p.Distinct(elements, [*lists])))
+
+
+def property_test(expression: p.Expression, slot: int) -> tuple[str, str, p.Expression] | None:
     """Splits ``slot.key operator value`` into (key, operator, value).
 
     ``slot.key = 1 OR slot.key = 2`` is the same as ``slot.key IN [1, 2]``. Returns None if the
     predicate has another form, or if the value depends on the slot.
     """
     if isinstance(expression, p.Or):
-        tests = [test for operand in expression.operands if (test := _test_of(operand, slot))]
+        tests = [test for operand in expression.operands if (test := property_test(operand, slot))]
         forms = {(key, operator) for key, operator, _ in tests}
         if len(tests) < len(expression.operands) or len(forms) > 1 or tests[0][1] != "=":
             return None
@@ -244,4 +270,43 @@ def _test_of(expression: p.Expression, slot: int) -> tuple[str, str, p.Expressio
         key = key_of(expression.left)
         if key is not None and slot not in slots_of(expression.right):
             return key, ASKED[expression.operator], expression.right
+    if (
+        isinstance(expression, p.Quantifier)
+        and expression.kind == "any"
+        and slot not in slots_of(expression.list)
+    ):
+        match property_test(expression.predicate, slot):
+            case (str(key), "=", value):
+                return key, "in", p.ListComprehension(expression.slot, expression.list, None, value)
+    if (
+        isinstance(expression, p.Unary)
+        and expression.operator == "is_not_null"
+        and (key := key_of(expression.operand))
+    ):
+        return key, "exists", p.Literal(None)
+    for point, corners in _areas(expression):
+        if (key := key_of(point)) is not None and slot not in slots_of(corners):
+            return key, "area", corners
     return None
+
+
+def _areas(expression: p.Expression) -> list[tuple[p.Expression, p.Expression]]:
+    """Returns the points that a predicate confines to a box, each with the list of its two corners."""
+    match expression:
+        case p.Function(name="point.withinbbox", arguments=[point, *corners]):
+            return [(point, p.ListLiteral(corners))]
+        case (
+            p.Comparison(
+                operands=[p.Function(name="point.distance", arguments=points), radius],
+                operators=["<" | "<="],
+            )
+            | p.Comparison(
+                operands=[radius, p.Function(name="point.distance", arguments=points)],
+                operators=[">" | ">="],
+            )
+        ):
+            return [
+                (point, p.Function(p.BOX_AROUND, [centre, radius]))
+                for point, centre in (points, points[::-1])
+            ]
+    return []

@@ -22,7 +22,7 @@ from typing import Any
 import msgspec
 
 from samyama.cypher import plan as p
-from samyama.cypher.catalog import Catalog
+from samyama.cypher.planner.context import Context
 from samyama.cypher.planner.slots import is_drawn, slots_read, varies_with_input
 
 __all__ = ["apply"]
@@ -31,7 +31,7 @@ __all__ = ["apply"]
 _CHEAP = (p.Slot, p.Literal, p.Parameter, p.AutoParameter)
 
 
-def apply(operator: p.Limit | p.Sort, _: Catalog) -> p.Operator | None:
+def apply(operator: p.Limit | p.Sort, _: Context) -> p.Operator | None:
     """Returns the new operator for a sort, or for the limit above it, or None if the rule does not apply."""
     above: list[Any] = []
     at: Any = operator

@@ -20,7 +20,7 @@ from typing import Any
 import msgspec
 
 from samyama.cypher import plan as p
-from samyama.cypher.catalog import Catalog
+from samyama.cypher.planner.context import Context
 from samyama.cypher.planner.slots import is_drawn, slots_read, slots_written
 
 __all__ = ["apply"]
@@ -50,14 +50,14 @@ _PLAIN = (
 
 
 def apply(
-    operator: p.Limit | p.Skip | p.Projection | p.Sort, catalog: Catalog
+    operator: p.Limit | p.Skip | p.Projection | p.Sort, context: Context
 ) -> p.Operator | None:
     """Returns the new operator for a sort, or for the limit above it, or None if the rule does not apply."""
     if isinstance(operator, p.Sort):
         return _below(operator)
     if not isinstance(operator.input, p.Skip | p.Projection | p.Sort):
         return None
-    inner = apply(operator.input, catalog)
+    inner = apply(operator.input, context)
     return None if inner is None else msgspec.structs.replace(operator, input=inner)
 
 

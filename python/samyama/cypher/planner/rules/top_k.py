@@ -16,12 +16,12 @@ from __future__ import annotations
 import msgspec
 
 from samyama.cypher import plan as p
-from samyama.cypher.catalog import Catalog
+from samyama.cypher.planner.context import Context
 
 __all__ = ["apply"]
 
 
-def apply(limit: p.Limit, _: Catalog) -> p.Operator | None:
+def apply(limit: p.Limit, _: Context) -> p.Operator | None:
     """Returns the new operator for a limit, or None if the rule does not apply."""
     count = limit.count
     above: list[p.Skip | p.Projection] = []

@@ -1,12 +1,13 @@
-"""Uses predicates on a shortest path already during the search for it.
+"""Use the predicates on a path already during the search for it.
 
 That is possible for predicates about single relationships and about the length.
 ``all(r IN relationships(p) WHERE ...)`` is true for a path exactly if the condition is true for
-each relationship. So the search ignores the other relationships, and the first path it finds is the
-result. ``any(...)`` and ``single(...)`` require at least one such relationship, and
+each relationship. So the search ignores the other relationships.
+``any(...)`` and ``single(...)`` require at least one such relationship, and
 ``length(p) < 5`` limits the search.
 
-All other predicates are tested on whole paths, shorter ones first.
+All other predicates are tested on whole paths. So are these, once more, if the search finds only a
+part of the path.
 """
 
 from __future__ import annotations
@@ -14,10 +15,12 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
+from msgspec.structs import replace
+
 from samyama.cypher import plan as p
 from samyama.cypher.planner.context import Context
 from samyama.cypher.planner.expressions import slots_of
-from samyama.cypher.planner.query_graph import QueryGraph, Relationship
+from samyama.cypher.planner.query_graph import Predicate, QueryGraph, Relationship
 
 __all__ = ["Guide", "guide"]
 
@@ -35,28 +38,40 @@ class Guide:
     some: list[p.Expression] = field(default_factory=list)
     #: Upper limits for the length of the path.
     longest: list[p.Expression] = field(default_factory=list)
-    hop: int = -1
+    hop: int | None = None
+    #: Conditions on each element of a list of a quantified pattern, with the slot of the list.
+    elements: list[tuple[int, p.Quantifier]] = field(default_factory=list)
 
 
 def guide(
     context: Context,
     graph: QueryGraph,
     relationship: Relationship,
-    paths: set[int],
     bound: set[int],
 ) -> Guide:
     """Reads the predicates on a path, and removes those from the graph that the search answers completely.
 
-    ``paths`` holds the slots of the path itself. A predicate is used only if it needs no other slot
-    that is not bound yet.
+    A predicate is used only if it needs no other slot that is not bound yet.
     """
-    own = paths | {relationship.slot}
+    if "path_predicates" in context.without:
+        return Guide(hop=relationship.hop)
+    paths = {slot for slot, slots in graph.paths if relationship.slot in slots}
+    longer = {slot for slot, slots in graph.paths if len(slots) > 3}
+    own = {*paths, relationship.slot, *relationship.groups.values()}
+    predicates = [
+        one for one in graph.predicates.about(own) if one.needs & own and one.needs <= bound | own
+    ]
+    if not predicates:
+        return Guide(hop=relationship.hop)
     hop = relationship.hop if relationship.hop is not None else context.new_slot()
     found = Guide(hop=hop)
-    for predicate in list(graph.predicates):
-        if not predicate.needs & own or not predicate.needs <= bound | own:
-            continue
-        match predicate.expression:
+    for predicate in predicates:
+        match _positive(predicate.expression, context):
+            case p.Quantifier(kind="all" | "none", list=p.Slot(slot=slot)) as quantifier if (
+                slot in relationship.groups.values() and not slots_of(quantifier.predicate) & own
+            ):
+                found.elements.append((slot, quantifier))
+                graph.predicates.remove(predicate)
             case p.Quantifier() as quantifier:
                 parts = _parts(quantifier.list, relationship.slot, paths, hop)
                 if parts is None or slots_of(quantifier.predicate) & own:
@@ -69,13 +84,32 @@ def guide(
                     found.some.append(kind)
                     continue
                 found.every.append(test)
+                if predicate.needs & longer:
+                    continue
+                graph.predicates.remove(predicate)
                 # A condition on nodes(p) is also about the single node of a path without
                 # relationships, which the search does not test.
-                if len(parts) == 1 or (relationship.length or (1, 1))[0] > 0:
-                    graph.predicates.remove(predicate)
+                if len(parts) > 1 and (relationship.length or (1, 1))[0] == 0:
+                    first = replace(test, list=p.ListLiteral([p.Slot(relationship.left)]))
+                    graph.predicates.append(Predicate(first, {relationship.left}))
             case p.Comparison() as comparison:
                 found.longest += _bounds(comparison, relationship.slot, paths, own)
     return found
+
+
+def _positive(condition: p.Expression, context: Context) -> p.Expression:
+    """Writes ``NOT any(...)``, ``x IN list`` and its negation as quantifiers."""
+    match condition:
+        case p.Unary(operator="not", operand=operand):
+            if (
+                isinstance(inner := _positive(operand, context), p.Quantifier)
+                and inner.kind == "any"
+            ):
+                return replace(inner, kind="none")
+        case p.Binary(operator="in", left=value, right=elements):
+            slot = context.new_slot()
+            return p.Quantifier("any", slot, elements, p.Comparison([value, p.Slot(slot)], ["="]))
+    return condition
 
 
 def _parts(

@@ -1,0 +1,99 @@
+//! Counts the paths of two relationships from each node of a column, without making a row for each.
+//!
+//! The number for a node is the sum of the degrees of its neighbours, and is computed once. For each row, the paths that would
+//! use one of its relationships again are subtracted. So counting paths of three steps costs as much as listing those of one.
+
+use rustc_hash::FxHashMap;
+use samyama_graph::{Graph, NodeId, RelationshipId};
+
+use super::simple::mapped;
+use crate::columns::pipeline::Stage;
+use crate::operators::{Sides, add_relationships, type_ids};
+use crate::plan::{Expand, PatternDirection, SlotSet};
+
+struct PairCounter<'a> {
+    graph: &'a Graph,
+    first: Sides,
+    second: Sides,
+    /// The two relationships of a path must differ.
+    are_distinct: bool,
+}
+
+pub(super) fn build<'a>(
+    plans: [&'a Expand; 2],
+    needed: SlotSet,
+    graph: &'a Graph,
+) -> Box<dyn Stage<'a> + 'a> {
+    let [first, second] =
+        plans.map(|plan| Sides { types: type_ids(&plan.types, graph), direction: plan.direction });
+    let counter =
+        PairCounter { graph, first, second, are_distinct: plans[1].exclude.contains(&plans[0].relationship) };
+    let (mut totals, mut used) = (FxHashMap::default(), [Vec::new(), Vec::new()]);
+    mapped(move |chunk, context| {
+        let (mut rows, mut counts) = (Vec::new(), Vec::new());
+        for (row, id) in chunk.column(plans[0].from).nodes(chunk.rows)?.into_iter().enumerate() {
+            for (used, plan) in used.iter_mut().zip(plans) {
+                used.clear();
+                for slot in plan.exclude.iter().filter(|slot| **slot != plans[0].relationship) {
+                    add_relationships(&chunk.column(*slot).cell(row).as_value(), used);
+                }
+            }
+            let (node, mut hits) = (NodeId(id.into()), 1);
+            let count = *totals.entry(id).or_insert_with(|| counter.total(node, &mut hits))
+                - counter.repeating(node, &used);
+            context.statement.hits += hits as u64;
+            context.steps(hits)?;
+            if count > 0 {
+                rows.push(row as u32);
+                counts.push(count);
+            }
+        }
+        Ok(chunk.narrow(&rows, needed).map(|mut chunk| {
+            chunk.weigh(counts);
+            chunk
+        }))
+    })
+}
+
+impl PairCounter<'_> {
+    fn total(&self, node: NodeId, hits: &mut usize) -> u64 {
+        let mut total = 0;
+        self.first.for_each(self.graph, node, |entries| {
+            *hits += entries.len();
+            total += entries
+                .iter()
+                .map(|entry| self.continuing(node, entry.relationship(), entry.neighbour()))
+                .sum::<u64>();
+        });
+        total
+    }
+
+    /// Returns the number of paths that begin with this relationship.
+    #[inline]
+    fn continuing(&self, node: NodeId, relationship: RelationshipId, middle: NodeId) -> u64 {
+        let is_one_way =
+            self.first.direction == self.second.direction && self.first.direction != PatternDirection::Both;
+        let may_repeat = self.are_distinct && (middle == node || !is_one_way);
+        self.second.count(self.graph, middle, may_repeat.then_some(relationship).as_slice())
+    }
+
+    /// Returns the number of paths from `node` in which a step has one of the relationships that it must not use.
+    fn repeating(&self, node: NodeId, [not_first, not_second]: &[Vec<RelationshipId>; 2]) -> u64 {
+        let mut count = 0;
+        for id in not_first {
+            let middle = self.graph.relationship(*id).and_then(|ends| self.first.other_end(node, ends));
+            count += middle.map_or(0, |middle| self.continuing(node, *id, middle));
+        }
+        for id in not_second {
+            let Some(ends) = self.graph.relationship(*id) else { continue };
+            let may_precede = |other| !(not_first.contains(&other) || (self.are_distinct && other == *id));
+            let middles = std::iter::once(ends.start).chain((ends.end != ends.start).then_some(ends.end));
+            for middle in middles.filter(|middle| self.second.other_end(*middle, ends).is_some()) {
+                self.first.for_each_between(self.graph, node, middle, |entries| {
+                    count += entries.iter().filter(|entry| may_precede(entry.relationship())).count() as u64;
+                });
+            }
+        }
+        count
+    }
+}

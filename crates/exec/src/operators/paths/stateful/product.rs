@@ -1,0 +1,284 @@
+//! The explored part of the product of a graph and an automaton. A vertex is a node in a state. An edge follows a relationship, or
+//! ends a segment and has the length 0.
+//!
+//! If the end node is bound, the search runs from both ends. Layers up to the depths f and b contain all paths up to the length f + b.
+
+use std::collections::VecDeque;
+
+use rustc_hash::FxHashMap;
+use samyama_graph::{NodeId, RelationshipId, Value};
+
+use super::automaton::{Automaton, AutomatonState, PathMove};
+use crate::ExecError;
+use crate::expression::Context;
+
+const FORWARD: usize = 0;
+const BACKWARD: usize = 1;
+/// The vertex at which all paths begin.
+pub(super) const SOURCE: usize = 0;
+/// The end of a list of edges. The limit on memory keeps their number below this.
+const NONE: u32 = u32::MAX;
+
+struct Vertex {
+    node: NodeId,
+    state: AutomatonState,
+    /// For each side, whether it has added the edges of length 0, and whether it has added the others.
+    is_reached: [bool; 2],
+    is_expanded: [bool; 2],
+    /// The length of the shortest walk from the source.
+    distance: u32,
+    first_out: u32,
+    first_in: u32,
+}
+
+struct Edge {
+    from: u32,
+    to: u32,
+    relationship: Option<RelationshipId>,
+    next_out: u32,
+    next_in: u32,
+}
+
+#[derive(Default)]
+pub(super) struct ProductGraph {
+    vertices: Vec<Vertex>,
+    edges: Vec<Edge>,
+    numbers: FxHashMap<(NodeId, AutomatonState), u32>,
+    to: Option<NodeId>,
+    /// The last layer of each side.
+    layers: [Vec<usize>; 2],
+    /// The sum of the depths of both sides.
+    depth: u64,
+    have_met: bool,
+    /// Accepting vertices that `grow` has not returned yet.
+    accepting: Vec<usize>,
+    /// All paths up to this length are known. None before the first `grow`.
+    pub(super) horizon: Option<u64>,
+    pub(super) length_max: u64,
+}
+
+fn linked(edge: u32) -> Option<usize> {
+    (edge != NONE).then_some(edge as usize)
+}
+
+impl ProductGraph {
+    pub(super) fn new(
+        from: NodeId,
+        to: Option<NodeId>,
+        length_max: u64,
+        automaton: &Automaton,
+        row: &mut [Value],
+        context: &mut Context<'_>,
+    ) -> Result<Self, ExecError> {
+        let mut graph = Self { to, length_max, ..Self::default() };
+        for (side, (node, segment)) in
+            std::iter::once(from).chain(to).zip([0, automaton.segments.len()]).enumerate()
+        {
+            graph.reach(side, node, AutomatonState { segment, offset: 0 }, automaton);
+            graph.close(side, automaton, row, context)?;
+        }
+        Ok(graph)
+    }
+
+    /// Explores at least twice as much as before, and until a path exists. Returns the new accepting vertices.
+    pub(super) fn grow(
+        &mut self,
+        automaton: &Automaton,
+        row: &mut [Value],
+        context: &mut Context<'_>,
+    ) -> Result<Vec<usize>, ExecError> {
+        let (edges_min, is_bound) = (2 * self.edges.len(), self.to.is_some());
+        while self.depth < self.length_max && (self.edges.len() <= edges_min || (is_bound && !self.have_met))
+        {
+            let side = if is_bound && self.layers[BACKWARD].len() < self.layers[FORWARD].len() {
+                BACKWARD
+            } else {
+                FORWARD
+            };
+            self.expand(side, automaton, row, context)?;
+            self.close(side, automaton, row, context)?;
+            self.depth = if self.layers[side].is_empty() { self.length_max } else { self.depth + 1 };
+        }
+        self.horizon = Some(self.depth);
+        self.measure(context)?;
+        Ok(std::mem::take(&mut self.accepting))
+    }
+
+    /// Returns the number of a vertex, and adds it to the layer of a side that has not reached it before.
+    fn reach(&mut self, side: usize, node: NodeId, state: AutomatonState, automaton: &Automaton) -> usize {
+        let number = *self.numbers.entry((node, state)).or_insert(self.vertices.len() as u32) as usize;
+        if number == self.vertices.len() {
+            self.vertices.push(Vertex {
+                node,
+                state,
+                is_reached: [false; 2],
+                is_expanded: [false; 2],
+                distance: NONE,
+                first_out: NONE,
+                first_in: NONE,
+            });
+            self.accepting.extend((state.segment == automaton.segments.len()).then_some(number));
+        }
+        let is_reached = &mut self.vertices[number].is_reached;
+        if !std::mem::replace(&mut is_reached[side], true) {
+            self.layers[side].push(number);
+            self.have_met |= is_reached[1 - side];
+        }
+        number
+    }
+
+    /// Adds an edge that a side has followed from `near` to `far`, unless the other side has added it.
+    fn link(&mut self, side: usize, near: usize, relationship: Option<RelationshipId>, far: usize) {
+        let is_added = if relationship.is_some() {
+            self.vertices[far].is_expanded
+        } else {
+            self.vertices[far].is_reached
+        };
+        if !is_added[1 - side] {
+            let (from, to) = if side == FORWARD { (near, far) } else { (far, near) };
+            let next_out = std::mem::replace(&mut self.vertices[from].first_out, self.edges.len() as u32);
+            self.edges.push(Edge { from: from as u32, to: to as u32, relationship, next_out, next_in: NONE });
+        }
+    }
+
+    /// Replaces the layer of a side by the vertices that are one relationship further.
+    fn expand(
+        &mut self,
+        side: usize,
+        automaton: &Automaton,
+        row: &mut [Value],
+        context: &mut Context<'_>,
+    ) -> Result<(), ExecError> {
+        let mut steps = Vec::new();
+        for near in std::mem::take(&mut self.layers[side]) {
+            self.vertices[near].is_expanded[side] = true;
+            let Vertex { node, state, .. } = self.vertices[near];
+            let Some(segment) = automaton.segments.get(state.segment) else { continue };
+            let offsets = if side == FORWARD {
+                segment.offset_after(state.offset).into_iter().collect()
+            } else {
+                segment.offsets_before(state.offset)
+            };
+            for offset in offsets {
+                let (next, transition) = (
+                    AutomatonState { offset, ..state },
+                    segment.step_at(if side == FORWARD { state.offset } else { offset }),
+                );
+                steps.clear();
+                transition.walks[side].steps_from(node, context, &mut steps);
+                for step in &steps {
+                    context.step()?;
+                    let (start, end) =
+                        if side == FORWARD { (node, step.neighbour) } else { (step.neighbour, node) };
+                    let is_other_start =
+                        next == self.vertices[SOURCE].state && start != self.vertices[SOURCE].node;
+                    if !is_other_start && transition.allows(start, step.relationship, end, row, context)? {
+                        let far = self.reach(side, step.neighbour, next, automaton);
+                        self.link(side, near, Some(step.relationship), far);
+                    }
+                }
+            }
+        }
+        context.memory.track()
+    }
+
+    /// Adds all vertices to the layer of a side that edges of length 0 lead to.
+    fn close(
+        &mut self,
+        side: usize,
+        automaton: &Automaton,
+        row: &mut [Value],
+        context: &mut Context<'_>,
+    ) -> Result<(), ExecError> {
+        let mut at = 0;
+        while let Some(&near) = self.layers[side].get(at) {
+            at += 1;
+            context.step()?;
+            let Vertex { node, state: AutomatonState { segment: number, offset }, .. } = self.vertices[near];
+            if side == FORWARD {
+                let is_other_end =
+                    number + 1 == automaton.segments.len() && self.to.is_some_and(|to| to != node);
+                if let Some(segment) =
+                    automaton.segments.get(number).filter(|one| one.may_end_after(offset) && !is_other_end)
+                    && segment.may_end_at(node, row, context)?
+                {
+                    let far =
+                        self.reach(side, node, AutomatonState { segment: number + 1, offset: 0 }, automaton);
+                    self.link(side, near, None, far);
+                }
+            } else if offset == 0
+                && number > 0
+                && automaton.segments[number - 1].may_end_at(node, row, context)?
+            {
+                for offset in automaton.segments[number - 1].final_offsets() {
+                    context.step()?;
+                    let far =
+                        self.reach(side, node, AutomatonState { segment: number - 1, offset }, automaton);
+                    self.link(side, near, None, far);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Computes the distances, and lists the edges into each vertex by the distance of their other ends. The edges into one vertex all
+    /// have the same length, so the first one lies on a shortest walk.
+    fn measure(&mut self, context: &mut Context<'_>) -> Result<(), ExecError> {
+        let (mut last_in, mut waiting) = (vec![NONE; self.vertices.len()], VecDeque::from([SOURCE]));
+        self.vertices[SOURCE].distance = 0;
+        while let Some(from) = waiting.pop_front() {
+            let mut next = self.vertices[from].first_out;
+            while let Some(edge) = linked(next) {
+                context.step()?;
+                let (to, has_length) =
+                    (self.edges[edge].to as usize, self.edges[edge].relationship.is_some());
+                if let Some(before) = linked(std::mem::replace(&mut last_in[to], next)) {
+                    self.edges[before].next_in = next;
+                } else {
+                    self.vertices[to].first_in = next;
+                    self.vertices[to].distance = self.vertices[from].distance + u32::from(has_length);
+                    if has_length { waiting.push_back(to) } else { waiting.push_front(to) }
+                }
+                self.edges[edge].next_in = NONE;
+                next = self.edges[edge].next_out;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn first_into(&self, vertex: usize) -> Option<usize> {
+        linked(self.vertices[vertex].first_in)
+    }
+
+    /// Returns the next edge into the same vertex.
+    pub(super) fn sibling(&self, edge: usize) -> Option<usize> {
+        linked(self.edges[edge].next_in)
+    }
+
+    pub(super) fn tail(&self, edge: usize) -> usize {
+        self.edges[edge].from as usize
+    }
+
+    pub(super) fn relationship(&self, edge: usize) -> Option<RelationshipId> {
+        self.edges[edge].relationship
+    }
+
+    pub(super) fn length(&self, edge: usize) -> u64 {
+        self.relationship(edge).is_some().into()
+    }
+
+    /// Returns the length of the shortest walk from the source that ends with this edge.
+    pub(super) fn distance_over(&self, edge: usize) -> u64 {
+        u64::from(self.vertices[self.tail(edge)].distance) + self.length(edge)
+    }
+
+    /// Yields the moves of a path whose edges are listed from its end to the source.
+    pub(super) fn walk(&self, edges: &[usize]) -> impl Iterator<Item = PathMove> {
+        let node = |vertex: u32| self.vertices[vertex as usize].node;
+        edges
+            .iter()
+            .rev()
+            .map(|edge| &self.edges[*edge])
+            .map(move |edge| (node(edge.from), edge.relationship, node(edge.to)))
+    }
+}
