@@ -126,6 +126,14 @@ metamorphic: build ## long: a million checks of the language, against relations 
 every-path: build ## long: feature pages and generated scripts give the same results embedded and along every path into a cluster; SEED, SAMPLE=paths for each script
 	@$(BIN)/python -m tests.cluster.equivalence --seed $(SEED) $(if $(SAMPLE),--sample $(SAMPLE))
 
+QUERIES ?= 5000
+
+cliffs: build ## long: generated queries whose work grows faster than that of a twin, or that Neo4j answers far sooner (needs mvn, Java 21); QUERIES, SEED
+	@$(BIN)/python -m tests.language.cliffs --queries $(QUERIES) --seed $(SEED)
+
+searches: build ## long: 1,000 generated full-text searches, here and in Neo4j (needs mvn, Java 21); SEED
+	@$(BIN)/python -m tests.language.fulltext --seed $(SEED)
+
 estimates: build ## where the planner misjudges numbers of rows by more than ten times: feature pages, an example set, random queries
 	@$(BIN)/python -m tests.language.estimates --seed $(SEED)
 

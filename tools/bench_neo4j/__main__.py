@@ -21,9 +21,10 @@ from typing import Any
 
 from rich.console import Console
 from tests.language.against_neo4j.neo4j import NotThere
+from tests.language.cliffs import known
 from tools.bench_neo4j.measure import Figures, Trial
 from tools.bench_neo4j.network import Sizes
-from tools.bench_neo4j.queries import read_queries
+from tools.bench_neo4j.queries import cliff_queries, read_queries
 from tools.bench_neo4j.servers import Server, Stores, add_network_arguments
 
 from samyama.shell.plans import print_plan
@@ -52,8 +53,18 @@ def _run(arguments: argparse.Namespace, servers: list[Server]) -> Iterator[Figur
         shortest = Trial(read_queries()[0], sizes, servers)
         shortest.compare()
         shortest.warm_up(arguments.warm_up_s * 15)
-    for writes in (False, True):
-        trials = [Trial(query, sizes, servers) for query in queries if query.writes == writes]
+    cliffs = [query for query in cliff_queries() if re.search(arguments.only, query.name)]
+    for group in (
+        *([query for query in queries if query.writes == writes] for writes in (False, True)),
+        cliffs,
+    ):
+        # Their graphs come last, so that they do not change the other measurements.
+        for statement in (
+            known.statements(known.BENCHMARK_SIZES) if group is cliffs and cliffs else ()
+        ):
+            for server in servers:
+                server.connection.run(*statement)
+        trials = [Trial(query, sizes, servers) for query in group]
         for trial in trials:
             trial.compare()
         # Java compiles code again when another query uses it in a new way. So all run before any is measured.
@@ -93,6 +104,14 @@ def _summary(results: list[Figures]) -> dict[str, Any]:
     good = [figures for figures in results if not figures.problem]
     summary: dict[str, Any] = {"queries": len(results), "problems": len(results) - len(good)}
     summary["compared_without_rows"] = [one.name for one in good if not one.rows_compared]
+    # The cliffs are in no mean, because they were chosen for their extreme ratios.
+    if cliffs := [
+        (round(one.ratio, 2), one.name)
+        for one in good
+        if one.ratio and one.name.startswith("cliff.")
+    ]:
+        summary["worst_cliff"] = min(cliffs)
+    good = [one for one in good if not one.name.startswith("cliff.")]
     if good:
         mean_ms = statistics.geometric_mean(one.elapsed_ms["samyama"] for one in good)
         summary["geometric_mean_of_samyama_ms"] = round(mean_ms, 3)

@@ -132,6 +132,11 @@ class Trial:
         return [encode(self.query.text, parameters) for parameters in islice(source, count)]
 
 
+def working_s(server: Server) -> float:
+    """Return the processor time of a server, without that of Java's compilers."""
+    return _processor_s(server.pid) - _compilers_s(server)
+
+
 def _compilers_s(server: Server) -> float:
     if server.name != "neo4j":
         return 0.0

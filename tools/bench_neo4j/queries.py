@@ -10,6 +10,7 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
+from tests.language.cliffs.known import KNOWN, PARAMETERS
 from tools.bench_neo4j import network
 from tools.bench_neo4j.network import DAY_MS, DAYS, START_MS, Sizes
 
@@ -50,13 +51,19 @@ class Query:
         kinds = _kinds(Random(self.name), sizes)
         names = sorted(set(re.findall(r"\$(\w+)", self.text)))
         while True:
-            yield {name: kinds[name.rstrip("0123456789")]() for name in names}
+            yield {
+                name: PARAMETERS.get(name) or kinds[name.rstrip("0123456789")]() for name in names
+            }
 
 
 def read_queries() -> list[Query]:
     text = Path(__file__).with_suffix(".cypher").read_text("utf-8")
     found = re.findall(r"^// (\w+\.\w+)\n(.*?);$", text, re.MULTILINE | re.DOTALL)
     return [Query(name, statement) for name, statement in found]
+
+
+def cliff_queries() -> list[Query]:
+    return [Query(f"cliff.{name}", known.text) for name, known in KNOWN.items()]
 
 
 def _kinds(random: Random, sizes: Sizes) -> dict[str, Callable[[], Any]]:

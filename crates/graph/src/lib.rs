@@ -10,7 +10,6 @@
 //! The one exception is which neighbours an approximate search in [`vector`] misses: that depends on how far the
 //! caller has run the builders.
 
-pub mod analyzer;
 mod codec;
 pub mod compare;
 mod effect;
@@ -39,7 +38,6 @@ pub use graph::draft::{Draft, View};
 pub use graph::readers::{LabelReader, PropertyReader};
 pub use graph::{Graph, vector};
 pub use ids::{Direction, IndexId, KeyId, LabelId, NodeId, RelationshipId, TokenKind, TypeId};
-pub use index::{FieldStatistics, Occurrence};
 pub use schema::Violation;
 pub use schema::{
     Bound, ConstraintDefinition, ConstraintKind, EntityKind, IndexDefinition, IndexKind, IndexRange,

@@ -317,15 +317,17 @@ fn lookups(graph: &Graph, out: &mut String) {
     }
     for index in (0..5).map(IndexId) {
         writeln!(out, "{index:?}: {:?}", graph.index_statistics(index)).expect("memory");
-        writeln!(out, "{index:?}: {:?}", graph.fulltext_fields(index)).expect("memory");
-    }
-    for (index, from) in [(3, ""), (3, "quick"), (4, "")] {
-        let mut left = 5;
-        graph.fulltext_words(IndexId(index), from, |found| {
-            writeln!(out, "{index} from {from}: {found:?}").expect("memory");
-            left -= 1;
-            left > 0
-        });
+        for field in graph.fulltext_fields(index) {
+            writeln!(out, "{:?}", field.statistics()).expect("memory");
+            let (mut terms, mut least) = (field.terms(), String::new());
+            while let Some(term) = terms.seek(least.as_bytes()) {
+                let (mut list, mut found) = (field.postings(term), Vec::new());
+                list.map_into(&mut found, |one| (one.id(), one.norm(), one.positions().collect::<Vec<_>>()));
+                let sought: Vec<_> = (0..100).filter(|id| list.seek(*id).is_some()).collect();
+                writeln!(out, "{term} {}: {found:?} {sought:?}", list.count()).expect("memory");
+                least = format!("{term}\0");
+            }
+        }
     }
 }
 

@@ -33,5 +33,8 @@ pub const LIBRARY: &[&[native::Native]] = &[
 /// Parses a full-text query, for the fuzzer in `tools/fuzz`.
 #[doc(hidden)]
 pub fn fuzz_search_text(text: &str) {
-    drop(search::query::parse(text));
+    samyama_graph::fulltext::Analyzer::all()
+        .iter()
+        .take(3)
+        .for_each(|analyzer| drop(search::fulltext::query::parse(text, analyzer)));
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use samyama_exec::ExecError;
+use samyama_exec::expression::value_bytes;
 use samyama_exec::procedure::{
     Declaration, Field, Procedure, ProcedureContext, ProcedureMode, ProcedureRows, RowCursor,
 };
@@ -101,6 +102,10 @@ impl Procedure for NativeProcedure {
     }
 
     fn open(&self, arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+        // A procedure may go through whole arguments, in which a shared part can occur any number of times. Queries only pass them on.
+        if !self.declaration.name.starts_with("apoc.cypher.") {
+            context.ensure_memory(arguments.iter().map(value_bytes).sum())?;
+        }
         (self.open)(arguments, context)
     }
 }

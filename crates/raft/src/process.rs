@@ -116,6 +116,8 @@ impl GroupDisks for GroupDirectories {
 
     fn remove(&self, group: GroupId) -> io::Result<()> {
         match std::fs::remove_dir_all(self.path.join(group.to_string())) {
+            // The state machine may have saved a cache there just now.
+            Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => self.remove(group),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             removed => removed.and_then(|()| open_disk(&self.path)?.sync_directory()),
         }

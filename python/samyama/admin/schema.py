@@ -86,7 +86,7 @@ def _target(one: Map) -> tuple[str, str]:
 class IndexRow(Row, kw_only=True):
     id: int
     name: str
-    state: str = "ONLINE"
+    state: str
     population_percent: float
     type: str
     entity_type: str
@@ -122,6 +122,8 @@ def indexes(context: Context, names: list[str], kinds: list[str]) -> Iterator[In
             yield IndexRow(
                 id=one["id"],
                 name=one["name"],
+                # Searches compare all vectors until half of the HNSW graph is built.
+                state="POPULATING" if one["progress"] < 0.5 else "ONLINE",
                 population_percent=one["progress"] * 100 // 1,
                 type=one["type"],
                 entity_type=one["entityType"],

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import struct
 from typing import Any
 
 import msgspec
@@ -140,6 +141,10 @@ def read_value(cursor: Cursor, depth: int = 0) -> Value:
             if dimensions not in (2, 3):
                 raise cursor.damage(f"a point of {dimensions} dimensions")
             return Point(srid, tuple(cursor.f64() for _ in range(dimensions)))
+        case 20:
+            return [
+                number for (number,) in struct.iter_unpack("<f", cursor.take(4 * cursor.count()))
+            ]
     raise cursor.damage(f"unknown value tag {tag}")
 
 

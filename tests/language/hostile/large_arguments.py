@@ -32,10 +32,11 @@ LARGE = {
     "words": _doubled("'d '", 21),
     "json": "'[' + " + _doubled("""'{"a":[]},'""", 18) + " + '1]'",
     "shared": _doubled("[" + _doubled("'d'", 16) + "]", 11),
+    "nested": "[[" + _doubled("[range(1, 3000)]", 12) + "]]",
     "numbers": "range(1, 100000)",
 }
 #: The other arguments. `f` is a full-text index.
-OTHERS = ("v", "'f'", "1", "{}", "{a: v}", "[v]")
+OTHERS = ("v", "'f'", "1", "true", "{}", "{a: v}", "[v]")
 STATEMENTS = (
     *(
         f"RETURN ({one}) IS NULL"
@@ -43,6 +44,8 @@ STATEMENTS = (
     ),
     *(
         "RETURN v",
+        "CALL apoc.util.validate(true, '%s', [v])",
+        "RETURN apoc.util.validatePredicate(true, '%s', [v])",
         "RETURN DISTINCT v ORDER BY v",
         "RETURN sum(v)",
         "MATCH (n:$(v)) RETURN n",

@@ -21,6 +21,9 @@ TOO_LARGE = {
     "normal form": "RETURN size(normalize(replace($s, 'x', '\\uFDFA'), NFKD))",
     "rows that are kept and returned": "UNWIND range(1, 40) AS i RETURN DISTINCT $s + i",
     "copies in Python": "MATCH (n:Large) CALL apoc.meta.data({x: [i IN range(1, 40) | n]}) YIELD label RETURN 1",
+    "flattening": "WITH range(1, 1000) AS l RETURN apoc.coll.flatten([[i IN l | l]], true) IS NULL",
+    "message of a function": "RETURN apoc.util.validatePredicate(true, '%s', [[i IN range(1, 40) | $s]])",
+    "message of a procedure": "CALL apoc.util.validate(true, '%s', [[i IN range(1, 40) | $s]])",
     "schema graph": "CALL db.schema.visualization() YIELD nodes RETURN 1",
 }
 _ROWS = "UNWIND range(1, 30000) AS i WITH i, left($s, 100) + i AS s"
@@ -29,6 +32,7 @@ SMALL_ENOUGH = {
     "computed rows": f"{_ROWS} RETURN s, [{{k: s}}], point({{x: i, y: 1}})",
     "a list in each row": "WITH range(1, 3000) AS l UNWIND l AS i WITH i, l ORDER BY -i RETURN size(l)",
     "a string in each element": "RETURN size([i IN range(1, 40) | $s])",
+    "a reading subquery": f"MATCH (:Large) {_ROWS} CALL (s) {{ RETURN collect(s) AS l }} RETURN l",
     "new nodes": f"{_ROWS} CREATE (:A:B {{s: s, l: [j IN range(1, 9) | toString(j)]}})",
     "new values": f"{_ROWS} MERGE (n:One) SET n.s = s, n.t = datetime({{timezone: 'Europe/Berlin'}})",
     "nested queries": f"{_ROWS} CALL apoc.cypher.run('RETURN $s + 1 AS t', {{s: s}}) YIELD value RETURN value",

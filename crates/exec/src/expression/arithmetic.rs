@@ -8,6 +8,7 @@ use samyama_graph::Value;
 use super::Context;
 use super::functions::{temporal, text};
 use super::statement::is_simple;
+use super::value_size::check_items;
 use crate::ExecError;
 use crate::plan::BinaryOperator;
 
@@ -78,10 +79,12 @@ pub(crate) fn add(a: Value, b: Value, context: &mut Context<'_>) -> Result<Value
         (Value::Float(x), Value::Float(y)) => Ok(Value::Float(x + y)),
         (Value::List(x), y) => {
             let more = if let Value::List(y) = &y { y.as_slice() } else { std::slice::from_ref(&y) };
+            check_items(more)?;
             extended(x, more, context)
         }
         (x, Value::List(y)) => {
             context.memory.ensure_list(y.len() + 1)?;
+            check_items(std::slice::from_ref(&x))?;
             let mut items = Vec::with_capacity(y.len() + 1);
             items.push(x);
             items.extend_from_slice(&y);

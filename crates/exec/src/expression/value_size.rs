@@ -42,6 +42,12 @@ pub(crate) fn check_depth(item: &Value) -> Result<(), ExecError> {
     visit(item, VALUE_DEPTH_MAX - 1, &mut { LIST_LENGTH_MAX })
 }
 
+/// Does the same as [`check_depth`] for several items together.
+pub(super) fn check_items(items: &[Value]) -> Result<(), ExecError> {
+    let mut parts_left = LIST_LENGTH_MAX;
+    items.iter().try_for_each(|item| visit(item, VALUE_DEPTH_MAX - 1, &mut parts_left))
+}
+
 /// Does the same as [`check_depth`] for the parts of a value that was just made. A value that something else refers
 /// to was checked when it was made.
 pub(crate) fn check_new(value: &Value) -> Result<(), ExecError> {

@@ -13,6 +13,9 @@ use crate::{
     Time, Value, VirtualRelationship, Zone,
 };
 
+/// A list of at least this many floats that all fit into 32 bits, such as an embedding, has four bytes for each.
+const SINGLES_MIN: usize = 8;
+
 /// Appends one value to `out`.
 pub fn encode_value(value: &Value, out: &mut Vec<u8>) {
     match value {
@@ -22,6 +25,14 @@ pub fn encode_value(value: &Value, out: &mut Vec<u8>) {
         Value::Float(x) => tagged(out, 4, |out| out.put_f64(*x)),
         Value::String(x) => tagged(out, 5, |out| out.put_text(x)),
         Value::Bytes(x) => tagged(out, 6, |out| out.put_bytes(x)),
+        Value::List(items)
+            if items.len() >= SINGLES_MIN && items.iter().all(|item| as_single(item).is_some()) =>
+        {
+            tagged(out, 20, |out| {
+                out.put_uint(items.len() as u64);
+                out.extend(items.iter().filter_map(as_single).flat_map(f32::to_le_bytes));
+            })
+        }
         Value::List(items) => tagged(out, 7, |out| {
             out.put_uint(items.len() as u64);
             items.iter().for_each(|item| encode_value(item, out));
@@ -63,6 +74,11 @@ pub fn encode_value(value: &Value, out: &mut Vec<u8>) {
         }),
         Value::Point(x) => tagged(out, 18, |out| encode_point(x, out)),
     }
+}
+
+fn as_single(value: &Value) -> Option<f32> {
+    let Value::Float(number) = value else { return None };
+    Some(*number as f32).filter(|single| f64::from(*single) == *number)
 }
 
 fn tagged(out: &mut Vec<u8>, tag: u8, rest: impl FnOnce(&mut Vec<u8>)) {
@@ -157,6 +173,13 @@ fn decode_at(bytes: &mut &[u8], depth: usize) -> Result<Value, FormatError> {
         })),
         18 => Value::Point(Arc::new(decode_point(bytes)?)),
         19 => Value::VirtualRelationship(Arc::new(decode_virtual(bytes, depth)?)),
+        20 => {
+            let length = bytes.take_count()? * size_of::<f32>();
+            let numbers = bytes.take_slice(length)?.as_chunks().0.iter();
+            Value::from(
+                numbers.map(|number| Value::Float(f32::from_le_bytes(*number).into())).collect::<Vec<_>>(),
+            )
+        }
         tag => return malformed(format!("unknown value tag {tag}")),
     })
 }

@@ -9,14 +9,11 @@
 
 use std::sync::Arc;
 
-use crate::index::{FieldStatistics, Index, Occurrence};
+use crate::index::Index;
 use crate::security::resolved::ResolvedPrivileges;
 use crate::security::rights::Rights;
 use crate::store::record::{NodeRecord, RelationshipRecord};
-use crate::{
-    Adjacent, Direction, EntityKind, Equivalent, Graph, IndexDefinition, IndexKind, KeyId, LabelId, NodeId,
-    RelationshipId, TypeId, Value,
-};
+use crate::{Adjacent, Direction, EntityKind, Graph, KeyId, LabelId, NodeId, RelationshipId, TypeId};
 
 /// What the reader of a graph may see.
 #[derive(Clone)]
@@ -187,46 +184,18 @@ impl Graph {
         }
     }
 
-    pub(crate) fn sees_occurrence(&self, index: &IndexDefinition, found: &Occurrence<'_>) -> bool {
-        self.sees_values(index.entity, found.entity, &index.keys[found.field..=found.field])
-    }
-
-    /// Returns the statistics of a full-text index for the texts that are not hidden.
-    pub(crate) fn seen_fields(&self, index: &Index) -> Vec<FieldStatistics> {
-        let definition = &index.definition;
-        let mut fields = vec![FieldStatistics::default(); index.fields().len()];
-        for (field, length, id) in index.lengths() {
-            if self.sees_values(definition.entity, id, &definition.keys[field..=field]) {
-                fields[field].entities += 1;
-                fields[field].words += length;
-            }
-        }
-        fields
-    }
-
     /// Returns the number of entries that are not hidden, and of distinct keys among them.
     pub(crate) fn seen_statistics(&self, index: &Index) -> (u64, u64) {
         let definition = &index.definition;
         let (mut count, mut distinct, mut last) = (0, 0, Vec::new());
         index.for_each(|key, id| {
-            if self.sees_values(definition.entity, id, keys_of(definition, key)) {
+            if self.sees_values(definition.entity, id, &definition.keys) {
                 count += 1;
                 distinct += u64::from(last != key);
                 key.clone_into(&mut last);
             }
         });
         (count, distinct)
-    }
-}
-
-/// Returns the property keys whose values an index entry contains.
-fn keys_of<'a>(definition: &'a IndexDefinition, entry: &[Equivalent]) -> &'a [KeyId] {
-    match (&definition.kind, entry.get(1).map(|field| &field.0)) {
-        (IndexKind::Fulltext { .. }, Some(Value::Integer(field))) => {
-            let field = *field as usize;
-            &definition.keys[field..=field]
-        }
-        _ => &definition.keys,
     }
 }
 

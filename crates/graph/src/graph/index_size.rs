@@ -1,9 +1,9 @@
 //! Estimates the memory that index entries take, so that a statement whose entries do not fit is refused before they are made.
-//! A text can take thirty times its own size in a full-text index.
 
 use std::collections::HashSet;
+use std::hash::BuildHasher;
 
-use crate::fulltext::{texts, words};
+use crate::fulltext::{Analyzer, texts};
 use crate::index::Index;
 use crate::index::schema_catalog::Numbers;
 use crate::index::trigrams::TEXT_BYTES_MAX;
@@ -14,16 +14,17 @@ use crate::{Effect, EntityKind, Graph, IndexDefinition, IndexKind, KeyId, Value}
 const ENTRY_BYTES: usize = 2 * 32;
 const INTEGER_ENTRY_BYTES: usize = 2 * 12;
 const TRIGRAM_BYTES: usize = 2 * 8;
-/// What a different word of a text takes in a full-text index, with its string and its counts.
-const WORD_BYTES: usize = 220;
-/// The words of a text are only counted if it is longer than this. A shorter one is taken to have a new word every
-/// `WORD_LENGTH` bytes.
+/// What the trigrams of a short string take.
+const TEXT_ENTRY_BYTES: usize = 220;
+/// What a term that is new to a full-text index takes while it is added, and what each occurrence of a term takes.
+const TERM_BYTES: usize = 260;
+const OCCURRENCE_BYTES: usize = 12;
+/// The terms of a single value are only counted if it is longer than this. A shorter one is taken to have a term every
+/// `TERM_LENGTH` bytes, each of them new.
 const UNCOUNTED_BYTES_MAX: usize = 1_024;
-const WORD_LENGTH: usize = 7;
-/// The words of a text are counted in pieces of this size.
-const PIECE_BYTES: usize = 256 << 10;
-/// While a text is indexed, all its words are in memory and take up to this many times its size. That matters for long texts.
-const ANALYSIS_FACTOR: usize = 24;
+const TERM_LENGTH: usize = 7;
+/// Counting remembers at most this many terms. Any other one counts as new each time.
+const COUNTED_TERMS_MAX: usize = 400_000;
 /// What a vector takes in an index apart from one byte for each number: mostly the links to its neighbours.
 const VECTOR_BYTES: usize = 300;
 
@@ -31,8 +32,10 @@ impl Graph {
     /// Returns about how much memory all indexes take. The time grows with their number.
     pub fn index_bytes(&self) -> u64 {
         let bytes = |index: &Index| {
-            let has_words = matches!(index.definition.kind, IndexKind::Fulltext { .. } | IndexKind::Text);
-            index.statistics().0 * (if has_words { WORD_BYTES } else { ENTRY_BYTES / 2 }) as u64
+            let entry_bytes =
+                if index.definition.kind == IndexKind::Text { TEXT_ENTRY_BYTES } else { ENTRY_BYTES / 2 };
+            index.statistics().0 * entry_bytes as u64
+                + index.fields.iter().map(|field| field.memory_bytes).sum::<u64>()
                 + index.definition.name.len() as u64
         };
         self.indexes.iter().map(bytes).sum()
@@ -80,15 +83,27 @@ impl Graph {
     }
 
     fn build_bytes(&self, index: &IndexDefinition) -> usize {
-        self.covered_by(index).unwrap_or_default().into_iter().map(|id| self.entity_bytes(index, id)).sum()
+        let ids = self.covered_by(index).unwrap_or_default().into_iter();
+        let IndexKind::Fulltext { analyzer, .. } = &index.kind else {
+            return ids.map(|id| self.entity_bytes(index, id)).sum();
+        };
+        index
+            .keys
+            .iter()
+            .map(|key| field_bytes(analyzer, ids.clone().map(|id| self.stored(index, id, *key))))
+            .sum()
     }
 
     fn entity_bytes(&self, index: &IndexDefinition, id: u64) -> usize {
+        index.keys.iter().map(|key| value_bytes(&index.kind, &self.stored(index, id, *key))).sum()
+    }
+
+    fn stored(&self, index: &IndexDefinition, id: u64, key: KeyId) -> Value {
         let store = match index.entity {
             EntityKind::Node(_) => &self.node_properties,
             EntityKind::Relationship(_) => &self.relationship_properties,
         };
-        index.keys.iter().map(|key| value_bytes(&index.kind, &store.get(id, *key).to_value())).sum()
+        store.get(id, key).to_value()
     }
 }
 
@@ -96,13 +111,12 @@ impl Graph {
 fn value_bytes(kind: &IndexKind, value: &Value) -> usize {
     match (kind, value) {
         (_, Value::Null) => 0,
-        (IndexKind::Fulltext { analyzer, .. }, _) => texts(value)
-            .into_iter()
-            .map(|text| {
-                WORD_BYTES * (1 + different_words(analyzer, text))
-                    + ANALYSIS_FACTOR * text.len().saturating_sub(PIECE_BYTES)
-            })
-            .sum(),
+        (IndexKind::Fulltext { analyzer, .. }, _) => {
+            match texts(value).map(|text| text.len() + 1).sum::<usize>() {
+                bytes @ ..=UNCOUNTED_BYTES_MAX => TERM_BYTES * bytes.div_ceil(TERM_LENGTH),
+                _ => field_bytes(analyzer, std::iter::once(value.clone())),
+            }
+        }
         (IndexKind::Text, Value::String(text)) if text.len() <= TEXT_BYTES_MAX => {
             ENTRY_BYTES + TRIGRAM_BYTES * text.len()
         }
@@ -112,17 +126,19 @@ fn value_bytes(kind: &IndexKind, value: &Value) -> usize {
     }
 }
 
-/// Returns about how many different words a text has. It is cut into pieces first, so that counting takes little memory. A word
-/// that occurs in several pieces counts several times.
-fn different_words(analyzer: &str, mut text: &str) -> usize {
-    if text.len() <= UNCOUNTED_BYTES_MAX {
-        return text.len().div_ceil(WORD_LENGTH);
+/// Returns about what it takes to add values to one field of a full-text index.
+fn field_bytes(analyzer: &str, values: impl Iterator<Item = Value>) -> usize {
+    let (analyzer, mut seen, mut bytes) = (Analyzer::named_or_default(analyzer), HashSet::new(), 0);
+    for value in values {
+        bytes += 2 * ENTRY_BYTES;
+        for text in texts(&value) {
+            analyzer.analyze(text, &mut |term, _| {
+                let hash = seen.hasher().hash_one(term);
+                let is_new =
+                    if seen.len() < COUNTED_TERMS_MAX { seen.insert(hash) } else { !seen.contains(&hash) };
+                bytes += OCCURRENCE_BYTES + usize::from(is_new) * (TERM_BYTES + 3 * term.len());
+            });
+        }
     }
-    let mut count = 0;
-    while !text.is_empty() {
-        let (piece, rest) = text.split_at(text.floor_char_boundary(PIECE_BYTES));
-        count += words(analyzer, piece).into_iter().collect::<HashSet<_>>().len();
-        text = rest;
-    }
-    count
+    bytes
 }

@@ -8,10 +8,10 @@ use super::draft::{constraint_fact, index_fact};
 use crate::compare::Equivalent;
 use crate::index::schema_catalog::Numbers;
 use crate::index::{Index, IndexKey};
-use crate::store::record::{Labels, Properties};
+use crate::store::record::{Labels, Properties, property};
 use crate::{
     ApplyError, ConstraintDefinition, ConstraintKind, EntityKind, Graph, IndexDefinition, IndexId, IndexKind,
-    KeyId, TypeId, fulltext,
+    KeyId, TypeId, Value, fulltext,
 };
 
 /// Returns the values of all `keys`, or None if a property is missing. NaN is equal to nothing, but is
@@ -29,9 +29,11 @@ pub(crate) fn index_keys(definition: &IndexDefinition, properties: &Properties) 
         IndexKind::Range | IndexKind::Text | IndexKind::Point => {
             whole_key(&definition.keys, properties).into_iter().collect()
         }
-        IndexKind::Fulltext { analyzer, .. } => {
-            fulltext::index_keys(analyzer, &definition.keys, properties).into()
-        }
+        IndexKind::Fulltext { .. } => (0..)
+            .zip(definition.keys.iter().map(|key| property(properties, *key)))
+            .filter(|(_, value)| fulltext::texts(value).next().is_some())
+            .map(|(field, value)| [Value::Integer(field), value].into_iter().map(Equivalent).collect())
+            .collect(),
         IndexKind::Vector { .. } => SmallVec::new(),
     }
 }
@@ -113,7 +115,7 @@ impl Graph {
 
     /// Builds an index from a scan of the graph. If the index belongs to a constraint, a second entity with
     /// the same key is an error.
-    fn build_index(
+    pub(super) fn build_index(
         &self,
         definition: &IndexDefinition,
         constraint: Option<&ConstraintDefinition>,

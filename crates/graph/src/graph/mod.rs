@@ -21,14 +21,13 @@ pub mod vector;
 pub(crate) mod verify;
 pub(crate) mod write_guard;
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
 use imbl::Vector;
 
 use self::access_filter::AccessFilter;
+use crate::index::Index;
 use crate::index::schema_catalog::SchemaCatalog;
-use crate::index::{FieldStatistics, Index, Occurrence};
 use crate::store::adjacency::{Adjacency, AdjacencyChunks};
 use crate::store::id_set::IdSet;
 use crate::store::nodes::Nodes;
@@ -449,25 +448,6 @@ impl Graph {
             });
         }
         found
-    }
-
-    /// Visits the occurrences of words in a full-text index in the order of the words, starting at the word
-    /// `from`, until `visit` returns false.
-    pub fn fulltext_words(&self, index: IndexId, from: &str, mut visit: impl FnMut(Occurrence<'_>) -> bool) {
-        if let Some(index) = self.index(index) {
-            index.words_from(from, &mut |found| {
-                (self.filter.is_some() && !self.sees_occurrence(&index.definition, &found)) || visit(found)
-            });
-        }
-    }
-
-    /// Returns the statistics of each property key of a full-text index.
-    pub fn fulltext_fields(&self, index: IndexId) -> Cow<'_, [FieldStatistics]> {
-        match self.index(index) {
-            None => Cow::Borrowed(&[]),
-            Some(index) if self.filter.is_some() => Cow::Owned(self.seen_fields(index)),
-            Some(index) => Cow::Borrowed(index.fields()),
-        }
     }
 
     /// Returns the number of entries and the number of distinct keys of an index. The planner uses them.

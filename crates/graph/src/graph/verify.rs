@@ -177,6 +177,12 @@ impl Graph {
     fn verify_indexes(&self) -> Result<(), String> {
         for index in self.indexes.iter() {
             let definition = &index.definition;
+            if !index.fields.is_empty() {
+                if !self.build_index(definition, None).is_ok_and(|built| built.fields == index.fields) {
+                    return Err(format!("index `{}` differs from a scan", definition.name));
+                }
+                continue;
+            }
             let mut expected = BTreeMap::new();
             for entity in definition.entities() {
                 match entity {

@@ -1,7 +1,7 @@
 //! The content of one index: a persistent ordered set of (key values, entity id).
 //!
 //! A range, text or point index contains an entity if the entity has the label (or type) and every property
-//! key of the index. `fulltext.rs` describes the entries of full-text indexes. Vector indexes have no
+//! key of the index. Full-text indexes (`fulltext/`) and vector indexes have no
 //! entries. Entries are sorted by orderability, so 1 and 1.0 are the same key. Uniqueness constraints are
 //! checked with the same set. The planner uses the number of distinct keys.
 
@@ -17,6 +17,7 @@ use smallvec::SmallVec;
 use self::entries::{Entries, Unsorted};
 use self::trigrams::Trigrams;
 use crate::compare::{self, Equivalent};
+use crate::fulltext::{Analyzer, InvertedIndex};
 use crate::{Bound, IndexDefinition, IndexKind, IndexRange, Value};
 
 /// The values of one entry, in the order of the index's property keys.
@@ -30,44 +31,20 @@ pub(crate) struct Index {
     len: u64,
     /// The number of distinct keys in `entries`.
     distinct: u64,
-    /// Statistics for each property key of a full-text index. Empty for other kinds of index.
-    fields: Vec<FieldStatistics>,
+    /// The inverted index of each property key of a full-text index. Empty for other kinds of index.
+    pub(crate) fields: Vec<InvertedIndex>,
     /// Empty unless this is a text index.
     trigrams: Trigrams,
 }
 
-/// A word in one field of one entity, as stored in a full-text index.
-#[derive(Clone, Copy, Debug)]
-pub struct Occurrence<'a> {
-    /// The id of the node or relationship.
-    pub entity: u64,
-    /// The field, as a position in the property keys of the index.
-    pub field: usize,
-    /// How often the word occurs in the field.
-    pub count: u64,
-    /// The number of words in the field.
-    pub length: u64,
-    pub word: &'a str,
-}
-
-/// Totals over all entities for one field of a full-text index: how many entities have words in the field,
-/// and how many words these are.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct FieldStatistics {
-    pub entities: u64,
-    pub words: u64,
-}
-
 impl Index {
     pub(crate) fn new(definition: IndexDefinition) -> Self {
-        let is_fulltext = matches!(definition.kind, IndexKind::Fulltext { .. });
-        let fields = vec![FieldStatistics::default(); if is_fulltext { definition.keys.len() } else { 0 }];
         Index {
             definition,
             entries: Entries::default(),
             len: 0,
             distinct: 0,
-            fields,
+            fields: Vec::new(),
             trigrams: Trigrams::default(),
         }
     }
@@ -105,8 +82,10 @@ impl Index {
     }
 
     pub(crate) fn insert(&mut self, key: IndexKey, id: u64) {
+        if let Some((field, value)) = self.field_of(&key) {
+            return field.update(id, value, true);
+        }
         self.distinct += u64::from(self.is_only_one_with(&key));
-        self.count_words(&key, true);
         self.entries.insert(&key, id);
         if let Some(text) = self.text_of(&key) {
             self.trigrams.insert(text, id);
@@ -115,7 +94,9 @@ impl Index {
     }
 
     pub(crate) fn remove(&mut self, key: IndexKey, id: u64) {
-        self.count_words(&key, false);
+        if let Some((field, value)) = self.field_of(&key) {
+            return field.update(id, value, false);
+        }
         let is_removed = self.entries.remove(&key, id);
         assert!(is_removed, "index `{}`: entity {id} was not in it", self.definition.name);
         if let Some(text) = self.text_of(&key) {
@@ -134,9 +115,20 @@ impl Index {
     /// Fills a new index. If entities have the same key, returns the lowest id that repeats a key, and the id of
     /// the first entity with that key.
     pub(crate) fn fill(&mut self, entries: impl Iterator<Item = (IndexKey, u64)>) -> Option<(u64, u64)> {
+        if let IndexKind::Fulltext { analyzer, .. } = &self.definition.kind {
+            let entries: Vec<_> = entries.collect();
+            let values = |field| {
+                entries
+                    .iter()
+                    .filter(move |(key, _)| key[0].0 == Value::Integer(field as i64))
+                    .map(|(key, id)| (*id, &key[1].0))
+            };
+            let build = |field| InvertedIndex::build(Analyzer::named_or_default(analyzer), values(field));
+            self.fields = (0..self.definition.keys.len()).map(build).collect();
+            return None;
+        }
         let mut unsorted = Unsorted::default();
         entries.for_each(|(key, id)| {
-            self.count_words(&key, true);
             self.len += 1;
             unsorted.push(&key, id);
         });
@@ -146,29 +138,10 @@ impl Index {
         duplicates.first.map(|(later, earlier)| (later.into(), earlier.into()))
     }
 
-    /// Updates `fields` if `key` has the form `["", field, length]`, which `fulltext.rs` describes.
-    fn count_words(&mut self, key: &IndexKey, is_there: bool) {
-        let [
-            Equivalent(Value::String(word)),
-            Equivalent(Value::Integer(field)),
-            Equivalent(Value::Integer(length)),
-        ] = &key[..]
-        else {
-            return;
-        };
-        if let Some(field) = self.fields.get_mut(*field as usize).filter(|_| word.is_empty()) {
-            if is_there {
-                field.entities += 1;
-                field.words += *length as u64;
-            } else {
-                field.entities -= 1;
-                field.words -= *length as u64;
-            }
-        }
-    }
-
-    pub(crate) fn fields(&self) -> &[FieldStatistics] {
-        &self.fields
+    /// Reads a key of a full-text index, which is the position of a field and its value.
+    fn field_of<'k>(&mut self, key: &'k IndexKey) -> Option<(&mut InvertedIndex, &'k Value)> {
+        let [Equivalent(Value::Integer(field)), Equivalent(value)] = &key[..] else { return None };
+        Some((self.fields.get_mut(*field as usize)?, value))
     }
 
     /// Returns the number of entries and the number of distinct keys.
@@ -182,42 +155,6 @@ impl Index {
             visit(key, id);
             true
         });
-    }
-
-    /// Yields the entries `["", field, length]` of a full-text index as (field, length, entity). Yields nothing
-    /// for other kinds of index.
-    pub(crate) fn lengths(&self) -> impl Iterator<Item = (usize, u64, u64)> + '_ {
-        self.entries.others_from(&[]).map_while(|(key, id)| match &key[..] {
-            [
-                Equivalent(Value::String(word)),
-                Equivalent(Value::Integer(field)),
-                Equivalent(Value::Integer(length)),
-            ] if word.is_empty() && !self.fields.is_empty() => Some((*field as usize, *length as u64, id)),
-            _ => None,
-        })
-    }
-
-    /// Visits the occurrences of words in a full-text index in the order of the words, starting at the word
-    /// `from`, until `visit` returns false.
-    pub(crate) fn words_from(&self, from: &str, visit: &mut dyn FnMut(Occurrence<'_>) -> bool) {
-        for (key, id) in self.entries.others_from(&[Equivalent(Value::from(from))]) {
-            let [word, field, count, length] = &key[..] else { continue };
-            let (Value::String(word), Value::Integer(field), Value::Integer(count), Value::Integer(length)) =
-                (&word.0, &field.0, &count.0, &length.0)
-            else {
-                continue;
-            };
-            let occurrence = Occurrence {
-                entity: id,
-                field: *field as usize,
-                count: *count as u64,
-                length: *length as u64,
-                word,
-            };
-            if !visit(occurrence) {
-                break;
-            }
-        }
     }
 
     /// Appends the entities in the range to `out`. Without a fragment, they are in index order.

@@ -1,11 +1,7 @@
 //! Ranked search: full-text search and nearest vectors, for the procedures `db.index.fulltext.*`
 //! and `db.index.vector.*`.
-//!
-//! `query.rs` reads the part of Lucene's query language that is supported, and BM25 ranks the results.
-//! The graph itself finds the nearest vectors.
 
 pub(crate) mod fulltext;
-pub(crate) mod query;
 pub(crate) mod vector;
 mod vector_options;
 
@@ -19,16 +15,6 @@ use crate::native::{Opened, rows};
 
 /// Entity ids with their scores, the best score first. Equal scores are ordered by id.
 type Ranked = Vec<(u64, f64)>;
-
-/// Keeps the `count` best results, and sorts them.
-fn keep_best(found: &mut Ranked, count: usize) {
-    let order = |(one, a): &(u64, f64), (other, b): &(u64, f64)| b.total_cmp(a).then(one.cmp(other));
-    if count < found.len() {
-        found.select_nth_unstable_by(count, order);
-        found.truncate(count);
-    }
-    found.sort_unstable_by(order);
-}
 
 fn invalid(message: impl Into<String>) -> ExecError {
     ExecError::argument_error("InvalidArgumentValue", message)
@@ -89,6 +75,12 @@ fn graph_for_index<'c>(
 }
 
 fn ranked_rows(found: Ranked, nodes: bool) -> Opened {
-    let entity = |id| if nodes { Value::Node(NodeId(id)) } else { Value::Relationship(RelationshipId(id)) };
-    rows(found.into_iter().map(|(id, score)| vec![entity(id), Value::Float(score)]).collect())
+    rows(found.into_iter().map(|(id, score)| ranked_row(id, score, nodes)).collect())
+}
+
+fn ranked_row(id: u64, score: f64, nodes: bool) -> Vec<Value> {
+    vec![
+        if nodes { Value::Node(NodeId(id)) } else { Value::Relationship(RelationshipId(id)) },
+        Value::Float(score),
+    ]
 }

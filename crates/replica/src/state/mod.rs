@@ -4,11 +4,13 @@
 //! of applied transactions. In the other direction, the leader's writer hands over the views that it has
 //! already built ([`PreparedView`]).
 
-pub(crate) mod vector_builds;
+mod vector_builds;
+mod vector_files;
 
 use std::collections::VecDeque;
-use std::sync::Arc;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -18,6 +20,7 @@ use samyama_base::watch;
 use samyama_graph::View;
 use samyama_raft::{Leadership, LogIndex};
 
+use self::vector_files::VectorFiles;
 use crate::entry::{EntryHeader, WriterEpoch};
 use crate::host::{Host, Tokio, within};
 use crate::keys::{ForwardKey, ForwardKeyStatus, KeyTable};
@@ -163,6 +166,7 @@ pub struct ReplicaState {
     /// The log index of the published view.
     changed: watch::Sender<LogIndex>,
     is_read_only: AtomicBool,
+    vector_files: OnceLock<Arc<VectorFiles>>,
     host: Arc<dyn Host>,
 }
 
@@ -175,6 +179,7 @@ impl ReplicaState {
     pub fn on(host: Arc<dyn Host>) -> Arc<Self> {
         Arc::new(Self {
             host,
+            vector_files: OnceLock::new(),
             published: ArcSwap::from_pointee(Published {
                 view: View::default(),
                 index: 0,
@@ -204,6 +209,11 @@ impl ReplicaState {
         self.is_read_only.store(is_read_only, Ordering::Relaxed);
     }
 
+    /// Keeps the HNSW graphs of vector indexes in a directory. Its parent has to exist.
+    pub fn keep_vector_indexes_in(&self, directory: PathBuf) {
+        self.vector_files.get_or_init(|| Arc::new(VectorFiles::new(directory)));
+    }
+
     pub fn published(&self) -> Arc<Published> {
         self.published.load_full()
     }
@@ -227,7 +237,7 @@ impl ReplicaState {
     /// Publishes a view and the record of outcomes. Only the state machine calls this, after each batch.
     pub fn publish(&self, view: View, index: LogIndex, outcomes: &Outcomes) {
         *self.outcomes.lock() = outcomes.clone();
-        crate::state::vector_builds::follow(&view);
+        vector_builds::follow(&view, self.vector_files.get());
         self.published.store(Arc::new(Published {
             view,
             index,

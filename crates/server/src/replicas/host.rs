@@ -62,6 +62,11 @@ impl ReplicaHost<Tokio> for DatabaseHost {
     fn create(&self, group: GroupId) -> Box<dyn StateMachine> {
         let _serving = self.serving.enter();
         let replica = ReplicaState::new();
+        if !self.config.node.data_directory.is_empty() {
+            replica.keep_vector_indexes_in(
+                [&self.config.node.data_directory, "groups", &group.to_string(), "vectors"].iter().collect(),
+            );
+        }
         self.states.lock().insert(group, Arc::clone(&replica));
         let known = self.node_context.upgrade().zip(self.record(group));
         let seed = known.and_then(|(node_context, record)| node_context.seeds.take(&record.uuid));

@@ -121,7 +121,7 @@ class Patterns(Cursor):
         that nodes and relationships alternate.
         """
         while True:
-            if self.is_op("(") and self.is_op("(", 1):
+            if self.is_op("(") and (self.is_op("(", 1) or self.is_op("=", 2)):
                 self._parenthesized(path)
             elif self.is_op("("):
                 if len(path.nodes) > len(path.relationships):

@@ -132,9 +132,11 @@ def _search(
             ]
             segment = replace(segment, steps=steps[::-1])
         segments.append(replace(segment, end=end, end_predicate=_condition(graph, bound | {end})))
-    rest = conjunction([predicate.expression for predicate in graph.predicates])
+    on_path = {slot for slot, _ in graph.paths}
+    rest = [one.expression for one in graph.predicates if not one.needs & on_path]
+    # The path is built last, because its parts only meet if all copies are equal.
     for slot, slots in graph.paths:
-        rest = rest and let(slot, p.PathBuild(slots), rest)
+        rest += [let(slot, p.PathBuild(slots), one.expression) for one in graph.predicates.about(on_path)]
     longest = [one for found in guides for one in found.longest] if len(guides) == 1 else []
     return p.StatefulShortestPath(
         source,
@@ -143,7 +145,7 @@ def _search(
         ends[-1] in bound,
         count,
         reversed=is_reversed,
-        predicate=rest,
+        predicate=conjunction(rest),
         longest=longest,
     )
 

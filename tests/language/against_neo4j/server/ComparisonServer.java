@@ -23,6 +23,7 @@ public final class ComparisonServer {
                 .setConfig(BoltConnector.advertised_address, new SocketAddress("127.0.0.1", port))
                 .setConfig(GraphDatabaseSettings.auth_enabled, false)
                 .setConfig(GraphDatabaseSettings.transaction_timeout, Duration.ofMinutes(5))
+                .setConfig(GraphDatabaseSettings.transaction_monitor_check_interval, Duration.ofMillis(100))
                 .setConfig(GraphDatabaseSettings.pagecache_memory, Long.getLong("pageCacheMiB", 64) * 1024 * 1024)
                 .build();
         service.database("neo4j").isAvailable(60_000);

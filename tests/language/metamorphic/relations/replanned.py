@@ -52,6 +52,51 @@ SHAPES = (
     ("MATCH (a:$L)", "a.$K AS x, a.$P AS y, COUNT { (a)--() } AS z ORDER BY id(a) SKIP 1 LIMIT 3"),
     ("MATCH (a:$L) WITH a, a.$K AS k ORDER BY id(a) DESC LIMIT 3", "k AS x, a.$P AS y"),
     ("MATCH (a:$L|$M) WHERE a:$M OR a.i = 1", "a.$K AS x"),
+    (
+        "MATCH p = (a:$L)$B[*$N..3]$E(b) WHERE all(r IN relationships(p) WHERE r.i <> 1)",
+        "id(b) AS x, length(p) AS y",
+    ),
+    (
+        "MATCH p = (a)$B[*$N..3]$E(b:$M) WHERE NOT any(n IN nodes(p) WHERE n.$K = $V)",
+        "id(a) AS x, length(p) AS y",
+    ),
+    (
+        "MATCH p = (a)-[:$T]-()$B[*$N..3]$E(b) WHERE none(n IN nodes(p) WHERE n:$L) AND length(p) < 3",
+        "id(b) AS x",
+    ),
+    (
+        "MATCH (c:$L) MATCH p = (a)$B[:$T*$N..3]$E(b) WHERE NOT c IN nodes(p)",
+        "id(c) AS x, count(*) AS y",
+    ),
+    (
+        "MATCH (a) ((c)$B[r]$E(d)){$N,3} (b:$M) WHERE all(n IN d WHERE n.$K <> $V)",
+        "id(a) AS x, size(r) AS y",
+    ),
+    ("MATCH (a:$L) OPTIONAL MATCH p = (a)$B[:$T*$N..4]$E(b)", "id(b) AS x, min(length(p)) AS y"),
+    ("MATCH (a:$L) OPTIONAL MATCH (a)$B[:$T|$U*2..4]$E(b)", "DISTINCT id(a) AS x, id(b) AS y"),
+    (
+        "MATCH (a) ((c)$B[:$T]$E(d) WHERE c.$K <= d.$K){$N,4} (b:$M)",
+        "DISTINCT id(a) AS x, id(b) AS y",
+    ),
+    (
+        "MATCH p = SHORTEST 2 (a:$L)$B[:$T]$E{$N,4}(b) WHERE b.$K = $V",
+        "id(a) AS x, id(b) AS y, length(p) AS z",
+    ),
+    ("MATCH (a:$L)$B[:$T]$E()$B[]$E()-[:$U]-()", "id(a) AS x, count(*) AS y"),
+    ("MATCH (a)-[]-()$B[:$T]$E(c) MATCH (c)$B[:$U]$E()", "count(*) AS x"),
+    ("MATCH (a:$L)$B[]$E(b) WITH b, a.$K AS k WHERE k = $V OR b:$M", "k AS x, b.$P AS y"),
+    ("MATCH (a) MATCH (a)$B[:$T]$E(b:$M {$K: $V})", "a.$P AS x, b.$P AS y"),
+    ("UNWIND ['$L', ['$M', '$L']] AS l MATCH (a:$(l) {$K: $V})", "l AS x, a.$P AS y"),
+    (
+        "MATCH (a:$L) WHERE any(v IN [$V, $W, null] WHERE a.$K = v) AND a.$P IS NOT NULL",
+        "a.$K AS x, a.$P AS y",
+    ),
+    ("UNWIND [0, 2, 'b', null] AS t MATCH (a:$L) WHERE a.$O < t", "t AS x, max(a.$O) AS y"),
+    ("MATCH (a:$L)$B[:$T]$E()", "min(a.$O) AS x"),
+    (
+        "MATCH ()-[s:$T]->() WITH collect(id(s)) AS l MATCH (a)$B[r]$E(b) WHERE id(r) IN l + l",
+        "a.$K AS x, b.$P AS y",
+    ),
 )
 ARROWS = (("-", "->"), ("<-", "-"), ("-", "-"))
 

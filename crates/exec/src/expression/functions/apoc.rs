@@ -9,7 +9,7 @@ use samyama_graph::{Direction, Map, NodeId, Value};
 
 use super::text::plain;
 use super::{Function, float_argument, lenient, strict, string_argument, wrong_type};
-use crate::expression::{Context, deleted_node, value_bytes};
+use crate::expression::{Context, deleted_node};
 use crate::{ExecError, Read, Side};
 
 pub(super) static FUNCTIONS: &[Function] = &[
@@ -89,9 +89,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
             .into())
     }),
     strict("apoc.text.join", 2..=2, join),
-    strict("apoc.map.frompairs", 1..=1, |a, c| {
-        // Each key is copied, also if all are one shared string.
-        c.memory.ensure(value_bytes(&a[0]))?;
+    strict("apoc.map.frompairs", 1..=1, |a, _| {
         let pair = |pair: &Value| match list("apoc.map.fromPairs", pair)? {
             [] => Err(wrong_type("apoc.map.fromPairs", "pairs of a key and a value", pair)),
             [key, rest @ ..] => Ok((key.clone(), rest.first().cloned().unwrap_or_default())),
@@ -99,9 +97,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
         let pairs: Vec<_> = list("apoc.map.fromPairs", &a[0])?.iter().map(pair).collect::<Result<_, _>>()?;
         Ok(map_of(pairs))
     }),
-    strict("apoc.map.fromlists", 2..=2, |a, c| {
-        // Each key is copied, also if all are one shared string.
-        c.memory.ensure(value_bytes(&a[0]))?;
+    strict("apoc.map.fromlists", 2..=2, |a, _| {
         let (keys, values) = (list("apoc.map.fromLists", &a[0])?, list("apoc.map.fromLists", &a[1])?);
         Ok(map_of(keys.iter().cloned().zip(values.iter().cloned())))
     }),

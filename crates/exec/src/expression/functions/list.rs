@@ -51,7 +51,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
         places.sort_unstable();
         Ok(Value::from(places.into_iter().map(|place| items[place].clone()).collect::<Vec<_>>()))
     }),
-    strict("apoc.coll.flatten", 1..=2, |a, c| {
+    strict("apoc.coll.flatten", 1..=2, |a, _| {
         let is_deep = match a.get(1) {
             None => false,
             Some(Value::Boolean(is_deep)) => *is_deep,
@@ -60,7 +60,6 @@ pub(super) static FUNCTIONS: &[Function] = &[
         let mut flat = Vec::new();
         for item in list("apoc.coll.flatten", &a[0])? {
             flatten(item, if is_deep { usize::MAX } else { 1 }, &mut flat);
-            c.memory.ensure_list(flat.len())?;
         }
         Ok(Value::from(flat))
     }),

@@ -27,7 +27,7 @@ use std::sync::LazyLock;
 use rustc_hash::FxHashMap;
 use samyama_graph::Value;
 
-use super::{Context, check_new};
+use super::{Context, check_new, value_bytes};
 use crate::ExecError;
 
 pub(crate) use self::entity::ids_in;
@@ -64,6 +64,10 @@ impl Function {
     pub(crate) fn call(&self, arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
         if self.strict && arguments.iter().any(Value::is_null) {
             return Ok(Value::Null);
+        }
+        // These functions go through whole values, in which a shared part can occur any number of times.
+        if self.name.starts_with("apoc.") && self.name != "apoc.any.property" {
+            context.memory.ensure(arguments.iter().map(value_bytes).sum())?;
         }
         let result = (self.body)(arguments, context)?;
         arguments.iter().chain([&result]).try_for_each(|value| context.check_if_long(value))?;

@@ -9,7 +9,7 @@ pub mod names;
 
 use std::sync::Arc;
 
-use samyama_graph::analyzer::{Analyzer, DEFAULT_ANALYZER};
+use samyama_graph::fulltext::{Analyzer, DEFAULT_ANALYZER};
 use samyama_graph::{
     ConstraintDefinition, ConstraintKind, Effect, EntityKind, Graph, IndexDefinition, IndexKind, KeyId,
     Similarity, Value,

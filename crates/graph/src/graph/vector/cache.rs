@@ -6,8 +6,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 
+use samyama_bytes::FormatError;
+
 use super::hnsw::Hnsw;
 use super::{APPROXIMATE_MIN, Vector};
+use crate::IndexId;
 use crate::schema::Similarity;
 
 /// The vectors of one length in an index, by the id of their entity.
@@ -18,16 +21,21 @@ pub(super) type Vectors = OrdMap<u64, Vector>;
 const STEP_CHANGES_MIN: usize = 1_024;
 const STEPS_PER_BUILD_MAX: usize = 64;
 
+/// A complete graph is saved again when this fraction of it has changed, and one that is being built at the second fraction.
+const UNSAVED_DIVISORS: (usize, usize) = (50, 4);
+
 /// An HNSW graph together with the vectors that it contains.
 #[derive(Clone)]
 pub(super) struct Built {
     pub(super) hnsw: Hnsw,
     pub(super) vectors: Vectors,
+    /// How many changes it has taken over, with those of the graphs that it has replaced.
+    changes: usize,
 }
 
 impl Built {
     fn new(similarity: Similarity) -> Self {
-        Built { hnsw: Hnsw::new(similarity), vectors: Vectors::new() }
+        Built { hnsw: Hnsw::new(similarity), vectors: Vectors::new(), changes: 0 }
     }
 
     /// Takes over some of the changes that lead to `wanted`. Returns true if these were all.
@@ -35,6 +43,7 @@ impl Built {
         let before = self.vectors.clone();
         let mut changes = before.diff(wanted);
         for change in changes.by_ref().take(STEP_CHANGES_MIN.max(wanted.len() / STEPS_PER_BUILD_MAX)) {
+            self.changes += 1;
             match change {
                 DiffItem::Add(id, vector) | DiffItem::Update { new: (id, vector), .. } => {
                     self.hnsw.insert(*id, vector);
@@ -65,6 +74,8 @@ struct CacheState {
     /// The oldest transaction number whose vectors may be missing in `built`. None if none are missing.
     behind_since: Option<u64>,
     has_builder: bool,
+    /// `Built::changes` when the graph was last saved or loaded.
+    saved_changes: usize,
 }
 
 /// Its lock is only held to copy or exchange pointers.
@@ -84,10 +95,12 @@ impl Cache {
     pub(super) fn request(
         self: &Arc<Self>,
         vectors: &Vectors,
+        space: (IndexId, usize),
         transaction: u64,
         similarity: Similarity,
     ) -> Option<HnswBuilder> {
         let mut state = self.lock();
+        state.wanted_at = transaction;
         // An HNSW graph is kept down to half of the size at which it is built, so that an index of about that
         // size is not built again and again.
         let len_min = if state.wanted.is_empty() { APPROXIMATE_MIN } else { APPROXIMATE_MIN / 2 };
@@ -96,11 +109,15 @@ impl Cache {
             return None;
         }
         let _before = std::mem::replace(&mut state.wanted, wanted);
-        state.wanted_at = transaction;
         state.behind_since.get_or_insert(transaction);
         let had_builder = std::mem::replace(&mut state.has_builder, true);
         drop(state);
-        (!had_builder).then(|| HnswBuilder { cache: Arc::downgrade(self), similarity, replacement: None })
+        (!had_builder).then(|| HnswBuilder {
+            cache: Arc::downgrade(self),
+            space,
+            similarity,
+            replacement: None,
+        })
     }
 
     /// Returns how many committed vectors a builder has yet to add. That is 0 once it has reached `transaction`.
@@ -131,12 +148,50 @@ pub enum BuildProgress {
 /// Brings one HNSW graph up to date. Its owner calls [`HnswBuilder::step`] on a thread that nobody waits for.
 pub struct HnswBuilder {
     cache: Weak<Cache>,
+    /// The index, and the length of the vectors.
+    pub space: (IndexId, usize),
     similarity: Similarity,
     /// A new HNSW graph, which replaces one with many vacant points when it is complete.
     replacement: Option<Built>,
 }
 
 impl HnswBuilder {
+    /// Returns the number of the newest committed transaction, if nothing has been built or loaded yet.
+    pub fn unbuilt_at(&self) -> Option<u64> {
+        let cache = self.cache.upgrade()?;
+        let state = cache.lock();
+        state.built.is_none().then_some(state.wanted_at)
+    }
+
+    /// Goes on from an HNSW graph that [`HnswBuilder::save`] has encoded at any time.
+    ///
+    /// # Errors
+    /// The bytes are damaged, or most vectors are others by now.
+    pub fn load(&mut self, bytes: &[u8]) -> Result<(), FormatError> {
+        let Some(cache) = self.cache.upgrade() else { return Ok(()) };
+        let wanted = cache.lock().wanted.clone();
+        let (hnsw, mut vectors) = (Hnsw::decode(bytes, self.similarity, &wanted)?, wanted.clone());
+        wanted.keys().filter(|id| !hnsw.contains(**id)).for_each(|id| drop(vectors.remove(id)));
+        cache.lock().built = Some(Arc::new(Built { hnsw, vectors, changes: 0 }));
+        Ok(())
+    }
+
+    /// Encodes the HNSW graph if enough of it has changed since the last time. Also returns a transaction number that none of its vectors is newer than.
+    pub fn save(&mut self) -> Option<(u64, Vec<u8>)> {
+        let cache = self.cache.upgrade()?;
+        let mut state = cache.lock();
+        let divisor = if state.behind_since.is_none() { UNSAVED_DIVISORS.0 } else { UNSAVED_DIVISORS.1 };
+        let built = state
+            .built
+            .clone()
+            .filter(|built| built.changes.abs_diff(state.saved_changes) > state.wanted.len() / divisor)?;
+        state.saved_changes = built.changes;
+        let (transaction, mut bytes) = (state.wanted_at, Vec::new());
+        drop(state);
+        built.hnsw.encode(&mut bytes);
+        Some((transaction, bytes))
+    }
+
     /// Does a part of the work, and makes the result available to searches.
     pub fn step(&mut self) -> BuildProgress {
         let Some(cache) = self.cache.upgrade() else { return BuildProgress::Finished };
@@ -174,6 +229,7 @@ impl HnswBuilder {
             // If writes never let the builder catch up, the replacement is never complete. It is taken
             // nevertheless when it has many vacant points itself, so that the memory stays bounded.
             if is_ready || replacement.hnsw.needs_rebuild() {
+                replacement.changes += built.changes;
                 return (replacement, is_ready);
             }
             self.replacement = Some(replacement);

@@ -166,8 +166,13 @@ impl Graph {
     pub fn request_vector_builds(&self) -> Vec<HnswBuilder> {
         let mut builders = Vec::new();
         for index in self.vectors.all() {
-            for Space { vectors, cache } in index.spaces.values() {
-                builders.extend(cache.request(vectors, self.transaction_number(), index.similarity));
+            for (length, Space { vectors, cache }) in &index.spaces {
+                builders.extend(cache.request(
+                    vectors,
+                    (index.id, *length),
+                    self.transaction_number(),
+                    index.similarity,
+                ));
             }
         }
         builders

@@ -178,3 +178,30 @@ fn an_index_has_one_builder_from_the_threshold_on_until_it_is_dropped() {
     apply(&mut draft, [Effect::DropIndex { name: "v".into() }]);
     assert_eq!(second.step(), BuildProgress::Finished);
 }
+
+#[test]
+fn a_saved_graph_serves_at_once_whatever_has_changed_since() {
+    let mut draft = indexed(Similarity::Cosine, |id| point(id, -0.5));
+    let mut builder = draft.request_vector_builds().pop().unwrap();
+    while builder.step() == BuildProgress::Behind {}
+    let (_, saved) = builder.save().unwrap();
+    assert!(builder.save().is_none());
+    apply(
+        &mut draft,
+        (0..LEN)
+            .step_by(50)
+            .map(|id| set(id, if id % 100 == 0 { Value::Null } else { point(id + LEN, -0.5) })),
+    );
+    let mut bytes = Vec::new();
+    crate::write_snapshot(&draft.freeze(), &mut bytes).unwrap();
+    assert!(bytes.len() < LEN as usize * 18 * 5, "a number takes four bytes");
+    let view = read_snapshot(&mut &bytes[..]).unwrap();
+    let mut builder = view.request_vector_builds().pop().unwrap();
+    assert!(builder.load(&saved[..saved.len() - 1]).is_err());
+    builder.load(&saved).unwrap();
+    assert!(check(&view, -0.5, |_| true) < LEN / 10);
+    assert_eq!(builder.step(), BuildProgress::CaughtUp);
+    assert!(check(&view, -0.5, |_| true) < LEN / 10);
+    let other = indexed(Similarity::Cosine, |id| point(id + 1, -0.5));
+    assert!(other.request_vector_builds()[0].load(&saved).is_err());
+}

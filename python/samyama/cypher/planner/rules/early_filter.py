@@ -7,7 +7,7 @@ matter.
 The rule does not apply
 
 - across OPTIONAL MATCH, aggregates, SKIP, LIMIT, or anything that writes,
-- to a MATCH with shortest paths, where a predicate changes which paths are chosen,
+- to a MATCH with ``shortestPath()``, where a predicate changes which paths are chosen,
 - to predicates that compute something, because that can fail for a row that would never have reached them,
 - to MATCH clauses that can find the same relationship, which a single clause must not.
 """
@@ -92,9 +92,7 @@ def _all(conditions: list[ast.Expr]) -> ast.Expr | None:
 
 def _is_plain_match(clause: ast.Clause) -> TypeGuard[ast.Match]:
     return isinstance(clause, ast.Match) and not (
-        clause.optional
-        or clause.hints
-        or any(path.shortest or path.selector for path in clause.paths)
+        clause.optional or clause.hints or any(path.shortest for path in clause.paths)
     )
 
 

@@ -6,6 +6,8 @@
 //! Entities with equal vectors share one point, because many equal points would only link to each other. A point
 //! whose entities were all removed is vacant: searches still pass through it.
 
+mod codec;
+
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 

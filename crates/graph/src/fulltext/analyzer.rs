@@ -8,12 +8,13 @@ use std::sync::LazyLock;
 use frostem::{Algorithm, Stemmer};
 use rustc_hash::FxHashSet;
 use unicode_normalization::UnicodeNormalization;
-use unicode_normalization::char::is_combining_mark;
+
+use super::tokenizer;
 
 pub const DEFAULT_ANALYZER: &str = "standard-no-stop-words";
 
-/// Longer words are not stemmed, because the time for that can grow with the square of the length.
-const STEMMED_BYTES_MAX: usize = 255;
+/// The analyzer `keyword` keeps only so much of a text. Lucene refuses a longer one.
+const TERM_BYTES_MAX: usize = 32_766;
 
 /// Lucene's English stop words.
 const ENGLISH_STOP_WORDS: &[&str] = &[
@@ -21,6 +22,10 @@ const ENGLISH_STOP_WORDS: &[&str] = &[
     "not", "of", "on", "or", "such", "that", "the", "their", "then", "there", "these", "they", "this", "to",
     "was", "will", "with",
 ];
+
+static CJK_STOP_WORDS: LazyLock<Vec<&str>> = LazyLock::new(|| {
+    ENGLISH_STOP_WORDS.iter().copied().filter(|word| *word != "an").chain(["s", "t", "www"]).collect()
+});
 
 /// The articles and pronouns that French and Italian join to the next word with an apostrophe.
 const ELIDED: &[&str] = &[
@@ -58,6 +63,7 @@ enum Method {
     Letters,
     Standard,
     Folding,
+    Bigrams,
     Stemming(Algorithm),
 }
 
@@ -71,6 +77,7 @@ pub struct Analyzer {
 static ANALYZERS: LazyLock<Vec<Analyzer>> = LazyLock::new(|| {
     let plain = [
         ("keyword", &[][..], Method::Whole),
+        ("cjk", &CJK_STOP_WORDS, Method::Bigrams),
         ("simple", &[], Method::Letters),
         ("standard", ENGLISH_STOP_WORDS, Method::Standard),
         ("standard-folding", ENGLISH_STOP_WORDS, Method::Folding),
@@ -104,13 +111,21 @@ impl Analyzer {
         Self::all().iter().find(|analyzer| analyzer.name == name)
     }
 
+    /// An analyzer that only a later version knows is replaced by the default one.
+    pub(crate) fn named_or_default(name: &str) -> &'static Analyzer {
+        Self::named(name).unwrap_or_else(|| Self::named_or_default(DEFAULT_ANALYZER))
+    }
+
     pub fn description(&self) -> String {
         let words = match self.method {
             Method::Whole => "The whole text as one word".into(),
             Method::Whitespace => "What stands between blanks, as it is".into(),
             Method::Letters => "Runs of letters, in lower case".into(),
-            Method::Standard => "Runs of letters and digits, in lower case".into(),
-            Method::Folding => "Runs of letters and digits, in lower case, without accents".into(),
+            Method::Bigrams => {
+                "Pairs of Chinese, Japanese and Korean letters, and other words in lower case".into()
+            }
+            Method::Standard => "The words of Unicode, in lower case".into(),
+            Method::Folding => "The words of Unicode, in lower case, without accents".into(),
             Method::Stemming(language) => format!("The stems of {language:?} words"),
         };
         let stop_words = if self.stop_words.is_empty() { "" } else { ", without stop words" };
@@ -120,7 +135,10 @@ impl Analyzer {
     /// Changes case and accents as in the words of the index, but neither splits nor stems the text. Wildcards,
     /// fuzzy words and the ends of ranges are searched in this form.
     pub fn normalize(&self, text: &str) -> String {
-        let lower = |text: &str| text.chars().flat_map(char::to_lowercase).collect::<String>();
+        // Each character stays one, as in Java: İ becomes i.
+        let lower = |text: &str| {
+            text.chars().filter_map(|character| character.to_lowercase().next()).collect::<String>()
+        };
         match self.method {
             Method::Whole | Method::Whitespace => text.to_owned(),
             Method::Stemming(Algorithm::Turkish) => {
@@ -128,22 +146,29 @@ impl Analyzer {
             }
             _ if text.is_ascii() => text.to_ascii_lowercase(),
             Method::Letters | Method::Standard => lower(text),
+            Method::Bigrams => lower(&usual_width(text)),
             Method::Folding => fold(&lower(text)),
-            Method::Stemming(_) => text.to_lowercase().replace('’', "'").nfc().collect(),
+            Method::Stemming(_) => text.replace('İ', "i").to_lowercase().replace('’', "'").nfc().collect(),
         }
     }
 
-    pub fn words(&self, text: &str) -> Vec<String> {
-        let pieces = match self.method {
-            Method::Whole => vec![text],
-            Method::Whitespace => text.split_whitespace().collect(),
-            Method::Letters => runs(text, char::is_alphabetic),
-            Method::Standard => runs(text, char::is_alphanumeric),
-            Method::Folding | Method::Stemming(_) => {
-                runs(text, |c| c.is_alphanumeric() || is_combining_mark(c))
-            }
+    /// Calls `emit` with each term of a text and its position. A stop word has a position too. Returns the number of positions.
+    pub fn analyze(&self, text: &str, emit: &mut dyn FnMut(&str, u32)) -> u32 {
+        let mut position = 0;
+        let token = &mut |token: &str| {
+            self.word(token).filter(|term| !term.is_empty()).inspect(|term| emit(term, position));
+            position += 1;
         };
-        pieces.into_iter().filter_map(|piece| self.word(piece)).collect()
+        match self.method {
+            Method::Whole => token(&text[..text.floor_char_boundary(TERM_BYTES_MAX)]),
+            Method::Whitespace => text.split_whitespace().for_each(|run| tokenizer::cut(run, token)),
+            Method::Letters => text
+                .split(|character: char| !character.is_alphabetic())
+                .for_each(|run| tokenizer::cut(run, token)),
+            Method::Bigrams => tokenizer::bigrams(&usual_width(text), token),
+            Method::Standard | Method::Folding | Method::Stemming(_) => tokenizer::standard(text, token),
+        }
+        position
     }
 
     /// Returns None for a stop word.
@@ -162,9 +187,6 @@ impl Analyzer {
 }
 
 fn stem(language: Algorithm, word: &str) -> String {
-    if word.len() > STEMMED_BYTES_MAX {
-        return word.to_owned();
-    }
     let stem = Stemmer::new(language).stem(word);
     if stem.is_empty() { word.to_owned() } else { stem.into_owned() }
 }
@@ -190,33 +212,41 @@ fn fold(text: &str) -> String {
     folded.nfc().collect()
 }
 
-/// Splits a text into runs of characters for which `belongs` is true. An ideograph is a word of its own. An
-/// apostrophe or underscore inside a word is part of the word.
-fn runs(text: &str, belongs: impl Fn(char) -> bool) -> Vec<&str> {
-    let (mut words, mut start) = (Vec::new(), None);
-    for (at, character) in text.char_indices() {
-        let end = at + character.len_utf8();
-        let is_ideograph =
-            matches!(character, '\u{3040}'..='\u{30FF}' | '\u{3400}'..='\u{9FFF}' | '\u{F900}'..='\u{FAFF}');
-        let joins =
-            matches!(character, '\'' | '’' | '_') && start.is_some() && text[end..].starts_with(&belongs);
-        if (belongs(character) || joins) && !is_ideograph {
-            start.get_or_insert(at);
-            continue;
-        }
-        words.extend(start.take().map(|start| &text[start..at]));
-        if is_ideograph {
-            words.push(&text[at..end]);
+/// Replaces the Latin letters of full width and the Katakana of half width.
+fn usual_width(text: &str) -> String {
+    let mut result = String::with_capacity(text.len());
+    for character in text.chars() {
+        if matches!(character, '\u{FF01}'..='\u{FF9F}') {
+            result.extend(character.nfkd())
+        } else {
+            result.push(character)
         }
     }
-    words.extend(start.map(|start| &text[start..]));
-    words
+    result.nfc().collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fulltext::words;
+
+    fn words(analyzer: &str, text: &str) -> Vec<String> {
+        let mut words = Vec::new();
+        Analyzer::named_or_default(analyzer).analyze(text, &mut |word, _| words.push(word.to_owned()));
+        words
+    }
+
+    #[test]
+    fn texts_are_cut_into_words() {
+        assert_eq!(
+            words(DEFAULT_ANALYZER, "The brown-Fox's 2nd report.pdf, İzmir"),
+            ["the", "brown", "fox's", "2nd", "report.pdf", "izmir"]
+        );
+        assert_eq!(words("standard", "The end of 東京"), ["end", "東", "京"]);
+        assert_eq!(words("cjk", "東京都 Ｔower 山"), ["東京", "京都", "tower", "山"]);
+        assert_eq!(words("whitespace", " A  b-c "), ["A", "b-c"]);
+        assert_eq!(words("keyword", "A b"), ["A b"]);
+        assert_eq!(words("simple", "a1b"), ["a", "b"]);
+    }
 
     #[test]
     fn two_forms_of_a_word_become_the_same_word() {
@@ -262,7 +292,7 @@ mod tests {
             for _ in 0..3_000 {
                 let word: String = (0..=below(9)).map(|_| letters[below(letters.len())]).collect();
                 assert!(
-                    std::panic::catch_unwind(|| analyzer.words(&word)).is_ok(),
+                    std::panic::catch_unwind(|| words(analyzer.name, &word)).is_ok(),
                     "{}: {word}",
                     analyzer.name
                 );

@@ -1,0 +1,218 @@
+//! The inverted index of one field: a persistent ordered set of blocks of postings.
+
+use std::collections::HashMap;
+
+use super::postings::{BlockWriter, Posting, PostingBlock, encode_positions, head_of, norm_of_length};
+use super::{Analyzer, texts};
+use crate::Value;
+use crate::store::sorted_set::{Items, SortedSet};
+
+/// No analyzer makes this term. Each entity with a text has it, and its only position is the number of other terms.
+pub(super) const LENGTH_TERM: &str = "";
+
+pub(super) type Blocks<'a> = Items<'a, PostingBlock, 31>;
+
+#[derive(Clone)]
+pub(crate) struct InvertedIndex {
+    analyzer: &'static Analyzer,
+    blocks: SortedSet<PostingBlock, 31>,
+    pub(super) statistics: FieldStatistics,
+    pub(crate) memory_bytes: u64,
+}
+
+/// How many entities have terms in a field, and how many terms these are.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct FieldStatistics {
+    pub entities: u64,
+    pub terms: u64,
+}
+
+/// Numbers the terms of texts. Users choose the terms, so the map has the standard hash, which resists collisions.
+#[derive(Default)]
+struct Vocabulary {
+    numbers: HashMap<Box<str>, usize>,
+    terms: Vec<Box<str>>,
+}
+
+impl FieldStatistics {
+    pub(super) fn add(&mut self, length: u32, sign: i64) {
+        self.entities = self.entities.wrapping_add_signed(sign * i64::from(length > 0));
+        self.terms = self.terms.wrapping_add_signed(sign * i64::from(length));
+    }
+}
+
+impl Vocabulary {
+    fn number(&mut self, term: &str) -> u32 {
+        if let Some(number) = self.numbers.get(term) {
+            return *number as u32;
+        }
+        self.numbers.insert(term.into(), self.terms.len());
+        self.terms.push(term.into());
+        self.terms.len() as u32 - 1
+    }
+
+    /// Calls `visit` with the number, the text, the norm and the encoded positions of each different term of a value. Returns its length.
+    fn analyze(
+        &mut self,
+        analyzer: &Analyzer,
+        value: &Value,
+        mut visit: impl FnMut(usize, &[u8], u8, &[u8]),
+    ) -> u32 {
+        let (mut occurrences, mut first, mut encoded) = (Vec::new(), 0, Vec::new());
+        for text in texts(value) {
+            first += analyzer
+                .analyze(text, &mut |term, position| occurrences.push((self.number(term), first + position)));
+        }
+        let length = occurrences.len() as u32;
+        occurrences.push((self.number(LENGTH_TERM), length));
+        occurrences.sort_unstable();
+        for same in occurrences.chunk_by(|a, b| a.0 == b.0) {
+            encoded.clear();
+            encode_positions(same.iter().map(|(_, position)| *position), &mut encoded);
+            visit(
+                same[0].0 as usize,
+                self.terms[same[0].0 as usize].as_bytes(),
+                norm_of_length(length),
+                &encoded,
+            );
+        }
+        length
+    }
+}
+
+impl InvertedIndex {
+    /// Builds the index of values that have texts, in the order of their entities.
+    pub(crate) fn build<'v>(
+        analyzer: &'static Analyzer,
+        values: impl Iterator<Item = (u64, &'v Value)>,
+    ) -> Self {
+        let (mut vocabulary, mut statistics) = (Vocabulary::default(), FieldStatistics::default());
+        let (mut writers, mut blocks) = (Vec::new(), Vec::new());
+        for (id, value) in values {
+            let length = vocabulary.analyze(analyzer, value, |number, term, norm, positions| {
+                writers.resize_with(writers.len().max(number + 1), BlockWriter::default);
+                if writers[number].is_full() {
+                    blocks.extend(writers[number].finish(term, id as u32 - 1));
+                }
+                writers[number].push(id as u32, norm, positions);
+            });
+            statistics.add(length, 1);
+        }
+        drop(vocabulary.numbers);
+        blocks.extend(
+            writers
+                .into_iter()
+                .zip(vocabulary.terms)
+                .filter_map(|(mut writer, term)| writer.finish(term.as_bytes(), u32::MAX)),
+        );
+        blocks.sort_unstable();
+        let memory_bytes = blocks.iter().map(PostingBlock::memory_bytes).sum();
+        Self { analyzer, blocks: SortedSet::from_sorted(blocks), statistics, memory_bytes }
+    }
+
+    /// Adds the value of an entity, or removes the one that was added.
+    pub(crate) fn update(&mut self, id: u64, value: &Value, is_added: bool) {
+        let mut writer = BlockWriter::default();
+        let length = Vocabulary::default().analyze(self.analyzer, value, |_, term, norm, positions| {
+            self.rewrite(term, id as u32, is_added.then_some((norm, positions)), &mut writer);
+        });
+        self.statistics.add(length, if is_added { 1 } else { -1 });
+    }
+
+    /// Replaces the block to which an entity belongs by one with the new posting, or without the entity.
+    fn rewrite(&mut self, term: &[u8], id: u32, new: Option<(u8, &[u8])>, writer: &mut BlockWriter) {
+        let old = self.blocks_from(term, id).next().filter(|block| block.term() == term).cloned();
+        if let Some(old) = &old {
+            self.blocks.remove(old);
+            self.memory_bytes -= old.memory_bytes();
+        }
+        let mut postings: Vec<_> =
+            old.as_ref().map_or_else(Vec::new, |old| old.postings().map(content).collect());
+        let at = postings.partition_point(|(other, ..)| *other < id);
+        let id_max = old.as_ref().map_or(u32::MAX, |old| old.id_max);
+        // New ids ascend, so the last block of a term is left full. Any other one is split in the middle.
+        let is_appended = at == postings.len() && id_max == u32::MAX;
+        let middle = old
+            .as_ref()
+            .filter(|old| new.is_some() && !is_appended && BlockWriter::overflows(old))
+            .map(|old| old.len().div_ceil(2));
+        match new {
+            Some((norm, positions)) => postings.insert(at, (id, norm, positions)),
+            None => assert_eq!(postings.remove(at).0, id, "a full-text index lacks a term of an entity"),
+        }
+        for (at, (id, norm, positions)) in postings.into_iter().enumerate() {
+            if writer.is_full() || Some(at) == middle {
+                self.insert(writer.finish(term, id - 1));
+            }
+            writer.push(id, norm, positions);
+        }
+        self.insert(writer.finish(term, id_max));
+    }
+
+    fn insert(&mut self, block: Option<PostingBlock>) {
+        if let Some(block) = block {
+            self.memory_bytes += block.memory_bytes();
+            self.blocks.insert(block);
+        }
+    }
+
+    /// Yields all blocks from the one on to which this term and this entity belong.
+    pub(super) fn blocks_from(&self, term: &[u8], id: u32) -> Blocks<'_> {
+        let head = head_of(term);
+        self.blocks.after(|block| block.compare_term(head, term).then(block.id_max.cmp(&id)).is_lt())
+    }
+
+    fn all(&self) -> impl Iterator<Item = (&[u8], (u32, u8, &[u8]))> {
+        self.blocks_from(&[], 0)
+            .flat_map(|block| block.postings().map(|posting| (block.term(), content(posting))))
+    }
+}
+
+fn content(posting: Posting<'_>) -> (u32, u8, &[u8]) {
+    (posting.id(), posting.norm(), posting.encoded_positions())
+}
+
+/// How the postings are divided into blocks depends on the order of the changes, and does not matter.
+impl PartialEq for InvertedIndex {
+    fn eq(&self, other: &Self) -> bool {
+        self.statistics == other.statistics && self.all().eq(other.all())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::fulltext::length_of_norm;
+
+    #[test]
+    fn changes_in_any_order_give_the_index_of_a_build() {
+        let (analyzer, mut model) = (Analyzer::named_or_default("whitespace"), BTreeMap::new());
+        let mut index = InvertedIndex::build(analyzer, std::iter::empty());
+        for round in 0..3_000_u64 {
+            let id = round * round % 701;
+            let text = format!(
+                "all w{} a_long_term{} {}",
+                round % 3,
+                round % 50,
+                "x ".repeat([0, 1, 300, 70_000][(round % 3 + u64::from(round == 2_999)) as usize])
+            );
+            model.remove(&id).inspect(|old| index.update(id, old, false));
+            if round % 4 > 0 {
+                index.update(id, model.entry(id).or_insert(Value::from(text)), true);
+            }
+        }
+        assert!(index == InvertedIndex::build(analyzer, model.iter().map(|(id, value)| (*id, value))));
+        model.iter().for_each(|(id, value)| index.update(*id, value, false));
+        assert_eq!((index.memory_bytes, index.statistics), (0, FieldStatistics::default()));
+    }
+
+    #[test]
+    fn lengths_are_rounded_as_in_lucene() {
+        assert_eq!(
+            [0, 39, 41, 57, 100, 1_000].map(|length| length_of_norm(norm_of_length(length))),
+            [0, 39, 40, 56, 96, 984]
+        );
+    }
+}

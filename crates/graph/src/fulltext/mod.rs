@@ -1,0 +1,25 @@
+//! The content of full-text indexes (decision 0129).
+//!
+//! Each property key of an index is a *field* with an inverted index of its own. That is a persistent value like the rest of the
+//! graph, so every view and every transaction searches exactly its own texts, with exact statistics.
+
+mod analyzer;
+mod inverted;
+mod postings;
+mod reader;
+mod tokenizer;
+
+use std::sync::Arc;
+
+pub use self::analyzer::{Analyzer, DEFAULT_ANALYZER};
+pub use self::inverted::FieldStatistics;
+pub(crate) use self::inverted::InvertedIndex;
+pub use self::postings::{Posting, length_of_norm};
+pub use self::reader::{FieldReader, PostingList, TermCursor};
+use crate::Value;
+
+/// Yields the value itself if it is a string, or all strings in it if it is a list.
+pub(crate) fn texts(value: &Value) -> impl Iterator<Item = &Arc<str>> {
+    let items = if let Value::List(items) = value { &items[..] } else { std::slice::from_ref(value) };
+    items.iter().filter_map(|item| if let Value::String(text) = item { Some(text) } else { None })
+}

@@ -1,0 +1,225 @@
+//! A block of postings: some of the entities that contain one term, in ascending order. It is one allocation, and never changes.
+//!
+//! It has the term, then eight bytes for each entity, then the positions of all of them as differences of variable length.
+
+use std::cmp::Ordering;
+use std::sync::Arc;
+
+use samyama_bytes::{ReadBytes, WriteBytes};
+
+/// A change copies one block, so these bound its cost. The last posting of a block may have any number of positions.
+const POSTINGS_MAX: usize = 96;
+const POSITION_BYTES_MAX: usize = 1_024;
+/// A greater frequency is found by counting the positions.
+const STORED_FREQUENCY_MAX: u8 = u8::MAX;
+/// Lengths up to this one are their own norms.
+const EXACT_LENGTHS: u32 = 24;
+
+/// The id as a u32, the norm, the frequency, and the offset of the positions as a u16.
+type PostingRecord = [u8; 8];
+
+/// Blocks are ordered by their terms, and then by `id_max`.
+#[derive(Clone, Default)]
+pub(super) struct PostingBlock {
+    /// The first bytes of the term decide most comparisons without a cache miss.
+    head: u64,
+    /// Greater ids belong to a later block.
+    pub(super) id_max: u32,
+    term_bytes: u16,
+    len: u16,
+    data: Option<Arc<[u8]>>,
+}
+
+/// The occurrences of a term in one field of one entity.
+#[derive(Clone, Copy)]
+pub struct Posting<'a> {
+    record: PostingRecord,
+    block: &'a PostingBlock,
+    at: usize,
+}
+
+/// Collects the postings of one block.
+#[derive(Default)]
+pub(super) struct BlockWriter {
+    records: Vec<PostingRecord>,
+    positions: Vec<u8>,
+}
+
+/// Rounds the number of terms in a field down to four significant bits. Lucene does the same, and the scores should agree.
+pub(super) fn norm_of_length(length: u32) -> u8 {
+    let rest = length.min(1 << 30).saturating_sub(EXACT_LENGTHS);
+    let shift = (u32::BITS - rest.leading_zeros()).saturating_sub(4);
+    (length.min(EXACT_LENGTHS) + 8 * shift + (rest >> shift)) as u8
+}
+
+pub const fn length_of_norm(norm: u8) -> u32 {
+    match (norm as u32).checked_sub(EXACT_LENGTHS) {
+        Some(rest @ 16..) => EXACT_LENGTHS + ((8 + rest % 8) << (rest / 8 - 1)),
+        _ => norm as u32,
+    }
+}
+
+pub(super) fn head_of(term: &[u8]) -> u64 {
+    u64::from_be_bytes(std::array::from_fn(|at| term.get(at).copied().unwrap_or(0)))
+}
+
+/// Encodes ascending positions.
+pub(super) fn encode_positions(positions: impl Iterator<Item = u32>, out: &mut Vec<u8>) {
+    let mut last = 0;
+    positions.for_each(|position| out.put_uint((position - std::mem::replace(&mut last, position)).into()));
+}
+
+fn count_positions(encoded: &[u8]) -> usize {
+    encoded.iter().filter(|byte| **byte < 0x80).count()
+}
+
+impl PostingBlock {
+    #[inline]
+    fn data(&self) -> &[u8] {
+        self.data.as_deref().unwrap_or_default()
+    }
+
+    #[inline]
+    pub(super) fn term(&self) -> &[u8] {
+        &self.data()[..self.term_bytes.into()]
+    }
+
+    /// Compares the term of this block with another one, of which `head` is the [`head_of`].
+    #[inline]
+    pub(super) fn compare_term(&self, head: u64, term: &[u8]) -> Ordering {
+        let by_rest = || {
+            if term.len() < size_of::<u64>() {
+                usize::from(self.term_bytes).cmp(&term.len())
+            } else {
+                self.term().cmp(term)
+            }
+        };
+        self.head.cmp(&head).then_with(by_rest)
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.len.into()
+    }
+
+    pub(super) fn memory_bytes(&self) -> u64 {
+        (2 * size_of::<Self>() + self.data().len()) as u64
+    }
+
+    #[inline]
+    fn parts(&self) -> (&[PostingRecord], &[u8]) {
+        let (records, positions) =
+            self.data()[self.term_bytes.into()..].split_at(self.len() * size_of::<PostingRecord>());
+        (records.as_chunks().0, positions)
+    }
+
+    #[inline]
+    pub(super) fn postings(&self) -> impl Iterator<Item = Posting<'_>> {
+        self.parts().0.iter().enumerate().map(|(at, record)| Posting { record: *record, block: self, at })
+    }
+
+    /// Returns the posting of an entity. The search begins at `at`, and moves that past all smaller ids.
+    #[inline]
+    pub(super) fn seek(&self, id: u32, at: &mut usize) -> Option<Posting<'_>> {
+        let records = self.parts().0;
+        *at += records[*at..].iter().take_while(|record| (u64::from_le_bytes(**record) as u32) < id).count();
+        Some(Posting { record: *records.get(*at)?, block: self, at: *at }).filter(|found| found.id() == id)
+    }
+}
+
+impl Ord for PostingBlock {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.head
+            .cmp(&other.head)
+            .then_with(|| self.compare_term(other.head, other.term()))
+            .then(self.id_max.cmp(&other.id_max))
+    }
+}
+
+impl PartialOrd for PostingBlock {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for PostingBlock {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for PostingBlock {}
+
+impl<'a> Posting<'a> {
+    #[inline]
+    pub fn id(self) -> u32 {
+        u64::from_le_bytes(self.record) as u32
+    }
+
+    /// Returns the rounded length of the field; see [`length_of_norm`].
+    #[inline]
+    pub fn norm(self) -> u8 {
+        self.record[4]
+    }
+
+    #[inline]
+    pub fn frequency(self) -> u32 {
+        match self.record[5] {
+            STORED_FREQUENCY_MAX => count_positions(self.encoded_positions()) as u32,
+            frequency => frequency.into(),
+        }
+    }
+
+    #[inline]
+    pub fn positions(self) -> impl Iterator<Item = u32> + 'a {
+        let (mut rest, mut position) = (self.encoded_positions(), 0);
+        std::iter::from_fn(move || {
+            rest.first()?;
+            position += rest.take_uint().ok()? as u32;
+            Some(position)
+        })
+    }
+
+    #[inline]
+    pub(super) fn encoded_positions(self) -> &'a [u8] {
+        let ((records, positions), offset) =
+            (self.block.parts(), |record: &PostingRecord| (u64::from_le_bytes(*record) >> 48) as usize);
+        &positions[offset(&self.record)..records.get(self.at + 1).map_or(positions.len(), offset)]
+    }
+}
+
+impl BlockWriter {
+    pub(super) fn is_full(&self) -> bool {
+        self.records.len() >= POSTINGS_MAX || self.positions.len() >= POSITION_BYTES_MAX
+    }
+
+    /// Returns whether a block has to be split for one more posting.
+    pub(super) fn overflows(block: &PostingBlock) -> bool {
+        block.len() >= POSTINGS_MAX || block.parts().1.len() >= POSITION_BYTES_MAX
+    }
+
+    /// The writer must not be full.
+    pub(super) fn push(&mut self, id: u32, norm: u8, positions: &[u8]) {
+        let frequency = count_positions(positions).min(STORED_FREQUENCY_MAX.into()) as u64;
+        self.records.push(
+            (u64::from(id) | u64::from(norm) << 32 | frequency << 40 | (self.positions.len() as u64) << 48)
+                .to_le_bytes(),
+        );
+        self.positions.extend_from_slice(positions);
+    }
+
+    /// Returns the block, unless it would be empty, and begins a new one.
+    pub(super) fn finish(&mut self, term: &[u8], id_max: u32) -> Option<PostingBlock> {
+        self.records.first()?;
+        let data = Some([term, self.records.as_flattened(), &self.positions].concat().into());
+        let block = PostingBlock {
+            head: head_of(term),
+            id_max,
+            term_bytes: term.len() as u16,
+            len: self.records.len() as u16,
+            data,
+        };
+        self.records.clear();
+        self.positions.clear();
+        Some(block)
+    }
+}

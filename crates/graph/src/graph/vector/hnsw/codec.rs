@@ -1,0 +1,89 @@
+//! Encodes the links of an HNSW graph (`docs/format/vector_cache.md`). The vectors are not encoded, because the graph has them.
+
+use imbl::OrdMap;
+use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
+use smallvec::SmallVec;
+
+use super::{Hnsw, LINKS_MAX, Links, top_layer};
+use crate::graph::vector::numbers::{Quantized, Vector};
+use crate::schema::Similarity;
+
+fn checksum(vector: &Vector) -> u32 {
+    crc32c::crc32c(&vector.numbers().iter().flat_map(|number| number.to_le_bytes()).collect::<Vec<_>>())
+}
+
+impl Hnsw {
+    pub(in crate::graph::vector) fn encode(&self, out: &mut Vec<u8>) {
+        out.put_uint(self.points.len() as u64);
+        for point in 0..self.points.len() as u32 {
+            let entities = self.entities.get(point);
+            out.put_u32(checksum(&self.points.get(point).vector));
+            out.put_uint(entities.len() as u64);
+            entities.iter().for_each(|entity| out.put_uint(*entity));
+            for layer in 0..=top_layer(point) {
+                let links = self.links(point, layer).as_slice();
+                out.put_uint(links.len() as u64);
+                links.iter().for_each(|link| out.put_uint((*link).into()));
+            }
+        }
+    }
+
+    /// Decodes a graph of any age, and keeps the entities whose vectors are still the same. The other points become vacant.
+    pub(in crate::graph::vector) fn decode(
+        mut bytes: &[u8],
+        similarity: Similarity,
+        vectors: &OrdMap<u64, Vector>,
+    ) -> Result<Self, FormatError> {
+        let (mut hnsw, mut known, count) = (Hnsw::new(similarity), Vec::new(), bytes.take_count()? as u32);
+        for point in 0..count {
+            let (wanted, mut entities, mut vector) = (bytes.take_u32()?, SmallVec::new(), None);
+            for _ in 0..bytes.take_count()? {
+                let entity = bytes.take_uint()?;
+                let is_same =
+                    |own: &&Vector| vector.map_or_else(|| checksum(own) == wanted, |first| first == *own);
+                if let Some(own) = vectors.get(&entity).filter(is_same) {
+                    if hnsw.point_of.insert(entity, point).is_some() || entities.last() > Some(&entity) {
+                        return malformed(format!("entity {entity} is out of order"));
+                    }
+                    vector = Some(own);
+                    entities.push(entity);
+                }
+            }
+            hnsw.bottom.push(decode_links(&mut bytes, 0, count)?);
+            hnsw.upper.push(
+                (1..=top_layer(point))
+                    .map(|layer| decode_links(&mut bytes, layer, count))
+                    .collect::<Result<_, _>>()?,
+            );
+            hnsw.entities.push(entities);
+            known.push(vector);
+        }
+        hnsw.vacant = known.iter().filter(|vector| vector.is_none()).count();
+        let Some(any) = known.iter().flatten().next().filter(|_| 2 * hnsw.vacant < known.len()) else {
+            return malformed("most vectors have changed");
+        };
+        for (point, vector) in (0..).zip(&known) {
+            // A vacant point only leads to others, so it can take the place of a neighbour.
+            let near = || hnsw.bottom.get(point).as_slice().iter().find_map(|link| known[*link as usize]);
+            hnsw.points.push(Quantized::new(vector.or_else(near).unwrap_or(any), similarity));
+        }
+        hnsw.entry = (0..count).rev().max_by_key(|point| top_layer(*point));
+        Ok(hnsw)
+    }
+
+    pub(in crate::graph::vector) fn contains(&self, entity: u64) -> bool {
+        self.point_of.contains_key(&entity)
+    }
+}
+
+fn decode_links(bytes: &mut &[u8], layer: usize, count: u32) -> Result<Links, FormatError> {
+    let mut links = Links::default();
+    for at in 0..bytes.take_count()? {
+        let point = bytes.take_small()?;
+        if at == LINKS_MAX || point >= count || top_layer(point) < layer {
+            return malformed(format!("no link can lead to point {point} here"));
+        }
+        links.push(point);
+    }
+    Ok(links)
+}

@@ -1,0 +1,129 @@
+//! Finds the terms within an edit distance of a given one. Exchanging two neighbours is one edit.
+//!
+//! The terms are sorted, so neighbours share the first rows of their tables of distances. When a prefix is too far away already, the
+//! search jumps to the next prefix that is not.
+
+use samyama_exec::ExecError;
+use samyama_exec::procedure::ProcedureContext;
+use samyama_graph::fulltext::TermCursor;
+
+pub(super) const EDITS_MAX: usize = 2;
+/// Lucene's limit on the terms of one fuzzy query.
+const EXPANSIONS_MAX: usize = 50;
+const TERMS_PER_CHECK: usize = 1_024;
+const TOO_FAR: u8 = EDITS_MAX as u8 + 1;
+
+/// The distances of a prefix from those prefixes of the wanted term whose lengths differ from its own by at most `EDITS_MAX`.
+type Band = [u8; 2 * EDITS_MAX + 1];
+
+struct EditDistances {
+    wanted: Vec<char>,
+    edits: u8,
+    prefix: Vec<char>,
+    /// A row for the empty prefix, and one for each character.
+    rows: Vec<Band>,
+}
+
+/// Returns the most similar terms. The similarity is 1 minus the edits for each character of the shorter term.
+pub(super) fn most_similar<'a>(
+    mut terms: TermCursor<'a>,
+    wanted: &str,
+    edits: u8,
+    context: &dyn ProcedureContext,
+) -> Result<Vec<(&'a str, f32)>, ExecError> {
+    let mut table = EditDistances {
+        wanted: wanted.chars().collect(),
+        edits,
+        prefix: Vec::new(),
+        rows: vec![[TOO_FAR, TOO_FAR, 0, 1, 2]],
+    };
+    let (mut found, mut least) = (Vec::new(), String::new());
+    for number in 1_usize.. {
+        let Some(term) = terms.seek(least.as_bytes()) else { break };
+        if number.is_multiple_of(TERMS_PER_CHECK) {
+            context.check()?;
+        }
+        let shared = term.chars().zip(&table.prefix).take_while(|(a, b)| a == *b).count();
+        table.truncate(shared);
+        let refused = term.chars().skip(shared).find(|character| !table.push(*character));
+        if let (None, Some(distance)) = (refused, table.distance()) {
+            found.push((
+                term,
+                1.0 - f32::from(distance) / table.prefix.len().min(table.wanted.len()).max(1) as f32,
+            ));
+        }
+        if !table.move_past(refused) {
+            break;
+        }
+        least.clear();
+        least.extend(&table.prefix);
+    }
+    found.sort_by(|a, b| b.1.total_cmp(&a.1));
+    found.truncate(EXPANSIONS_MAX);
+    Ok(found)
+}
+
+impl EditDistances {
+    fn truncate(&mut self, length: usize) {
+        self.prefix.truncate(length);
+        self.rows.truncate(length + 1);
+    }
+
+    /// Returns the distance between the prefix and the whole wanted term, if it is small enough.
+    fn distance(&self) -> Option<u8> {
+        let at = (self.wanted.len() + EDITS_MAX).checked_sub(self.prefix.len())?;
+        self.rows[self.prefix.len()].get(at).copied().filter(|distance| *distance <= self.edits)
+    }
+
+    /// Extends the prefix, unless no term that begins like that can match.
+    fn push(&mut self, character: char) -> bool {
+        let (length, mut row): (_, Band) = (self.prefix.len(), [TOO_FAR; _]);
+        let (above, mut left) = (self.rows[length], TOO_FAR);
+        for at in 0..row.len() {
+            let Some(wanted) =
+                (length + 1 + at).checked_sub(EDITS_MAX).and_then(|end| self.wanted.get(..end))
+            else {
+                continue;
+            };
+            left = (above[at] + u8::from(wanted.last() != Some(&character)))
+                .min(above.get(at + 1).unwrap_or(&TOO_FAR) + 1)
+                .min(left + 1)
+                .min(TOO_FAR);
+            if self.prefix.last().is_some_and(|before| wanted.last_chunk() == Some(&[character, *before])) {
+                left = left.min(self.rows[length - 1][at] + 1);
+            }
+            row[at] = left;
+        }
+        let can_match = row.iter().any(|distance| *distance <= self.edits);
+        if can_match {
+            self.prefix.push(character);
+            self.rows.push(row);
+        }
+        can_match
+    }
+
+    /// Moves to the next prefix that can match: one that goes on with a greater character than `last`, or else a later one. Returns false if there is none.
+    fn move_past(&mut self, mut last: Option<char>) -> bool {
+        loop {
+            let length = self.prefix.len();
+            let mut next = last.map_or(Some('\0'), |last| (last..=char::MAX).nth(1));
+            // If the very next character does not fit, only those of the wanted term can.
+            while let Some(character) = next {
+                if self.push(character) {
+                    return true;
+                }
+                let near = self
+                    .wanted
+                    .iter()
+                    .take(length + 1 + usize::from(self.edits))
+                    .skip(length.saturating_sub(self.edits.into()));
+                next = near.copied().filter(|own| *own > character).min();
+            }
+            last = self.prefix.last().copied();
+            if last.is_none() {
+                return false;
+            }
+            self.truncate(length - 1);
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! Combines lists of hits, and returns hits in the order of their scores.
+
+use std::collections::BinaryHeap;
+
+use samyama_exec::ExecError;
+use samyama_exec::procedure::{ProcedureContext, ProcedureRows, RowCursor};
+
+use crate::search::ranked_row;
+
+/// An entity with its score, which is not negative.
+pub(super) type Hit = (u32, f32);
+/// In ascending order of the entities, each of them once.
+pub(super) type Hits = Vec<Hit>;
+
+/// The best hits are found without sorting the others, because most queries want no more than these.
+const FIRST_ROWS: usize = 32;
+const BATCH_ROWS: usize = 256;
+
+/// Unites any number of lists. It merges lists of similar lengths, so that no hit is copied more than a logarithmic number of times.
+#[derive(Default)]
+pub(super) struct HitUnion(Vec<Hits>);
+
+impl HitUnion {
+    pub(super) fn add(&mut self, mut hits: Hits) {
+        while let Some(last) = self.0.pop_if(|last| last.len() <= 2 * hits.len()) {
+            hits = merge::<true, true>(last, hits);
+        }
+        self.0.push(hits);
+    }
+
+    pub(super) fn finish(self) -> Hits {
+        self.0.into_iter().rev().fold(Hits::new(), merge::<true, true>)
+    }
+}
+
+/// Returns the hits that both lists have, with the sums of their scores. The constants say whether those stay that only one list has.
+pub(super) fn merge<const LEFT: bool, const RIGHT: bool>(left: Hits, right: Hits) -> Hits {
+    if right.is_empty() && LEFT {
+        return left;
+    }
+    if left.is_empty() && RIGHT {
+        return right;
+    }
+    let mut merged = vec![(0, 0.0); left.len() + if RIGHT { right.len() } else { 0 }];
+    let (mut i, mut j, mut len) = (0, 0, 0);
+    // The loop has no branch that depends on the data, because the processor could not predict it.
+    while let (Some(a), Some(b)) = (left.get(i), right.get(j)) {
+        let (in_left, in_right) = (a.0 <= b.0, b.0 <= a.0);
+        let score = |hit: &Hit, counts: bool| f32::from_bits(hit.1.to_bits() * u32::from(counts));
+        merged[len] = (a.0.min(b.0), score(a, in_left) + score(b, in_right));
+        len += usize::from((in_left | RIGHT) & (in_right | LEFT));
+        (i, j) = (i + usize::from(in_left), j + usize::from(in_right));
+    }
+    merged.truncate(len);
+    merged.extend_from_slice(if LEFT { &left[i..] } else { &[] });
+    merged.extend_from_slice(if RIGHT { &right[j..] } else { &[] });
+    merged
+}
+
+/// The rows of a search, the best score first. Equal scores are ordered by id.
+pub(super) struct BestFirst {
+    hits: Hits,
+    is_sorted: bool,
+    /// The ranks that are still to be returned.
+    ranks: std::ops::Range<usize>,
+    nodes: bool,
+}
+
+/// Returns a number that is smaller for a better hit. The bits of floats that are not negative sort like their values.
+#[inline]
+fn rank_key(hit: &Hit) -> u64 {
+    u64::from(!hit.1.to_bits()) << 32 | u64::from(hit.0)
+}
+
+impl BestFirst {
+    pub(super) fn new(hits: Hits, skip: usize, limit: usize, nodes: bool) -> Self {
+        Self { ranks: skip..skip.saturating_add(limit).min(hits.len()), hits, is_sorted: false, nodes }
+    }
+
+    fn best(&self, count: usize) -> Hits {
+        let (mut best, mut worst) = (BinaryHeap::with_capacity(count + 1), u64::MAX);
+        for key in self.hits.iter().map(rank_key) {
+            if key <= worst {
+                best.push(key);
+                if best.len() > count {
+                    worst = best.pop().unwrap_or(worst);
+                }
+            }
+        }
+        best.into_sorted_vec()
+            .into_iter()
+            .map(|key| (key as u32, f32::from_bits(!(key >> 32) as u32)))
+            .collect()
+    }
+}
+
+impl RowCursor for BestFirst {
+    fn next(&mut self, _: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
+        let (start, end) = (self.ranks.start, self.ranks.end);
+        if start >= end {
+            return Ok(None);
+        }
+        let batch = if start < FIRST_ROWS {
+            &self.best(end.min(FIRST_ROWS))[start..]
+        } else {
+            if !std::mem::replace(&mut self.is_sorted, true) {
+                self.hits.select_nth_unstable_by_key(end - 1, rank_key).0.sort_unstable_by_key(rank_key);
+            }
+            &self.hits[start..end.min(start + BATCH_ROWS)]
+        };
+        self.ranks.start += batch.len();
+        Ok(Some(
+            batch.iter().map(|(id, score)| ranked_row((*id).into(), (*score).into(), self.nodes)).collect(),
+        ))
+    }
+}

@@ -1,0 +1,105 @@
+//! The procedures for full-text search. They follow Lucene's rules for queries and scores.
+//!
+//! `query.rs` parses a query, `scoring.rs` finds its hits with their scores, and `hits.rs` combines hits and returns the best first.
+
+mod fuzzy;
+mod hits;
+mod patterns;
+mod phrase;
+pub(crate) mod query;
+mod scoring;
+
+use samyama_exec::procedure::ProcedureContext;
+use samyama_exec::{ExecError, Read, analyzer_named};
+use samyama_graph::fulltext::Analyzer;
+use samyama_graph::{IndexKind, Value};
+
+use self::hits::BestFirst;
+use self::scoring::Searcher;
+use super::{find, graph_for_index, invalid};
+use crate::native::{Native, Opened, rows};
+
+pub const PROCEDURES: &[Native] = &[
+    Native {
+        signature: "db.index.fulltext.queryNodes(indexName :: STRING, queryString :: STRING, options = \
+            {} :: MAP) :: (node :: NODE, score :: FLOAT)",
+        description: "Nodes whose texts fit a full-text query, best first.",
+        is_deterministic: true,
+        ..Native::read(|arguments, context| search(arguments, true, context))
+    },
+    Native {
+        signature: "db.index.fulltext.queryRelationships(indexName :: STRING, queryString :: STRING, options = \
+            {} :: MAP) :: (relationship :: RELATIONSHIP, score :: FLOAT)",
+        description: "Relationships whose texts fit a full-text query, best first.",
+        is_deterministic: true,
+        ..Native::read(|arguments, context| search(arguments, false, context))
+    },
+    Native {
+        signature: "db.index.fulltext.listAvailableAnalyzers() :: (analyzer :: STRING, description :: STRING, \
+            stopwords :: LIST<STRING>)",
+        description: "The analyzers of full-text indexes.",
+        is_deterministic: true,
+        ..Native::read(|_, _| rows(analyzers()))
+    },
+];
+
+/// Returns the rows of `db.index.fulltext.queryNodes(index, query, options)`, or of
+/// `queryRelationships` if `nodes` is false.
+fn search(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext) -> Opened {
+    let [name, text, options] = arguments else {
+        return Err(ExecError::internal("a full-text query has three arguments"));
+    };
+    let is_fulltext = |kind: &IndexKind| matches!(kind, IndexKind::Fulltext { .. });
+    let index = find(context.graph_for(Read::Schema), name, nodes, is_fulltext, "full-text")?.clone();
+    let Value::String(text) = text else {
+        let got = text.type_name();
+        let what = format!("A full-text query is a String, got {got}");
+        return Err(ExecError::type_error("InvalidArgumentType", what));
+    };
+    let (skip, limit) = (option(options, "skip")?.unwrap_or(0), option(options, "limit")?);
+    let graph = graph_for_index(&index, &[], context);
+    let IndexKind::Fulltext { analyzer, .. } = &index.kind else {
+        return Err(ExecError::internal("a full-text index of another kind"));
+    };
+    let of_texts = analyzer_named(analyzer)?;
+    let analyzer = query_analyzer(options)?.unwrap_or(of_texts);
+    let hits = Searcher::new(graph, index.id, context).hits(&query::parse(text, analyzer)?)?;
+    Ok(Box::new(BestFirst::new(hits, skip, limit.unwrap_or(usize::MAX), nodes)))
+}
+
+/// Returns the rows of `db.index.fulltext.listAvailableAnalyzers()`.
+fn analyzers() -> Vec<Vec<Value>> {
+    let row = |analyzer: &Analyzer| {
+        let stop_words: Vec<_> = analyzer.stop_words.iter().map(|word| Value::from(*word)).collect();
+        vec![analyzer.name.into(), analyzer.description().into(), stop_words.into()]
+    };
+    Analyzer::all().iter().map(row).collect()
+}
+
+/// Returns the analyzer that the options name for the words of the query.
+fn query_analyzer(options: &Value) -> Result<Option<&'static Analyzer>, ExecError> {
+    let Value::Map(options) = options else { return Ok(None) };
+    match options.get("analyzer") {
+        None | Some(Value::Null) => Ok(None),
+        Some(Value::String(name)) => analyzer_named(name).map(Some),
+        Some(other) => {
+            Err(invalid(format!("the name of an analyzer is a String, got {}", other.type_name())))
+        }
+    }
+}
+
+/// Reads a number from the options map. Returns None if it is not given.
+fn option(options: &Value, name: &str) -> Result<Option<usize>, ExecError> {
+    let Value::Map(options) = options else { return Ok(None) };
+    match options.get(name) {
+        None | Some(Value::Null) => Ok(None),
+        Some(Value::Integer(count)) if *count >= 0 => Ok(Some(*count as usize)),
+        Some(other) => Err(ExecError::argument_error(
+            "InvalidArgumentValue",
+            format!(
+                "`{name}` of a full-text query is an integer that is not negative, got {}",
+                other.type_name()
+            ),
+        )),
+    }
+}

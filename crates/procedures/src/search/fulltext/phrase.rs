@@ -1,0 +1,141 @@
+//! Finds a phrase by the positions of its terms.
+//!
+//! Each occurrence of a term implies a position at which the phrase begins. A match is an occurrence of each term such that these
+//! positions lie at most `slop` apart. It counts 1 / (1 + their distance).
+
+use samyama_exec::ExecError;
+use samyama_exec::procedure::ProcedureContext;
+use samyama_graph::fulltext::{FieldReader, Posting, PostingList};
+
+/// The time and the memory of the statement are checked after about this many comparisons.
+const WORK_PER_CHECK: usize = 1 << 14;
+
+/// One term of the phrase in one text.
+struct TermPositions {
+    /// Equal terms have the same number.
+    term: usize,
+    offset: i64,
+    /// The implied beginnings of the phrase, and the current one.
+    starts: Vec<i64>,
+    at: usize,
+}
+
+struct PhraseMatcher<'a> {
+    terms: Vec<TermPositions>,
+    slop: i64,
+    work: usize,
+    context: &'a dyn ProcedureContext,
+}
+
+/// Calls `visit` for each entity with the phrase, with the sum of what its matches count. `lists` has the postings of `terms`.
+pub(super) fn for_each_match(
+    field: FieldReader<'_>,
+    terms: &[(String, u32)],
+    mut lists: Vec<PostingList<'_>>,
+    slop: u32,
+    context: &dyn ProcedureContext,
+    mut visit: impl FnMut(Posting<'_>, f32),
+) -> Result<(), ExecError> {
+    let Some(((rarest, _), _)) = terms.iter().zip(&lists).min_by_key(|(_, list)| list.count()) else {
+        return Ok(());
+    };
+    let number = |term| terms.iter().take_while(|(other, _)| other != term).count();
+    let terms: Vec<_> = terms
+        .iter()
+        .map(|(term, offset)| TermPositions {
+            term: number(term),
+            offset: (*offset).into(),
+            starts: Vec::new(),
+            at: 0,
+        })
+        .collect();
+    let (mut matcher, mut postings) =
+        (PhraseMatcher { terms, slop: slop.into(), work: 0, context }, Vec::new());
+    field.postings(rarest).iter().try_for_each(|candidate| {
+        postings.clear();
+        postings.extend(lists.iter_mut().map_while(|list| list.seek(candidate.id())));
+        if postings.len() == lists.len() {
+            let frequency = matcher.frequency(&postings)?;
+            if frequency > 0.0 {
+                visit(candidate, frequency);
+            }
+        }
+        matcher.spend(postings.len())
+    })
+}
+
+impl TermPositions {
+    fn start(&self) -> i64 {
+        self.starts[self.at]
+    }
+}
+
+impl PhraseMatcher<'_> {
+    fn spend(&mut self, work: usize) -> Result<(), ExecError> {
+        self.work += work;
+        if self.work < WORK_PER_CHECK {
+            return Ok(());
+        }
+        self.work = 0;
+        self.context.check()
+    }
+
+    fn frequency(&mut self, postings: &[Posting<'_>]) -> Result<f32, ExecError> {
+        for (at, posting) in postings.iter().enumerate() {
+            let TermPositions { offset, starts, .. } = &mut self.terms[at];
+            starts.clear();
+            starts.extend(posting.positions().map(|position| i64::from(position) - *offset));
+            self.spend(self.terms[at].starts.len())?;
+        }
+        if self.slop > 0 {
+            return self.sloppy_frequency();
+        }
+        let is_match =
+            |start: &&i64| self.terms[1..].iter().all(|other| other.starts.binary_search(start).is_ok());
+        Ok(self.terms[0].starts.iter().filter(is_match).count() as f32)
+    }
+
+    /// Moves a window over the text. The term that lags behind advances until it passes another one, and the narrowest window on its way counts.
+    fn sloppy_frequency(&mut self) -> Result<f32, ExecError> {
+        for at in 0..self.terms.len() {
+            self.terms[at].at =
+                self.terms[..at].iter().filter(|other| other.term == self.terms[at].term).count();
+            if self.terms[at].at >= self.terms[at].starts.len() {
+                return Ok(0.0);
+            }
+        }
+        let (mut frequency, mut has_more) = (0.0, true);
+        while has_more {
+            let starts = self.terms.iter().map(TermPositions::start).zip(0..);
+            let (_, last) = starts.clone().min().unwrap_or_default();
+            let (next, _) = starts.filter(|(_, at)| *at != last).min().unwrap_or_default();
+            let mut width = i64::MAX;
+            while has_more && self.terms[last].start() <= next {
+                width = width.min(
+                    self.terms.iter().map(TermPositions::start).max().unwrap_or(0) - self.terms[last].start(),
+                );
+                has_more = self.advance(last)?;
+            }
+            if width <= self.slop {
+                frequency += 1.0 / (1.0 + width as f32);
+            }
+        }
+        Ok(frequency)
+    }
+
+    /// Moves a term to its next occurrence, and pushes on an equal term that is there. Returns false at the end of the text.
+    fn advance(&mut self, first: usize) -> Result<bool, ExecError> {
+        let mut moving = Some(first);
+        while let Some(own) = moving {
+            self.spend(self.terms.len())?;
+            self.terms[own].at += 1;
+            let TermPositions { term, at, ref starts, .. } = self.terms[own];
+            if at == starts.len() {
+                return Ok(false);
+            }
+            moving = (own + 1..self.terms.len())
+                .find(|other| (self.terms[*other].term, self.terms[*other].at) == (term, at));
+        }
+        Ok(true)
+    }
+}

@@ -1,0 +1,201 @@
+//! Finds the hits of a query, and scores them by BM25 with the statistics of the texts that the user may read.
+
+use std::ops::{Bound, RangeBounds};
+
+use samyama_exec::ExecError;
+use samyama_exec::procedure::ProcedureContext;
+use samyama_graph::fulltext::{FieldReader, PostingList, length_of_norm};
+use samyama_graph::{Graph, IndexId};
+
+use super::hits::{HitUnion, Hits, merge};
+use super::query::{Clause, FieldQuery, Occur, Query};
+use super::{fuzzy, phrase};
+
+/// The usual constants of BM25.
+const K1: f32 = 1.2;
+const B: f32 = 0.75;
+/// The time and the memory of the statement are checked after this many terms.
+const CHECK_EVERY: usize = 256;
+
+pub(super) struct Searcher<'a> {
+    graph: &'a Graph,
+    fields: Vec<FieldScorer<'a>>,
+    context: &'a dyn ProcedureContext,
+}
+
+struct FieldScorer<'a> {
+    reader: FieldReader<'a>,
+    entities: f64,
+    /// For each norm, the frequency at which a term gets half of its weight.
+    saturation: [f32; 256],
+    context: &'a dyn ProcedureContext,
+}
+
+impl<'a> Searcher<'a> {
+    pub(super) fn new(graph: &'a Graph, index: IndexId, context: &'a dyn ProcedureContext) -> Self {
+        let scorer = |reader: FieldReader<'a>| {
+            let statistics = reader.statistics();
+            let per_term = B * statistics.entities as f32 / statistics.terms.max(1) as f32;
+            let saturation =
+                std::array::from_fn(|norm| K1 * (1.0 - B + per_term * length_of_norm(norm as u8) as f32));
+            FieldScorer { reader, entities: statistics.entities as f64, saturation, context }
+        };
+        Self { graph, fields: graph.fulltext_fields(index).into_iter().map(scorer).collect(), context }
+    }
+
+    pub(super) fn hits(&self, query: &Query) -> Result<Hits, ExecError> {
+        self.context.check()?;
+        match query {
+            Query::Boolean(clauses) => self.boolean(clauses),
+            Query::All => {
+                constant(self.fields.iter().map(|field| Some(field.reader.entities())), self.context)
+            }
+            Query::Field(name, query) => {
+                let mut union = HitUnion::default();
+                for field in &self.fields {
+                    if name.as_ref().is_none_or(|name| self.graph.property_key_name(field.reader.key) == name)
+                    {
+                        union.add(field.hits(query)?);
+                    }
+                }
+                Ok(union.finish())
+            }
+        }
+    }
+
+    /// An entity must match every `Must` and no `MustNot`. If there is no `Must`, it has to match a `Should`.
+    fn boolean(&self, clauses: &[Clause]) -> Result<Hits, ExecError> {
+        let (mut required, mut optional, mut excluded) = (None, HitUnion::default(), HitUnion::default());
+        for clause in clauses {
+            let mut hits = self.hits(&clause.query)?;
+            if clause.boost != 1.0 {
+                hits.iter_mut().for_each(|hit| hit.1 = hit.1.min(f32::MAX) * clause.boost);
+            }
+            match clause.occur {
+                Occur::Must => required = required.into_iter().chain([hits]).reduce(merge::<false, false>),
+                Occur::Should => optional.add(hits),
+                Occur::MustNot => excluded.add(hits),
+            }
+        }
+        let mut hits =
+            required.into_iter().chain([optional.finish()]).reduce(merge::<true, false>).unwrap_or_default();
+        let excluded = excluded.finish();
+        if !excluded.is_empty() {
+            hits.retain(|hit| excluded.binary_search_by_key(&hit.0, |other| other.0).is_err());
+        }
+        Ok(hits)
+    }
+}
+
+/// Returns the entities of all lists, each with the score 1. A None stands for a term that was looked at and does not match.
+fn constant<'a>(
+    lists: impl Iterator<Item = Option<PostingList<'a>>>,
+    context: &dyn ProcedureContext,
+) -> Result<Hits, ExecError> {
+    let (mut bitmap, mut ids, mut hits) = (Vec::<u64>::new(), Vec::new(), Hits::new());
+    for (number, list) in lists.enumerate() {
+        if number.is_multiple_of(CHECK_EVERY) {
+            context.check()?;
+        }
+        list.inspect(|list| list.map_into(&mut ids, |posting| posting.id() as usize));
+        bitmap.resize(bitmap.len().max(ids.last().map_or(0, |id| id / 64 + 1)), 0);
+        ids.drain(..).for_each(|id| bitmap[id / 64] |= 1 << (id % 64));
+    }
+    for (at, mut word) in (0_u32..).zip(bitmap) {
+        while word != 0 {
+            hits.push((64 * at + word.trailing_zeros(), 1.0));
+            word &= word - 1;
+        }
+    }
+    Ok(hits)
+}
+
+impl<'a> FieldScorer<'a> {
+    fn hits(&self, query: &FieldQuery) -> Result<Hits, ExecError> {
+        match query {
+            FieldQuery::Term(term) => {
+                let list = self.reader.postings(term);
+                Ok(self.scored(&list, self.idf(list.count())))
+            }
+            FieldQuery::Phrase { terms, slop } => {
+                let lists: Vec<_> = terms.iter().map(|(term, _)| self.reader.postings(term)).collect();
+                let (weight, mut hits) = (lists.iter().map(|list| self.idf(list.count())).sum(), Hits::new());
+                phrase::for_each_match(
+                    self.reader,
+                    terms,
+                    lists,
+                    *slop,
+                    self.context,
+                    |posting, frequency| {
+                        hits.push((posting.id(), self.score(weight, frequency, posting.norm())));
+                    },
+                )?;
+                Ok(hits)
+            }
+            FieldQuery::Fuzzy { term, edits } => {
+                let similar = fuzzy::most_similar(self.reader.terms(), term, *edits, self.context)?;
+                let lists: Vec<_> = similar.iter().map(|(term, _)| self.reader.postings(term)).collect();
+                // All terms count as the most frequent one, or a rare misspelling would beat the term itself.
+                let (idf, mut union) =
+                    (self.idf(lists.iter().map(PostingList::count).max().unwrap_or(0)), HitUnion::default());
+                lists.iter().zip(similar).for_each(|(list, (_, similarity))| {
+                    union.add(self.scored(list, idf * similarity.max(0.0)))
+                });
+                Ok(union.finish())
+            }
+            FieldQuery::Pattern(pattern) => {
+                let regex = pattern.compile()?;
+                let terms =
+                    self.terms_from(&pattern.prefix).take_while(|term| term.starts_with(&pattern.prefix));
+                constant(
+                    terms.map(|term| {
+                        regex
+                            .as_ref()
+                            .is_none_or(|regex| regex.is_match(term))
+                            .then(|| self.reader.postings(term))
+                    }),
+                    self.context,
+                )
+            }
+            FieldQuery::Range(ends) => {
+                let [lower, upper] = ends.each_ref().map(|end| end.as_ref().map(String::as_str));
+                let first = if let Bound::Included(term) | Bound::Excluded(term) = lower { term } else { "" };
+                let terms = self
+                    .terms_from(first)
+                    .take_while(|term| RangeBounds::<str>::contains(&(Bound::Unbounded, upper), *term));
+                constant(
+                    terms.map(|term| (lower != Bound::Excluded(term)).then(|| self.reader.postings(term))),
+                    self.context,
+                )
+            }
+        }
+    }
+
+    fn terms_from(&self, first: &str) -> impl Iterator<Item = &'a str> {
+        let (mut cursor, mut least) = (self.reader.terms(), first.as_bytes().to_vec());
+        std::iter::from_fn(move || {
+            let term = cursor.seek(&least)?;
+            term.as_bytes().clone_into(&mut least);
+            least.push(0);
+            Some(term)
+        })
+    }
+
+    /// Returns the inverse document frequency of a term that so many entities contain.
+    fn idf(&self, count: usize) -> f32 {
+        ((self.entities - count as f64 + 0.5) / (count as f64 + 0.5)).ln_1p() as f32
+    }
+
+    #[inline]
+    fn score(&self, weight: f32, frequency: f32, norm: u8) -> f32 {
+        weight * frequency / (frequency + self.saturation[usize::from(norm)])
+    }
+
+    fn scored(&self, list: &PostingList<'_>, weight: f32) -> Hits {
+        let mut hits = Hits::new();
+        list.map_into(&mut hits, |posting| {
+            (posting.id(), self.score(weight, posting.frequency() as f32, posting.norm()))
+        });
+        hits
+    }
+}

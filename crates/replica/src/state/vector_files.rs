@@ -1,0 +1,115 @@
+//! Keeps the HNSW graphs of a database in files, so that a start need not build them again (`docs/format/vector_cache.md`).
+//!
+//! The files are a cache. One that is missing, damaged or old costs only time, so errors are logged and nothing is flushed.
+
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use samyama_base::os_usage::file_system;
+use samyama_bytes::{ReadBytes, open_sealed, sealed};
+use samyama_graph::vector::HnswBuilder;
+use samyama_graph::{IndexId, View};
+
+const MAGIC: &[u8; 8] = b"SAMYHNSW";
+const VERSION: u16 = 1;
+/// A cache leaves this much of the disk free, because a node stops if its log cannot grow.
+const RESERVED_BYTES: u64 = 1 << 30;
+/// A file that is newer than the graph is loaded when the log is replayed up to it, or has made no progress for this long.
+const REPLAY_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+pub(super) struct VectorFiles {
+    directory: PathBuf,
+    /// The fingerprint of the schema for which the files of dropped indexes were removed.
+    cleaned_for: Mutex<Option<u128>>,
+}
+
+impl VectorFiles {
+    pub(super) fn new(directory: PathBuf) -> Self {
+        Self { directory, cleaned_for: Mutex::default() }
+    }
+
+    fn path(&self, builder: &HnswBuilder) -> PathBuf {
+        let (IndexId(index), dimensions) = builder.space;
+        self.directory.join(format!("{index}-{dimensions}.hnsw"))
+    }
+
+    /// Gives the saved graph to a builder that has none.
+    pub(super) fn load(&self, builder: &mut HnswBuilder) {
+        if builder.unbuilt_at().is_some()
+            && let Err(error) = self.read(builder)
+            && error.kind() != io::ErrorKind::NotFound
+        {
+            tracing::warn!(%error, file = %self.path(builder).display(), "a saved vector index is not usable, and is built again");
+        }
+    }
+
+    fn read(&self, builder: &mut HnswBuilder) -> io::Result<()> {
+        let bytes = fs::read(self.path(builder))?;
+        let mut content = open_sealed(MAGIC, VERSION, &bytes)
+            .map_err(|error| io::Error::other(format!("wrong {error:?}")))?;
+        let (saved_at, mut progress) = (content.take_u64()?, (0, Instant::now()));
+        while let Some(reached) = builder.unbuilt_at().filter(|reached| *reached < saved_at)
+            && progress.1.elapsed() < REPLAY_TIMEOUT
+        {
+            if reached > progress.0 {
+                progress = (reached, Instant::now());
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        Ok(builder.load(content)?)
+    }
+
+    /// Saves the graph of a builder if enough of it has changed.
+    pub(super) fn save(&self, builder: &mut HnswBuilder) {
+        let Some((transaction, links)) = builder.save() else { return };
+        let bytes = sealed(MAGIC, VERSION, &[&transaction.to_le_bytes()[..], &links].concat());
+        let (path, unfinished) = (self.path(builder), self.path(builder).with_extension("tmp"));
+        let write = || {
+            // The directory of a dropped database is not created again.
+            DirBuilder::new()
+                .mode(0o700)
+                .create(&self.directory)
+                .or_else(|error| self.directory.exists().then_some(()).ok_or(error))?;
+            if file_system(&self.directory)
+                .is_some_and(|disk| disk.free_bytes < RESERVED_BYTES + bytes.len() as u64)
+            {
+                return Err(io::Error::other("the disk is nearly full"));
+            }
+            File::options()
+                .write(true)
+                .create(true)
+                .truncate(true)
+                .mode(0o600)
+                .open(&unfinished)?
+                .write_all(&bytes)?;
+            fs::rename(&unfinished, &path)
+        };
+        if let Err(error) = write() {
+            drop(fs::remove_file(&unfinished));
+            tracing::warn!(%error, file = %path.display(), "a vector index was not saved; the next start builds more of it");
+        }
+    }
+
+    /// Removes the files of indexes that were dropped. While the log is replayed, later indexes do not exist yet and keep theirs.
+    pub(super) fn remove_dropped(&self, view: &View) {
+        if view.is_outline()
+            || self.cleaned_for.lock().replace(view.schema_fingerprint()) == Some(view.schema_fingerprint())
+        {
+            return;
+        }
+        for file in fs::read_dir(&self.directory).into_iter().flatten().flatten() {
+            let number =
+                file.file_name().to_str().and_then(|name| name.split('-').next()?.parse::<u32>().ok());
+            if number.is_some_and(|number| {
+                number < view.next_index_id().0 && view.indexes().all(|index| index.id.0 != number)
+            }) {
+                drop(fs::remove_file(file.path()));
+            }
+        }
+    }
+}

@@ -1,0 +1,28 @@
+"""Generated full-text searches have the hits and the scores that ``make searches SEED=0`` has kept from Neo4j."""
+
+from __future__ import annotations
+
+import json
+import re
+
+import pytest
+from tests.language.fulltext.searches import ANSWERS, SEARCH, digest, setup
+
+import samyama
+from samyama.errors import ClientError
+
+
+def test_hits_and_scores_are_those_of_neo4j() -> None:
+    with samyama.open() as database:
+        for statement in setup(0):
+            database.execute(*statement).consume()
+        for text, expected in map(json.loads, ANSWERS.read_text("utf-8").splitlines()):
+            if expected is None:
+                with pytest.raises(ClientError, match="full-text quer"):
+                    database.execute(SEARCH, text=text).fetch_all()
+            else:
+                found = digest([tuple(row) for row in database.execute(SEARCH, text=text)])
+                # Fuzzy words have Lucene's scores and not Neo4j's: see docs/cypher/differences.md.
+                compared = 2 if re.search(r'[^"]~', text) else None
+                assert found is not None
+                assert found[:compared] == pytest.approx(expected[:compared], abs=2e-3), text
