@@ -68,7 +68,12 @@ def table(reports: list[dict[str, Any]]) -> str:
         ValueError: A query has no ratio in one of the reports. To leave it out would improve the mean.
     """
     head = ["[query](../tools/bench_neo4j/queries.cypher)"]
-    rows = {one["name"]: [one["name"]] for report in reports for one in report["results"]}
+    rows = {
+        one["name"]: [one["name"]]
+        for report in reports
+        for one in report["results"]
+        if not one["name"].startswith("cliff.")
+    }
     for report in sorted(reports, key=lambda report: report["relationships"]):
         head += [f"{report['relationships'] / 1e6:g} M: Samyama", "Neo4j", "ratio"]
         results = {one["name"]: one for one in report["results"] if one["ratio"]}

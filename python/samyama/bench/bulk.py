@@ -19,7 +19,7 @@ from samyama._remote import Remote
 from samyama.testing import Cluster
 from samyama.testing.node import Node, wait_until
 
-__all__ = ["Figure", "measure_memory", "measure_node", "measure_sizes"]
+__all__ = ["memory_bytes", "Figure", "measure_memory", "measure_node", "measure_sizes"]
 
 INDEX = "CREATE INDEX FOR (p:Person) ON (p.id)"
 NODES = "UNWIND $rows AS row CREATE (:Person {id: row.id, name: row.name, age: row.age})"
@@ -65,12 +65,12 @@ def measure_memory(nodes: int) -> Iterator[Figure]:
         for name, count, statement in PARTS:
             # The first run has no rows. It keeps the memory of the compiler out of the figure.
             database.execute_query(statement, first=0, last=-1, nodes=nodes)
-            before, step = _memory_bytes(os.getpid(), "VmRSS"), 200 // count
+            before, step = memory_bytes(os.getpid(), "VmRSS"), 200 // count
             for first in range(0, nodes, step):
                 database.execute_query(
                     statement, first=first, last=min(first + step, nodes) - 1, nodes=nodes
                 )
-            grown = _memory_bytes(os.getpid(), "VmRSS") - before
+            grown = memory_bytes(os.getpid(), "VmRSS") - before
             yield Figure(f"memory: {name}", grown / (nodes * count), "bytes")
 
 
@@ -85,12 +85,12 @@ def measure_node(nodes: int, batch: int) -> Iterator[Figure]:
     """Fill a server, start it from a snapshot, and delete everything."""
     with Cluster(1) as cluster:
         node = cluster.leader()
-        empty_bytes, empty_s = _memory_bytes(node.pid, "VmRSS"), _processor_s(node)
+        empty_bytes, empty_s = memory_bytes(node.pid, "VmRSS"), _processor_s(node)
 
         def memory(name: str, field: str) -> Figure:
             return Figure(
                 f"memory: {name}",
-                (_memory_bytes(node.pid, field) - empty_bytes) / nodes,
+                (memory_bytes(node.pid, field) - empty_bytes) / nodes,
                 "bytes a node",
             )
 
@@ -172,5 +172,5 @@ def _processor_s(node: Node) -> float:
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-def _memory_bytes(pid: int | None, field: str) -> int:
+def memory_bytes(pid: int | None, field: str) -> int:
     return int(Path(f"/proc/{pid}/status").read_text().partition(f"{field}:")[2].split()[0]) * 1024

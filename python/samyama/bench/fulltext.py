@@ -7,6 +7,7 @@ English. All times are processor times of the whole process, and include the cal
 from __future__ import annotations
 
 import itertools
+import os
 import random
 import time
 from collections.abc import Callable, Iterator
@@ -15,6 +16,7 @@ from typing import Any
 import tantivy
 
 import samyama
+from samyama.bench.bulk import memory_bytes
 
 __all__ = ["measure_fulltext"]
 
@@ -49,6 +51,12 @@ def _each_ms(work: Callable[..., object], *arguments: object) -> float:
     return (time.process_time() - began) * 1000 / count
 
 
+def _settled_bytes() -> int:
+    """Return the resident memory, after the allocator has returned what is free."""
+    time.sleep(3)
+    return memory_bytes(os.getpid(), "VmRSS")
+
+
 def _build_tantivy(texts: list[str]) -> Any:
     schema = tantivy.SchemaBuilder()
     schema.add_text_field("text", tokenizer_name="en_stem")
@@ -65,6 +73,7 @@ def _build_tantivy(texts: list[str]) -> Any:
 def _queries(stems: list[str], index: Any) -> Iterator[tuple[str, str, Any]]:
     """Yield the name of each query, its text, and the same query for tantivy."""
     texts = {
+        "no match": "absent",
         "a rare word": stems[5_000],
         "a frequent word": stems[5],
         "three words, OR": f"{stems[50]} {stems[200]}s {stems[1_000]}ing",
@@ -75,9 +84,7 @@ def _queries(stems: list[str], index: Any) -> Iterator[tuple[str, str, Any]]:
     for name, text in texts.items():
         yield name, text, index.parse_query(text, ["text"])
     yield "a prefix", "kom*", tantivy.Query.regex_query(index.schema, "text", "kom.*")
-    fuzzy = tantivy.Query.fuzzy_term_query(
-        index.schema, "text", stems[500], transposition_cost_one=False
-    )
+    fuzzy = tantivy.Query.fuzzy_term_query(index.schema, "text", stems[500])
     yield "a fuzzy word", f"{stems[500]}~1", fuzzy
 
 
@@ -91,11 +98,14 @@ def measure_fulltext(count: int) -> Iterator[str]:
             db.execute(
                 "UNWIND $all AS t CREATE (:Text {text: t})", all=texts[first : first + BATCH_ROWS]
             )
+        before_bytes = _settled_bytes()
         began = time.process_time()
         db.execute(INDEX).consume()
         between = time.process_time()
+        index_bytes = _settled_bytes() - before_bytes
         index = _build_tantivy(texts)
         yield f"{'the build':20}{(between - began) * 1000:10.0f}{(time.process_time() - between) * 1000:10.0f}"
+        yield f"{'index / texts, bytes':20}{index_bytes / sum(map(len, texts)):10.2f}"
         searcher = index.searcher()
 
         def search(text: str, limit: int) -> int:

@@ -11,6 +11,7 @@ All times are processor times of the whole process, and include the call from Py
 from __future__ import annotations
 
 import importlib.util
+import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
@@ -86,7 +87,24 @@ def measure_vectors(shape: Shape, query_count: int) -> Iterator[str]:
     )
     drawn = shape.draw(shape.count + query_count)
     vectors, queries = drawn[: shape.count], drawn[shape.count :]
-    with samyama.open() as db, db.session() as session:
+    with tempfile.TemporaryDirectory() as directory:
+        yield from _measure_searches(directory, vectors, queries)
+        yield _measure_start(directory, queries[0].tolist())
+
+
+def _measure_start(directory: str, query: list[float]) -> str:
+    began = time.monotonic()
+    with samyama.open(directory) as db:
+        db.execute("MATCH (t:Text) RETURN count(t)").consume()
+        ready = time.monotonic()
+        while db.execute("SHOW VECTOR INDEXES YIELD state").value() != ["ONLINE"]:
+            time.sleep(0.01)
+        db.execute(SEARCH, {"query": query, "options": {}}).consume()
+        return f"a start, elapsed: ready after {ready - began:.2f} s, the index {time.monotonic() - ready:.2f} s later"
+
+
+def _measure_searches(directory: str, vectors: Any, queries: Any) -> Iterator[str]:
+    with samyama.open(directory) as db, db.session() as session:
         yield from _load(db, vectors)
 
         def search(options: dict[str, Any], query: list[float]) -> list[int]:

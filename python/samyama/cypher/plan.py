@@ -560,6 +560,9 @@ class StatefulShortestPath(Operator_, tag="StatefulShortestPath", frozen=True):
     groups: bool = False
     #: The search runs against the order of the pattern, so all lists are reversed.
     reversed: bool = False
+    #: Only the end and the length of one shortest path are needed. The slot for the relationships of the only
+    #: segment receives that length.
+    lengths_only: bool = False
     predicate: Expression | None = None
     #: Upper limits for the length of a path, which all apply.
     longest: list[Expression] = []

@@ -7,6 +7,9 @@ from pathlib import Path
 import pytest
 from tests.cluster.security.test_authentication import PASSWORD, ask, with_authentication
 
+import samyama
+from samyama.testing.node import wait_until
+
 pytestmark = pytest.mark.cluster
 
 SEARCH = "CALL db.index.vector.queryNodes('near', 3, [100.1, 0]) YIELD node RETURN node.i"
@@ -38,3 +41,29 @@ def test_all_members_answer_alike_also_after_a_restart(
             ask(node, "CALL db.awaitIndexes()")
             assert ask(node, SEARCH) == [100, 101, 102]
             assert ask(node, SEARCH, READER) == [103, 97, 105]
+
+
+def test_the_graph_is_saved_and_a_damaged_file_is_replaced(tmp_path: Path) -> None:
+    def saved() -> list[Path]:
+        return [*tmp_path.rglob("*.hnsw")]
+
+    def start(*statements: str) -> tuple[int, bytes]:
+        """Return the time and the content of the file, once it is complete."""
+        with samyama.open(tmp_path) as database:
+            for statement in (*statements, "CALL db.awaitIndexes()"):
+                database.execute(statement).consume()
+            assert database.execute(SEARCH).value() == [100, 101, 99]
+            # The number of points, 6,000, follows the header.
+            wait_until(
+                "the file", lambda: any(one.read_bytes()[18:20] == b"\xf0\x2e" for one in saved())
+            )
+        return saved()[0].stat().st_mtime_ns, saved()[0].read_bytes()
+
+    first = start(*STATEMENTS[:2])
+    assert saved()[0].stat().st_mode & 0o777 == 0o600
+    assert start() == first, "a build would have written the file again"
+    saved()[0].write_bytes(first[1][:18] + b"damage" + first[1][24:])
+    assert start()[1][18:-4] == first[1][18:-4]
+    with samyama.open(tmp_path) as database:
+        database.execute("DROP INDEX near").consume()
+        assert saved() == []

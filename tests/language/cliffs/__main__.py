@@ -24,13 +24,15 @@ from tools.bench_neo4j.servers import Server
 from samyama.testing import Cluster
 
 FACTOR, FREE_S = 3, 0.05
-SAMPLE_EVERY = 10
+SAMPLE_EVERY = 25
 
 
-def _timed(server: Server, statement: Statement, timeout_s: float) -> tuple[float, Outcome]:
-    """Return the shorter processor time of two runs. The first one includes the compilation."""
+def _timed(
+    server: Server, statement: Statement, timeout_s: float, times: int = 2
+) -> tuple[float, Outcome]:
+    """Return the shortest processor time of some runs. The first one includes the compilation."""
     runs = []
-    for _ in range(2):
+    for _ in range(times):
         before = working_s(server)
         outcome = run(server.connection, *statement, timeout_s)
         runs.append((working_s(server) - before, outcome))
@@ -40,9 +42,17 @@ def _timed(server: Server, statement: Statement, timeout_s: float) -> tuple[floa
 
 
 def _against_neo4j(
-    ours: Server, neo4j: Server, statement: Statement, timeout_s: float, *, is_sample: bool
+    ours: Server,
+    neo4j: Server,
+    statement: Statement,
+    profiled: tuple[float, Outcome],
+    timeout_s: float,
+    *,
+    is_sample: bool,
 ) -> Iterator[str]:
-    own_s, own = _timed(ours, statement, timeout_s)
+    own_s, own = profiled
+    if own_s >= FREE_S and not own.error:
+        own_s, own = _timed(ours, statement, timeout_s)
     if own_s < FREE_S and not own.error and not is_sample:
         return
     run(neo4j.connection, f"EXPLAIN {statement[0]}", statement[1], 60)
@@ -93,27 +103,30 @@ def main() -> int:
     parser.add_argument("--queries", type=int, default=5_000)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--size", type=int, default=10_000, help="nodes of each shape")
-    parser.add_argument("--timeout-s", type=float, default=1.5)
+    parser.add_argument("--timeout-s", type=float, default=1.0)
     arguments = parser.parse_args()
     seen, findings = set[str](), Counter[str]()
     with ExitStack() as stack:
         small, large, neo4j = _servers(stack, arguments.size)
         for seed in count(arguments.seed * 1_000_000):
             family = draw_family(seed)
-            outcomes = (
+            before, after = (
                 [
-                    run(server.connection, f"PROFILE {text}", parameters, arguments.timeout_s)
+                    _timed(
+                        server, (f"PROFILE {text}", parameters), arguments.timeout_s / divisor, 1
+                    )
                     for text, parameters in family
                 ]
-                for server in (small, large)
+                for server, divisor in ((small, 4), (large, 1))
             )
-            found = [*differences(family, *outcomes)]
-            for statement in family:
+            found = [*differences(family, [one for _, one in before], [one for _, one in after])]
+            for statement, profiled in zip(family, after, strict=True):
                 seen.add(statement[0])
                 found += _against_neo4j(
                     large,
                     neo4j,
                     statement,
+                    profiled,
                     arguments.timeout_s,
                     is_sample=len(seen) % SAMPLE_EVERY == 0,
                 )

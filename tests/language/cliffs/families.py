@@ -33,7 +33,8 @@ _ENDINGS = (
     "WITH collect(b) AS l UNWIND l AS n WITH l, n ORDER BY n.k RETURN sum(size(l)) AS x",
     "WITH collect(b.id) AS l RETURN size(reduce(s = [], v IN l | s + v)) AS x",
     "WITH collect(b.id) AS l MATCH (n:@L) WHERE NOT n.k IN l RETURN count(n) AS x",
-    "WITH collect(elementId(b)) AS l MATCH (n) WHERE elementId(n) IN l RETURN count(n) AS x",
+    # Neo4j finds a node once for each time that its id is in the list.
+    "WITH collect(DISTINCT elementId(b)) AS l MATCH (n) WHERE elementId(n) IN l RETURN count(n) AS x",
     "WITH collect(b) AS l UNWIND range(0, size(l) - 2) AS v RETURN count(l[v].k - l[v + 1].k) AS x",
     "RETURN sum(COUNT { (b)--() }) AS x",
     "WITH b WHERE EXISTS { (b)-[:@T]-(n) WHERE n.k >= #0 } RETURN count(b) AS x",

@@ -26,3 +26,17 @@ def test_hits_and_scores_are_those_of_neo4j() -> None:
                 compared = 2 if re.search(r'[^"]~', text) else None
                 assert found is not None
                 assert found[:compared] == pytest.approx(expected[:compared], abs=2e-3), text
+
+
+def test_a_fuzzy_word_finds_itself_before_a_rare_neighbour() -> None:
+    with samyama.open() as database:
+        database.execute(
+            "UNWIND ['Smyth', 'Smith', 'Smith', 'Simth', 'Smithers'] AS name CREATE (:N {id: name})"
+        ).consume()
+        database.execute("CREATE FULLTEXT INDEX texts FOR (n:N) ON EACH [n.id]").consume()
+        assert database.execute(SEARCH, text="smith~1").value() == [
+            "Smith",
+            "Smith",
+            "Smyth",
+            "Simth",
+        ]

@@ -316,6 +316,8 @@ pub struct StatefulShortestPath {
     pub into: bool,
     /// The search runs against the order of the pattern, so all lists are reversed.
     pub reversed: bool,
+    /// Only the end and the length of one shortest path are needed. The slot for the relationships of the only segment gets that length.
+    pub lengths_only: bool,
     pub count: Expression,
     pub groups: bool,
     /// A condition on the whole path. Paths that fail it do not count.

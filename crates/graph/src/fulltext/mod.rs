@@ -1,4 +1,4 @@
-//! The content of full-text indexes (decision 0129).
+//! The content of full-text indexes (decision 0127).
 //!
 //! Each property key of an index is a *field* with an inverted index of its own. That is a persistent value like the rest of the
 //! graph, so every view and every transaction searches exactly its own texts, with exact statistics.

@@ -187,9 +187,11 @@ class Estimates:
                 share *= self._share_of_ends(access.relationship, slot, label)
             elif label is not None and not any(label_of(q, slot) for q in covered):
                 share *= self.catalog.labels.get(label, 0) / max(1, self.catalog.nodes)
-            if not any(label_of(q, slot) is None for q in covered):
-                share *= self.shares.get(slot, 1.0)
-        return share
+            share *= self.shares.get(slot, 1.0)
+            for predicate in access.covers:
+                if predicate.needs == {slot} and label_of(predicate.expression, slot) is None:
+                    share /= self._share(slot, predicate.expression)
+        return min(1.0, share)
 
 
 def path_rows(low: int, high: int | None, degree: float, onward: float) -> float:

@@ -136,7 +136,9 @@ def _search(
     rest = [one.expression for one in graph.predicates if not one.needs & on_path]
     # The path is built last, because its parts only meet if all copies are equal.
     for slot, slots in graph.paths:
-        rest += [let(slot, p.PathBuild(slots), one.expression) for one in graph.predicates.about(on_path)]
+        rest += [
+            let(slot, p.PathBuild(slots), one.expression) for one in graph.predicates.about(on_path)
+        ]
     longest = [one for found in guides for one in found.longest] if len(guides) == 1 else []
     return p.StatefulShortestPath(
         source,

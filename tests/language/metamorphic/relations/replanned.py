@@ -54,35 +54,41 @@ SHAPES = (
     ("MATCH (a:$L|$M) WHERE a:$M OR a.i = 1", "a.$K AS x"),
     (
         "MATCH p = (a:$L)$B[*$N..3]$E(b) WHERE all(r IN relationships(p) WHERE r.i <> 1)",
-        "id(b) AS x, length(p) AS y",
+        "[b.i, b.s, b.b] AS x, length(p) AS y",
     ),
     (
         "MATCH p = (a)$B[*$N..3]$E(b:$M) WHERE NOT any(n IN nodes(p) WHERE n.$K = $V)",
-        "id(a) AS x, length(p) AS y",
+        "[a.i, a.s, a.b] AS x, length(p) AS y",
     ),
     (
         "MATCH p = (a)-[:$T]-()$B[*$N..3]$E(b) WHERE none(n IN nodes(p) WHERE n:$L) AND length(p) < 3",
-        "id(b) AS x",
+        "[b.i, b.s, b.b] AS x",
     ),
     (
         "MATCH (c:$L) MATCH p = (a)$B[:$T*$N..3]$E(b) WHERE NOT c IN nodes(p)",
-        "id(c) AS x, count(*) AS y",
+        "[c.i, c.s, c.b] AS x, count(*) AS y",
     ),
     (
         "MATCH (a) ((c)$B[r]$E(d)){$N,3} (b:$M) WHERE all(n IN d WHERE n.$K <> $V)",
-        "id(a) AS x, size(r) AS y",
+        "[a.i, a.s, a.b] AS x, size(r) AS y",
     ),
-    ("MATCH (a:$L) OPTIONAL MATCH p = (a)$B[:$T*$N..4]$E(b)", "id(b) AS x, min(length(p)) AS y"),
-    ("MATCH (a:$L) OPTIONAL MATCH (a)$B[:$T|$U*2..4]$E(b)", "DISTINCT id(a) AS x, id(b) AS y"),
+    (
+        "MATCH (a:$L) OPTIONAL MATCH p = (a)$B[:$T*$N..4]$E(b)",
+        "[b.i, b.s, b.b] AS x, min(length(p)) AS y",
+    ),
+    (
+        "MATCH (a:$L) OPTIONAL MATCH (a)$B[:$T|$U*2..4]$E(b)",
+        "DISTINCT [a.i, a.s, a.b] AS x, [b.i, b.s, b.b] AS y",
+    ),
     (
         "MATCH (a) ((c)$B[:$T]$E(d) WHERE c.$K <= d.$K){$N,4} (b:$M)",
-        "DISTINCT id(a) AS x, id(b) AS y",
+        "DISTINCT [a.i, a.s, a.b] AS x, [b.i, b.s, b.b] AS y",
     ),
     (
         "MATCH p = SHORTEST 2 (a:$L)$B[:$T]$E{$N,4}(b) WHERE b.$K = $V",
-        "id(a) AS x, id(b) AS y, length(p) AS z",
+        "[a.i, a.s, a.b] AS x, [b.i, b.s, b.b] AS y, length(p) AS z",
     ),
-    ("MATCH (a:$L)$B[:$T]$E()$B[]$E()-[:$U]-()", "id(a) AS x, count(*) AS y"),
+    ("MATCH (a:$L)$B[:$T]$E()$B[]$E()-[:$U]-()", "[a.i, a.s, a.b] AS x, count(*) AS y"),
     ("MATCH (a)-[]-()$B[:$T]$E(c) MATCH (c)$B[:$U]$E()", "count(*) AS x"),
     ("MATCH (a:$L)$B[]$E(b) WITH b, a.$K AS k WHERE k = $V OR b:$M", "k AS x, b.$P AS y"),
     ("MATCH (a) MATCH (a)$B[:$T]$E(b:$M {$K: $V})", "a.$P AS x, b.$P AS y"),
@@ -132,7 +138,7 @@ class Replanned:
 
     def make(self, choices: Choices) -> Query:
         """Writes show whether rows waited for each other; some reads ask for what an index has."""
-        if choices.chance(25):
+        if choices.chance(40):
             return shaped(choices)
         if choices.chance(35):
             return generate_write(choices)

@@ -107,6 +107,7 @@ impl OperatorBuilder<'_> {
             groups: o.groups,
             predicate: self.optional(&o.predicate)?,
             longest: self.compile_all(&o.longest)?,
+            lengths_only: o.lengths_only,
             search: None,
             input: self.build(&o.input)?,
         }))

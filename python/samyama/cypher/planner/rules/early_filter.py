@@ -8,7 +8,7 @@ The rule does not apply
 
 - across OPTIONAL MATCH, aggregates, SKIP, LIMIT, or anything that writes,
 - to a MATCH with ``shortestPath()``, where a predicate changes which paths are chosen,
-- to predicates that compute something, because that can fail for a row that would never have reached them,
+- to predicates that compute from variables, because that can fail for a row that would never have reached them,
 - to MATCH clauses that can find the same relationship, which a single clause must not.
 """
 
@@ -21,6 +21,7 @@ from typing import TypeGuard
 from samyama.cypher import ast
 from samyama.cypher.planner.query_graph import type_names
 from samyama.cypher.semantic.aggregation import find_aggregate
+from samyama.cypher.semantic.signatures import NEW_FOR_EACH_ROW
 from samyama.cypher.tree import conjuncts, joined, transform, walk
 
 __all__ = ["apply"]
@@ -101,6 +102,15 @@ def _only_compares(root: ast.Node) -> bool:
         isinstance(node, _PLAIN)
         or (isinstance(node, ast.Unary | ast.Binary) and node.operator in _OPERATORS)
         or (isinstance(node, ast.Call) and node.name.lower() in _FUNCTIONS)
+        or _is_constant(node)
+        for node in walk(root)
+    )
+
+
+def _is_constant(root: ast.Node) -> bool:
+    return not any(
+        isinstance(node, ast.Variable | ast.PathPattern)
+        or (isinstance(node, ast.Call) and node.name.lower() in NEW_FOR_EACH_ROW)
         for node in walk(root)
     )
 

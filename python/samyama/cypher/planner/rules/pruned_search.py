@@ -29,7 +29,7 @@ from msgspec.structs import replace
 from samyama.cypher import plan as p
 from samyama.cypher.planner.context import Context
 from samyama.cypher.planner.slots import is_drawn, slots_read
-from samyama.cypher.planner.trees import conjunction, parts_of
+from samyama.cypher.planner.trees import conjunction, parts_of, transformed
 
 __all__ = ["apply"]
 
@@ -62,7 +62,22 @@ def apply(node: p.Distinct | p.Aggregation | p.Subplan, context: Context) -> Any
         case _:
             return None
     below = _prune(node.input, seen, least, context) if context.has_long_paths else node.input
-    return None if below is node.input else replace(node, input=below)
+    return None if below is node.input else _with_lengths(replace(node, input=below))
+
+
+def _with_lengths(root: Any) -> Any:
+    """Replaces the size of a list of relationships by its slot, where a search writes only the length."""
+    searches = (
+        one
+        for one in parts_of(root)
+        if isinstance(one, p.StatefulShortestPath) and one.lengths_only
+    )
+    sizes = [p.Function("size", [p.Slot(one.segments[0].relationships)]) for one in searches]
+    return (
+        transformed(root, lambda part: part.arguments[0] if part in sizes else part)
+        if sizes
+        else root
+    )
 
 
 def _prune(operator: Any, seen: set[int], least: list[p.Expression], context: Context) -> Any:
@@ -119,7 +134,9 @@ def _searched(
     steps = _steps(walk, context)
     segment = p.PathSegment(steps, walk.min, walk.max, walk.relationships, walk.to)
     return (
-        p.StatefulShortestPath(walk.input, walk.from_, [segment], walk.into, p.Literal(1))
+        p.StatefulShortestPath(
+            walk.input, walk.from_, [segment], walk.into, p.Literal(1), lengths_only=True
+        )
         if steps
         else None
     )

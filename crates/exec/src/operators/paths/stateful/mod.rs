@@ -1,4 +1,4 @@
-//! Path selectors such as `SHORTEST 3` and `ALL SHORTEST`, for any pattern (decision 0540).
+//! Path selectors such as `SHORTEST 3` and `ALL SHORTEST`, for any pattern (decision 0209).
 //!
 //! The pattern is a finite automaton (`automaton.rs`). A breadth-first search explores the product of the graph and the automaton
 //! (`product.rs`) up to a *horizon*, so that all paths up to that length are known. `ranking.rs` lists those to one end node, the
@@ -14,10 +14,10 @@ pub(crate) use self::automaton::{Automaton, Segment, Transition};
 use self::product::ProductGraph;
 use self::ranking::RankedPaths;
 use super::trail::length_max;
-use crate::ExecError;
 use crate::expression::{Context, Expression};
 use crate::operators::walk::node_at;
 use crate::operators::{RowOperator, Source, row_count};
+use crate::{ExecError, Read};
 
 /// Runs [`crate::plan::StatefulShortestPath`].
 pub(crate) struct StatefulShortest {
@@ -28,6 +28,7 @@ pub(crate) struct StatefulShortest {
     pub(crate) automaton: Automaton,
     pub(crate) count: Expression,
     pub(crate) groups: bool,
+    pub(crate) lengths_only: bool,
     pub(crate) predicate: Option<Expression>,
     pub(crate) longest: Vec<Expression>,
     pub(crate) search: Option<SelectorSearch>,
@@ -69,10 +70,20 @@ impl StatefulShortest {
         Ok(Some(SelectorSearch { graph, count, targets: Vec::new(), at: 0, paths: None, length_min: 0 }))
     }
 
-    /// Writes the next path within the horizon. Returns false if there is none.
-    fn next_known(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
-        let Some(search) = &mut self.search else { return Ok(false) };
+    /// Writes the next path within the horizon, and returns its length.
+    fn next_known(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<Option<u64>, ExecError> {
+        let Some(search) = &mut self.search else { return Ok(None) };
         while let Some(target) = search.targets.get_mut(search.at) {
+            if self.lengths_only
+                && target.missing > 0
+                && let Some((end, length)) = search.graph.shortest_trail(target.vertex)
+            {
+                (target.missing, search.at) = (0, search.at + 1);
+                context.step()?;
+                context.depend_on(|| Read::Node(end));
+                row[self.automaton.segments[0].end] = Value::Node(end);
+                return Ok(Some(length));
+            }
             let longest = if target.missing > 0 {
                 search.graph.horizon
             } else {
@@ -91,10 +102,10 @@ impl StatefulShortest {
             {
                 let is_same_group = target.last_length.replace(length) == Some(length) && self.groups;
                 target.missing -= u64::from(!is_same_group);
-                return Ok(true);
+                return Ok(Some(length));
             }
         }
-        Ok(false)
+        Ok(None)
     }
 
     /// Moves the horizon. Returns false if no more paths are needed or possible.
@@ -108,6 +119,9 @@ impl StatefulShortest {
             search.length_min = horizon + 1;
         }
         let found = search.graph.grow(&self.automaton, row, context)?;
+        if self.lengths_only {
+            search.graph.mark_trails(context)?;
+        }
         search.targets.extend(found.into_iter().map(|vertex| PathTarget {
             vertex,
             missing: search.count,
@@ -125,7 +139,13 @@ impl RowOperator for StatefulShortest {
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
-        while !self.next_known(row, context)? {
+        loop {
+            if let Some(length) = self.next_known(row, context)? {
+                if self.lengths_only {
+                    row[self.automaton.segments[0].relationships] = Value::Integer(length.cast_signed());
+                }
+                return Ok(true);
+            }
             context.step()?;
             if !self.widen(row, context)? {
                 self.search = None;
@@ -135,6 +155,5 @@ impl RowOperator for StatefulShortest {
                 self.search = self.open(row, context)?;
             }
         }
-        Ok(true)
     }
 }

@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use samyama_graph::{NodeId, RelationshipId, Value};
 
 use super::automaton::{Automaton, AutomatonState, PathMove};
@@ -27,6 +27,8 @@ struct Vertex {
     is_expanded: [bool; 2],
     /// The length of the shortest walk from the source.
     distance: u32,
+    /// That walk is known to repeat no relationship.
+    is_trail: bool,
     first_out: u32,
     first_in: u32,
 }
@@ -114,6 +116,7 @@ impl ProductGraph {
                 is_reached: [false; 2],
                 is_expanded: [false; 2],
                 distance: NONE,
+                is_trail: false,
                 first_out: NONE,
                 first_in: NONE,
             });
@@ -244,6 +247,34 @@ impl ProductGraph {
             }
         }
         Ok(())
+    }
+
+    /// Finds the vertices whose shortest walks repeat no relationship. A walk has to be followed only if another one has its last relationship too.
+    pub(super) fn mark_trails(&mut self, context: &mut Context<'_>) -> Result<(), ExecError> {
+        let mut seen = FxHashSet::default();
+        self.vertices.iter_mut().enumerate().for_each(|(number, vertex)| vertex.is_trail = number == SOURCE);
+        for vertex in 0..self.vertices.len() {
+            let Some(edge) = self.first_into(vertex).filter(|edge| self.vertices[self.tail(*edge)].is_trail)
+            else {
+                continue;
+            };
+            let again = self.relationship(edge).filter(|id| !seen.insert(*id));
+            context.steps(again.map_or(1, |_| self.vertices[vertex].distance as usize))?;
+            self.vertices[vertex].is_trail = again.is_none()
+                || self.shortest_walk(edge).skip(1).all(|earlier| self.relationship(earlier) != again);
+        }
+        Ok(())
+    }
+
+    /// Returns the node of a vertex and the length of its shortest path, if `mark_trails` has found that.
+    pub(super) fn shortest_trail(&self, vertex: usize) -> Option<(NodeId, u64)> {
+        let Vertex { node, distance, is_trail, .. } = self.vertices[vertex];
+        (is_trail && Some(distance.into()) <= self.horizon).then_some((node, distance.into()))
+    }
+
+    /// Yields an edge, and then those of the shortest walk from there back to the source.
+    pub(super) fn shortest_walk(&self, last: usize) -> impl Iterator<Item = usize> {
+        std::iter::successors(Some(last), |edge| self.first_into(self.tail(*edge)))
     }
 
     pub(super) fn first_into(&self, vertex: usize) -> Option<usize> {

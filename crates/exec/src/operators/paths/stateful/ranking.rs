@@ -146,10 +146,12 @@ fn complete(
     context: &mut Context<'_>,
 ) -> Result<Option<Vec<usize>>, ExecError> {
     let (Ok(used), Some(first)) = (trail_of(&edges, graph), edges.pop()) else { return Ok(None) };
-    let free_from = |edge| {
-        successors(edge, |edge| graph.sibling(*edge))
-            .find(|edge| graph.relationship(*edge).is_none_or(|id| !used.contains(id)))
-    };
+    let is_free = |edge: &usize| graph.relationship(*edge).is_none_or(|id| !used.contains(id));
+    if graph.shortest_walk(first).skip(1).all(|edge| is_free(&edge)) {
+        edges.extend(graph.shortest_walk(first));
+        return Ok(Some(edges));
+    }
+    let free_from = |edge| successors(edge, |edge| graph.sibling(*edge)).find(is_free);
     // Each entry has the estimate of the whole length, the length before its edge, the edge, and the edge before that.
     let mut open = BinaryHeap::from([(Reverse(graph.distance_over(first)), 0, first, None)]);
     let mut reached = FxHashMap::default();

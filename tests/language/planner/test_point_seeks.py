@@ -1,0 +1,49 @@
+"""An index finds the points that a scan finds, also at the poles and across the 180th meridian."""
+
+from __future__ import annotations
+
+from random import Random
+
+import samyama
+
+CONDITIONS = (
+    "point.distance(n.p, point($a)) <= point.distance(point($b), point($a))",
+    "$radius > point.distance(point($a), n.p)",
+    "point.withinBBox(n.p, point($a), point($b))",
+)
+
+
+def test_a_seek_finds_what_a_scan_finds() -> None:
+    draw = Random(1)
+
+    def place(srid: int) -> dict[str, float]:
+        x, y = (
+            draw.choice((-1, 1)) * most * (1 - draw.choice((0, 0.05, 1, 1)) * draw.random())
+            for most in (180, 90)
+        )
+        return {"srid": srid, "x": x, "y": y} | (
+            {"z": draw.uniform(-1e5, 1e5)} if srid in (4979, 9157) else {}
+        )
+
+    systems = [[place(srid) for _ in range(200)] for srid in (4326, 4979, 7203, 9157)]
+    with samyama.open() as database:
+        database.execute(
+            "UNWIND $all AS one UNWIND one AS p CREATE (:P {p: point(p)})", all=systems
+        ).consume()
+        database.execute("CREATE POINT INDEX FOR (n:P) ON (n.p)").consume()
+        for condition in CONDITIONS:
+            seek, scan = (
+                f"MATCH (n{label}) WHERE {condition} RETURN id(n) ORDER BY n"
+                for label in (":P", "")
+            )
+            assert "may lie in" in str(database.execute(f"EXPLAIN {seek}").consume().plan)
+            for _ in range(200):
+                a, b = draw.sample(draw.choice(systems), 2)
+                given = {
+                    "a": a,
+                    "b": b,
+                    "radius": draw.choice((None, -1, "far", 50, 3e5, 4e6, 1e9, float("inf"))),
+                }
+                assert (
+                    database.execute(seek, given).value() == database.execute(scan, given).value()
+                ), given
