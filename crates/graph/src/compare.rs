@@ -4,10 +4,20 @@
 //! - Equivalence (grouping, DISTINCT) and orderability (ORDER BY, indexes) are total: there is a result for
 //!   any two values.
 
+use std::cell::RefCell;
 use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
+use std::sync::{Arc, Weak};
 
 use crate::{Copied, DateTime, Duration, Map, Value, Zone};
+
+const MEMOIZED_LENGTH_MIN: usize = 64;
+
+thread_local! {
+/// The long lists that this thread has hashed last, because a collected list is often a grouping key of many rows. The weak
+/// reference keeps a list from being changed in place, and its address from being used again.
+static HASHED: RefCell<[(Weak<Vec<Value>>, u64); 4]> = RefCell::default();
+}
 
 /// Compares an integer with a float exactly. The integer is never converted to f64, which cannot represent
 /// 2^53 + 1, for example. Returns None if the float is NaN.
@@ -170,6 +180,7 @@ fn order_any(a: &Value, b: &Value) -> Ordering {
         (Value::Null, Value::Null) => Ordering::Equal,
         (Value::Boolean(x), Value::Boolean(y)) => x.cmp(y),
         (Value::Bytes(x), Value::Bytes(y)) => x.cmp(y),
+        (Value::List(x), Value::List(y)) if Arc::ptr_eq(x, y) => Ordering::Equal,
         (Value::List(x), Value::List(y)) => order_lists(x, y),
         (Value::Map(x), Value::Map(y)) => order_maps(x, y),
         (Value::Node(x), Value::Node(y)) => x.cmp(y),
@@ -288,6 +299,7 @@ pub fn hash_equivalent<H: Hasher>(value: &Value, state: &mut H) {
         Value::Float(x) => hash_float(*x, state),
         Value::String(x) => x.hash(state),
         Value::Bytes(x) => x.hash(state),
+        Value::List(items) if items.len() >= MEMOIZED_LENGTH_MIN => hash_of_long(items).hash(state),
         Value::List(items) => {
             items.len().hash(state);
             items.iter().for_each(|item| hash_equivalent(item, state));
@@ -318,6 +330,21 @@ pub fn hash_equivalent<H: Hasher>(value: &Value, state: &mut H) {
             hash_float(x.y, state);
         }
     }
+}
+
+fn hash_of_long(items: &Arc<Vec<Value>>) -> u64 {
+    let known = HASHED.with_borrow(|all| {
+        all.iter().find(|(list, _)| list.as_ptr() == Arc::as_ptr(items)).map(|(_, hash)| *hash)
+    });
+    known.unwrap_or_else(|| {
+        let mut hasher = rustc_hash::FxHasher::default();
+        items.iter().for_each(|item| hash_equivalent(item, &mut hasher));
+        HASHED.with_borrow_mut(|all| {
+            all.rotate_right(1);
+            all[0] = (Arc::downgrade(items), hasher.finish());
+        });
+        hasher.finish()
+    })
 }
 
 fn hash_float<H: Hasher>(x: f64, state: &mut H) {

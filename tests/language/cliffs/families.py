@@ -42,6 +42,8 @@ _ENDINGS = (
     "CALL (b) { MATCH (b)-[:@T]-(n) RETURN n LIMIT 2 } RETURN count(n) AS x",
     "CALL (b) { MATCH (n:@L) WHERE n.at < b.at RETURN max(n.at) AS v } RETURN sum(v) AS x",
     "WITH b MATCH (n:@L) WHERE n.k = b.at RETURN count(n) AS x",
+    "WITH b WHERE NOT EXISTS { (n:@L) WHERE n.at > b.at + #9 } RETURN count(b) AS x",
+    "WITH collect(b) AS l UNWIND l AS n WITH l, n, count(*) AS v RETURN sum(v + size(l)) AS x",
     "WITH b LIMIT 10 RETURN count(b) AS x",
 )
 _SET_ENDINGS = (

@@ -64,7 +64,7 @@ fn hash_of(key: &[Value]) -> u64 {
     hasher.finish()
 }
 
-/// Replaces `key` by the values of the expressions. Returns false if one is null, because a null equals nothing.
+/// Replaces `key` by the values of the expressions. Returns false if one equals nothing, as null and NaN do.
 fn compute(
     key: &mut Vec<Value>,
     expressions: &[Expression],
@@ -74,7 +74,7 @@ fn compute(
     key.clear();
     for expression in expressions {
         let value = expression.evaluate(row, context)?;
-        if value.is_null() {
+        if equals(&value, &value) != Some(true) {
             return Ok(false);
         }
         key.push(value);
@@ -168,7 +168,7 @@ impl RowOperator for Join {
                 self.is_open = self.open(row, context)?;
                 continue;
             };
-            // Different keys can have one hash. The hash also matches NaN and nulls inside lists, which `=` does not.
+            // Different keys can have one hash.
             if self.key.iter().zip(record).all(|(a, b)| equals(a, b) == Some(true)) {
                 for (slot, value) in self.right.slots.iter().zip(&record[self.key.len()..]) {
                     row[*slot] = value.clone();

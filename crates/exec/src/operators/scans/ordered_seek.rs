@@ -11,8 +11,8 @@ use crate::operators::RowOperator;
 /// The index is asked for this many nodes at first, and each further time for eight times as many.
 const FIRST_NODES: usize = 64;
 
-/// Runs a [`crate::plan::NodeIndexSeek`] that has an order. The graph does not change while it runs, because the
-/// sort above it reads all its rows before any later clause runs.
+/// Runs a [`crate::plan::NodeIndexSeek`] that has an order. The range does not change while it runs, because a
+/// clause that writes to it has an Eager below it.
 pub(crate) struct OrderedSeek {
     pub(crate) seek: IndexSeek,
     pub(crate) descending: bool,

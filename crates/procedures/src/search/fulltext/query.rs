@@ -1,4 +1,4 @@
-//! Parses Lucene's classic query syntax, and analyzes the words of the query. 
+//! Parses Lucene's classic query syntax, and analyzes the words of the query.
 //! `docs/howto/search_vectors_and_texts.md` describes the language.
 
 use std::ops::Bound;

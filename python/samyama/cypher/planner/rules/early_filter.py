@@ -8,7 +8,8 @@ The rule does not apply
 
 - across OPTIONAL MATCH, aggregates, SKIP, LIMIT, or anything that writes,
 - to a MATCH with ``shortestPath()``, where a predicate changes which paths are chosen,
-- to predicates that compute from variables, because that can fail for a row that would never have reached them,
+- to predicates that compute from variables behind a MATCH that drops rows, because that can fail for a row that
+  would never have reached them,
 - to MATCH clauses that can find the same relationship, which a single clause must not.
 """
 
@@ -107,11 +108,24 @@ def _only_compares(root: ast.Node) -> bool:
     )
 
 
-def _is_constant(root: ast.Node) -> bool:
+def _is_pure(root: ast.Node) -> bool:
+    """Returns whether an expression has neither a pattern, a subquery nor a random value."""
     return not any(
-        isinstance(node, ast.Variable | ast.PathPattern)
+        isinstance(node, ast.PathPattern | ast.Subquery)
         or (isinstance(node, ast.Call) and node.name.lower() in NEW_FOR_EACH_ROW)
         for node in walk(root)
+    )
+
+
+def _is_constant(root: ast.Node) -> bool:
+    return _is_pure(root) and not any(isinstance(node, ast.Variable) for node in walk(root))
+
+
+def _keeps_every_row(match: ast.Match) -> bool:
+    """Returns whether a MATCH only scans labels, so that every node reaches a later predicate."""
+    return all(
+        isinstance(node, ast.Match | ast.PathPattern | ast.NodePattern | ast.LabelName)
+        for node in walk(match)
     )
 
 
@@ -154,10 +168,11 @@ def _moved(match: ast.Match, projection: ast.Projection) -> list[ast.Clause]:
 
     early, late = conjuncts(match.where), []
     for condition in conjuncts(projection.where):
+        may_move = _is_pure if _keeps_every_row(match) and not late else _only_compares
         if (
-            _only_compares(condition)
+            may_move(condition)
             and isinstance(before := inlined(condition), ast.Expr)
-            and _only_compares(before)
+            and may_move(before)
         ):
             early.append(before)
         else:
