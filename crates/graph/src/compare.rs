@@ -14,9 +14,9 @@ use crate::{Copied, DateTime, Duration, Map, Value, Zone};
 const MEMOIZED_LENGTH_MIN: usize = 64;
 
 thread_local! {
-/// The long lists that this thread has hashed last, because a collected list is often a grouping key of many rows. The weak
-/// reference keeps a list from being changed in place, and its address from being used again.
-static HASHED: RefCell<[(Weak<Vec<Value>>, u64); 4]> = RefCell::default();
+    /// The long lists that this thread has hashed last, because a collected list is often a grouping key of many rows. The weak
+    /// reference keeps a list from being changed in place, and its address from being used again.
+    static HASHED: RefCell<[(Weak<Vec<Value>>, u64); 4]> = RefCell::default();
 }
 
 /// Compares an integer with a float exactly. The integer is never converted to f64, which cannot represent

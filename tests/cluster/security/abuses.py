@@ -243,6 +243,17 @@ def uncommitted_changes(abuser: Abuser) -> None:
 
 
 @abuse
+def growing_statements(abuser: Abuser) -> None:
+    query = "UNWIND range(1, 35) AS i CREATE ({text: $text + i}) WITH count(*) AS n CALL apoc.util.sleep(600000) RETURN n"
+
+    def start(connection: BoltConnection) -> None:
+        connection.begin()
+        connection.send((RUN, query, {"text": "x" * 100_000}, {}), (PULL, {"n": -1}))
+
+    abuser.on_connections(100, start)
+
+
+@abuse
 def query_memory(abuser: Abuser) -> None:
     abuser.start(
         "UNWIND range(1, 600000) AS i WITH collect(i) AS all CALL apoc.util.sleep(600000) RETURN size(all)"

@@ -1,4 +1,4 @@
-"""Sixty-four clients of the official driver on one counter, and on the same hundred keys: nothing lost, nothing
+"""Sixty-four clients of the official driver on one counter, and on the same keys: nothing lost, nothing
 double, and the driver hardly ever has to retry, which would cost its user a second."""
 
 from __future__ import annotations
@@ -54,11 +54,12 @@ def test_sixty_four_clients_increment_one_counter(nodes: int) -> None:
     [pytest.param(1, False, marks=pytest.mark.long), (3, False), (3, True)],
     ids=["1", "3", "3-constrained"],
 )
-def test_sixty_four_clients_merge_the_same_hundred_keys(nodes: int, constrained: bool) -> None:
+@pytest.mark.parametrize("keys", [25, pytest.param(100, marks=pytest.mark.long)])
+def test_sixty_four_clients_merge_the_same_keys(nodes: int, constrained: bool, keys: int) -> None:
     with Cluster(nodes, settings=STEADY) as cluster, cluster.driver() as driver:
         if constrained:
             driver.execute_query("CREATE CONSTRAINT FOR (m:M) REQUIRE m.key IS UNIQUE")
-        load = DriverLoad("merge", [node.bolt for node in cluster])
+        load = DriverLoad("merge", [node.bolt for node in cluster], keys=keys)
         outcome = run(cluster, load)
         assert sum(call.created for call in outcome.calls) == load.keys, "a key was created twice"
         seen = defaultdict(set)

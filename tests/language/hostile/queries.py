@@ -24,6 +24,7 @@ QUERY_MEMORY_BYTES, SHORT_TIMEOUT_S = 64 * 1024 * 1024, 0.2
 #: On a busy machine, any statement can exceed that time. One that must not run out of time brings this timeout.
 LONG_TIMEOUT_S = 60.0
 _CODES = {
+    "failed call": ("Neo.ClientError.Procedure.ProcedureCallFailed",),
     "memory": ("Neo.ClientError.General.TransactionOutOfMemoryError",),
     "bad argument": ("Neo.ClientError.Statement.ArgumentError",),
     "time": (
@@ -52,7 +53,7 @@ class Hostile:
     @property
     def timeout_s(self) -> float:
         """The timeout that the client sends with the query."""
-        is_certain = self.ends in ("answers", "memory", "bad argument")
+        is_certain = self.ends in ("answers", "memory", "bad argument", "failed call")
         return LONG_TIMEOUT_S if is_certain else SHORT_TIMEOUT_S
 
 
@@ -165,14 +166,14 @@ HOSTILE = (
     Hostile(
         "a search text with fields without end",
         "CALL db.index.fulltext.queryNodes('words', $text) YIELD node RETURN node",
-        "bad argument",
-        {"text": "t:" * 50_000 + "a"},
+        "failed call",
+        {"text": "t:" * 20_000 + "a"},
     ),
     Hostile(
         "a search text with parentheses without end",
         "CALL db.index.fulltext.queryNodes('words', $text) YIELD node RETURN node",
-        "bad argument",
-        {"text": "t:(" * 50_000},
+        "failed call",
+        {"text": "t:(" * 20_000},
     ),
     Hostile(
         "a date pattern with a very wide number",

@@ -24,6 +24,8 @@ TOO_LARGE = {
     "flattening": "WITH range(1, 1000) AS l RETURN apoc.coll.flatten([[i IN l | l]], true) IS NULL",
     "message of a function": "RETURN apoc.util.validatePredicate(true, '%s', [[i IN range(1, 40) | $s]])",
     "message of a procedure": "CALL apoc.util.validate(true, '%s', [[i IN range(1, 40) | $s]])",
+    "full-text pattern": "CALL db.index.fulltext.queryNodes('words', replace(left($s, 9000), 'x', '*a'))",
+    "full-text phrase": "CALL db.index.fulltext.queryNodes('words', '\"a a a\"')",
     "schema graph": "CALL db.schema.visualization() YIELD nodes RETURN 1",
 }
 _ROWS = "UNWIND range(1, 30000) AS i WITH i, left($s, 100) + i AS s"
@@ -48,6 +50,8 @@ def database() -> Iterator[samyama.Database]:
     with samyama.open(settings=Settings(limits=limits)) as opened:
         opened.execute("CREATE (:Large {s: $s})", s=LARGE).consume()
         opened.execute("CREATE (n:$([i IN range(1, 400) | 'L' + i]))-[:R]->(n)").consume()
+        opened.execute("CREATE (:Words {s: replace($s, 'x', 'a ')})", s=LARGE).consume()
+        opened.execute("CREATE FULLTEXT INDEX words FOR (n:Words) ON EACH [n.s]").consume()
         yield opened
 
 

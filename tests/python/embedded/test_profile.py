@@ -39,7 +39,8 @@ def test_memory_is_given_back_between_rows(db: samyama.Database) -> None:
     for count in (1, 50):
         plan = profile(db, query.replace("$n", str(count)))
         peaks += [e["args"]["Memory"] for e in operators(plan) if e["operatorType"] == "Sort"]
-    assert peaks[0] == peaks[1] > 0
+    # Memory is measured, so a few bytes of other operators can be in it.
+    assert 0 < peaks[0] == pytest.approx(peaks[1], abs=256)
 
 
 def test_searches_are_charged(db: samyama.Database) -> None:

@@ -246,9 +246,13 @@ impl<'a> Context<'a> {
             let invalid = |problem: String| {
                 ExecError::semantic_error("InvalidRegex", format!("Invalid Regex: {problem} in `{pattern}`"))
             };
-            let compiled = match must_be_quick {
-                true => super::pattern::compile_quickly(pattern).ok_or_else(ExecError::budget_spent)?,
-                false => super::pattern::compile(pattern).map_err(invalid)?,
+            let compiled = match super::pattern::compile_quickly(pattern) {
+                Some(compiled) => compiled,
+                None if must_be_quick => return Err(ExecError::budget_spent()),
+                None => {
+                    self.memory.ensure_shared(super::pattern::compilation_bytes(pattern))?;
+                    super::pattern::compile(pattern).map_err(invalid)?
+                }
             };
             self.regex = Some((pattern.clone(), compiled));
         }

@@ -62,6 +62,11 @@ pub(crate) fn compile(java: &str) -> Result<regex::Regex, String> {
     build(&translate(java)?.out, REGEX_BYTES_MAX).map_err(|error| error.to_string())
 }
 
+/// Estimates the most memory that [`compile`] needs: a syntax tree, and an automaton for each direction.
+pub(crate) fn compilation_bytes(java: &str) -> usize {
+    512 * java.len().min(REGEX_TEXT_BYTES_MAX) + 2 * REGEX_BYTES_MAX
+}
+
 /// Like [`compile`], but returns None if the pattern is wrong or would take more than a few milliseconds.
 pub(crate) fn compile_quickly(java: &str) -> Option<regex::Regex> {
     if java.len() > QUICK_OPERAND_LENGTH_MAX {

@@ -18,7 +18,7 @@ use crate::{ExecError, WaitLimits};
 pub(crate) const BYTES_FREE: usize = 256 << 10;
 /// More is taken in steps of this size.
 const STEP_BYTES: usize = 1 << 20;
-/// The server is asked again each time that the statement's changes have grown by this.
+/// The server is asked again each time that the statement's changes have doubled, or grown by half of this.
 const GROWTH_STEP_BYTES: usize = 4 << 20;
 /// How long the first statement that waits does so. Later ones wait shorter, because one of them has to give
 /// up first, so that the others can go on.
@@ -36,12 +36,14 @@ pub struct Share<'a> {
     growth: Cell<usize>,
     /// How much more it may add before the server is asked again.
     growth_allowed: Cell<usize>,
+    /// What was taken for that. Otherwise, statements that run together would all be promised the same memory.
+    growth_taken: Cell<usize>,
 }
 
 impl<'a> Share<'a> {
     pub(crate) fn new(memory: &'a dyn SharedMemory, wait_limits: WaitLimits, may_move: bool) -> Self {
-        let (taken, growth, growth_allowed) = (Cell::new(0), Cell::new(0), Cell::new(0));
-        Self { memory, wait_limits, may_move, taken, growth, growth_allowed }
+        let (taken, growth, growth_allowed, growth_taken) = Default::default();
+        Self { memory, wait_limits, may_move, taken, growth, growth_allowed, growth_taken }
     }
 
     /// Makes sure that `bytes` in all are taken, apart from those that are free. Returns how much the
@@ -77,18 +79,24 @@ impl<'a> Share<'a> {
     /// are not written to the log, and the server measures them once they are in use.
     pub(crate) fn grow(&self, graph: &Graph, bytes: usize, index_bytes: usize) -> Result<(), ExecError> {
         let growth = self.growth.get() + bytes;
-        let (counted, is_first) = (bytes + index_bytes, self.growth.get() == 0);
-        // Later questions are about the whole next step, so the server measures for them.
-        let next = if is_first { index_bytes } else { index_bytes.max(GROWTH_STEP_BYTES) };
+        let counted = bytes + index_bytes;
         let allowed = match self.growth_allowed.get().checked_sub(counted) {
             Some(left @ 1..) => left,
             _ => {
+                let step = (2 * growth).clamp(BYTES_FREE, GROWTH_STEP_BYTES);
+                let next = index_bytes.max(step - BYTES_FREE);
                 self.memory.check_growth(Growth {
                     graph,
                     statement_bytes: growth + next,
                     next_bytes: counted,
                 })?;
-                GROWTH_STEP_BYTES
+                if next > self.growth_taken.get().max(BYTES_FREE) {
+                    if !self.memory.take(next - self.growth_taken.get()) {
+                        return Err(self.memory.refusal());
+                    }
+                    self.growth_taken.set(next);
+                }
+                step / 2
             }
         };
         self.growth_allowed.set(allowed);
@@ -99,8 +107,9 @@ impl<'a> Share<'a> {
 
 impl Drop for Share<'_> {
     fn drop(&mut self) {
-        if self.taken.get() > 0 {
-            self.memory.give_back(self.taken.get());
+        let taken = self.taken.get() + self.growth_taken.get();
+        if taken > 0 {
+            self.memory.give_back(taken);
         }
     }
 }

@@ -8,15 +8,15 @@ use crate::Value;
 use crate::store::sorted_set::{Items, SortedSet};
 
 /// No analyzer makes this term. Each entity with a text has it, and its only position is the number of other terms.
-pub(super) const LENGTH_TERM: &str = "";
+pub(crate) const LENGTH_TERM: &str = "";
 
-pub(super) type Blocks<'a> = Items<'a, PostingBlock, 31>;
+pub(crate) type Blocks<'a> = Items<'a, PostingBlock, 31>;
 
 #[derive(Clone)]
 pub(crate) struct InvertedIndex {
     analyzer: &'static Analyzer,
     blocks: SortedSet<PostingBlock, 31>,
-    pub(super) statistics: FieldStatistics,
+    pub(crate) statistics: FieldStatistics,
     pub(crate) memory_bytes: u64,
 }
 
@@ -35,7 +35,7 @@ struct Vocabulary {
 }
 
 impl FieldStatistics {
-    pub(super) fn add(&mut self, length: u32, sign: i64) {
+    pub(crate) fn add(&mut self, length: u32, sign: i64) {
         self.entities = self.entities.wrapping_add_signed(sign * i64::from(length > 0));
         self.terms = self.terms.wrapping_add_signed(sign * i64::from(length));
     }
@@ -157,7 +157,7 @@ impl InvertedIndex {
     }
 
     /// Yields all blocks from the one on to which this term and this entity belong.
-    pub(super) fn blocks_from(&self, term: &[u8], id: u32) -> Blocks<'_> {
+    pub(crate) fn blocks_from(&self, term: &[u8], id: u32) -> Blocks<'_> {
         let head = head_of(term);
         self.blocks.after(|block| block.compare_term(head, term).then(block.id_max.cmp(&id)).is_lt())
     }

@@ -4,9 +4,8 @@
 //! graph, so every view and every transaction searches exactly its own texts, with exact statistics.
 
 mod analyzer;
-mod inverted;
-mod postings;
-mod reader;
+pub(crate) mod inverted;
+pub(crate) mod postings;
 mod tokenizer;
 
 use std::sync::Arc;
@@ -15,7 +14,6 @@ pub use self::analyzer::{Analyzer, DEFAULT_ANALYZER};
 pub use self::inverted::FieldStatistics;
 pub(crate) use self::inverted::InvertedIndex;
 pub use self::postings::{Posting, length_of_norm};
-pub use self::reader::{FieldReader, PostingList, TermCursor};
 use crate::Value;
 
 /// Yields the value itself if it is a string, or all strings in it if it is a list.

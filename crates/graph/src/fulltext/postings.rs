@@ -20,11 +20,11 @@ type PostingRecord = [u8; 8];
 
 /// Blocks are ordered by their terms, and then by `id_max`.
 #[derive(Clone, Default)]
-pub(super) struct PostingBlock {
+pub(crate) struct PostingBlock {
     /// The first bytes of the term decide most comparisons without a cache miss.
     head: u64,
     /// Greater ids belong to a later block.
-    pub(super) id_max: u32,
+    pub(crate) id_max: u32,
     term_bytes: u16,
     len: u16,
     data: Option<Arc<[u8]>>,
@@ -40,13 +40,13 @@ pub struct Posting<'a> {
 
 /// Collects the postings of one block.
 #[derive(Default)]
-pub(super) struct BlockWriter {
+pub(crate) struct BlockWriter {
     records: Vec<PostingRecord>,
     positions: Vec<u8>,
 }
 
 /// Rounds the number of terms in a field down to four significant bits. Lucene does the same, and the scores should agree.
-pub(super) fn norm_of_length(length: u32) -> u8 {
+pub(crate) fn norm_of_length(length: u32) -> u8 {
     let rest = length.min(1 << 30).saturating_sub(EXACT_LENGTHS);
     let shift = (u32::BITS - rest.leading_zeros()).saturating_sub(4);
     (length.min(EXACT_LENGTHS) + 8 * shift + (rest >> shift)) as u8
@@ -59,12 +59,12 @@ pub const fn length_of_norm(norm: u8) -> u32 {
     }
 }
 
-pub(super) fn head_of(term: &[u8]) -> u64 {
+pub(crate) fn head_of(term: &[u8]) -> u64 {
     u64::from_be_bytes(std::array::from_fn(|at| term.get(at).copied().unwrap_or(0)))
 }
 
 /// Encodes ascending positions.
-pub(super) fn encode_positions(positions: impl Iterator<Item = u32>, out: &mut Vec<u8>) {
+pub(crate) fn encode_positions(positions: impl Iterator<Item = u32>, out: &mut Vec<u8>) {
     let mut last = 0;
     positions.for_each(|position| out.put_uint((position - std::mem::replace(&mut last, position)).into()));
 }
@@ -80,13 +80,13 @@ impl PostingBlock {
     }
 
     #[inline]
-    pub(super) fn term(&self) -> &[u8] {
+    pub(crate) fn term(&self) -> &[u8] {
         &self.data()[..self.term_bytes.into()]
     }
 
     /// Compares the term of this block with another one, of which `head` is the [`head_of`].
     #[inline]
-    pub(super) fn compare_term(&self, head: u64, term: &[u8]) -> Ordering {
+    pub(crate) fn compare_term(&self, head: u64, term: &[u8]) -> Ordering {
         let by_rest = || {
             if term.len() < size_of::<u64>() {
                 usize::from(self.term_bytes).cmp(&term.len())
@@ -97,11 +97,11 @@ impl PostingBlock {
         self.head.cmp(&head).then_with(by_rest)
     }
 
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.len.into()
     }
 
-    pub(super) fn memory_bytes(&self) -> u64 {
+    pub(crate) fn memory_bytes(&self) -> u64 {
         (2 * size_of::<Self>() + self.data().len()) as u64
     }
 
@@ -113,13 +113,13 @@ impl PostingBlock {
     }
 
     #[inline]
-    pub(super) fn postings(&self) -> impl Iterator<Item = Posting<'_>> {
+    pub(crate) fn postings(&self) -> impl Iterator<Item = Posting<'_>> {
         self.parts().0.iter().enumerate().map(|(at, record)| Posting { record: *record, block: self, at })
     }
 
     /// Returns the posting of an entity. The search begins at `at`, and moves that past all smaller ids.
     #[inline]
-    pub(super) fn seek(&self, id: u32, at: &mut usize) -> Option<Posting<'_>> {
+    pub(crate) fn seek(&self, id: u32, at: &mut usize) -> Option<Posting<'_>> {
         let records = self.parts().0;
         *at += records[*at..].iter().take_while(|record| (u64::from_le_bytes(**record) as u32) < id).count();
         Some(Posting { record: *records.get(*at)?, block: self, at: *at }).filter(|found| found.id() == id)
@@ -180,7 +180,7 @@ impl<'a> Posting<'a> {
     }
 
     #[inline]
-    pub(super) fn encoded_positions(self) -> &'a [u8] {
+    pub(crate) fn encoded_positions(self) -> &'a [u8] {
         let ((records, positions), offset) =
             (self.block.parts(), |record: &PostingRecord| (u64::from_le_bytes(*record) >> 48) as usize);
         &positions[offset(&self.record)..records.get(self.at + 1).map_or(positions.len(), offset)]
@@ -188,17 +188,17 @@ impl<'a> Posting<'a> {
 }
 
 impl BlockWriter {
-    pub(super) fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.records.len() >= POSTINGS_MAX || self.positions.len() >= POSITION_BYTES_MAX
     }
 
     /// Returns whether a block has to be split for one more posting.
-    pub(super) fn overflows(block: &PostingBlock) -> bool {
+    pub(crate) fn overflows(block: &PostingBlock) -> bool {
         block.len() >= POSTINGS_MAX || block.parts().1.len() >= POSITION_BYTES_MAX
     }
 
     /// The writer must not be full.
-    pub(super) fn push(&mut self, id: u32, norm: u8, positions: &[u8]) {
+    pub(crate) fn push(&mut self, id: u32, norm: u8, positions: &[u8]) {
         let frequency = count_positions(positions).min(STORED_FREQUENCY_MAX.into()) as u64;
         self.records.push(
             (u64::from(id) | u64::from(norm) << 32 | frequency << 40 | (self.positions.len() as u64) << 48)
@@ -208,7 +208,7 @@ impl BlockWriter {
     }
 
     /// Returns the block, unless it would be empty, and begins a new one.
-    pub(super) fn finish(&mut self, term: &[u8], id_max: u32) -> Option<PostingBlock> {
+    pub(crate) fn finish(&mut self, term: &[u8], id_max: u32) -> Option<PostingBlock> {
         self.records.first()?;
         let data = Some([term, self.records.as_flattened(), &self.positions].concat().into());
         let block = PostingBlock {

@@ -12,6 +12,7 @@ pub(crate) mod access_filter;
 pub(crate) mod constraints;
 pub(crate) mod draft;
 pub(crate) mod entities;
+pub(crate) mod fulltext_reader;
 pub(crate) mod index_size;
 pub(crate) mod indexing;
 pub(crate) mod prefetch;

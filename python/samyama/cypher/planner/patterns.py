@@ -18,9 +18,7 @@ from collections.abc import Sequence
 from samyama.cypher import ast
 from samyama.cypher import plan as p
 from samyama.cypher.parser.expressions import IS_TYPE
-from samyama.cypher.planner.access import (
-    Access,
-)
+from samyama.cypher.planner.access import Access
 from samyama.cypher.planner.context import Context, Names
 from samyama.cypher.planner.estimates import Estimates
 from samyama.cypher.planner.expressions import Lowering, filtered
@@ -83,6 +81,7 @@ class Patterns:
 
         Returns the operator, and the slots of all variables after the clause.
         """
+        assert len(paths) == 1 or not any(path.selector for path in paths), "a selector is alone"
         if paths[0].selector and paths[0].relationships:
             return plan_selected(self, source, outer, paths[0], where)
         names, graph = dict(outer), QueryGraph()

@@ -15,7 +15,7 @@ from samyama.cypher.semantic.signatures import NEW_FOR_EACH_ROW, SAME_FOR_ONE_IN
 __all__ = ["is_drawn", "slot_uses", "slots_read", "slots_written", "varies_with_input"]
 
 #: Fields of the plan that hold an integer which is not a slot.
-_NUMBERS = ("min", "max", "value", "index")
+_NUMBERS = ("min", "max", "value", "index", "text")
 #: Fields that name a slot which the operator writes. ``to`` is included even if the operator only
 #: compares it (``into``).
 _WRITES = ("slot", "relationship", "relationships", "start", "end", "to")

@@ -99,6 +99,7 @@ SHAPES = (
     ),
     ("UNWIND [0, 2, 'b', null] AS t MATCH (a:$L) WHERE a.$O < t", "t AS x, max(a.$O) AS y"),
     ("MATCH (a:$L)$B[:$T]$E()", "min(a.$O) AS x"),
+    ("MATCH (b:$M) MATCH ANY (a)$B[]$E(b)", "a.$K AS x, b.$P AS y"),
     ("MATCH (a) WHERE NOT EXISTS { (b:$M) WHERE b.$K > a.$K }", "a.$K AS x"),
     ("MATCH (a:$L) MATCH (b:$M) WITH a, b, a.i + 1 AS i WHERE b.i = i", "a.$K AS x, b.$P AS y"),
     (

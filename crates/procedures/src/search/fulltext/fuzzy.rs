@@ -5,7 +5,7 @@
 
 use samyama_exec::ExecError;
 use samyama_exec::procedure::ProcedureContext;
-use samyama_graph::fulltext::TermCursor;
+use samyama_graph::TermCursor;
 
 pub(super) const EDITS_MAX: usize = 2;
 /// Lucene's limit on the terms of one fuzzy query.

@@ -2,10 +2,13 @@
 
 use regex::{Regex, RegexBuilder};
 use samyama_exec::ExecError;
+use samyama_exec::procedure::ProcedureContext;
 
 use crate::search::failed;
 
 const REGEX_BYTES_MAX: usize = 1 << 20;
+/// The syntax trees of a regular expression take up to this many times its length.
+const SYNTAX_TREE_FACTOR: usize = 512;
 
 /// A set of terms.
 #[derive(Debug)]
@@ -89,7 +92,8 @@ impl TermPattern {
         Ok(Self { prefix, regex: Some(regex) })
     }
 
-    pub(super) fn compile(&self) -> Result<Option<Regex>, ExecError> {
+    pub(super) fn compile(&self, context: &dyn ProcedureContext) -> Result<Option<Regex>, ExecError> {
+        context.ensure_memory(SYNTAX_TREE_FACTOR * self.regex.as_ref().map_or(0, String::len))?;
         let compile = |regex| {
             RegexBuilder::new(&format!("^(?s:{regex})$")).size_limit(REGEX_BYTES_MAX).nest_limit(64).build()
         };

@@ -5,7 +5,8 @@
 
 use samyama_exec::ExecError;
 use samyama_exec::procedure::ProcedureContext;
-use samyama_graph::fulltext::{FieldReader, Posting, PostingList};
+use samyama_graph::fulltext::Posting;
+use samyama_graph::{FieldReader, PostingList};
 
 /// The time and the memory of the statement are checked after about this many comparisons.
 const WORK_PER_CHECK: usize = 1 << 14;
@@ -84,6 +85,11 @@ impl PhraseMatcher<'_> {
         for (at, posting) in postings.iter().enumerate() {
             let TermPositions { offset, starts, .. } = &mut self.terms[at];
             starts.clear();
+            let count = posting.frequency() as usize;
+            if count > starts.capacity() {
+                self.context.ensure_memory(count * size_of::<i64>())?;
+                starts.reserve_exact(count);
+            }
             starts.extend(posting.positions().map(|position| i64::from(position) - *offset));
             self.spend(self.terms[at].starts.len())?;
         }

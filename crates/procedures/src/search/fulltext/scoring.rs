@@ -4,8 +4,8 @@ use std::ops::{Bound, RangeBounds};
 
 use samyama_exec::ExecError;
 use samyama_exec::procedure::ProcedureContext;
-use samyama_graph::fulltext::{FieldReader, PostingList, length_of_norm};
-use samyama_graph::{Graph, IndexId};
+use samyama_graph::fulltext::length_of_norm;
+use samyama_graph::{FieldReader, Graph, IndexId, PostingList};
 
 use super::hits::{HitUnion, Hits, merge};
 use super::query::{Clause, FieldQuery, Occur, Query};
@@ -144,7 +144,7 @@ impl<'a> FieldScorer<'a> {
                 Ok(union.finish())
             }
             FieldQuery::Pattern(pattern) => {
-                let regex = pattern.compile()?;
+                let regex = pattern.compile(self.context)?;
                 let terms =
                     self.terms_from(&pattern.prefix).take_while(|term| term.starts_with(&pattern.prefix));
                 constant(

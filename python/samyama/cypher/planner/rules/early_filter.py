@@ -103,7 +103,7 @@ def _only_compares(root: ast.Node) -> bool:
         isinstance(node, _PLAIN)
         or (isinstance(node, ast.Unary | ast.Binary) and node.operator in _OPERATORS)
         or (isinstance(node, ast.Call) and node.name.lower() in _FUNCTIONS)
-        or _is_constant(node)
+        or (isinstance(node, ast.Expr) and _is_constant(node))
         for node in walk(root)
     )
 
@@ -130,9 +130,10 @@ def _keeps_every_row(match: ast.Match) -> bool:
 
 
 def _can_merge(first: ast.Match, second: ast.Match) -> bool:
-    if len(first.paths) + len(second.paths) > PATHS_MAX or not (
-        _only_compares(first) and _only_compares(second)
-    ):
+    paths = first.paths + second.paths
+    if len(paths) > PATHS_MAX or any(path.selector for path in paths):
+        return False
+    if not (_only_compares(first) and _only_compares(second)):
         return False
     ours, theirs = (
         [node for node in walk(one) if isinstance(node, ast.RelationshipPattern)]
@@ -166,7 +167,8 @@ def _moved(match: ast.Match, projection: ast.Projection) -> list[ast.Clause]:
         own = copy(node)
         return transform(own, lambda part: None if part is own else inlined(part))
 
-    early, late = conjuncts(match.where), []
+    early = conjuncts(match.where)
+    late: list[ast.Expr] = []
     for condition in conjuncts(projection.where):
         may_move = _is_pure if _keeps_every_row(match) and not late else _only_compares
         if (

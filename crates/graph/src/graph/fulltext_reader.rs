@@ -1,7 +1,7 @@
 //! Reads one field of a full-text index. Texts that the user may not read are in no list and in no count.
 
-use super::inverted::{Blocks, FieldStatistics, InvertedIndex, LENGTH_TERM};
-use super::postings::{Posting, PostingBlock, head_of};
+use crate::fulltext::inverted::{Blocks, FieldStatistics, InvertedIndex, LENGTH_TERM};
+use crate::fulltext::postings::{Posting, PostingBlock, head_of};
 use crate::{EntityKind, Graph, IndexId, KeyId};
 
 /// Passing this many blocks costs about as much as a search from the root.
