@@ -74,7 +74,7 @@ def search_anything(run: Run) -> None:
     for piece in PIECES:
         text = (piece + run.pick(["", "", run.pick(PIECES)])) * run.pick([1, 30, 1_000, 20_000])
         action = run.statement(WORDS, {"text": text + "a"}, db=name, **LINEARIZABLE)
-        if run.send(action, expected="ArgumentError").error in ("fault", "ConnectionLost"):
+        if run.send(action, expected="ProcedureCallFailed").error in ("fault", "ConnectionLost"):
             return  # Each further search would wait for its timeout, too.
 
 

@@ -244,7 +244,7 @@ def uncommitted_changes(abuser: Abuser) -> None:
 
 @abuse
 def growing_statements(abuser: Abuser) -> None:
-    query = "UNWIND range(1, 35) AS i CREATE ({text: $text + i}) WITH count(*) AS n CALL apoc.util.sleep(600000) RETURN n"
+    query = "UNWIND range(1, 35) AS i CREATE ({text: $text + i}) WITH sum(i) AS n CALL apoc.util.sleep(600000) RETURN n"
 
     def start(connection: BoltConnection) -> None:
         connection.begin()

@@ -15,7 +15,7 @@ from samyama.cypher.semantic.signatures import NEW_FOR_EACH_ROW, SAME_FOR_ONE_IN
 __all__ = ["is_drawn", "slot_uses", "slots_read", "slots_written", "varies_with_input"]
 
 #: Fields of the plan that hold an integer which is not a slot.
-_NUMBERS = ("min", "max", "value", "index", "text")
+_NUMBERS = ("min", "max", "value", "index")
 #: Fields that name a slot which the operator writes. ``to`` is included even if the operator only
 #: compares it (``into``).
 _WRITES = ("slot", "relationship", "relationships", "start", "end", "to")
@@ -52,7 +52,8 @@ def _collect(value: Any, found: list[int]) -> None:
             if isinstance(item, int) and not isinstance(item, bool):
                 if name not in _NUMBERS:
                     found.append(item)
-            elif not isinstance(item, str | float):
+            # The numbers in the text of a RunOnGraph stand for literals.
+            elif name != "text" and not isinstance(item, str | float):
                 _collect(item, found)
 
 
