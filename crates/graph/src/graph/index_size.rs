@@ -122,6 +122,7 @@ fn value_bytes(kind: &IndexKind, value: &Value) -> usize {
         }
         (IndexKind::Vector { .. }, Value::List(numbers)) => VECTOR_BYTES + numbers.len(),
         (_, Value::Integer(_)) => INTEGER_ENTRY_BYTES,
+        (_, Value::Point(_)) => 2 * ENTRY_BYTES,
         _ => ENTRY_BYTES,
     }
 }

@@ -205,7 +205,7 @@ impl Graph {
             index.for_each(|key, id| {
                 is_same &= rest.next().is_some_and(|next| next.0[..] == *key && next.1 == id)
             });
-            if !is_same || rest.next().is_some() || !index.trigrams_fit_keys() {
+            if !is_same || rest.next().is_some() || !index.derived_sets_fit_keys() {
                 return Err(format!("index `{}` differs from a scan", definition.name));
             }
             let mut keys: Vec<_> = expected.keys().map(|(key, _)| key).collect();

@@ -15,6 +15,7 @@ use std::cmp::Ordering;
 use smallvec::SmallVec;
 
 use self::entries::{Entries, Unsorted};
+use self::points::PointSet;
 use self::trigrams::Trigrams;
 use crate::compare::{self, Equivalent};
 use crate::fulltext::{Analyzer, InvertedIndex};
@@ -35,6 +36,7 @@ pub(crate) struct Index {
     pub(crate) fields: Vec<InvertedIndex>,
     /// Empty unless this is a text index.
     trigrams: Trigrams,
+    points: PointSet,
 }
 
 impl Index {
@@ -46,6 +48,7 @@ impl Index {
             distinct: 0,
             fields: Vec::new(),
             trigrams: Trigrams::default(),
+            points: PointSet::default(),
         }
     }
 
@@ -72,8 +75,8 @@ impl Index {
         Trigrams::from_entries(entries)
     }
 
-    pub(crate) fn trigrams_fit_keys(&self) -> bool {
-        self.trigrams == self.build_trigrams()
+    pub(crate) fn derived_sets_fit_keys(&self) -> bool {
+        self.trigrams == self.build_trigrams() && self.points == PointSet::of(&self.entries)
     }
 
     /// Returns an entity with exactly these values, or None if there is none.
@@ -87,6 +90,7 @@ impl Index {
         }
         self.distinct += u64::from(self.is_only_one_with(&key));
         self.entries.insert(&key, id);
+        self.points.insert(&key, id);
         if let Some(text) = self.text_of(&key) {
             self.trigrams.insert(text, id);
         }
@@ -102,6 +106,7 @@ impl Index {
         if let Some(text) = self.text_of(&key) {
             self.trigrams.remove(text, id);
         }
+        self.points.remove(&key, id);
         self.len -= 1;
         self.distinct -= u64::from(self.is_only_one_with(&key));
     }
@@ -135,6 +140,7 @@ impl Index {
         let (entries, duplicates) = unsorted.sort();
         (self.entries, self.distinct) = (entries, self.len - duplicates.count);
         self.trigrams = self.build_trigrams();
+        self.points = PointSet::of(&self.entries);
         duplicates.first.map(|(later, earlier)| (later.into(), earlier.into()))
     }
 
@@ -168,7 +174,7 @@ impl Index {
             };
         }
         if let Some(corners) = &range.area {
-            return points::seek(&self.entries, **corners, out);
+            return self.points.seek(**corners, out);
         }
         if self.seek_directly(range, out) || range.equal.iter().any(never_equal) {
             return;

@@ -1,26 +1,73 @@
-//! Finds the points in a box. An index orders points by their system and then by x, so a search reads the strip between the box's
-//! two values of x.
-
-use std::sync::Arc;
+//! The part of an index that finds the points in a box.
+//!
+//! A search reads the strip between the box's two values of x. The keys of the index have that order too, but each of them lies
+//! behind two pointers, so the coordinates are also kept in a compact set.
 
 use super::entries::Entries;
+use crate::store::sorted_set::SortedSet;
 use crate::{Equivalent, Point, Value};
 
-pub(super) fn seek(entries: &Entries, [low, high]: [Point; 2], out: &mut Vec<u64>) {
-    let mut read_strip = |west: f64, east: f64| {
-        let first = Point { srid: low.srid, x: west, y: f64::NEG_INFINITY, z: Some(f64::NEG_INFINITY) };
-        let strip = entries.others_from(&[Equivalent(Value::Point(Arc::new(first)))]).map_while(
-            |(key, id)| match &key[0].0 {
-                Value::Point(point) if point.srid == low.srid && point.x <= east => Some((point.y, id)),
-                _ => None,
-            },
-        );
-        out.extend(strip.filter(|(y, _)| (low.y..=high.y).contains(y)).map(|(_, id)| id));
-    };
-    if low.x > high.x {
-        read_strip(f64::NEG_INFINITY, high.x);
-        read_strip(low.x, f64::INFINITY);
-    } else {
-        read_strip(low.x, high.x);
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct PointEntry {
+    srid: u32,
+    x: i64,
+    y: i64,
+    id: u64,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct PointSet(SortedSet<PointEntry, 63>);
+
+/// Returns an integer that has the order of a coordinate. Both zeros get the same one, and so do all NaN.
+fn ordinal(coordinate: f64) -> i64 {
+    let magnitude = coordinate.abs().min(f64::INFINITY).to_bits().cast_signed();
+    if coordinate < 0.0 { -magnitude } else { magnitude }
+}
+
+fn entry(key: &[Equivalent], id: u64) -> Option<PointEntry> {
+    let [Equivalent(Value::Point(point))] = key else { return None };
+    Some(PointEntry { srid: point.srid, x: ordinal(point.x), y: ordinal(point.y), id })
+}
+
+impl PointSet {
+    pub(super) fn of(entries: &Entries) -> Self {
+        let mut points: Vec<_> = entries.others_from(&[]).filter_map(|(key, id)| entry(key, id)).collect();
+        points.sort_unstable();
+        Self(SortedSet::from_sorted(points))
+    }
+
+    /// Does nothing unless the key is a point.
+    pub(super) fn insert(&mut self, key: &[Equivalent], id: u64) {
+        if let Some(entry) = entry(key, id) {
+            self.0.insert(entry);
+        }
+    }
+
+    pub(super) fn remove(&mut self, key: &[Equivalent], id: u64) {
+        if let Some(entry) = entry(key, id) {
+            assert!(self.0.remove(&entry), "an index lacks the point of entity {id}");
+        }
+    }
+
+    /// Appends the entities in a box. If its values of x are in the wrong order, it crosses the antimeridian.
+    pub(super) fn seek(&self, [low, high]: [Point; 2], out: &mut Vec<u64>) {
+        let (west, east, rows) = (ordinal(low.x), ordinal(high.x), ordinal(low.y)..=ordinal(high.y));
+        let mut read_strip = |west: i64, east: i64| {
+            let after = self.0.after(|one| (one.srid, one.x) < (low.srid, west));
+            let strip = after.take_while(|one| one.srid == low.srid && one.x <= east);
+            out.extend(strip.filter(|one| rows.contains(&one.y)).map(|one| one.id));
+        };
+        if west > east {
+            read_strip(i64::MIN, east);
+            read_strip(west, i64::MAX);
+        } else {
+            read_strip(west, east);
+        }
+    }
+}
+
+impl PartialEq for PointSet {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.after(|_| false).eq(other.0.after(|_| false))
     }
 }
