@@ -232,6 +232,11 @@ fn answers(graph: &Graph) -> String {
         note!(graph.node_properties(id).collect::<Vec<_>>());
         for (side, of) in directions.iter().flat_map(|side| types.map(|of| (*side, of))) {
             note!((graph.degree(id, side, of), graph.adjacency(id, side, of).flatten().collect::<Vec<_>>()));
+            let mut towards = Vec::new();
+            for other in (0..graph.next_node_id().0).map(NodeId) {
+                graph.adjacency_towards(id, side, of, other, |entries| towards.extend_from_slice(entries));
+            }
+            note!(towards);
         }
     }
     for id in (0..=graph.next_relationship_id().0).map(RelationshipId) {
