@@ -116,7 +116,7 @@ fn nested(operators: usize, expressions: usize) -> Vec<u8> {
         b"\xa7columns\x90\xaaparameters\x90\xa4root\x84\xa2op\xaeProduceResults\xa4info\x80\xa5slots\x90\xa5input",
     );
     for _ in 0..operators {
-        bytes.extend(b"\x83\xa2op\xa5Eager\xa4info\x80\xa5input");
+        bytes.extend(b"\x84\xa2op\xa5Eager\xa4dead\x90\xa4info\x80\xa5input");
     }
     bytes.extend(b"\x84\xa2op\xa6Filter\xa4info\x80\xa9predicate");
     for _ in 0..expressions {
