@@ -233,6 +233,6 @@ async fn a_node_of_another_protocol_version_is_refused_with_both_versions() {
     assert!(
         !is_accepted
             && String::from_utf8_lossy(&answer)
-                .contains("peer protocol 5 was offered and this node speaks 6")
+                .contains("peer protocol 6 was offered and this node speaks 7")
     );
 }
