@@ -181,6 +181,9 @@ log: build ## long: every crash state, flipped bits, torn tails; 200 kills of a 
 	@$(BIN)/python -m tests.cluster.log.kills --kills 200 --json $(LOGS)/kills.json
 	@$(BIN)/python -m tests.cluster.log.snapshots --json $(LOGS)/snapshots.json
 
+churn: build ## long: memory, snapshot, start and scans after 50 million entities were created and deleted, against a new database
+	@$(BIN)/python -m tests.cluster.log.churn
+
 rebuild: build ## long: a wiped follower of a million nodes and three million relationships is rebuilt under a new id, under writes
 	@$(BIN)/python -m tests.cluster.members.rebuild --json $(CHAOS)/rebuild.json
 

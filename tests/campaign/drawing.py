@@ -15,7 +15,7 @@ Address = tuple[str, dict[str, Any]]
 
 CREATE = (
     "UNWIND range(1, $nodes) AS i CREATE (n:Item {batch: $batch, number: i, version: 0, text: $text,"
-    " title: 'batch' + $batch, embedding: [1.0, toFloat(i)]})-[:OF]->(n)"
+    " title: 'batch' + $batch, embedding: [1.0, toFloat(i)], at: point({x: $batch, y: i})})-[:OF]->(n)"
 )
 #: Each of these raises the version of a batch by one.
 UPDATES = (

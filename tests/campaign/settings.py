@@ -32,6 +32,8 @@ DRAWN: dict[str, tuple[int, int] | list[Any] | None] = {
     "raft.snapshot_log_percent": WHOLE,
     "storage.fsync": WHOLE,
     "storage.segment_bytes": WHOLE,
+    # The ids of a run pass these powers of two.
+    "storage.entity_id_min": [(1 << 32) - 50, (1 << 40) - 50, (1 << 51) - 50],
     "reads.level": WHOLE,
     "reads.leases_allowed": WHOLE,
     "limits.spill_bytes_max": WHOLE,

@@ -143,6 +143,7 @@ pub struct Storage {
     pub log: String,
     pub fsync: bool,
     pub segment_bytes: u64,
+    pub entity_id_min: u64,
 }
 
 #[derive(Clone, Debug, Deserialize)]

@@ -38,9 +38,9 @@ fn graph() -> Result<View, ApplyError> {
 }
 
 /// Prints the median over batches, which other load on the machine hardly changes.
-fn measure_batches(name: &str, mut read: impl FnMut(&[u32]) -> u64) {
+fn measure_batches(name: &str, mut read: impl FnMut(&[u64]) -> u64) {
     let [ordered_ns, random_ns] = [NodeId, random_node].map(|node| {
-        let ids: Vec<_> = (0..NODES).map(|number| node(number).0 as u32).collect();
+        let ids: Vec<_> = (0..NODES).map(|number| node(number).0).collect();
         let batches = ids.chunks(2_000).map(|batch| {
             let start = Instant::now();
             black_box(read(batch));
@@ -54,7 +54,7 @@ fn measure_batches(name: &str, mut read: impl FnMut(&[u32]) -> u64) {
 }
 
 fn measure(name: &str, mut read: impl FnMut(NodeId) -> u64) {
-    measure_batches(name, |ids| ids.iter().map(|id| read(NodeId((*id).into()))).sum());
+    measure_batches(name, |ids| ids.iter().map(|id| read(NodeId(*id))).sum());
 }
 
 fn main() -> Result<(), ApplyError> {

@@ -16,7 +16,8 @@ pub enum Effect {
         id: u32,
         name: Arc<str>,
     },
-    /// `id` must never have been used. It can be the next free node id, a higher one, or a lower one that was
+    /// `id` must never have been used, which the writer ensures: a graph knows only the ids that exist.
+    /// It can be the next free node id, a higher one, or a lower one that was
     /// skipped: open transactions reserve ids and may use them late or never
     /// (`docs/decisions/0502-reserved-ids.md`). Afterwards the next free id is at least `id` + 1. The labels
     /// must be sorted and unique, and no property may be null.

@@ -113,9 +113,10 @@ fn prepared() -> Draft {
     draft
 }
 
-fn effect_of(step: &Step, graph: &Graph) -> Effect {
-    let node = |id: u8| NodeId(u64::from(id) % (graph.next_node_id().0 + 1));
-    let relationship = |id: u8| RelationshipId(u64::from(id) % (graph.next_relationship_id().0 + 1));
+fn effect_of(step: &Step, first_id: u64, graph: &Graph) -> Effect {
+    let pick = |id: u8, next: u64| first_id + u64::from(id) % (next - first_id + 1);
+    let node = |id: u8| NodeId(pick(id, graph.next_node_id().0));
+    let relationship = |id: u8| RelationshipId(pick(id, graph.next_relationship_id().0));
     let properties = |value: &Option<Value>| value.iter().map(|v| (KeyId(2), v.clone())).collect::<Vec<_>>();
     match step {
         Step::CreateNode { gap, labels, value } => Effect::CreateNode {
@@ -198,15 +199,20 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(400))]
 
     #[test]
-    fn a_draft_is_its_model(steps in prop::collection::vec(step(), 0..120)) {
+    fn a_draft_is_its_model(
+        steps in prop::collection::vec(step(), 0..120),
+        first_id in prop::sample::select(vec![0, (1 << 32) - 5, (1 << 40) - 5, limits::IDS_MAX - 20]),
+    ) {
         let mut draft = prepared();
+        draft.reserve_ids(NodeId(first_id), RelationshipId(first_id));
+        let empty = draft.clone();
         let (mut model, mut log) = (Model::default(), Vec::new());
         let mut older = Vec::new();
         for (number, step) in steps.iter().enumerate() {
             if number % 20 == 0 {
                 older.push((draft.view(), model.clone(), draft.fingerprint()));
             }
-            let effect = effect_of(step, &draft);
+            let effect = effect_of(step, first_id, &draft);
             let before = (draft.fingerprint(), draft.next_node_id());
             match draft.apply(&effect) {
                 Ok(()) => {
@@ -225,7 +231,7 @@ proptest! {
             prop_assert_eq!(view.fingerprint(), fingerprint);
         }
         let view = draft.view();
-        replayed_effects_give_the_same_graph(&log, &view)?;
+        replayed_effects_give_the_same_graph(empty, &log, &view)?;
         snapshots_give_the_same_graph(&view)?;
     }
 
@@ -236,10 +242,14 @@ proptest! {
     }
 }
 
-fn replayed_effects_give_the_same_graph(log: &[Effect], view: &View) -> Result<(), TestCaseError> {
+fn replayed_effects_give_the_same_graph(
+    mut again: Draft,
+    log: &[Effect],
+    view: &View,
+) -> Result<(), TestCaseError> {
     let mut bytes = Vec::new();
     log.iter().for_each(|effect| encode_effect(effect, &mut bytes));
-    let (mut rest, mut again) = (&bytes[..], prepared());
+    let mut rest = &bytes[..];
     while !rest.is_empty() {
         let effect = decode_effect(&mut rest).map_err(|e| TestCaseError::fail(e.to_string()))?;
         again.apply(&effect).map_err(|e| TestCaseError::fail(e.to_string()))?;
@@ -409,7 +419,7 @@ fn a_large_snapshot_is_loaded_whole_or_refused_by_either_thread() {
         assert!(error_of(&flipped).ends_with("has the wrong checksum"));
         assert!(error_of(&bytes[..at]).ends_with("it is cut short"));
     }
-    assert!(error_of(&large_snapshot(1 << 20).0).ends_with("node 1048576 does not exist"));
+    assert!(error_of(&large_snapshot(1 << 20).0).ends_with("no node has the position 1048576"));
 }
 
 #[test]

@@ -8,7 +8,6 @@ mod keys;
 mod kind;
 mod text;
 
-use samyama_graph::limits::IDS_MAX;
 use samyama_graph::{KeyId, LabelId, NodeId, SnapshotBuilder, TypeId, Value};
 
 pub use column::{Cells, Column};
@@ -111,10 +110,10 @@ impl Encoder {
 
 /// Returns the next id, if there is one.
 fn check_room(count: u64) -> Result<u32, &'static str> {
-    if count < IDS_MAX.min(keys::SEVERAL.into()) {
+    if count < keys::SEVERAL.into() {
         Ok(count as u32)
     } else {
-        Err("the graph has no more ids")
+        Err("an import takes at most 4.29 billion nodes, and as many relationships")
     }
 }
 

@@ -140,6 +140,7 @@ impl Setup {
             verifies: world.chance(0.5),
             bounds: Bounds {
                 uncommitted_bytes_max: [4 << 10, 1 << 26][usize::from(world.chance(0.8))],
+                entity_id_min: (1 << 32) - 20,
                 commit_timeout: Duration::from_millis([200, 1_000, 5_000][world.between(0, 2) as usize]),
             },
             clients: world.between(2, 8),
@@ -185,7 +186,11 @@ impl Setup {
             give_way: 0.0,
             overruns: 0.0,
             verifies: true,
-            bounds: Bounds { uncommitted_bytes_max: 1 << 26, commit_timeout: Duration::from_secs(5) },
+            bounds: Bounds {
+                uncommitted_bytes_max: 1 << 26,
+                entity_id_min: 0,
+                commit_timeout: Duration::from_secs(5),
+            },
             clients: 0,
             think: Duration::from_millis(10),
             timeout: Duration::from_secs(3),

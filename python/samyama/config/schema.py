@@ -256,6 +256,15 @@ class Storage(_Section, frozen=True):
     segment_bytes: Annotated[
         int, Meta(ge=4096, le=1 << 30, description="Size of one file of the log.")
     ] = 64 * 1024 * 1024
+    entity_id_min: Annotated[
+        int,
+        Meta(
+            ge=0,
+            le=1 << 51,
+            description="The lowest id that this node gives to a new node or relationship while it leads. Use it to"
+            " test an application with large ids. Ids never go back, even if it is lowered.",
+        ),
+    ] = 0
 
 
 class Reads(_Section, frozen=True):

@@ -337,7 +337,7 @@ def snapshot_lines(snapshot: Snapshot, content: Content | None) -> Iterator[str]
     if content is not None:
         yield (
             f"  read          all of it: counts and fingerprint fit; {content.tokens} names, {content.indexes} "
-            f"indexes, {content.constraints} constraints, {content.deleted} deleted ids"
+            f"indexes, {content.constraints} constraints"
         )
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 import struct
+from array import array
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -37,7 +38,6 @@ from samyama.inspect.schema import read_constraint, read_index
 
 __all__ = [
     "Content",
-    "Deleted",
     "GraphHeader",
     "Range",
     "Snapshot",
@@ -50,6 +50,7 @@ __all__ = [
 _NAME = re.compile(r"snap-[0-9a-f]{16}-[0-9a-f]{16}")
 HEAD_BYTES_MAX, EPOCHS_MAX, SECTION_BYTES_MAX = 1 << 20, 64, 1 << 30
 STATE_VERSION, PART_BYTES_MAX = 3, 768 * 1024
+IDS_MAX = 1 << 52
 HEADER, TOKENS, NODES, RELATIONSHIPS, SCHEMA, END = range(1, 7)
 
 Progress = Callable[[int, int], None]
@@ -98,19 +99,11 @@ class GraphHeader(msgspec.Struct, frozen=True):
     relationships: int
 
 
-class Deleted(msgspec.Struct, frozen=True):
-    """The id of a deleted node or relationship. Snapshots keep it, so that it is never used again."""
-
-    kind: str
-    id: int
-
-
 class Content(msgspec.Struct, frozen=True):
     """The counts and the fingerprint found by reading the whole file."""
 
     nodes: int
     relationships: int
-    deleted: int
     indexes: int
     constraints: int
     tokens: int
@@ -134,6 +127,19 @@ class _Section:
     kind: int
     offset: int
     data: bytes
+
+
+def _read_id(cursor: Cursor, previous: int) -> int:
+    if (id := previous + 1 + cursor.uint()) >= IDS_MAX:
+        raise cursor.damage(f"the id {id} is too large")
+    return id
+
+
+def _read_relationship(cursor: Cursor, id: int, nodes: array[int]) -> CreateRelationship:
+    start, end, type = cursor.uint(), cursor.uint(), cursor.uint()
+    if max(start, end) >= len(nodes):
+        raise cursor.damage(f"no node has the position {max(start, end)}")
+    return CreateRelationship(id, nodes[start], nodes[end], type, read_properties(cursor))
 
 
 class Snapshot:
@@ -232,9 +238,9 @@ class Snapshot:
         offset, start = self._take(10, "the graph's magic")
         if start[:8] != b"SAMYGRPH":
             raise Damage(self.file, offset, "the graph does not begin with its magic")
-        if (version := int.from_bytes(start[8:], "little")) != 2:
+        if (version := int.from_bytes(start[8:], "little")) != 3:
             raise Damage(
-                self.file, offset + 8, f"a graph of version {version}; this program reads 2"
+                self.file, offset + 8, f"a graph of version {version}; this program reads 3"
             )
         section = self._read_section()
         if section.kind != HEADER:
@@ -253,9 +259,9 @@ class Snapshot:
             raise Damage(self.file, offset, f"a section of kind {kind} has the wrong checksum")
         return _Section(kind, offset, data)
 
-    def items(self, progress: Progress | None = None) -> Iterator[Effect | Deleted]:
-        """Yield the graph as the effects that would create it, and the ids of what was deleted. Raises: Damage."""
-        tokens = [0, 0, 0]
+    def items(self, progress: Progress | None = None) -> Iterator[Effect]:
+        """Yield the graph as the effects that would create it. Raises: Damage."""
+        tokens, nodes, relationship = [0, 0, 0], array("Q"), -1
         while (section := self._read_section()).kind != END:
             cursor = Cursor(section.data, self.file, section.offset)
             while cursor.left:
@@ -265,9 +271,12 @@ class Snapshot:
                         yield CreateToken(kind, tokens[kind], cursor.text())
                         tokens[kind] += 1
                     case 3:  # NODES
-                        yield self._read_node(cursor)
+                        nodes.append(_read_id(cursor, nodes[-1] if nodes else -1))
+                        labels = tuple(cursor.uint() for _ in range(cursor.count()))
+                        yield CreateNode(nodes[-1], labels, read_properties(cursor))
                     case 4:  # RELATIONSHIPS
-                        yield self._read_relationship(cursor)
+                        relationship = _read_id(cursor, relationship)
+                        yield _read_relationship(cursor, relationship, nodes)
                     case 5:  # SCHEMA
                         if cursor.flag():
                             yield CreateConstraint(*read_constraint(cursor))
@@ -280,26 +289,12 @@ class Snapshot:
             if progress is not None:
                 progress(self._stream.tell(), self.bytes)
 
-    def _read_node(self, cursor: Cursor) -> CreateNode | Deleted:
-        id = cursor.uint()
-        if cursor.u8() == 0:
-            return Deleted("node", id)
-        labels = tuple(cursor.uint() for _ in range(cursor.count()))
-        return CreateNode(id, labels, read_properties(cursor))
-
-    def _read_relationship(self, cursor: Cursor) -> CreateRelationship | Deleted:
-        id = cursor.uint()
-        if cursor.u8() == 0:
-            return Deleted("relationship", id)
-        start, end, type = cursor.uint(), cursor.uint(), cursor.uint()
-        return CreateRelationship(id, start, end, type, read_properties(cursor))
-
     def scan(self, progress: Progress | None = None) -> Content:
         """Count everything and compute the fingerprint again, without keeping the graph in memory.
 
         Raises: Damage: the file is damaged, or counts or fingerprint differ from those in the header.
         """
-        nodes = relationships = deleted = fingerprint = 0
+        nodes = relationships = fingerprint = 0
         # Collects tokens, indexes and constraints, of which there are few.
         rest = Graph()
         for item in self.items(progress):
@@ -311,14 +306,11 @@ class Snapshot:
                     relationships += 1
                     ends = (item.start, item.end, item.type)
                     fingerprint += relationship_facts(id, ends, properties)
-                case Deleted():
-                    deleted += 1
                 case _:
                     rest.apply(item)
         content = Content(
             nodes,
             relationships,
-            deleted,
             len(rest.indexes),
             len(rest.constraints),
             sum(map(len, rest.tokens)),
@@ -331,8 +323,6 @@ class Snapshot:
         """Read the whole graph into memory. Raises: Damage."""
         graph = Graph(next_node=self.header.next_node)
         for item in self.items(progress):
-            if isinstance(item, Deleted):
-                continue
             try:
                 graph.apply(item)
             except Inconsistent as problem:

@@ -11,6 +11,7 @@ INDEXES = {
     "by_batch": "CREATE INDEX by_batch IF NOT EXISTS FOR (n:Item) ON (n.batch)",
     "by_version": "CREATE INDEX by_version IF NOT EXISTS FOR (n:Item) ON (n.batch, n.version)",
     "by_title": "CREATE TEXT INDEX by_title IF NOT EXISTS FOR (n:Item) ON (n.title)",
+    "by_place": "CREATE POINT INDEX by_place IF NOT EXISTS FOR (n:Item) ON (n.at)",
     "words": "CREATE FULLTEXT INDEX words IF NOT EXISTS FOR (n:Item) ON EACH [n.title]",
     "near": "CREATE VECTOR INDEX near IF NOT EXISTS FOR (n:Item) ON n.embedding",
 }
@@ -56,15 +57,35 @@ def drop_from_schema(run: Run) -> None:
     del database.schema[name]
 
 
-@operation()
-def search_words(run: Run) -> None:
-    """The full-text index finds all nodes of a batch."""
-    database = _having(run, "words")
+def _search_batch(run: Run, index: str, query: str) -> None:
+    """The query counts all nodes of a batch."""
+    database = _having(run, index)
     number, batch = run.pick(database.certain().items())
     use, extra = draw_address(run, database)
-    rows = run.read(use + WORDS, {"text": f"batch{number}"}, **extra)
+    rows = run.read(use + query, {"text": f"batch{number}", "batch": number}, **extra)
     if rows != [[batch.nodes]]:
         raise Finding("wrong search", f"{rows} of batch {number} in {database.name}: {batch}")
+
+
+@operation()
+def search_words(run: Run) -> None:
+    _search_batch(run, "words", WORDS)
+
+
+@operation(0.5)
+def search_points(run: Run) -> None:
+    box = "point({x: $batch, y: 0}), point({x: $batch, y: 1e9})"
+    _search_batch(
+        run, "by_place", f"MATCH (n:Item) WHERE point.withinBBox(n.at, {box}) RETURN count(n)"
+    )
+
+
+@operation(0.5)
+def search_paths(run: Run) -> None:
+    """Each node has one relationship, to itself, so there is no second path."""
+    _search_batch(
+        run, "by_batch", "MATCH SHORTEST 2 (:Item {batch: $batch})-[:OF]->+() RETURN count(*)"
+    )
 
 
 @operation()

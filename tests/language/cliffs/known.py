@@ -65,6 +65,9 @@ KNOWN = {
         "MATCH p = (:Social {id: 0})-[:SOCIAL*1..7]-(b) WITH b, min(length(p)) AS d RETURN sum(d)",
         40_000,
     ),
+    "least_length_at_hub": Known(
+        "MATCH p = (:Hub {id: 0})-[:HUB*2..4]-(b) WITH b, min(length(p)) AS d RETURN sum(d)", 30_000
+    ),
     "optional_ends": Known(
         "MATCH (a:Social {id: 0}) OPTIONAL MATCH (a)-[:SOCIAL*1..7]-(b) RETURN count(DISTINCT b)",
         25_000,

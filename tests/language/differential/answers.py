@@ -16,7 +16,7 @@ from tests.language.reference.errors import CypherFailure
 from tests.language.reference.interpreter import run
 
 import samyama
-from samyama.config.schema import Log, Settings
+from samyama.config.schema import Log, Settings, Storage
 from samyama.errors import SamyamaError
 
 __all__ = [
@@ -146,10 +146,12 @@ def timed(text: str) -> samyama.Query:
 
 
 class Engine:
-    """The engine in this process, one graph at a time."""
+    """The engine in this process, one graph at a time. By default, its ids soon need more than 32 bits."""
 
-    def __init__(self) -> None:
-        self.database = samyama.open(settings=Settings(log=Log(level="error")))
+    def __init__(self, entity_id_min: int = (1 << 32) - 1_000) -> None:
+        self.database = samyama.open(
+            settings=Settings(log=Log(level="error"), storage=Storage(entity_id_min=entity_id_min))
+        )
         self.numbers: dict[str, dict[int, int]] = {"node": {}, "relationship": {}}
         #: Answers given, and those of them that had rows.
         self.answered = self.with_rows = 0

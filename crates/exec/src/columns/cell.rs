@@ -7,12 +7,15 @@ use std::sync::Arc;
 
 use rustc_hash::FxHasher;
 use samyama_graph::compare::{compare_integer_float, hash_equivalent, order};
+use samyama_graph::limits::IDS_MAX;
 use samyama_graph::{FloatList, NodeId, RelationshipId, Value, ValueRef};
 
 use crate::expression::value_bytes;
 
-/// Stands for null in a column of ids, and for no row in a list of rows. No entity has this id.
+/// Stands for no row in a list of rows.
 pub(super) const NONE: u32 = u32::MAX;
+/// Stands for null in a column of ids. No entity has this id.
+pub(super) const NULL_ID: u64 = IDS_MAX;
 
 /// A value of one of the first seven types is never `Other`.
 #[derive(Clone, Copy, Debug)]
@@ -22,8 +25,8 @@ pub(super) enum Cell<'c> {
     Boolean(bool),
     Integer(i64),
     Float(f64),
-    Node(u32),
-    Relationship(u32),
+    Node(u64),
+    Relationship(u64),
     String(&'c Arc<str>),
     /// A list as the store packs it. An equal list can also be `Other`.
     FloatList(&'c FloatList),
@@ -38,8 +41,8 @@ impl<'c> From<&'c Value> for Cell<'c> {
             Value::Boolean(truth) => Cell::Boolean(*truth),
             Value::Integer(number) => Cell::Integer(*number),
             Value::Float(number) => Cell::Float(*number),
-            Value::Node(id) if id.0 < u64::from(NONE) => Cell::Node(id.0 as u32),
-            Value::Relationship(id) if id.0 < u64::from(NONE) => Cell::Relationship(id.0 as u32),
+            Value::Node(id) if id.0 < NULL_ID => Cell::Node(id.0),
+            Value::Relationship(id) if id.0 < NULL_ID => Cell::Relationship(id.0),
             Value::String(text) => Cell::String(text),
             other => Cell::Other(other),
         }
@@ -73,8 +76,8 @@ impl<'c> Cell<'c> {
             Cell::Boolean(truth) => Value::Boolean(truth),
             Cell::Integer(number) => Value::Integer(number),
             Cell::Float(number) => Value::Float(number),
-            Cell::Node(id) => Value::Node(NodeId(id.into())),
-            Cell::Relationship(id) => Value::Relationship(RelationshipId(id.into())),
+            Cell::Node(id) => Value::Node(NodeId(id)),
+            Cell::Relationship(id) => Value::Relationship(RelationshipId(id)),
             Cell::String(text) => Value::String(Arc::clone(text)),
             Cell::FloatList(list) => list.to_value(),
             Cell::Other(value) => value.clone(),
@@ -108,10 +111,10 @@ impl<'c> Cell<'c> {
     pub(super) fn code(self) -> u64 {
         let mut hasher = FxHasher::default();
         match self {
-            Cell::Null => return NONE.into(),
+            Cell::Null => return NULL_ID,
             Cell::Boolean(truth) => return truth.into(),
             Cell::Integer(number) => return number as u64,
-            Cell::Node(id) | Cell::Relationship(id) => return id.into(),
+            Cell::Node(id) | Cell::Relationship(id) => return id,
             Cell::Float(x) if compare_integer_float(x as i64, x) == Some(Ordering::Equal) => {
                 return x as i64 as u64;
             }

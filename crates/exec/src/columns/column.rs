@@ -6,7 +6,7 @@ use std::sync::Arc;
 use samyama_graph::Value;
 
 use super::Result;
-use super::cell::{Cell, NONE};
+use super::cell::{Cell, NONE, NULL_ID};
 use crate::expression::{truth, value_bytes};
 use crate::operators::node_of;
 
@@ -15,9 +15,9 @@ use crate::operators::node_of;
 pub(super) enum ChunkColumn<'a> {
     /// All rows have this value.
     Same(Value),
-    /// The ids of nodes, with [`NONE`] for null. `Relationships` is the same for relationships.
-    Nodes(Vec<u32>),
-    Relationships(Vec<u32>),
+    /// The ids of nodes, with [`NULL_ID`] for null. `Relationships` is the same for relationships.
+    Nodes(Vec<u64>),
+    Relationships(Vec<u64>),
     Integers(Vec<i64>),
     Floats(Vec<f64>),
     Booleans(Vec<Option<bool>>),
@@ -46,7 +46,7 @@ impl<'a> ChunkColumn<'a> {
     pub(super) fn cell(&self, row: usize) -> Cell<'_> {
         match self {
             ChunkColumn::Same(value) => value.into(),
-            ChunkColumn::Nodes(ids) | ChunkColumn::Relationships(ids) if ids[row] == NONE => Cell::Null,
+            ChunkColumn::Nodes(ids) | ChunkColumn::Relationships(ids) if ids[row] == NULL_ID => Cell::Null,
             ChunkColumn::Nodes(ids) => Cell::Node(ids[row]),
             ChunkColumn::Relationships(ids) => Cell::Relationship(ids[row]),
             ChunkColumn::Integers(numbers) => Cell::Integer(numbers[row]),
@@ -87,7 +87,7 @@ impl<'a> ChunkColumn<'a> {
     /// Does the same as `pick`, but the position [`NONE`] gives null.
     pub(super) fn pick_or_null(&self, rows: &[u32]) -> Self {
         let of =
-            |ids: &[u32]| rows.iter().map(|row| ids.get(*row as usize).copied().unwrap_or(NONE)).collect();
+            |ids: &[u64]| rows.iter().map(|row| ids.get(*row as usize).copied().unwrap_or(NULL_ID)).collect();
         match self {
             ChunkColumn::Nodes(ids) => ChunkColumn::Nodes(of(ids)),
             ChunkColumn::Relationships(ids) => ChunkColumn::Relationships(of(ids)),
@@ -104,7 +104,7 @@ impl<'a> ChunkColumn<'a> {
         match (&mut *self, Cell::from(&value)) {
             (ChunkColumn::Nodes(ids), Cell::Node(id))
             | (ChunkColumn::Relationships(ids), Cell::Relationship(id)) => ids.push(id),
-            (ChunkColumn::Nodes(ids) | ChunkColumn::Relationships(ids), Cell::Null) => ids.push(NONE),
+            (ChunkColumn::Nodes(ids) | ChunkColumn::Relationships(ids), Cell::Null) => ids.push(NULL_ID),
             (ChunkColumn::Integers(numbers), Cell::Integer(number)) => numbers.push(number),
             (ChunkColumn::Floats(numbers), Cell::Float(number)) => numbers.push(number),
             (ChunkColumn::Booleans(booleans), Cell::Boolean(truth)) => booleans.push(Some(truth)),
@@ -118,7 +118,7 @@ impl<'a> ChunkColumn<'a> {
         let rows = self.pushed_rows();
         *self = match Cell::from(&value) {
             Cell::Node(id) if rows == 0 => ChunkColumn::Nodes(vec![id]),
-            Cell::Null if rows == 0 => ChunkColumn::Nodes(vec![NONE]),
+            Cell::Null if rows == 0 => ChunkColumn::Nodes(vec![NULL_ID]),
             Cell::Relationship(id) if rows == 0 => ChunkColumn::Relationships(vec![id]),
             Cell::Integer(number) if rows == 0 => ChunkColumn::Integers(vec![number]),
             Cell::Float(number) if rows == 0 => ChunkColumn::Floats(vec![number]),
@@ -170,8 +170,8 @@ impl<'a> ChunkColumn<'a> {
     ///
     /// # Errors
     /// A value is neither a node nor null.
-    pub(super) fn nodes(&self, rows: usize) -> Result<Vec<u32>> {
-        let id = |value: &Value| Ok(node_of(value)?.and_then(|id| id.0.try_into().ok()).unwrap_or(NONE));
+    pub(super) fn nodes(&self, rows: usize) -> Result<Vec<u64>> {
+        let id = |value: &Value| Ok(node_of(value)?.map_or(NULL_ID, |id| id.0.min(NULL_ID)));
         match self {
             ChunkColumn::Nodes(ids) => Ok(ids.clone()),
             ChunkColumn::Same(value) => id(value).map(|id| vec![id; rows]),

@@ -35,11 +35,13 @@ enum Plain {
 
 /// Returns the form of the keys if different keys have different codes, so that no values have to be compared.
 fn exact_form(columns: &[&ChunkColumn<'_>]) -> Option<Form> {
+    // Each of two ids has half of the code.
+    let fit = |ids: &[u64]| columns.len() == 1 || ids.iter().fold(0, |bits, id| bits | id) >> 32 == 0;
     let plain = |column: &&ChunkColumn<'_>| match column {
-        ChunkColumn::Nodes(_) | ChunkColumn::Same(Value::Node(_)) => Some(Plain::Node),
-        ChunkColumn::Relationships(_) | ChunkColumn::Same(Value::Relationship(_)) => {
-            Some(Plain::Relationship)
-        }
+        ChunkColumn::Nodes(ids) if fit(ids) => Some(Plain::Node),
+        ChunkColumn::Same(Value::Node(id)) if fit(&[id.0]) => Some(Plain::Node),
+        ChunkColumn::Relationships(ids) if fit(ids) => Some(Plain::Relationship),
+        ChunkColumn::Same(Value::Relationship(id)) if fit(&[id.0]) => Some(Plain::Relationship),
         ChunkColumn::Integers(_) | ChunkColumn::Same(Value::Integer(_)) if columns.len() == 1 => {
             Some(Plain::Integer)
         }
@@ -54,9 +56,7 @@ fn codes(columns: &[&ChunkColumn<'_>], rows: usize) -> Vec<u64> {
     let add = |code: &mut u64, own: u64| *code = code.wrapping_mul(factor).rotate_left(32) ^ own;
     for column in columns {
         match column {
-            ChunkColumn::Nodes(ids) => {
-                codes.iter_mut().zip(ids).for_each(|(code, id)| add(code, (*id).into()))
-            }
+            ChunkColumn::Nodes(ids) => codes.iter_mut().zip(ids).for_each(|(code, id)| add(code, *id)),
             ChunkColumn::Integers(numbers) => {
                 codes.iter_mut().zip(numbers).for_each(|(code, x)| add(code, *x as u64))
             }
@@ -166,15 +166,22 @@ impl<'a> KeyTable<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::columns::cell::NULL_ID;
 
     #[test]
     fn keys_with_one_code_stay_apart_and_equivalent_keys_do_not() {
         let mut keys = KeyTable::default();
         let mut insert = |column: ChunkColumn<'static>| keys.insert(&[&column], 2).numbers;
-        assert_eq!(insert(ChunkColumn::Integers(vec![1, NONE.into()])), [0, 1]);
-        assert_eq!(insert(ChunkColumn::Nodes(vec![1, NONE])), [2, 3]);
+        assert_eq!(insert(ChunkColumn::Integers(vec![1, NULL_ID.cast_signed()])), [0, 1]);
+        assert_eq!(insert(ChunkColumn::Nodes(vec![1, NULL_ID])), [2, 3]);
         assert_eq!(insert(ChunkColumn::Floats(vec![1.0, f64::NAN])), [0, 4]);
         assert_eq!(insert(ChunkColumn::Values(vec![Value::Null, Value::Float(-f64::NAN)])), [3, 4]);
-        assert_eq!(keys.find(&[&ChunkColumn::Relationships(vec![1, NONE])], 2), [NONE, 3]);
+        assert_eq!(keys.find(&[&ChunkColumn::Relationships(vec![1, NULL_ID])], 2), [NONE, 3]);
+    }
+
+    #[test]
+    fn pairs_of_large_ids_with_one_code_stay_apart() {
+        let [first, second] = [vec![1, 0, 1], vec![0, 1 << 32, 0]].map(ChunkColumn::Nodes);
+        assert_eq!(KeyTable::default().insert(&[&first, &second], 3).numbers, [0, 1, 0]);
     }
 }

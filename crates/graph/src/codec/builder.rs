@@ -11,6 +11,9 @@ use super::snapshot::{
 use crate::fingerprint::{Fact, FactHasher};
 use crate::{KeyId, LabelId, NodeId, TokenKind, TypeId, Value};
 
+/// No id is skipped, so the position of a node is its id (`id_codec.rs`).
+const NO_GAP: u64 = 0;
+
 /// Takes all nodes, and then all relationships. It checks nothing: `read_snapshot` does.
 #[derive(Default)]
 pub struct SnapshotBuilder {
@@ -35,8 +38,7 @@ impl SnapshotBuilder {
         let id = self.nodes;
         self.nodes += 1;
         self.note(FactHasher::new(Fact::Node).word(id));
-        self.records.put_uint(id);
-        self.records.push(1);
+        self.records.put_uint(NO_GAP);
         self.records.put_uint(labels.len() as u64);
         for label in labels.iter().map(|label| u64::from(label.0)) {
             self.records.put_uint(label);
@@ -59,8 +61,7 @@ impl SnapshotBuilder {
         }
         self.relationships += 1;
         self.note(FactHasher::new(Fact::Relationship).word(id).word(start.0).word(end.0).word(type_id));
-        self.records.put_uint(id);
-        self.records.push(1);
+        self.records.put_uint(NO_GAP);
         for number in [start.0, end.0, type_id] {
             self.records.put_uint(number);
         }

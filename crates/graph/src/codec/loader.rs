@@ -4,6 +4,7 @@
 use samyama_bytes::{FormatError, ReadBytes, malformed};
 
 use super::effect::*;
+use super::id_codec::LoadedIds;
 use super::snapshot::{NODES, RELATIONSHIPS, SCHEMA, TOKENS};
 use crate::{
     ApplyError, Effect, Graph, KeyId, LabelId, NodeId, RelationshipEnds, RelationshipId, TokenKind, TypeId,
@@ -27,25 +28,23 @@ enum LoadedRecord {
         labels: usize,
         properties: usize,
     },
-    DeletedNode(NodeId),
     Relationship {
         id: RelationshipId,
         ends: RelationshipEnds,
         properties: u32,
     },
-    DeletedRelationship(RelationshipId),
     /// An effect that creates an index or a constraint.
     Schema(Box<Effect>),
 }
 
 impl LoadedRecords {
-    pub(super) fn decode(kind: u8, mut bytes: &[u8]) -> Result<Self, FormatError> {
+    pub(super) fn decode(kind: u8, mut bytes: &[u8], ids: &mut LoadedIds) -> Result<Self, FormatError> {
         let (mut all, bytes) = (LoadedRecords::default(), &mut bytes);
         while !bytes.is_empty() {
             let record = match kind {
                 TOKENS => LoadedRecord::Token(bytes.take_borsh()?, bytes.take_text()?.into()),
-                NODES => all.take_node(bytes)?,
-                RELATIONSHIPS => all.take_relationship(bytes)?,
+                NODES => all.take_node(bytes, ids)?,
+                RELATIONSHIPS => all.take_relationship(bytes, ids)?,
                 SCHEMA => LoadedRecord::Schema(Box::new(take_schema(bytes)?)),
                 _ => return malformed(format!("unknown section kind {kind}")),
             };
@@ -54,11 +53,8 @@ impl LoadedRecords {
         Ok(all)
     }
 
-    fn take_node(&mut self, bytes: &mut &[u8]) -> Result<LoadedRecord, FormatError> {
-        let id = NodeId(bytes.take_uint()?);
-        if bytes.take_u8()? == 0 {
-            return Ok(LoadedRecord::DeletedNode(id));
-        }
+    fn take_node(&mut self, bytes: &mut &[u8], ids: &mut LoadedIds) -> Result<LoadedRecord, FormatError> {
+        let id = ids.take_new_node(bytes)?;
         let labels = bytes.take_count()?;
         for _ in 0..labels {
             self.labels.push(LabelId(bytes.take_small()?));
@@ -66,12 +62,13 @@ impl LoadedRecords {
         Ok(LoadedRecord::Node { id, labels, properties: append_properties(bytes, &mut self.properties)? })
     }
 
-    fn take_relationship(&mut self, bytes: &mut &[u8]) -> Result<LoadedRecord, FormatError> {
-        let id = RelationshipId(bytes.take_uint()?);
-        if bytes.take_u8()? == 0 {
-            return Ok(LoadedRecord::DeletedRelationship(id));
-        }
-        let (start, end) = (NodeId(bytes.take_uint()?), NodeId(bytes.take_uint()?));
+    fn take_relationship(
+        &mut self,
+        bytes: &mut &[u8],
+        ids: &mut LoadedIds,
+    ) -> Result<LoadedRecord, FormatError> {
+        let id = RelationshipId(ids.relationship_gaps.take(bytes)?);
+        let (start, end) = (ids.take_known_node(bytes)?, ids.take_known_node(bytes)?);
         let ends = RelationshipEnds { start, end, type_id: TypeId(bytes.take_small()?) };
         // A section has fewer than 2^32 bytes, and each property takes some of them.
         let properties = append_properties(bytes, &mut self.properties)? as u32;
@@ -112,11 +109,9 @@ impl Loader {
                         next(&mut all_properties, properties),
                     )?;
                 }
-                LoadedRecord::DeletedNode(id) => graph.mark_deleted_node(id)?,
                 LoadedRecord::Relationship { id, ends, properties } => {
                     graph.record_relationship(id, ends, next(&mut all_properties, properties as usize))?;
                 }
-                LoadedRecord::DeletedRelationship(id) => graph.mark_deleted_relationship(id)?,
                 LoadedRecord::Schema(effect) => self.schema.push(*effect),
             }
         }

@@ -3,6 +3,7 @@
 
 mod builder;
 mod effect;
+mod id_codec;
 mod loader;
 mod snapshot;
 mod value;

@@ -13,12 +13,13 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use samyama_bytes::{ReadBytes, WriteBytes, to_borsh};
 
 use super::effect::*;
+use super::id_codec::{IdGaps, LoadedIds, NodePositions};
 use super::loader::{LoadedRecords, Loader};
 use crate::graph::entities::THREADS_FROM;
 use crate::{ApplyError, Graph, IndexDefinition, TokenKind, View};
 
 pub(super) const MAGIC: &[u8; 8] = b"SAMYGRPH";
-pub(super) const VERSION: u16 = 2;
+pub(super) const VERSION: u16 = 3;
 /// A section is closed once it has grown past this size.
 pub(super) const SECTION_BYTES: usize = 1 << 20;
 /// The largest section that is written or read. A section exceeds `SECTION_BYTES` only by its last record.
@@ -78,19 +79,16 @@ pub fn write_snapshot(view: &View, out: &mut dyn Write) -> io::Result<()> {
 
 fn write_nodes(graph: &Graph, sections: &mut Sections<'_>) -> io::Result<()> {
     sections.begin(NODES)?;
-    let mut result = Ok(());
+    let (mut result, mut gaps) = (Ok(()), IdGaps::default());
     graph.nodes.for_each(|id, node| {
         if result.is_err() {
             return;
         }
         let out = &mut sections.buffer;
-        out.put_uint(id);
-        out.push(u8::from(node.is_some()));
-        if let Some(node) = node {
-            out.put_uint(node.labels.as_slice().len() as u64);
-            node.labels.as_slice().iter().for_each(|label| out.put_uint(u64::from(label.0)));
-            put_properties(out, &graph.node_properties.list(id));
-        }
+        gaps.put(id, out);
+        out.put_uint(node.labels.as_slice().len() as u64);
+        node.labels.as_slice().iter().for_each(|label| out.put_uint(u64::from(label.0)));
+        put_properties(out, &graph.node_properties.list(id));
         result = sections.flush_if_full();
     });
     result
@@ -98,20 +96,17 @@ fn write_nodes(graph: &Graph, sections: &mut Sections<'_>) -> io::Result<()> {
 
 fn write_relationships(graph: &Graph, sections: &mut Sections<'_>) -> io::Result<()> {
     sections.begin(RELATIONSHIPS)?;
-    let mut result = Ok(());
-    graph.relationships.for_each(|id, record| {
+    let (mut result, mut gaps, positions) = (Ok(()), IdGaps::default(), NodePositions::new(graph));
+    graph.relationships.for_each(|id, ends| {
         if result.is_err() {
             return;
         }
         let out = &mut sections.buffer;
-        out.put_uint(id);
-        out.push(u8::from(record.is_some()));
-        if let Some(record) = record {
-            for number in [u64::from(record.start), u64::from(record.end), u64::from(record.type_id)] {
-                out.put_uint(number);
-            }
-            put_properties(out, &graph.relationship_properties.list(id));
+        gaps.put(id, out);
+        for number in [positions.of(ends.start), positions.of(ends.end), ends.type_id.0.into()] {
+            out.put_uint(number);
         }
+        put_properties(out, &graph.relationship_properties.list(id));
         result = sections.flush_if_full();
     });
     result
@@ -160,7 +155,8 @@ fn section_crc(kind: u8, bytes: &[u8]) -> u32 {
 /// `InvalidData` with a description if the snapshot is damaged, or the error of `input`.
 pub fn read_snapshot(input: &mut dyn Read) -> io::Result<View> {
     let header = read_header(input)?;
-    let sections = std::iter::from_fn(|| read_records(input).transpose());
+    let mut ids = LoadedIds::default();
+    let sections = std::iter::from_fn(move || read_records(input, &mut ids).transpose());
     let is_large = header.nodes.saturating_add(header.relationships) >= THREADS_FROM;
     let loader = if is_large { load_on_two_threads(sections) } else { load(sections) }?;
     header.finish(loader.finish().map_err(refused)?)
@@ -222,11 +218,11 @@ fn load_on_two_threads(sections: impl Iterator<Item = io::Result<LoadedRecords>>
 }
 
 /// Reads and decodes the next section. Returns None at the end of the snapshot.
-fn read_records(input: &mut dyn Read) -> io::Result<Option<LoadedRecords>> {
+fn read_records(input: &mut dyn Read, ids: &mut LoadedIds) -> io::Result<Option<LoadedRecords>> {
     match read_section(input)? {
         (END, _) => Ok(None),
         (kind, bytes) => {
-            LoadedRecords::decode(kind, &bytes).map(Some).map_err(|error| damaged(error.to_string()))
+            LoadedRecords::decode(kind, &bytes, ids).map(Some).map_err(|error| damaged(error.to_string()))
         }
     }
 }

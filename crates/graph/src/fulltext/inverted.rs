@@ -91,10 +91,10 @@ impl InvertedIndex {
         for (id, value) in values {
             let length = vocabulary.analyze(analyzer, value, |number, term, norm, positions| {
                 writers.resize_with(writers.len().max(number + 1), BlockWriter::default);
-                if writers[number].is_full() {
-                    blocks.extend(writers[number].finish(term, id as u32 - 1));
+                if !writers[number].accepts(id) {
+                    blocks.extend(writers[number].finish(term, id - 1));
                 }
-                writers[number].push(id as u32, norm, positions);
+                writers[number].push(id, norm, positions);
             });
             statistics.add(length, 1);
         }
@@ -103,7 +103,7 @@ impl InvertedIndex {
             writers
                 .into_iter()
                 .zip(vocabulary.terms)
-                .filter_map(|(mut writer, term)| writer.finish(term.as_bytes(), u32::MAX)),
+                .filter_map(|(mut writer, term)| writer.finish(term.as_bytes(), u64::MAX)),
         );
         blocks.sort_unstable();
         let memory_bytes = blocks.iter().map(PostingBlock::memory_bytes).sum();
@@ -114,13 +114,13 @@ impl InvertedIndex {
     pub(crate) fn update(&mut self, id: u64, value: &Value, is_added: bool) {
         let mut writer = BlockWriter::default();
         let length = Vocabulary::default().analyze(self.analyzer, value, |_, term, norm, positions| {
-            self.rewrite(term, id as u32, is_added.then_some((norm, positions)), &mut writer);
+            self.rewrite(term, id, is_added.then_some((norm, positions)), &mut writer);
         });
         self.statistics.add(length, if is_added { 1 } else { -1 });
     }
 
     /// Replaces the block to which an entity belongs by one with the new posting, or without the entity.
-    fn rewrite(&mut self, term: &[u8], id: u32, new: Option<(u8, &[u8])>, writer: &mut BlockWriter) {
+    fn rewrite(&mut self, term: &[u8], id: u64, new: Option<(u8, &[u8])>, writer: &mut BlockWriter) {
         let old = self.blocks_from(term, id).next().filter(|block| block.term() == term).cloned();
         if let Some(old) = &old {
             self.blocks.remove(old);
@@ -129,9 +129,9 @@ impl InvertedIndex {
         let mut postings: Vec<_> =
             old.as_ref().map_or_else(Vec::new, |old| old.postings().map(content).collect());
         let at = postings.partition_point(|(other, ..)| *other < id);
-        let id_max = old.as_ref().map_or(u32::MAX, |old| old.id_max);
+        let id_max = old.as_ref().map_or(u64::MAX, |old| old.id_max);
         // New ids ascend, so the last block of a term is left full. Any other one is split in the middle.
-        let is_appended = at == postings.len() && id_max == u32::MAX;
+        let is_appended = at == postings.len() && id_max == u64::MAX;
         let middle = old
             .as_ref()
             .filter(|old| new.is_some() && !is_appended && BlockWriter::overflows(old))
@@ -141,7 +141,7 @@ impl InvertedIndex {
             None => assert_eq!(postings.remove(at).0, id, "a full-text index lacks a term of an entity"),
         }
         for (at, (id, norm, positions)) in postings.into_iter().enumerate() {
-            if writer.is_full() || Some(at) == middle {
+            if !writer.accepts(id) || Some(at) == middle {
                 self.insert(writer.finish(term, id - 1));
             }
             writer.push(id, norm, positions);
@@ -157,18 +157,18 @@ impl InvertedIndex {
     }
 
     /// Yields all blocks from the one on to which this term and this entity belong.
-    pub(crate) fn blocks_from(&self, term: &[u8], id: u32) -> Blocks<'_> {
+    pub(crate) fn blocks_from(&self, term: &[u8], id: u64) -> Blocks<'_> {
         let head = head_of(term);
         self.blocks.after(|block| block.compare_term(head, term).then(block.id_max.cmp(&id)).is_lt())
     }
 
-    fn all(&self) -> impl Iterator<Item = (&[u8], (u32, u8, &[u8]))> {
+    fn all(&self) -> impl Iterator<Item = (&[u8], (u64, u8, &[u8]))> {
         self.blocks_from(&[], 0)
             .flat_map(|block| block.postings().map(|posting| (block.term(), content(posting))))
     }
 }
 
-fn content(posting: Posting<'_>) -> (u32, u8, &[u8]) {
+fn content(posting: Posting<'_>) -> (u64, u8, &[u8]) {
     (posting.id(), posting.norm(), posting.encoded_positions())
 }
 
@@ -191,7 +191,7 @@ mod tests {
         let (analyzer, mut model) = (Analyzer::named_or_default("whitespace"), BTreeMap::new());
         let mut index = InvertedIndex::build(analyzer, std::iter::empty());
         for round in 0..3_000_u64 {
-            let id = round * round % 701;
+            let id = round * round % 701 * 15_000_000;
             let text = format!(
                 "all w{} a_long_term{} {}",
                 round % 3,

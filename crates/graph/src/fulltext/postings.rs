@@ -15,7 +15,7 @@ const STORED_FREQUENCY_MAX: u8 = u8::MAX;
 /// Lengths up to this one are their own norms.
 const EXACT_LENGTHS: u32 = 24;
 
-/// The id as a u32, the norm, the frequency, and the offset of the positions as a u16.
+/// The lower half of the id, the norm, the frequency, and the offset of the positions as a u16.
 type PostingRecord = [u8; 8];
 
 /// Blocks are ordered by their terms, and then by `id_max`.
@@ -24,7 +24,9 @@ pub(crate) struct PostingBlock {
     /// The first bytes of the term decide most comparisons without a cache miss.
     head: u64,
     /// Greater ids belong to a later block.
-    pub(crate) id_max: u32,
+    pub(crate) id_max: u64,
+    /// The upper half, which all ids of a block share.
+    id_high: u32,
     term_bytes: u16,
     len: u16,
     data: Option<Arc<[u8]>>,
@@ -41,6 +43,7 @@ pub struct Posting<'a> {
 /// Collects the postings of one block.
 #[derive(Default)]
 pub(crate) struct BlockWriter {
+    id_high: u32,
     records: Vec<PostingRecord>,
     positions: Vec<u8>,
 }
@@ -117,11 +120,16 @@ impl PostingBlock {
         self.parts().0.iter().enumerate().map(|(at, record)| Posting { record: *record, block: self, at })
     }
 
+    #[inline]
+    fn id_of(&self, record: PostingRecord) -> u64 {
+        u64::from(self.id_high) << 32 | u64::from(u64::from_le_bytes(record) as u32)
+    }
+
     /// Returns the posting of an entity. The search begins at `at`, and moves that past all smaller ids.
     #[inline]
-    pub(crate) fn seek(&self, id: u32, at: &mut usize) -> Option<Posting<'_>> {
+    pub(crate) fn seek(&self, id: u64, at: &mut usize) -> Option<Posting<'_>> {
         let records = self.parts().0;
-        *at += records[*at..].iter().take_while(|record| (u64::from_le_bytes(**record) as u32) < id).count();
+        *at += records[*at..].iter().take_while(|record| self.id_of(**record) < id).count();
         Some(Posting { record: *records.get(*at)?, block: self, at: *at }).filter(|found| found.id() == id)
     }
 }
@@ -151,8 +159,8 @@ impl Eq for PostingBlock {}
 
 impl<'a> Posting<'a> {
     #[inline]
-    pub fn id(self) -> u32 {
-        u64::from_le_bytes(self.record) as u32
+    pub fn id(self) -> u64 {
+        self.block.id_of(self.record)
     }
 
     /// Returns the rounded length of the field; see [`length_of_norm`].
@@ -188,8 +196,9 @@ impl<'a> Posting<'a> {
 }
 
 impl BlockWriter {
-    pub(crate) fn is_full(&self) -> bool {
-        self.records.len() >= POSTINGS_MAX || self.positions.len() >= POSITION_BYTES_MAX
+    pub(crate) fn accepts(&self, id: u64) -> bool {
+        let has_room = self.records.len() < POSTINGS_MAX && self.positions.len() < POSITION_BYTES_MAX;
+        self.records.is_empty() || (has_room && id >> 32 == u64::from(self.id_high))
     }
 
     /// Returns whether a block has to be split for one more posting.
@@ -197,23 +206,28 @@ impl BlockWriter {
         block.len() >= POSTINGS_MAX || block.parts().1.len() >= POSITION_BYTES_MAX
     }
 
-    /// The writer must not be full.
-    pub(crate) fn push(&mut self, id: u32, norm: u8, positions: &[u8]) {
+    /// The writer must accept the id.
+    pub(crate) fn push(&mut self, id: u64, norm: u8, positions: &[u8]) {
+        self.id_high = (id >> 32) as u32;
         let frequency = count_positions(positions).min(STORED_FREQUENCY_MAX.into()) as u64;
         self.records.push(
-            (u64::from(id) | u64::from(norm) << 32 | frequency << 40 | (self.positions.len() as u64) << 48)
+            (u64::from(id as u32)
+                | u64::from(norm) << 32
+                | frequency << 40
+                | (self.positions.len() as u64) << 48)
                 .to_le_bytes(),
         );
         self.positions.extend_from_slice(positions);
     }
 
     /// Returns the block, unless it would be empty, and begins a new one.
-    pub(crate) fn finish(&mut self, term: &[u8], id_max: u32) -> Option<PostingBlock> {
+    pub(crate) fn finish(&mut self, term: &[u8], id_max: u64) -> Option<PostingBlock> {
         self.records.first()?;
         let data = Some([term, self.records.as_flattened(), &self.positions].concat().into());
         let block = PostingBlock {
             head: head_of(term),
             id_max,
+            id_high: self.id_high,
             term_bytes: term.len() as u16,
             len: self.records.len() as u16,
             data,

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use crate::index::Index;
 use crate::security::resolved::ResolvedPrivileges;
 use crate::security::rights::Rights;
-use crate::store::record::{NodeRecord, RelationshipRecord};
+use crate::store::record::{NodeRecord, RelationshipEnds};
 use crate::{Adjacent, Direction, EntityKind, Graph, KeyId, LabelId, NodeId, RelationshipId, TypeId};
 
 /// What the reader of a graph may see.
@@ -39,14 +39,13 @@ impl AccessFilter {
         self.resolved.nodes.allows_any(node.labels.as_slice()) || id >= self.own_nodes
     }
 
-    fn sees_relationship(&self, graph: &Graph, id: u64, record: RelationshipRecord) -> bool {
-        let sees_end = |end: u32| {
-            let id = u64::from(end);
+    fn sees_relationship(&self, graph: &Graph, id: u64, record: RelationshipEnds) -> bool {
+        let sees_end = |NodeId(id)| {
             self.resolved.nodes.is_unlimited()
                 || graph.nodes.get(id).is_some_and(|node| self.sees_node(id, node))
         };
         let sees_type =
-            self.resolved.relationships.allows_any(&[TypeId(record.type_id)]) || id >= self.own_relationships;
+            self.resolved.relationships.allows_any(&[record.type_id]) || id >= self.own_relationships;
         sees_type && sees_end(record.start) && sees_end(record.end)
     }
 
@@ -79,7 +78,7 @@ impl Graph {
 
     /// Returns the relationship if it exists and is not hidden.
     #[inline]
-    pub(crate) fn seen_relationship(&self, id: RelationshipId) -> Option<RelationshipRecord> {
+    pub(crate) fn seen_relationship(&self, id: RelationshipId) -> Option<RelationshipEnds> {
         let record = self.relationships.get(id.0)?;
         let is_seen = self.filter.as_ref().is_none_or(|filter| filter.sees_relationship(self, id.0, record));
         is_seen.then_some(record)
@@ -98,7 +97,7 @@ impl Graph {
         let Some(filter) = &self.filter else { return true };
         self.seen_relationship(id).is_some_and(|record| {
             id.0 >= filter.own_relationships
-                || filter.resolved.relationship_properties.allows(&[TypeId(record.type_id)], key)
+                || filter.resolved.relationship_properties.allows(&[record.type_id], key)
         })
     }
 

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use crate::schema::Violation;
 use crate::{
     ApplyError, ConstraintDefinition, ConstraintKind, EntityKind, Graph, KeyId, NodeId, RelationshipId,
-    TypeId, Value, ValueType,
+    Value, ValueType,
 };
 
 impl ConstraintDefinition {
@@ -56,7 +56,7 @@ impl Graph {
     /// Returns the first constraint on single entities that this relationship violates.
     pub fn relationship_violation(&self, id: RelationshipId) -> Option<Violation> {
         let record = self.relationships.get(id.0)?;
-        let mut ours = self.constraints_on(EntityKind::Relationship(TypeId(record.type_id)));
+        let mut ours = self.constraints_on(EntityKind::Relationship(record.type_id));
         ours.find_map(|one| one.violation(id.0, |key| self.relationship_properties.get(id.0, key).to_value()))
     }
 
@@ -95,10 +95,8 @@ impl Graph {
             self.check_rule(constraint).map_err(|error| error.to_string())?;
         }
         let mut problem = None;
-        self.nodes.for_each(|id, node| {
-            if node.is_some()
-                && let Some(violation) = self.node_violation(NodeId(id))
-            {
+        self.nodes.for_each(|id, _| {
+            if let Some(violation) = self.node_violation(NodeId(id)) {
                 problem = Some(format!("node {id} breaks constraint `{}`", violation.constraint));
             }
         });

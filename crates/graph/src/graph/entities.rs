@@ -8,7 +8,7 @@ use crate::index::schema_catalog::Numbers;
 use crate::limits::IDS_MAX;
 use crate::store::adjacency::Adjacency;
 use crate::store::properties::PropertyStore;
-use crate::store::record::{Labels, NodeRecord, Properties, PropertyList, RelationshipRecord};
+use crate::store::record::{Labels, NodeRecord, Properties, PropertyList};
 use crate::value::interned;
 use crate::{
     Adjacent, ApplyError, Direction, EntityKind, Graph, KeyId, LabelId, NodeId, RelationshipEnds,
@@ -110,8 +110,7 @@ impl Graph {
             self.note_properties(Fact::RelationshipProperty, id.0, &properties, true);
             self.relationship_properties.insert(id.0, properties.drain(..));
         }
-        let (start, end) = (ends.start.0 as u32, ends.end.0 as u32);
-        self.relationships.insert(id.0, RelationshipRecord { start, end, type_id: ends.type_id.0 });
+        self.relationships.insert(id.0, ends);
         self.count_relationship(id, ends, true);
         self.next_relationship = self.next_relationship.max(id.0 + 1);
         Ok(())
@@ -264,36 +263,21 @@ impl Graph {
 
     fn check_unused_node(&self, id: NodeId) -> Result<(), ApplyError> {
         check_id(id.0, "nodes_max")?;
-        if self.nodes.is_used(id.0) {
-            return Err(ApplyError::Inconsistent(format!("node {} was used before", id.0)));
+        if self.all_nodes.contains(id.0) {
+            return Err(ApplyError::Inconsistent(format!("node {} exists already", id.0)));
         }
         Ok(())
     }
 
     fn check_unused_relationship(&self, id: RelationshipId) -> Result<(), ApplyError> {
         check_id(id.0, "relationships_max")?;
-        if self.relationships.is_used(id.0) {
-            return Err(ApplyError::Inconsistent(format!("relationship {} was used before", id.0)));
+        if self.all_relationships.contains(id.0) {
+            return Err(ApplyError::Inconsistent(format!("relationship {} exists already", id.0)));
         }
         Ok(())
     }
 
     // ------------------------------------------------------------------------------------- loading a snapshot
-
-    /// Marks an id as used and deleted, so that it is not given out again.
-    pub(crate) fn mark_deleted_node(&mut self, id: NodeId) -> Result<(), ApplyError> {
-        self.check_unused_node(id)?;
-        self.nodes.delete(id.0);
-        self.next_node = self.next_node.max(id.0 + 1);
-        Ok(())
-    }
-
-    pub(crate) fn mark_deleted_relationship(&mut self, id: RelationshipId) -> Result<(), ApplyError> {
-        self.check_unused_relationship(id)?;
-        self.relationships.delete(id.0);
-        self.next_relationship = self.next_relationship.max(id.0 + 1);
-        Ok(())
-    }
 
     /// Builds the adjacency after all relationships were added with `record_relationship`, and runs `beside`, which
     /// must not use the adjacency. In a large graph, each direction gets a thread of its own.
@@ -359,6 +343,5 @@ fn check_id(id: u64, limit: &'static str) -> Result<(), ApplyError> {
 }
 
 fn adjacents(id: RelationshipId, ends: RelationshipEnds) -> (Adjacent, Adjacent) {
-    let entry = |neighbour: NodeId| Adjacent { neighbour: neighbour.0 as u32, relationship: id.0 as u32 };
-    (entry(ends.end), entry(ends.start))
+    (Adjacent::new(ends.end, id), Adjacent::new(ends.start, id))
 }

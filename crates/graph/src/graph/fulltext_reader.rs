@@ -46,8 +46,8 @@ impl Graph {
 
 impl<'a> FieldReader<'a> {
     #[inline]
-    fn sees(&self, id: u32) -> bool {
-        self.restricted.is_none_or(|graph| graph.sees_values(self.entity, id.into(), &[self.key]))
+    fn sees(&self, id: u64) -> bool {
+        self.restricted.is_none_or(|graph| graph.sees_values(self.entity, id, &[self.key]))
     }
 
     pub fn statistics(self) -> FieldStatistics {
@@ -104,7 +104,7 @@ impl<'a> PostingList<'a> {
 
     /// Returns the posting of an entity. The ids of consecutive calls must ascend.
     #[inline]
-    pub fn seek(&mut self, id: u32) -> Option<Posting<'a>> {
+    pub fn seek(&mut self, id: u64) -> Option<Posting<'a>> {
         while self.blocks.get(self.cursor.0)?.id_max < id {
             self.cursor = (self.cursor.0 + 1, 0);
         }

@@ -11,11 +11,11 @@ use crate::{Effect, EntityKind, Graph, IndexDefinition, IndexKind, KeyId, Value}
 
 /// What an entry of an index takes for one value. Entries count twice, because they are collected and sorted before they are
 /// moved into their tree.
-const ENTRY_BYTES: usize = 2 * 32;
-const INTEGER_ENTRY_BYTES: usize = 2 * 12;
-const TRIGRAM_BYTES: usize = 2 * 8;
+const ENTRY_BYTES: usize = 2 * 40;
+const INTEGER_ENTRY_BYTES: usize = 2 * 16;
+const TRIGRAM_BYTES: usize = 2 * 12;
 /// What the trigrams of a short string take.
-const TEXT_ENTRY_BYTES: usize = 220;
+const TEXT_ENTRY_BYTES: usize = 310;
 /// What a term that is new to a full-text index takes while it is added, and what each occurrence of a term takes.
 const TERM_BYTES: usize = 260;
 const OCCURRENCE_BYTES: usize = 12;

@@ -34,7 +34,7 @@ use crate::store::id_set::IdSet;
 use crate::store::nodes::Nodes;
 use crate::store::pattern_counts::PatternCounts;
 use crate::store::properties::PropertyStore;
-use crate::store::record::{Adjacent, NodeRecord, RelationshipEnds, RelationshipRecord};
+use crate::store::record::{Adjacent, NodeRecord, RelationshipEnds};
 use crate::store::relationships::Relationships;
 use crate::tokens::Tokens;
 use crate::{
@@ -47,9 +47,9 @@ use crate::{
 pub struct Graph {
     /// The names of labels, relationship types and property keys.
     pub(crate) tokens: Tokens,
-    /// Node records by node id, including those of deleted nodes.
+    /// Node records by node id.
     pub(crate) nodes: Nodes,
-    /// Relationship records by relationship id, including those of deleted relationships.
+    /// Relationship records by relationship id.
     pub(crate) relationships: Relationships,
     /// The properties of the nodes that exist.
     pub(crate) node_properties: PropertyStore,
@@ -214,7 +214,7 @@ impl Graph {
 
     #[inline]
     pub fn relationship(&self, id: RelationshipId) -> Option<RelationshipEnds> {
-        self.seen_relationship(id).map(RelationshipRecord::ends)
+        self.seen_relationship(id)
     }
 
     /// Returns a property of the node or the relationship with this id, depending on what `entity` covers.
@@ -264,7 +264,6 @@ impl Graph {
         neighbour: NodeId,
         mut visit: impl FnMut(&[Adjacent]),
     ) {
-        let Ok(neighbour) = u32::try_from(neighbour.0) else { return };
         self.sides[direction as usize].towards(id, type_id, neighbour, |entries| {
             match self.relationship_filter() {
                 None => visit(entries),

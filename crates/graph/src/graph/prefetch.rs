@@ -4,7 +4,7 @@ use crate::{Direction, Graph, IndexId, TypeId, Value};
 
 impl Graph {
     /// Brings the relationships of these nodes into the processor's cache.
-    pub fn prefetch_adjacency(&self, ids: &[u32], direction: Direction, type_id: Option<TypeId>) {
+    pub fn prefetch_adjacency(&self, ids: &[u64], direction: Direction, type_id: Option<TypeId>) {
         self.sides[direction as usize].prefetch(ids, type_id);
     }
 

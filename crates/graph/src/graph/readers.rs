@@ -3,9 +3,10 @@
 //! A reader borrows values instead of cloning them, and it hides what the graph's user may not see. It
 //! remembers the page of the last id, so ids in ascending order are the fastest.
 
-use crate::store::column::{PropertyColumn, SLOTS};
+use crate::store::column::PropertyColumn;
 use crate::store::id_set::IdSet;
-use crate::store::properties::{PropertyStore, place, position};
+use crate::store::properties::{PropertyStore, position};
+use crate::store::slots::{SLOTS, place};
 use crate::value::borrowed::ValueRef;
 use crate::{Graph, KeyId, LabelId, NodeId, RelationshipId};
 
@@ -64,14 +65,14 @@ impl<'a> PropertyReader<'a> {
 
     /// Appends the values of these entities to `out`, up to the first one that is not an integer. This is faster
     /// than calling `get` for each.
-    pub fn integers(&mut self, ids: &[u32], out: &mut Vec<i64>) {
+    pub fn integers(&mut self, ids: &[u64], out: &mut Vec<i64>) {
         self.numbers(ids, out, PropertyColumn::all_integers, |value| {
             if let ValueRef::Integer(one) = value { Some(one) } else { None }
         });
     }
 
     /// Does the same as `integers` for floats.
-    pub fn floats(&mut self, ids: &[u32], out: &mut Vec<f64>) {
+    pub fn floats(&mut self, ids: &[u64], out: &mut Vec<f64>) {
         self.numbers(ids, out, PropertyColumn::all_floats, |value| {
             if let ValueRef::Float(one) = value { Some(one) } else { None }
         });
@@ -79,7 +80,7 @@ impl<'a> PropertyReader<'a> {
 
     fn numbers<T: Copy + 'a>(
         &mut self,
-        mut ids: &[u32],
+        mut ids: &[u64],
         out: &mut Vec<T>,
         all_of: impl Fn(&'a PropertyColumn) -> Option<&'a [T; SLOTS]>,
         number_of: impl Fn(ValueRef<'a>) -> Option<T>,
@@ -88,9 +89,8 @@ impl<'a> PropertyReader<'a> {
         // The values are located first and read afterwards in a short loop, so that their cache misses overlap.
         let mut places: Vec<&T> = Vec::with_capacity(ids.len());
         while let Some(&id) = ids.first() {
-            let page = place(id.into()).0;
-            let (same, rest) =
-                ids.split_at(ids.iter().take_while(|id| place((**id).into()).0 == page).count());
+            let page = place(id).0;
+            let (same, rest) = ids.split_at(ids.iter().take_while(|id| place(**id).0 == page).count());
             ids = rest;
             if self.restricted.is_none() {
                 self.turn_to(page);
@@ -101,7 +101,7 @@ impl<'a> PropertyReader<'a> {
             }
             out.extend(places.drain(..).copied());
             for id in same {
-                let Some(number) = number_of(self.get((*id).into())) else { return };
+                let Some(number) = number_of(self.get(*id)) else { return };
                 out.push(number);
             }
         }
@@ -171,7 +171,7 @@ mod tests {
             graph.node_properties.insert(id as u64, [(KeyId(1), value)].into_iter());
         }
         let mut reader = graph.node_property_reader(KeyId(1));
-        for last in [70, 130, 300, 320, u32::MAX] {
+        for last in [70, 130, 300, 320, 1 << 32] {
             let mut found = Vec::new();
             reader.integers(&[5, 3, 200, 69, 0, 131, 255, last, 1], &mut found);
             assert_eq!(found, [5, 3, 200, 69, 0, 131, 255]);

@@ -51,7 +51,6 @@ impl Graph {
         let mut by_label = vec![0_u64; self.by_label.len()];
         let mut problem = None;
         self.nodes.for_each(|id, node| {
-            let Some(node) = node else { return };
             nodes += 1;
             fingerprint = fingerprint.wrapping_add(FactHasher::new(Fact::Node).word(id).finish());
             for label in node.labels.as_slice() {
@@ -87,9 +86,8 @@ impl Graph {
         let mut patterns: BTreeMap<PatternKey, u64> = BTreeMap::new();
         let mut by_type = vec![0_u64; self.by_type.len()];
         let mut problem = None;
-        self.relationships.for_each(|id, record| {
-            let Some(record) = record else { return };
-            let (ends, number) = (record.ends(), RelationshipId(id));
+        self.relationships.for_each(|id, ends| {
+            let number = RelationshipId(id);
             count += 1;
             by_type[usize::from(ends.type_id.0)] += 1;
             fingerprint = fingerprint.wrapping_add(relationship_fact(number, ends));
@@ -187,14 +185,14 @@ impl Graph {
             for entity in definition.entities() {
                 match entity {
                     EntityKind::Node(label) => self.nodes.for_each(|id, node| {
-                        if node.is_some_and(|node| node.labels.contains(label)) {
+                        if node.labels.contains(label) {
                             let keys = index_keys(definition, &self.node_properties.list(id));
                             expected.extend(keys.into_iter().map(|key| ((key, id), ())));
                         }
                     }),
                     EntityKind::Relationship(type_id) => self.relationships.for_each(|id, record| {
                         let properties = self.relationship_properties.list(id);
-                        if record.is_some_and(|record| record.type_id == type_id.0) {
+                        if record.type_id == type_id {
                             let keys = index_keys(definition, &properties);
                             expected.extend(keys.into_iter().map(|key| ((key, id), ())));
                         }

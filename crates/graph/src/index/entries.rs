@@ -12,19 +12,18 @@ use crate::compare::{Equivalent, order};
 use crate::store::sorted_set::SortedSet;
 use crate::{NodeId, Value};
 
-/// The sizes of the leaves are chosen so that they fill allocations of 768 and 1,024 bytes.
+/// The sizes of the leaves are chosen so that they fill allocations of 1,024 bytes.
 #[derive(Clone, Default)]
 pub(crate) struct Entries {
-    integers: SortedSet<IntegerEntry, 62>,
-    strings: SortedSet<StringEntry, 31>,
+    integers: SortedSet<IntegerEntry, 63>,
+    strings: SortedSet<StringEntry, 25>,
     others: SortedSet<OtherEntry, 31>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-#[repr(C, packed(4))]
 struct IntegerEntry {
     key: i64,
-    id: u32,
+    id: u64,
 }
 
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,27 +31,26 @@ struct StringEntry {
     head: KeyPrefix,
     /// None only in the unused room of a tree node.
     key: Option<Arc<str>>,
-    id: u32,
+    id: u64,
 }
 
-/// The first twelve bytes of a string, filled up with zeros. They decide most comparisons without a cache miss.
+/// The first sixteen bytes of a string, filled up with zeros. They decide most comparisons without a cache miss.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-#[repr(C, packed(4))]
-struct KeyPrefix(u64, u32);
+struct KeyPrefix(u64, u64);
 
 impl KeyPrefix {
     fn of(text: &str) -> Self {
-        let (mut bytes, len) = ([0; 16], text.len().min(12));
+        let (mut bytes, len) = ([0; 16], text.len().min(16));
         bytes[..len].copy_from_slice(&text.as_bytes()[..len]);
         let number = u128::from_be_bytes(bytes);
-        KeyPrefix((number >> 64) as u64, (number >> 32) as u32)
+        KeyPrefix((number >> 64) as u64, number as u64)
     }
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct OtherEntry {
     key: EntryKey,
-    id: u32,
+    id: u64,
 }
 
 impl Default for OtherEntry {
@@ -86,7 +84,6 @@ enum IndexEntry {
 
 impl IndexEntry {
     fn new(key: &[Equivalent], id: u64) -> Self {
-        let id = id as u32;
         match key {
             [Equivalent(value)] if let Some(key) = as_integer(value) => {
                 IndexEntry::Integer(IntegerEntry { key, id })
@@ -111,11 +108,11 @@ fn as_integer(value: &Value) -> Option<i64> {
     }
 }
 
-fn string(entry: &StringEntry) -> ([Equivalent; 1], u32) {
+fn string(entry: &StringEntry) -> ([Equivalent; 1], u64) {
     ([Equivalent(entry.key.clone().map_or(Value::Null, Value::String))], entry.id)
 }
 
-fn integer(entry: &IntegerEntry) -> ([Equivalent; 1], u32) {
+fn integer(entry: &IntegerEntry) -> ([Equivalent; 1], u64) {
     ([Equivalent(Value::Integer(entry.key))], entry.id)
 }
 
@@ -155,15 +152,14 @@ impl Entries {
     pub(crate) fn with_integers(&self, range: RangeInclusive<i64>) -> impl Iterator<Item = u64> {
         let (first, last) = range.into_inner();
         let from = self.integers.after(|entry| entry.key < first);
-        from.take_while(move |entry| entry.key <= last).map(|entry| entry.id.into())
+        from.take_while(move |entry| entry.key <= last).map(|entry| entry.id)
     }
 
     /// Yields the entities whose key is this string.
     pub(crate) fn with_string(&self, text: &str) -> impl Iterator<Item = u64> {
         let wanted = (KeyPrefix::of(text), Some(text));
         let from = self.strings.after(|entry| (entry.head, entry.key.as_deref()) < wanted);
-        from.take_while(move |entry| (entry.head, entry.key.as_deref()) == wanted)
-            .map(|entry| entry.id.into())
+        from.take_while(move |entry| (entry.head, entry.key.as_deref()) == wanted).map(|entry| entry.id)
     }
 
     /// Loads the entries of these keys into the processor's cache. Returns entities that probably have the keys.
@@ -179,7 +175,7 @@ impl Entries {
         let by_integer =
             self.integers.prefetch(&integers, |entry, key| entry.key < *key).map(|entry| entry.id);
         let by_string = self.strings.prefetch(&heads, |entry, key| (entry.head, entry.key.as_deref()) < *key);
-        by_integer.chain(by_string.map(|entry| entry.id)).map(|id| NodeId(id.into())).collect()
+        by_integer.chain(by_string.map(|entry| entry.id)).map(NodeId).collect()
     }
 
     /// Yields the entities whose key is a string that begins with `prefix`.
@@ -188,13 +184,13 @@ impl Entries {
         let from = self.strings.after(|entry| (entry.head, entry.key.as_deref()) < first);
         let found =
             from.take_while(move |entry| entry.key.as_ref().is_some_and(|key| key.starts_with(prefix)));
-        found.map(|entry| entry.id.into())
+        found.map(|entry| entry.id)
     }
 
     /// Yields the entities whose key is a string that contains `fragment`. It looks at all strings.
     pub(crate) fn with_fragment(&self, fragment: &str) -> impl Iterator<Item = u64> {
         let has_it = move |entry: &&StringEntry| entry.key.as_ref().is_some_and(|key| key.contains(fragment));
-        self.strings.after(|_| false).filter(has_it).map(|entry| entry.id.into())
+        self.strings.after(|_| false).filter(has_it).map(|entry| entry.id)
     }
 
     /// Yields the entries from the key `start` on, except those whose key is one integer or one string.
@@ -202,7 +198,7 @@ impl Entries {
         &'a self,
         start: &[Equivalent],
     ) -> impl Iterator<Item = (&'a EntryKey, u64)> + use<'a> {
-        self.others.after(|entry| *entry.key < *start).map(|entry| (&entry.key, entry.id.into()))
+        self.others.after(|entry| *entry.key < *start).map(|entry| (&entry.key, entry.id))
     }
 
     /// Visits all entries from the key `start` on, in order, until `visit` returns false.
@@ -218,7 +214,7 @@ impl Entries {
         Self::merge(
             (self.integers.before(&|entry| integer(entry).0[..] <= *start).map(integer))
                 .chain(self.strings.before(&|entry| string(entry).0[..] <= *start).map(string)),
-            self.others.before(&|entry| *entry.key <= *start).map(|entry| (&entry.key, entry.id.into())),
+            self.others.before(&|entry| *entry.key <= *start).map(|entry| (&entry.key, entry.id)),
             Ordering::Greater,
             visit,
         );
@@ -226,7 +222,7 @@ impl Entries {
 
     /// Visits the entries of two sorted sequences. `first` is how a key compares with one that is visited later.
     fn merge<'a>(
-        mut plain: impl Iterator<Item = ([Equivalent; 1], u32)>,
+        mut plain: impl Iterator<Item = ([Equivalent; 1], u64)>,
         others: impl Iterator<Item = (&'a EntryKey, u64)>,
         first: Ordering,
         mut visit: impl FnMut(&[Equivalent], u64) -> bool,
@@ -235,7 +231,7 @@ impl Entries {
         let is_unfinished = plain.all(|(key, id)| {
             let mut earlier =
                 std::iter::from_fn(|| others.next_if(|(other, _)| other[..].cmp(&key[..]) == first));
-            earlier.all(|(key, id)| visit(key, id)) && visit(&key, id.into())
+            earlier.all(|(key, id)| visit(key, id)) && visit(&key, id)
         });
         if is_unfinished {
             others.all(|(key, id)| visit(key, id));
@@ -256,12 +252,12 @@ pub(crate) struct Unsorted {
 pub(crate) struct Duplicates {
     pub(crate) count: u64,
     /// The lowest id of such an entry, and the id of the entry before it.
-    pub(crate) first: Option<(u32, u32)>,
+    pub(crate) first: Option<(u64, u64)>,
 }
 
 impl Duplicates {
     /// Sorts entries and notes the duplicates among them.
-    fn sort<T: Ord>(&mut self, entries: &mut [T], same_key: impl Fn(&T, &T) -> bool, id: impl Fn(&T) -> u32) {
+    fn sort<T: Ord>(&mut self, entries: &mut [T], same_key: impl Fn(&T, &T) -> bool, id: impl Fn(&T) -> u64) {
         entries.sort_unstable();
         for pair in entries.windows(2).filter(|pair| same_key(&pair[0], &pair[1])) {
             let ids = (id(&pair[1]), id(&pair[0]));
@@ -303,8 +299,8 @@ mod tests {
         let floats =
             [-0.0, 0.5, 1.0, -1.5, 2f64.powi(63), -(2f64.powi(63)), f64::INFINITY, f64::NAN].map(Value::from);
         let integers = [0, 1, -2, i64::MAX, i64::MIN].map(Value::from);
-        let strings =
-            ["", "a", "a\0", "twelve bytes", "twelve bytes b", "twelve bytes a", "é"].map(Value::from);
+        let strings = ["", "a", "a\0", "sixteen bytes...", "sixteen bytes... b", "sixteen bytes... a", "é"]
+            .map(Value::from);
         let values = [&floats[..], &integers, &strings, &[true.into(), vec![Value::from(1)].into()]].concat();
         let keys = || values.iter().map(|value| vec![Equivalent(value.clone())]);
         let mut model: Vec<_> = keys().cycle().zip(0..500_u64).collect();

@@ -141,7 +141,7 @@ impl Index {
         (self.entries, self.distinct) = (entries, self.len - duplicates.count);
         self.trigrams = self.build_trigrams();
         self.points = PointSet::of(&self.entries);
-        duplicates.first.map(|(later, earlier)| (later.into(), earlier.into()))
+        duplicates.first
     }
 
     /// Reads a key of a full-text index, which is the position of a field and its value.

@@ -6,7 +6,7 @@
 
 use crate::store::sorted_set::SortedSet;
 
-/// Each different trigram of a text costs eight bytes. A longer text is listed only under `LONG`, and is a candidate
+/// Each different trigram of a text costs twelve bytes. A longer text is listed only under `LONG`, and is a candidate
 /// of every search.
 pub(crate) const TEXT_BYTES_MAX: usize = 1_024;
 /// No trigram has this number.
@@ -16,12 +16,18 @@ const LISTS_MAX: usize = 8;
 /// Passing this many entries costs about as much as a search from the root of the set.
 const PASSED_MAX: usize = 32;
 
-/// Each entry has the trigram in its upper half and the entity in its lower half.
 #[derive(Clone, Default)]
-pub(crate) struct Trigrams(SortedSet<u64, 126>);
+pub(crate) struct Trigrams(SortedSet<TrigramEntry, 84>);
 
-fn entry(trigram: u32, id: u64) -> u64 {
-    u64::from(trigram) << 32 | id
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[repr(C, packed(4))]
+pub(crate) struct TrigramEntry {
+    trigram: u32,
+    id: u64,
+}
+
+fn entry(trigram: u32, id: u64) -> TrigramEntry {
+    TrigramEntry { trigram, id }
 }
 
 /// Returns the different trigrams of a text.
@@ -33,14 +39,14 @@ fn trigrams_of(text: &[u8]) -> Vec<u32> {
 }
 
 /// Yields the entries for the text of one entity.
-pub(crate) fn entries_of(text: &str, id: u64) -> impl Iterator<Item = u64> + use<> {
+pub(crate) fn entries_of(text: &str, id: u64) -> impl Iterator<Item = TrigramEntry> + use<> {
     let trigrams = if text.len() > TEXT_BYTES_MAX { vec![LONG] } else { trigrams_of(text.as_bytes()) };
     trigrams.into_iter().map(move |trigram| entry(trigram, id))
 }
 
 impl Trigrams {
     /// Builds the lists from the results of [`entries_of`], in any order.
-    pub(crate) fn from_entries(mut entries: Vec<u64>) -> Self {
+    pub(crate) fn from_entries(mut entries: Vec<TrigramEntry>) -> Self {
         entries.sort_unstable();
         Trigrams(SortedSet::from_sorted(entries))
     }
@@ -65,13 +71,14 @@ impl Trigrams {
         Some(ids)
     }
 
-    fn entries_from(&self, first: u64) -> impl Iterator<Item = u64> {
+    fn entries_from(&self, first: TrigramEntry) -> impl Iterator<Item = TrigramEntry> {
         self.0.after(|entry| *entry < first).copied()
     }
 
     fn list(&self, trigram: u32) -> impl Iterator<Item = u64> {
-        let first = entry(trigram, 0);
-        self.entries_from(first).map(move |entry| entry - first).take_while(|id| id >> 32 == 0)
+        self.entries_from(entry(trigram, 0))
+            .take_while(move |entry| entry.trigram == trigram)
+            .map(|entry| entry.id)
     }
 
     /// Keeps those of the ascending ids that are in the list of a trigram.
@@ -93,6 +100,6 @@ impl Trigrams {
 
 impl PartialEq for Trigrams {
     fn eq(&self, other: &Self) -> bool {
-        self.entries_from(0).eq(other.entries_from(0))
+        self.0.after(|_| false).eq(other.0.after(|_| false))
     }
 }

@@ -1,17 +1,12 @@
 //! The values that the 64 entities of one page have for one property key.
 //!
-//! If all values are integers, floats or strings, the column stores them without a type tag. An array of 64
-//! items is indexed by slot. A shorter array holds only the values that exist, in the order of their slots,
-//! and doubles its length when it is full.
+//! If all values are integers, floats or strings, the column stores them without a type tag. `slots.rs` describes the arrays.
 
 use triomphe::Arc;
 
-use super::pages::own_slice;
 use super::prefetch::Counted;
+use super::slots::{SLOTS, clear, item, room_for, slots_of};
 use crate::{FloatList, KeyId, Value, ValueRef};
-
-/// The number of entities in a page, which is the number of bits in a mask.
-pub(crate) const SLOTS: usize = 64;
 
 #[derive(Clone)]
 pub(crate) struct PropertyColumn {
@@ -73,15 +68,15 @@ impl PropertyColumn {
             return ValueRef::Null;
         }
         match &self.values {
-            Values::Integers(all) => ValueRef::Integer(*item(all, self.present, slot)),
-            Values::Floats(all) => ValueRef::Float(*item(all, self.present, slot)),
+            Values::Integers(all) => ValueRef::Integer(*item::<SLOTS, _>(all, self.present, slot)),
+            Values::Floats(all) => ValueRef::Float(*item::<SLOTS, _>(all, self.present, slot)),
             Values::Strings(all) => {
-                item(all, self.present, slot).as_ref().map_or(ValueRef::Null, ValueRef::String)
+                item::<SLOTS, _>(all, self.present, slot).as_ref().map_or(ValueRef::Null, ValueRef::String)
             }
             Values::FloatLists(all) => {
-                item(all, self.present, slot).as_ref().map_or(ValueRef::Null, ValueRef::FloatList)
+                item::<SLOTS, _>(all, self.present, slot).as_ref().map_or(ValueRef::Null, ValueRef::FloatList)
             }
-            Values::Any(all) => item(all, self.present, slot).into(),
+            Values::Any(all) => item::<SLOTS, _>(all, self.present, slot).into(),
         }
     }
 
@@ -107,16 +102,20 @@ impl PropertyColumn {
     pub(crate) fn set(&mut self, slot: usize, value: Value) {
         let present = self.present;
         match (&mut self.values, value) {
-            (Values::Integers(all), Value::Integer(number)) => *room_for(all, present, slot) = number,
-            (Values::Floats(all), Value::Float(number)) => *room_for(all, present, slot) = number,
-            (Values::Strings(all), Value::String(text)) => *room_for(all, present, slot) = Some(text),
-            (Values::FloatLists(all), value) if let Some(list) = FloatList::pack(&value) => {
-                *room_for(all, present, slot) = Some(list);
+            (Values::Integers(all), Value::Integer(number)) => {
+                *room_for::<SLOTS, _>(all, present, slot) = number
             }
-            (Values::Any(all), value) => *room_for(all, present, slot) = value,
+            (Values::Floats(all), Value::Float(number)) => *room_for::<SLOTS, _>(all, present, slot) = number,
+            (Values::Strings(all), Value::String(text)) => {
+                *room_for::<SLOTS, _>(all, present, slot) = Some(text)
+            }
+            (Values::FloatLists(all), value) if let Some(list) = FloatList::pack(&value) => {
+                *room_for::<SLOTS, _>(all, present, slot) = Some(list);
+            }
+            (Values::Any(all), value) => *room_for::<SLOTS, _>(all, present, slot) = value,
             (_, value) => {
                 let mut all = slots_of(present).map(|slot| self.get(slot).to_value()).collect();
-                *room_for(&mut all, present, slot) = value;
+                *room_for::<SLOTS, _>(&mut all, present, slot) = value;
                 self.values = Values::Any(all);
             }
         }
@@ -126,61 +125,12 @@ impl PropertyColumn {
     /// Removes a value, which must exist.
     pub(crate) fn remove(&mut self, slot: usize) {
         match &mut self.values {
-            Values::Integers(all) => clear(all, self.present, slot),
-            Values::Floats(all) => clear(all, self.present, slot),
-            Values::Strings(all) => clear(all, self.present, slot),
-            Values::FloatLists(all) => clear(all, self.present, slot),
-            Values::Any(all) => clear(all, self.present, slot),
+            Values::Integers(all) => clear::<SLOTS, _>(all, self.present, slot),
+            Values::Floats(all) => clear::<SLOTS, _>(all, self.present, slot),
+            Values::Strings(all) => clear::<SLOTS, _>(all, self.present, slot),
+            Values::FloatLists(all) => clear::<SLOTS, _>(all, self.present, slot),
+            Values::Any(all) => clear::<SLOTS, _>(all, self.present, slot),
         }
         self.present &= !(1 << slot);
-    }
-}
-
-/// Yields the positions of the bits that are set, in ascending order.
-pub(crate) fn slots_of(mut mask: u64) -> impl Iterator<Item = usize> {
-    (0..mask.count_ones()).map(move |_| {
-        let slot = mask.trailing_zeros() as usize;
-        mask &= mask - 1;
-        slot
-    })
-}
-
-/// Counts the bits that are set below the bit `slot`.
-#[inline]
-pub(crate) fn rank(mask: u64, slot: usize) -> usize {
-    (mask & ((1 << slot) - 1)).count_ones() as usize
-}
-
-#[inline(always)]
-fn item<T>(all: &[T], present: u64, slot: usize) -> &T {
-    if all.len() == SLOTS { &all[slot] } else { &all[rank(present, slot)] }
-}
-
-/// Returns the item of a slot for writing. If the slot has no value yet, the function makes room for it.
-fn room_for<T: Clone + Default + Counted>(all: &mut Arc<[T]>, present: u64, slot: usize) -> &mut T {
-    if all.len() == SLOTS {
-        return &mut own_slice(all)[slot];
-    }
-    let (len, at, is_new) = (present.count_ones() as usize, rank(present, slot), present >> slot & 1 == 0);
-    if is_new && len == all.len() {
-        let mut longer: Arc<[T]> = (0..SLOTS.min(len * 2)).map(|_| T::default()).collect();
-        let items = own_slice(&mut longer);
-        for (at, (slot, item)) in slots_of(present).zip(own_slice(all)).enumerate() {
-            items[if items.len() == SLOTS { slot } else { at }] = std::mem::take(item);
-        }
-        *all = longer;
-        return room_for(all, present, slot);
-    }
-    let all = own_slice(all);
-    if is_new && at < len {
-        all[at..=len].rotate_right(1);
-    }
-    &mut all[at]
-}
-
-fn clear<T: Clone + Default + Counted>(all: &mut Arc<[T]>, present: u64, slot: usize) {
-    *room_for(all, present, slot) = T::default();
-    if all.len() < SLOTS {
-        own_slice(all)[rank(present, slot)..].rotate_left(1);
     }
 }

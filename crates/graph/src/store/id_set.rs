@@ -1,8 +1,8 @@
 //! A persistent set of ids, stored as a sparse bitmap: for example the nodes that have a label, or the
 //! relationships of a type.
 
-use super::column::slots_of;
 use super::pages::Pages;
+use super::slots::slots_of;
 
 #[derive(Clone, Default)]
 pub(crate) struct IdSet {
@@ -21,6 +21,11 @@ impl IdSet {
         self.words.get(number).copied().unwrap_or(0)
     }
 
+    /// Visits each [`IdSet::word`] that is not 0, with its number.
+    pub(crate) fn for_each_word(&self, visit: impl FnMut(u64, &u64)) {
+        self.words.for_each(visit);
+    }
+
     pub(crate) fn contains(&self, id: u64) -> bool {
         self.word(id / 64) >> (id % 64) & 1 == 1
     }
@@ -34,7 +39,7 @@ impl IdSet {
         wrap: impl Fn(u64) -> T,
     ) -> Option<u64> {
         let mut left = limit;
-        self.words.find_from(from / 64, |number, &word| {
+        self.words.find_from(from / 64, &mut |number, &word| {
             let word = if number == from / 64 { word & (u64::MAX << (from % 64)) } else { word };
             let (first, count) = (number * 64, word.count_ones() as usize);
             let mut ids = slots_of(word).map(|slot| first + slot as u64);
@@ -67,7 +72,11 @@ impl IdSet {
         if !self.contains(id) {
             return false;
         }
-        *self.words.get_mut(id / 64) &= !(1 << (id % 64));
+        let word = self.words.get_mut(id / 64);
+        *word &= !(1 << (id % 64));
+        if *word == 0 {
+            self.words.remove(id / 64);
+        }
         self.len -= 1;
         true
     }
@@ -94,7 +103,7 @@ impl IdSet {
         mut take: impl FnMut(u64),
     ) -> Option<u64> {
         let mut taken = 0;
-        self.words.find_from(from / 64, |number, &word| {
+        self.words.find_from(from / 64, &mut |number, &word| {
             let mut rest = if number == from / 64 { word & (u64::MAX << (from % 64)) } else { word };
             while rest != 0 {
                 let id = number * 64 + u64::from(rest.trailing_zeros());

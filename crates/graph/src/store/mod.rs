@@ -11,4 +11,5 @@ pub(crate) mod prefetch;
 pub(crate) mod properties;
 pub(crate) mod record;
 pub(crate) mod relationships;
+pub(crate) mod slots;
 pub(crate) mod sorted_set;

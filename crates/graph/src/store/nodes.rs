@@ -4,11 +4,10 @@
 
 use triomphe::Arc;
 
-use super::column::{SLOTS, slots_of};
 use super::pages::Pages;
 use super::prefetch::{Counted, prefetch};
-use super::properties::place;
 use super::record::NodeRecord;
+use super::slots::{SLOTS, clear, item, place, room_for, slots_of};
 
 #[derive(Clone, Default)]
 pub(crate) struct Nodes {
@@ -17,14 +16,14 @@ pub(crate) struct Nodes {
 
 #[derive(Clone, Default)]
 struct NodePage {
-    /// One bit for each id that was ever used. An id is used only once.
-    used: u64,
     /// One bit for each node that exists.
     alive: u64,
     /// The record of all nodes, unless `each` exists.
     common: NodeRecord,
-    each: Option<Arc<[NodeRecord; SLOTS]>>,
+    each: Option<Arc<[NodeRecord]>>,
 }
+
+impl Counted for NodeRecord {}
 
 impl Counted for NodePage {
     #[inline(always)]
@@ -35,8 +34,8 @@ impl Counted for NodePage {
 
 impl NodePage {
     #[inline]
-    fn get(&self, slot: usize) -> Option<&NodeRecord> {
-        (self.alive >> slot & 1 == 1).then(|| self.each.as_ref().map_or(&self.common, |each| &each[slot]))
+    fn record(&self, slot: usize) -> &NodeRecord {
+        self.each.as_ref().map_or(&self.common, |each| item::<SLOTS, _>(each, self.alive, slot))
     }
 }
 
@@ -45,7 +44,7 @@ impl Nodes {
     #[inline]
     pub(crate) fn get(&self, id: u64) -> Option<&NodeRecord> {
         let (page, slot) = place(id);
-        self.pages.get(page)?.get(slot)
+        self.pages.get(page).filter(|page| page.alive >> slot & 1 == 1).map(|page| page.record(slot))
     }
 
     /// Starts to load what `get` reads first.
@@ -56,42 +55,38 @@ impl Nodes {
         }
     }
 
-    /// Returns whether the node exists or was deleted.
-    pub(crate) fn is_used(&self, id: u64) -> bool {
-        let (page, slot) = place(id);
-        self.pages.get(page).is_some_and(|page| page.used >> slot & 1 == 1)
-    }
-
     /// Adds a node, or replaces its record.
     pub(crate) fn set(&mut self, id: u64, record: NodeRecord) {
         let (page, slot) = place(id);
         let page = self.pages.get_mut(page);
-        page.used |= 1 << slot;
-        page.alive |= 1 << slot;
-        if page.alive == 1 << slot {
+        if page.alive & !(1 << slot) == 0 {
             (page.common, page.each) = (record, None);
         } else if page.each.is_some() || page.common != record {
             let each =
-                page.each.get_or_insert_with(|| Arc::new(std::array::from_fn(|_| page.common.clone())));
-            Arc::make_mut(each)[slot] = record;
+                page.each.get_or_insert_with(|| slots_of(page.alive).map(|_| page.common.clone()).collect());
+            *room_for::<SLOTS, _>(each, page.alive, slot) = record;
         }
+        page.alive |= 1 << slot;
     }
 
-    /// Marks an id as used and its node as deleted.
+    /// Removes a node that exists.
     pub(crate) fn delete(&mut self, id: u64) {
-        let (page, slot) = place(id);
-        let page = self.pages.get_mut(page);
-        page.used |= 1 << slot;
+        let (number, slot) = place(id);
+        let page = self.pages.get_mut(number);
+        if let Some(each) = &mut page.each {
+            clear::<SLOTS, _>(each, page.alive, slot);
+        }
         page.alive &= !(1 << slot);
         if page.alive == 0 {
-            page.each = None;
+            self.pages.remove(number);
         }
     }
 
-    /// Visits every id that was ever used, in ascending order. A deleted node has no record.
-    pub(crate) fn for_each(&self, mut visit: impl FnMut(u64, Option<&NodeRecord>)) {
+    /// Visits every node in ascending order.
+    pub(crate) fn for_each(&self, mut visit: impl FnMut(u64, &NodeRecord)) {
         self.pages.for_each(|number, page| {
-            slots_of(page.used).for_each(|slot| visit(number * SLOTS as u64 + slot as u64, page.get(slot)));
+            slots_of(page.alive)
+                .for_each(|slot| visit(number * SLOTS as u64 + slot as u64, page.record(slot)));
         });
     }
 }

@@ -1,63 +1,61 @@
-//! A sparse persistent vector: a radix tree whose nodes are shared between versions.
+//! A sparse persistent vector: a radix tree with path compression, whose nodes are shared between versions.
 //!
 //! Cloning the vector increments one reference count. A change copies the tree nodes on the path to one leaf,
 //! except those that belong to this version alone, which are changed in place: a draft that changes the same
 //! leaf a thousand times copies it once. Copying an inner node costs one atomic increment per child, which is
-//! why the fan-out is small. A leaf is created when one of its items is written for the first time;
-//! its other items are then `T::default()`.
+//! why the fan-out is small.
+//!
+//! No leaf is empty, and each inner node has at least two children. So size and depth follow the items that exist, however large
+//! their indexes are, and however many were removed.
 
 use triomphe::Arc;
 
 use super::prefetch::{Counted, prefetch_counts};
+use super::slots::{clear, item, room_for, slots_of};
 
 /// Each level of the tree uses this many bits of an index.
 const BITS: u32 = 5;
 const FAN_OUT: usize = 1 << BITS;
 
+/// The vector, or a subtree of it. `first` is the lowest index that belongs into the subtree.
 #[derive(Clone, Default)]
-enum PageTree<T: Counted> {
+pub(crate) enum Pages<T> {
     #[default]
     Empty,
-    Leaf(Arc<Items<T>>),
-    Inner(Arc<Items<PageTree<T>>>),
+    /// `slots.rs` describes `present` and `items`.
+    Leaf { first: u64, present: u32, items: Arc<[T]> },
+    /// The bits of an index from `shift` on choose the child.
+    Inner { first: u64, shift: u32, children: Arc<Children<T>> },
 }
 
-impl<T: Counted> Counted for PageTree<T> {
+impl<T> Counted for Pages<T> {
     #[inline(always)]
     fn prefetch_count(&self) {
         match self {
-            PageTree::Empty => {}
-            PageTree::Leaf(items) => items.prefetch_count(),
-            PageTree::Inner(children) => children.prefetch_count(),
+            Pages::Empty => {}
+            Pages::Leaf { items, .. } => items.prefetch_count(),
+            Pages::Inner { children, .. } => children.prefetch_count(),
         }
     }
 }
 
-/// The content of a tree node. It prefetches all reference counts before it changes any.
+/// The content of an inner node. It prefetches all reference counts before it changes any.
 #[derive(Default)]
-struct Items<T: Counted>([T; FAN_OUT]);
+pub(crate) struct Children<T>([Pages<T>; FAN_OUT]);
 
-impl<T: Counted + Clone> Clone for Items<T> {
+impl<T: Clone> Clone for Children<T> {
     #[inline]
     fn clone(&self) -> Self {
         prefetch_counts(&self.0);
-        Items(self.0.clone())
+        Children(self.0.clone())
     }
 }
 
-impl<T: Counted> Drop for Items<T> {
+impl<T> Drop for Children<T> {
     #[inline]
     fn drop(&mut self) {
         prefetch_counts(&self.0);
     }
-}
-
-/// The vector. The tree grows higher with the largest index that was written, which must be below 2^60.
-#[derive(Clone, Default)]
-pub(crate) struct Pages<T: Counted> {
-    root: PageTree<T>,
-    /// The number of bits of an index that the levels below the root use.
-    shift: u32,
 }
 
 /// Returns a slice for writing. A slice that another version shares is copied first.
@@ -84,83 +82,118 @@ pub(crate) fn own<T: Clone>(shared: &mut Arc<T>) -> &mut T {
     Arc::get_mut(shared).unwrap_or_else(|| unreachable!("a new copy has one owner"))
 }
 
-impl<T: Clone + Default + Counted> PageTree<T> {
-    #[cold]
-    fn new(shift: u32) -> Self {
-        if shift == 0 { PageTree::Leaf(Arc::default()) } else { PageTree::Inner(Arc::default()) }
-    }
+#[inline(always)]
+fn slot_at(index: u64, shift: u32) -> usize {
+    (index >> shift) as usize % FAN_OUT
+}
 
-    /// Does the work of [`Pages::find_from`] in a subtree whose first index is `base`.
-    fn find<R>(
-        &self,
-        shift: u32,
-        base: u64,
-        from: u64,
-        visit: &mut impl FnMut(u64, &T) -> Option<R>,
-    ) -> Option<R> {
-        let mut slots = (from.saturating_sub(base) >> shift)..FAN_OUT as u64;
-        match self {
-            PageTree::Empty => None,
-            PageTree::Leaf(items) => slots.find_map(|slot| visit(base + slot, &items.0[slot as usize])),
-            PageTree::Inner(children) => slots.find_map(|slot| {
-                children.0[slot as usize].find(shift - BITS, base + (slot << shift), from, visit)
-            }),
-        }
-    }
+/// Returns the lowest index of the tree node to which an index belongs at a level.
+#[inline(always)]
+fn first_at(index: u64, shift: u32) -> u64 {
+    index & (u64::MAX << BITS << shift)
 }
 
 impl<T: Clone + Default + Counted> Pages<T> {
-    /// Returns the item at `index`, or None if its leaf does not exist.
     #[inline(always)]
     pub(crate) fn get(&self, index: u64) -> Option<&T> {
-        let (mut tree, mut shift) = (&self.root, self.shift);
-        if index >> shift >= FAN_OUT as u64 {
-            return None;
+        let (mut tree, slot) = (self, slot_at(index, 0));
+        while let Pages::Inner { shift, children, .. } = tree {
+            tree = &children.0[slot_at(index, *shift)];
         }
-        while let PageTree::Inner(children) = tree {
-            tree = &children.0[(index >> shift) as usize % FAN_OUT];
-            shift -= BITS;
-        }
-        if let PageTree::Leaf(items) = tree { Some(&items.0[index as usize % FAN_OUT]) } else { None }
+        let Pages::Leaf { first, present, items } = tree else { return None };
+        (*first == first_at(index, 0) && present >> slot & 1 == 1)
+            .then(|| item::<FAN_OUT, T>(items, (*present).into(), slot))
     }
 
-    /// Returns the item at `index` for writing. Creates its leaf if it does not exist.
+    /// Returns the item at `index` for writing. If there is none, the default is inserted.
     #[inline]
     pub(crate) fn get_mut(&mut self, index: u64) -> &mut T {
-        while index >> self.shift >= FAN_OUT as u64 {
-            self.grow();
-        }
-        let (mut tree, mut shift) = (&mut self.root, self.shift);
+        let (mut tree, slot) = (self, slot_at(index, 0));
         loop {
+            if tree.position().is_none_or(|(first, shift)| first != first_at(index, shift)) {
+                tree.extend_to(index);
+            }
             match tree {
-                PageTree::Empty => *tree = PageTree::new(shift),
-                PageTree::Leaf(items) => return &mut own(items).0[index as usize % FAN_OUT],
-                PageTree::Inner(children) => {
-                    tree = &mut own(children).0[(index >> shift) as usize % FAN_OUT];
-                    shift -= BITS;
+                Pages::Empty => unreachable!("the tree was extended"),
+                Pages::Inner { shift, children, .. } => tree = &mut own(children).0[slot_at(index, *shift)],
+                Pages::Leaf { present, items, .. } => {
+                    let before = std::mem::replace(present, *present | 1 << slot);
+                    return room_for::<FAN_OUT, T>(items, before.into(), slot);
                 }
             }
         }
     }
 
-    #[cold]
-    fn grow(&mut self) {
-        if !matches!(self.root, PageTree::Empty) {
-            let mut children = Items::default();
-            children.0[0] = std::mem::take(&mut self.root);
-            self.root = PageTree::Inner(Arc::new(children));
+    /// Returns `first` and `shift` of the root.
+    #[inline(always)]
+    fn position(&self) -> Option<(u64, u32)> {
+        match *self {
+            Pages::Empty => None,
+            Pages::Leaf { first, .. } => Some((first, 0)),
+            Pages::Inner { first, shift, .. } => Some((first, shift)),
         }
-        self.shift += BITS;
     }
 
-    /// Visits the items from the index `from` on until `visit` returns a result. Skips leaves that do not exist.
-    pub(crate) fn find_from<R>(&self, from: u64, mut visit: impl FnMut(u64, &T) -> Option<R>) -> Option<R> {
-        self.root.find(self.shift, 0, from, &mut visit)
+    /// Gives the tree the lowest root that also covers an index outside of it.
+    #[cold]
+    fn extend_to(&mut self, index: u64) {
+        *self = match self.position() {
+            None => {
+                Pages::Leaf { first: first_at(index, 0), present: 0, items: Arc::from_iter([T::default()]) }
+            }
+            Some((first, _)) => {
+                let (shift, mut children) = ((first ^ index).ilog2() / BITS * BITS, Children::default());
+                children.0[slot_at(first, shift)] = std::mem::take(self);
+                Pages::Inner { first: first_at(index, shift), shift, children: Arc::new(children) }
+            }
+        };
     }
 
-    /// Visits every item of every leaf that exists, in order.
+    /// Removes the item at `index`, if there is one.
+    pub(crate) fn remove(&mut self, index: u64) {
+        let slot = slot_at(index, 0);
+        match self {
+            Pages::Leaf { first, present, items }
+                if *first == first_at(index, 0) && *present >> slot & 1 == 1 =>
+            {
+                clear::<FAN_OUT, T>(items, (*present).into(), slot);
+                *present &= !(1 << slot);
+                if *present == 0 {
+                    *self = Pages::Empty;
+                }
+            }
+            Pages::Inner { shift, children, .. } => {
+                let children = &mut own(children).0;
+                children[slot_at(index, *shift)].remove(index);
+                let mut rest = children.iter_mut().filter(|child| !matches!(child, Pages::Empty));
+                if let (Some(only), None) = (rest.next(), rest.next()) {
+                    *self = std::mem::take(only);
+                }
+            }
+            Pages::Empty | Pages::Leaf { .. } => {}
+        }
+    }
+
+    /// Visits the items from the index `from` on until `visit` returns a result.
+    pub(crate) fn find_from<R>(&self, from: u64, visit: &mut impl FnMut(u64, &T) -> Option<R>) -> Option<R> {
+        let (first, shift) = self.position()?;
+        let skipped = (from.saturating_sub(first) >> shift).min(FAN_OUT as u64) as usize;
+        match self {
+            Pages::Empty => None,
+            Pages::Leaf { present, items, .. } => {
+                let present = u64::from(*present);
+                slots_of(present >> skipped << skipped)
+                    .find_map(|slot| visit(first + slot as u64, item::<FAN_OUT, T>(items, present, slot)))
+            }
+            Pages::Inner { children, .. } => {
+                children.0[skipped..].iter().find_map(|child| child.find_from(from, visit))
+            }
+        }
+    }
+
+    /// Visits every item, in order.
     pub(crate) fn for_each(&self, mut visit: impl FnMut(u64, &T)) {
-        self.find_from(0, |index, item| {
+        self.find_from(0, &mut |index, item| {
             visit(index, item);
             None::<()>
         });
@@ -169,38 +202,48 @@ impl<T: Clone + Default + Counted> Pages<T> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
+    use proptest::prelude::*;
+
     use super::*;
 
-    #[test]
-    fn an_older_version_keeps_what_it_had() {
-        let mut pages = Pages::<u64>::default();
-        for i in 0..100_000 {
-            *pages.get_mut(i) = i + 1;
-        }
-        let old = pages.clone();
-        for i in (0..100_000).step_by(7) {
-            *pages.get_mut(i) = 0;
-        }
-        for i in 0..100_000 {
-            assert_eq!(old.get(i), Some(&(i + 1)));
-            assert_eq!(pages.get(i), Some(&if i % 7 == 0 { 0 } else { i + 1 }));
+    fn is_compact(tree: &Pages<u64>) -> bool {
+        match tree {
+            Pages::Empty => true,
+            Pages::Leaf { present, items, .. } => items.len() < 4 * present.count_ones() as usize,
+            Pages::Inner { children, .. } => {
+                children.0.iter().all(is_compact) && children.0.iter().filter_map(Pages::position).count() > 1
+            }
         }
     }
 
-    #[test]
-    fn what_was_never_written_is_absent_and_searches_skip_it() {
-        let mut pages = Pages::<u64>::default();
-        *pages.get_mut(5_000_000) = 9;
-        assert_eq!(pages.get(0), None);
-        assert_eq!(pages.get(u64::MAX), None);
-        assert_eq!(pages.find_from(0, |i, v| (*v != 0).then_some((i, *v))), Some((5_000_000, 9)));
-        assert_eq!(pages.find_from(5_000_001, |i, v| (*v != 0).then_some((i, *v))), None);
-        let mut seen = Vec::new();
-        pages.for_each(|i, v| {
-            if *v != 0 {
-                seen.push(i)
+    proptest! {
+        #[test]
+        fn every_version_agrees_with_a_map_and_has_no_unused_nodes(
+            runs in prop::collection::vec((0..8_u32, 0..200_u64, 1..90_usize, 1..4_usize, any::<bool>()), 0..80),
+        ) {
+            let (mut pages, mut model) = (Pages::<u64>::default(), BTreeMap::new());
+            for (magnitude, offset, count, step, is_insert) in runs {
+                let (old, from) = ((pages.clone(), model.clone()), (1_u64 << (9 * magnitude)).saturating_sub(100) + offset);
+                for index in (from..).step_by(step).take(count) {
+                    prop_assert_eq!(pages.get(index), model.get(&index));
+                    if is_insert {
+                        *pages.get_mut(index) ^= index;
+                        *model.entry(index).or_default() ^= index;
+                    } else {
+                        pages.remove(index);
+                        model.remove(&index);
+                    }
+                }
+                for (pages, model) in [(&old.0, &old.1), (&pages, &model)] {
+                    let mut rest = model.range(from..);
+                    let wrong = pages.find_from(from, &mut |index, item| (rest.next() != Some((&index, item))).then_some(index));
+                    prop_assert_eq!((wrong, rest.next(), is_compact(pages)), (None, None, true));
+                }
             }
-        });
-        assert_eq!(seen, [5_000_000]);
+            model.keys().for_each(|index| pages.remove(*index));
+            prop_assert!(matches!(pages, Pages::Empty));
+        }
     }
 }

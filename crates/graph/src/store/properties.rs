@@ -6,9 +6,10 @@
 
 use triomphe::Arc;
 
-use super::column::{PropertyColumn, SLOTS};
+use super::column::PropertyColumn;
 use super::pages::{Pages, own_slice};
 use super::record::PropertyList;
+use super::slots::place;
 use crate::{KeyId, Value, ValueRef};
 
 /// The columns of a page, sorted by key. None of them is empty.
@@ -17,12 +18,6 @@ type PropertyPage = Option<Arc<[PropertyColumn]>>;
 #[derive(Clone, Default)]
 pub(crate) struct PropertyStore {
     pages: Pages<PropertyPage>,
-}
-
-/// Returns the number of an id's page, and its slot in that page.
-#[inline]
-pub(crate) fn place(id: u64) -> (u64, usize) {
-    (id / SLOTS as u64, id as usize % SLOTS)
 }
 
 /// Returns the position of a key among the columns of a page.
@@ -89,17 +84,17 @@ impl PropertyStore {
 
     /// Removes one property of an entity, or all of them if `key` is None.
     pub(crate) fn remove(&mut self, id: u64, key: Option<KeyId>) {
-        let (page, slot) = place(id);
+        let (number, slot) = place(id);
         let is_meant = |column: &PropertyColumn| column.has(slot) && key.is_none_or(|key| key == column.key);
-        if !self.columns(page).iter().any(is_meant) {
+        if !self.columns(number).iter().any(is_meant) {
             return;
         }
-        let page = self.pages.get_mut(page);
+        let page = self.pages.get_mut(number);
         let columns = page.as_mut().map(own_slice).unwrap_or_default();
         columns.iter_mut().filter(|column| is_meant(column)).for_each(|column| column.remove(slot));
         if columns.iter().any(|column| column.len() == 0) {
             let rest: Vec<_> = columns.iter().filter(|column| column.len() > 0).cloned().collect();
-            *page = (!rest.is_empty()).then(|| rest.into());
+            if rest.is_empty() { self.pages.remove(number) } else { *page = Some(rest.into()) }
         }
     }
 

@@ -71,40 +71,51 @@ pub(crate) struct NodeRecord {
     pub(crate) labels: Labels,
 }
 
-#[derive(Clone, Copy)]
-pub(crate) struct RelationshipRecord {
-    pub(crate) start: u32,
-    pub(crate) end: u32,
-    pub(crate) type_id: u16,
+/// Two ids of 52 bits in 13 bytes. Pairs are ordered by the first id, then by the second.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[repr(C, packed)]
+pub(crate) struct IdPair {
+    high: u64,
+    middle: u32,
+    low: u8,
 }
 
-impl RelationshipRecord {
+const _: () = assert!(crate::limits::IDS_MAX <= 1 << 52);
+
+impl IdPair {
     #[inline]
-    pub(crate) fn ends(self) -> RelationshipEnds {
-        RelationshipEnds {
-            start: NodeId(u64::from(self.start)),
-            end: NodeId(u64::from(self.end)),
-            type_id: TypeId(self.type_id),
-        }
+    pub(crate) fn new(first: u64, second: u64) -> Self {
+        IdPair { high: first << 12 | second >> 40, middle: (second >> 8) as u32, low: second as u8 }
+    }
+
+    #[inline]
+    pub(crate) fn first(self) -> u64 {
+        self.high >> 12
+    }
+
+    #[inline]
+    pub(crate) fn second(self) -> u64 {
+        (self.high & 0xfff) << 40 | u64::from(self.middle) << 8 | u64::from(self.low)
     }
 }
 
 /// One relationship of a node, as the adjacency stores it. Entries are ordered by neighbour, then by
 /// relationship.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Adjacent {
-    pub(crate) neighbour: u32,
-    pub(crate) relationship: u32,
-}
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Adjacent(IdPair);
 
 impl Adjacent {
     #[inline]
+    pub(crate) fn new(neighbour: NodeId, relationship: RelationshipId) -> Self {
+        Adjacent(IdPair::new(neighbour.0, relationship.0))
+    }
+    #[inline]
     pub fn neighbour(self) -> NodeId {
-        NodeId(u64::from(self.neighbour))
+        NodeId(self.0.first())
     }
     #[inline]
     pub fn relationship(self) -> RelationshipId {
-        RelationshipId(u64::from(self.relationship))
+        RelationshipId(self.0.second())
     }
 }
 

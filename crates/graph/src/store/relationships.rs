@@ -1,89 +1,94 @@
 //! The nodes and the type of each relationship, by id.
-//!
-//! A relationship takes eight bytes in a page whose relationships all have the same type, and ten otherwise.
 
 use triomphe::Arc;
 
 use super::pages::Pages;
-use super::record::RelationshipRecord;
-
-/// With this many relationships, a page and its reference count fill an allocation of 1,024 bytes.
-const SLOTS: usize = 125;
-/// No node has this id (see `limits::IDS_MAX`).
-const NO_NODE: u32 = u32::MAX;
-const NEVER_USED: [u32; 2] = [NO_NODE, 0];
-const DELETED: [u32; 2] = [NO_NODE, 1];
+use super::prefetch::Counted;
+use super::record::IdPair;
+use super::slots::{SLOTS, clear, item, place, room_for, slots_of};
+use crate::{NodeId, RelationshipEnds, TypeId};
 
 #[derive(Clone, Default)]
 pub(crate) struct Relationships {
-    pages: Pages<Option<Arc<RelationshipPage>>>,
+    pages: Pages<Option<RelationshipPage>>,
 }
 
 #[derive(Clone)]
 struct RelationshipPage {
-    /// The type of all relationships, unless `types` exists.
-    common_type: u16,
-    types: Option<Box<[u16; SLOTS]>>,
-    /// The start node and the end node, or `NEVER_USED`, or `DELETED`.
-    ends: [[u32; 2]; SLOTS],
+    /// One bit for each relationship that exists.
+    alive: u64,
+    records: Arc<[PackedRelationship]>,
+}
+
+/// With 15 bytes for each, a full page and its reference count fit into an allocation of 1,024 bytes.
+#[derive(Clone, Copy, Default)]
+#[repr(C, packed)]
+struct PackedRelationship {
+    nodes: IdPair,
+    type_id: u16,
+}
+
+impl Counted for PackedRelationship {}
+
+impl Counted for RelationshipPage {
+    #[inline(always)]
+    fn prefetch_count(&self) {
+        self.records.prefetch_count();
+    }
 }
 
 impl RelationshipPage {
     #[inline]
-    fn get(&self, slot: usize) -> Option<RelationshipRecord> {
-        let [start, end] = self.ends[slot];
-        let type_id = self.types.as_ref().map_or(self.common_type, |types| types[slot]);
-        (start != NO_NODE).then_some(RelationshipRecord { start, end, type_id })
+    fn ends(&self, slot: usize) -> RelationshipEnds {
+        let PackedRelationship { nodes, type_id } = *item::<SLOTS, _>(&self.records, self.alive, slot);
+        RelationshipEnds {
+            start: NodeId(nodes.first()),
+            end: NodeId(nodes.second()),
+            type_id: TypeId(type_id),
+        }
     }
-}
-
-#[inline]
-fn slot(id: u64) -> usize {
-    (id % SLOTS as u64) as usize
 }
 
 impl Relationships {
     #[inline]
-    fn page(&self, id: u64) -> Option<&RelationshipPage> {
-        self.pages.get(id / SLOTS as u64)?.as_deref()
+    pub(crate) fn get(&self, id: u64) -> Option<RelationshipEnds> {
+        let (number, slot) = place(id);
+        self.pages
+            .get(number)?
+            .as_ref()
+            .filter(|page| page.alive >> slot & 1 == 1)
+            .map(|page| page.ends(slot))
     }
 
-    fn page_mut(&mut self, id: u64, common_type: u16) -> &mut RelationshipPage {
-        let new = || Arc::new(RelationshipPage { common_type, types: None, ends: [NEVER_USED; SLOTS] });
-        Arc::make_mut(self.pages.get_mut(id / SLOTS as u64).get_or_insert_with(new))
+    pub(crate) fn insert(&mut self, id: u64, ends: RelationshipEnds) {
+        let (number, slot) = place(id);
+        let record =
+            PackedRelationship { nodes: IdPair::new(ends.start.0, ends.end.0), type_id: ends.type_id.0 };
+        let page = self
+            .pages
+            .get_mut(number)
+            .get_or_insert_with(|| RelationshipPage { alive: 1 << slot, records: Arc::from_iter([record]) });
+        *room_for::<SLOTS, _>(&mut page.records, page.alive, slot) = record;
+        page.alive |= 1 << slot;
     }
 
-    /// Returns the record of a relationship that exists.
-    #[inline]
-    pub(crate) fn get(&self, id: u64) -> Option<RelationshipRecord> {
-        self.page(id)?.get(slot(id))
-    }
-
-    /// Returns whether the relationship exists or was deleted.
-    pub(crate) fn is_used(&self, id: u64) -> bool {
-        self.page(id).is_some_and(|page| page.ends[slot(id)] != NEVER_USED)
-    }
-
-    pub(crate) fn insert(&mut self, id: u64, record: RelationshipRecord) {
-        let page = self.page_mut(id, record.type_id);
-        page.ends[slot(id)] = [record.start, record.end];
-        if record.type_id != page.common_type {
-            page.types.get_or_insert_with(|| Box::new([page.common_type; SLOTS]))[slot(id)] = record.type_id;
+    /// Removes a relationship that exists.
+    pub(crate) fn delete(&mut self, id: u64) {
+        let (number, slot) = place(id);
+        match self.pages.get_mut(number) {
+            Some(page) if page.alive != 1 << slot => {
+                clear::<SLOTS, _>(&mut page.records, page.alive, slot);
+                page.alive &= !(1 << slot);
+            }
+            _ => self.pages.remove(number),
         }
     }
 
-    /// Marks an id as used and its relationship as deleted.
-    pub(crate) fn delete(&mut self, id: u64) {
-        self.page_mut(id, 0).ends[slot(id)] = DELETED;
-    }
-
-    /// Visits every id that was ever used, in ascending order. A deleted relationship has no record.
-    pub(crate) fn for_each(&self, mut visit: impl FnMut(u64, Option<RelationshipRecord>)) {
+    /// Visits every relationship in ascending order.
+    pub(crate) fn for_each(&self, mut visit: impl FnMut(u64, RelationshipEnds)) {
         self.pages.for_each(|number, page| {
             let Some(page) = page else { return };
-            for slot in (0..SLOTS).filter(|slot| page.ends[*slot] != NEVER_USED) {
-                visit(number * SLOTS as u64 + slot as u64, page.get(slot));
-            }
+            slots_of(page.alive).for_each(|slot| visit(number * SLOTS as u64 + slot as u64, page.ends(slot)));
         });
     }
 }

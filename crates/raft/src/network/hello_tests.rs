@@ -222,17 +222,14 @@ async fn a_proven_node_is_told_why_it_is_refused() {
     let hello = Introduction { cluster: CLUSTER, from: 5, to: 2, incarnation: 1, expected: 0, channel: 4 };
     let why = node(2, &[], false).judge(&hello).unwrap_err().why();
     assert!(why.contains("is no member yet"), "{why}");
-    let sealed = sealed(MAGIC, 9, &[0; 41]);
-    let (answer, is_in) = send(&sealed).await;
-    assert!(String::from_utf8_lossy(&answer).contains("peer protocol 9 was offered") && !is_in);
 }
 
 #[tokio::test]
 async fn a_node_of_another_protocol_version_is_refused_with_both_versions() {
-    let (answer, is_accepted) = send(&sealed(MAGIC, PEER_PROTOCOL_VERSION - 1, &[0; 41])).await;
-    assert!(
-        !is_accepted
-            && String::from_utf8_lossy(&answer)
-                .contains("peer protocol 6 was offered and this node speaks 7")
-    );
+    for version in [PEER_PROTOCOL_VERSION - 1, PEER_PROTOCOL_VERSION + 1] {
+        let (answer, is_accepted) = send(&sealed(MAGIC, version, &[0; 41])).await;
+        let reason =
+            format!("peer protocol {version} was offered and this node speaks {PEER_PROTOCOL_VERSION}");
+        assert!(!is_accepted && String::from_utf8_lossy(&answer).contains(&reason));
+    }
 }

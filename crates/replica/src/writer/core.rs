@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use samyama_exec::{ErrorKind, ExecError};
-use samyama_graph::{Draft, Effect, Value};
+use samyama_graph::{Draft, Effect, NodeId, RelationshipId, Value};
 
 use super::epoch::{OpenEpoch, PendingActions, Waiter, keyed};
 use super::head::Head;
@@ -56,9 +56,10 @@ impl Core {
     }
 
     /// Opens the writer on the published graph.
-    pub fn open(&mut self, epoch: WriterEpoch, published: &Published) {
+    pub fn open(&mut self, epoch: WriterEpoch, published: &Published, entity_id_min: u64) {
         assert!(self.open.is_none(), "the writer opens once at a time");
-        let head = Head::new(epoch, &published.view);
+        let mut head = Head::new(epoch, &published.view);
+        head.reserve(NodeId(entity_id_min), RelationshipId(entity_id_min));
         self.open = Some(OpenEpoch::new(head, self.next_generation));
         self.next_generation += 1;
     }

@@ -72,6 +72,7 @@ impl Database {
         let plans = PlanCache::new(planner, config.limits.plan_cache_bytes_max, composite);
         let bounds = Bounds {
             uncommitted_bytes_max: config.limits.uncommitted_bytes_max,
+            entity_id_min: config.storage.entity_id_min,
             commit_timeout: Duration::from_millis(config.limits.commit_timeout_ms),
         };
         Arc::new(Self {

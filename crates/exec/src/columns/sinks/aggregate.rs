@@ -83,8 +83,8 @@ impl<'a> ColumnAggregate<'a> {
     ) -> Result<()> {
         let is_distinct = self.plan.distinct && !input.arguments.is_empty();
         if is_distinct {
-            // A number of a group has 32 bits like an id, so a pair of a group and a node fits into one code.
-            let groups = ChunkColumn::Nodes(input.groups.clone());
+            // Groups pass for nodes, because two small ids fit into one code.
+            let groups = ChunkColumn::Nodes(input.groups.iter().copied().map(u64::from).collect());
             let inserted = self.seen.insert(&[&groups, &input.arguments[0]], input.groups.len());
             if inserted.new.is_empty() {
                 return Ok(());

@@ -1,7 +1,7 @@
 //! Runs the right side of an Apply or OptionalApply for a whole chunk at once.
 
 use super::Built;
-use crate::columns::cell::NONE;
+use crate::columns::cell::{NONE, NULL_ID};
 use crate::columns::chunk::{Chunk, positions};
 use crate::columns::column::ChunkColumn;
 use crate::columns::pipeline::{Pipeline, Stage};
@@ -84,8 +84,11 @@ impl<'a> ApplyStage<'a> {
     fn last_nulls(&mut self) -> Chunk<'a> {
         let origins = positions(self.unanswered as usize..self.input.rows);
         self.unanswered = self.input.rows as u32;
-        let columns =
-            self.written.iter().map(|slot| (slot, ChunkColumn::Nodes(vec![NONE; origins.len()]))).collect();
+        let columns = self
+            .written
+            .iter()
+            .map(|slot| (slot, ChunkColumn::Nodes(vec![NULL_ID; origins.len()])))
+            .collect();
         Chunk { rows: origins.len(), columns, weights: None, origins: Some(origins) }
     }
 }

@@ -38,7 +38,7 @@ pub(super) fn build<'a>(
                     add_relationships(&chunk.column(*slot).cell(row).as_value(), used);
                 }
             }
-            let (node, mut hits) = (NodeId(id.into()), 1);
+            let (node, mut hits) = (NodeId(id), 1);
             let count = *totals.entry(id).or_insert_with(|| counter.total(node, &mut hits))
                 - counter.repeating(node, &used);
             context.statement.hits += hits as u64;

@@ -6,7 +6,7 @@
 use samyama_graph::{Adjacent, Graph, NodeId, RelationshipId};
 
 use crate::columns::Result;
-use crate::columns::cell::{Cell, NONE};
+use crate::columns::cell::{Cell, NULL_ID};
 use crate::columns::chunk::Chunk;
 use crate::columns::column::ChunkColumn;
 use crate::columns::pipeline::Stage;
@@ -22,7 +22,7 @@ const MARKS_PER_SEARCH: u64 = 32;
 /// The relationships of at least this many scattered nodes are fetched into the cache together.
 const PREFETCH_ROWS_MIN: usize = 16;
 /// The adjacency of this many consecutive nodes stays in the cache by itself.
-const CACHED_NODES: u32 = 8_192;
+const CACHED_NODES: u64 = 8_192;
 
 pub(super) struct ExpandStage<'a> {
     plan: &'a plan::Expand,
@@ -32,8 +32,8 @@ pub(super) struct ExpandStage<'a> {
     is_counted: bool,
     input: Chunk<'a>,
     /// The nodes of the input. `to` is empty unless both ends are bound.
-    from: Vec<u32>,
-    to: Vec<u32>,
+    from: Vec<u64>,
+    to: Vec<u64>,
     /// The next input row.
     at: usize,
     /// The relationships that the current input row must not use again.
@@ -53,7 +53,7 @@ pub(super) struct ExpandStage<'a> {
 struct Marks {
     words: Vec<u64>,
     /// The node, and whether it is the one in `from`.
-    of: Option<(u32, bool)>,
+    of: Option<(u64, bool)>,
 }
 
 impl Marks {
@@ -101,7 +101,7 @@ impl<'a> ExpandStage<'a> {
         self.used.clear();
         for slot in &self.plan.exclude {
             match self.input.column(*slot).cell(row) {
-                Cell::Relationship(id) => self.used.push(RelationshipId(id.into())),
+                Cell::Relationship(id) => self.used.push(RelationshipId(id)),
                 Cell::Other(value) => add_relationships(value, &mut self.used),
                 _ => {}
             }
@@ -114,7 +114,7 @@ impl<'a> ExpandStage<'a> {
             (Vec::with_capacity(self.input.rows), Vec::with_capacity(self.input.rows));
         for row in 0..self.input.rows {
             self.read_used(row);
-            let degree = self.sides.count(self.graph, NodeId(self.from[row].into()), &self.used);
+            let degree = self.sides.count(self.graph, NodeId(self.from[row]), &self.used);
             if degree > 0 {
                 rows.push(row as u32);
                 degrees.push(degree);
@@ -128,14 +128,14 @@ impl<'a> ExpandStage<'a> {
     /// Finds the relationships of one input row.
     #[inline]
     fn follow(&mut self, row: usize) {
-        let (from, before) = (NodeId(self.from[row].into()), self.found.len());
+        let (from, before) = (NodeId(self.from[row]), self.found.len());
         let found = &mut self.found;
         let add = |entries: &[Adjacent]| match entries {
             [one] => found.push(*one),
             _ => found.extend_from_slice(entries),
         };
         if self.plan.into {
-            self.sides.for_each_between(self.graph, from, NodeId(self.to[row].into()), add);
+            self.sides.for_each_between(self.graph, from, NodeId(self.to[row]), add);
         } else {
             self.sides.for_each(self.graph, from, add);
         }
@@ -162,7 +162,7 @@ impl<'a> ExpandStage<'a> {
         let (shared, others) = if of_from { (&self.from, &mut self.to) } else { (&self.to, &mut self.from) };
         let mut begin = 0;
         for run in shared.chunk_by(|a, b| a == b) {
-            let (node, others) = (NodeId(run[0].into()), &mut others[begin..begin + run.len()]);
+            let (node, others) = (NodeId(run[0]), &mut others[begin..begin + run.len()]);
             begin += run.len();
             if self.marks.of != Some((run[0], of_from)) {
                 if run.len() < RUN_ROWS_MIN
@@ -174,17 +174,17 @@ impl<'a> ExpandStage<'a> {
                 self.marks.of = Some((run[0], of_from));
             }
             for other in others {
-                let (word, bit) = Marks::place((*other).into());
-                *other = if self.marks.words[word] & bit == 0 { NONE } else { *other };
+                let (word, bit) = Marks::place(*other);
+                *other = if self.marks.words[word] & bit == 0 { NULL_ID } else { *other };
             }
         }
     }
 }
 
 /// Returns whether the nodes are so far apart that their relationships are probably not in the cache.
-fn is_scattered(ids: &[u32]) -> bool {
+fn is_scattered(ids: &[u64]) -> bool {
     let jumps = ids.iter().zip(&ids[1..]).filter(|(a, b)| a.abs_diff(**b) > 64).count();
-    let (low, high) = ids.iter().fold((NONE, 0), |(low, high), id| (low.min(*id), high.max(*id)));
+    let (low, high) = ids.iter().fold((NULL_ID, 0), |(low, high), id| (low.min(*id), high.max(*id)));
     jumps > ids.len() / 4 && high - low > CACHED_NODES
 }
 
@@ -194,7 +194,7 @@ impl<'a> Stage<'a> for ExpandStage<'a> {
         self.from = input.column(self.plan.from).nodes(input.rows)?;
         if self.plan.into {
             self.to = input.column(self.plan.to).nodes(input.rows)?;
-            let changes = |ids: &[u32]| ids.iter().zip(&ids[1..]).filter(|(a, b)| a != b).count();
+            let changes = |ids: &[u64]| ids.iter().zip(&ids[1..]).filter(|(a, b)| a != b).count();
             self.rule_out(changes(&self.from) <= changes(&self.to));
         }
         if self.from.len() >= PREFETCH_ROWS_MIN && !self.plan.into && is_scattered(&self.from) {
@@ -215,7 +215,7 @@ impl<'a> Stage<'a> for ExpandStage<'a> {
             self.parents.clear();
             self.returned = 0;
             while self.at < self.input.rows && self.found.len() < wanted {
-                if self.from[self.at] != NONE && self.to.get(self.at) != Some(&NONE) {
+                if self.from[self.at] != NULL_ID && self.to.get(self.at) != Some(&NULL_ID) {
                     self.follow(self.at);
                 }
                 self.at += 1;
@@ -231,14 +231,11 @@ impl<'a> Stage<'a> for ExpandStage<'a> {
         let mut chunk = self.input.repeat(&self.parents[part.clone()], self.needed);
         let found = self.found[part].iter();
         if self.needed.has(self.plan.relationship) {
-            let ids = found.clone().map(|entry| entry.relationship().0 as u32);
+            let ids = found.clone().map(|entry| entry.relationship().0);
             chunk.set(self.plan.relationship, ChunkColumn::Relationships(ids.collect()));
         }
         if self.needed.has(self.plan.to) && !self.plan.into {
-            chunk.set(
-                self.plan.to,
-                ChunkColumn::Nodes(found.map(|entry| entry.neighbour().0 as u32).collect()),
-            );
+            chunk.set(self.plan.to, ChunkColumn::Nodes(found.map(|entry| entry.neighbour().0).collect()));
         }
         Ok(Some(chunk))
     }

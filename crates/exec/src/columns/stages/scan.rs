@@ -68,7 +68,7 @@ pub(super) fn nodes<'a>(
             }
         };
         let mut found = Chunk::new(ids.len());
-        found.set(slot, ChunkColumn::Nodes(ids.iter().map(|id| id.0 as u32).collect()));
+        found.set(slot, ChunkColumn::Nodes(ids.iter().map(|id| id.0).collect()));
         (found, next.map(|id| (0, id.0)))
     })
 }
@@ -87,9 +87,9 @@ pub(super) fn relationships<'a>(
         for id in &ids {
             let Some(ends) = graph.relationship(*id) else { continue };
             let mut add = |first: NodeId, second: NodeId| {
-                own.push(id.0 as u32);
-                firsts.push(first.0 as u32);
-                seconds.push(second.0 as u32);
+                own.push(id.0);
+                firsts.push(first.0);
+                seconds.push(second.0);
             };
             match plan.direction {
                 PatternDirection::In => add(ends.end, ends.start),

@@ -13,9 +13,9 @@ use crate::expression::{Context, apply_binary, compare_values, float_arithmetic}
 use crate::plan::{BinaryOperator, ComparisonOperator};
 
 /// Reads a property of some entities. If all values are integers, or all are floats, the column is typed.
-pub(super) fn read<'a>(mut reader: PropertyReader<'a>, ids: &[u32]) -> ChunkColumn<'a> {
+pub(super) fn read<'a>(mut reader: PropertyReader<'a>, ids: &[u64]) -> ChunkColumn<'a> {
     let (mut integers, mut floats) = (Vec::new(), Vec::new());
-    match reader.get(ids[0].into()) {
+    match reader.get(ids[0]) {
         ValueRef::Integer(_) => reader.integers(ids, &mut integers),
         ValueRef::Float(_) => reader.floats(ids, &mut floats),
         _ => {}
@@ -23,7 +23,7 @@ pub(super) fn read<'a>(mut reader: PropertyReader<'a>, ids: &[u32]) -> ChunkColu
     match ids.len() {
         rows if rows == integers.len() => ChunkColumn::Integers(integers),
         rows if rows == floats.len() => ChunkColumn::Floats(floats),
-        _ => ChunkColumn::Cells(ids.iter().map(|id| reader.get((*id).into()).into()).collect()),
+        _ => ChunkColumn::Cells(ids.iter().map(|id| reader.get(*id).into()).collect()),
     }
 }
 
@@ -139,7 +139,7 @@ fn is_in_short(value: Cell<'_>, list: Cell<'_>) -> Option<bool> {
     let Cell::Other(Value::List(items)) = list else { return None };
     let mut items = Some(items.iter()).filter(|items| items.len() <= 24)?;
     items.try_fold(false, |is_found, item| match (value, item) {
-        (Cell::Node(a), Value::Node(b)) => Some(is_found | (u64::from(a) == b.0)),
+        (Cell::Node(a), Value::Node(b)) => Some(is_found | (a == b.0)),
         (Cell::Integer(a), Value::Integer(b)) => Some(is_found | (a == *b)),
         (Cell::String(a), Value::String(b)) => Some(is_found || a == b),
         _ => None,

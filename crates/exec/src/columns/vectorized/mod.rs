@@ -14,7 +14,7 @@ use samyama_graph::compare::identical;
 use samyama_graph::{Graph, KeyId, LabelId, Map, NodeId, Value};
 
 use super::Result;
-use super::cell::NONE;
+use super::cell::NULL_ID;
 use super::chunk::Chunk;
 use super::column::{ChunkColumn, NEW_BYTES_MAX, new_bytes};
 use super::pipeline::Pipeline;
@@ -180,7 +180,7 @@ impl<'a> VectorizedExpression<'a> {
             ExpressionKind::HasLabel(slot, label, _) if let ChunkColumn::Nodes(ids) = chunk.column(*slot) => {
                 let mut reader = graph.label_reader(*label);
                 ChunkColumn::Booleans(
-                    ids.iter().map(|id| (*id != NONE).then(|| reader.has(NodeId((*id).into())))).collect(),
+                    ids.iter().map(|id| (*id != NULL_ID).then(|| reader.has(NodeId(*id)))).collect(),
                 )
             }
             ExpressionKind::Compare(operands, operators) => {

@@ -40,18 +40,19 @@ struct Way {
     last: Option<RelationshipId>,
 }
 
-/// One bit for each node of the graph.
-struct Visited(Vec<u64>);
+/// A sparse bitmap of nodes.
+#[derive(Default)]
+struct Visited(FxHashMap<u64, u64>);
 
 impl Visited {
     #[inline]
     fn contains(&self, node: NodeId) -> bool {
-        self.0[node.0 as usize / 64] >> (node.0 % 64) & 1 == 1
+        self.0.get(&(node.0 / 64)).is_some_and(|word| word >> (node.0 % 64) & 1 == 1)
     }
 
     #[inline]
     fn insert(&mut self, node: NodeId) {
-        self.0[node.0 as usize / 64] |= 1 << (node.0 % 64);
+        *self.0.entry(node.0 / 64).or_default() |= 1 << (node.0 % 64);
     }
 }
 
@@ -82,12 +83,11 @@ impl Reach<'_> {
         let mut ways = FxHashMap::default();
         ways.insert(from, Way { depth: 0, branch: None, last: None });
         let (mut layer, mut next, mut steps) = (vec![from], Vec::new(), Vec::new());
-        let words = context.graph().next_node_id().0.div_ceil(64) as usize;
         for depth in 1..=self.max {
             // The ways serve only to find a path back to the start. Without them, a large search is several times
             // as fast.
-            if !back && layer.len() > 2 + words / 1024 && context.memory.ensure(8 * words).is_ok() {
-                let mut visited = Visited(vec![0; words]);
+            if !back && layer.len() > 2 {
+                let mut visited = Visited::default();
                 ways.into_keys().for_each(|node| visited.insert(node));
                 return self.finish(Rest { visited, layer, depth, ends }, row, context);
             }

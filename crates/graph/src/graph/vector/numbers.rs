@@ -15,6 +15,8 @@ const DISTANCE_PER_ERROR_MIN: f64 = 8.0;
 const PRODUCTS_MAX: usize = 1 << 16;
 /// The number of sums that are kept side by side, so that the compiler uses SIMD instructions.
 const LANES: usize = 16;
+/// Adding this rounds a small float to an integer, which is then in the lowest bits. Unlike a cast, that has SIMD instructions.
+const ROUNDING: f64 = (3_u64 << 51) as f64;
 
 /// At least one number, all of them finite.
 #[derive(Clone, Debug)]
@@ -84,12 +86,15 @@ pub(super) struct Quantized {
 
 impl Quantized {
     pub(super) fn new(vector: &Vector, similarity: Similarity) -> Self {
-        let numbers = vector.numbers.iter().map(|number| f64::from(*number));
-        let largest = vector.numbers.iter().fold(f32::MIN_POSITIVE, |most, number| most.max(number.abs()));
+        // The bits of positive floats sort like their values, and the compiler can compare many integers at once.
+        let numbers = &vector.numbers;
+        let largest = f32::from_bits(
+            numbers.iter().fold(f32::MIN_POSITIVE.to_bits(), |most, x| most.max(x.abs().to_bits())),
+        );
         let (step, factor) = (f64::from(largest) / 127.0, 127.0 / f64::from(largest));
-        let bytes: Arc<[i8]> = numbers.clone().map(|x| (x * factor + 0.5_f64.copysign(x)) as i8).collect();
-        let lost: f64 =
-            numbers.zip(bytes.iter()).map(|(x, byte)| (x - f64::from(*byte) * step).powi(2)).sum();
+        let bytes: Arc<[i8]> =
+            numbers.iter().map(|x| (f64::from(*x) * factor + ROUNDING).to_bits() as i8).collect();
+        let lost = sum(numbers, numbers, |x, _| (x - (x * factor + ROUNDING - ROUNDING) * step).powi(2));
         let scale = if similarity == Similarity::Cosine { vector.square.sqrt().recip() } else { 1.0 };
         let unit = step * scale;
         let square = unit * unit * byte_product(&bytes, &bytes);

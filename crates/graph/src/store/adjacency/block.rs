@@ -6,8 +6,8 @@
 use triomphe::{Arc, HeaderSlice};
 
 use super::group::Group;
-use crate::store::column::rank;
 use crate::store::prefetch::{Counted, prefetch};
+use crate::store::slots::rank;
 use crate::{Adjacent, TypeId};
 
 /// The number of nodes in a page.
@@ -73,7 +73,7 @@ fn allocate(header: Header, entries: &[Adjacent], capacity: usize) -> Arc<Conten
     }
     let mut padded = Vec::with_capacity(capacity);
     padded.extend_from_slice(entries);
-    padded.resize(capacity, Adjacent { neighbour: 0, relationship: 0 });
+    padded.resize(capacity, Adjacent::default());
     Arc::from_header_and_slice(header, &padded)
 }
 
@@ -152,11 +152,11 @@ impl Block {
         }
     }
 
-    /// Returns the content for writing, with room for `more` entries. Content that is shared is copied first.
+    /// Returns the content for writing, with room for `more` entries. Content that is shared or mostly unused is copied first.
     fn own(&mut self, more: usize) -> &mut Content {
         let Content { header, slice } = &*self.content;
         let needed = header.len() + more;
-        if !self.content.is_unique() || needed > slice.len() {
+        if !self.content.is_unique() || needed > slice.len() || 4 * (needed + 1) < slice.len() {
             self.content = allocate(header.clone(), slice, capacity_for(needed));
         }
         Arc::get_mut(&mut self.content).unwrap_or_else(|| unreachable!("a new copy has one owner"))

@@ -85,7 +85,7 @@ fn without(entries: &[Adjacent], entry: Adjacent) -> Option<Arc<[Adjacent]>> {
 }
 
 /// A B+-tree of chunks. A removal does not rebalance the tree: it drops a chunk that has become empty, and
-/// leaves chunks that are nearly empty as they are.
+/// does not join chunks that are nearly empty.
 #[derive(Clone)]
 pub(super) struct GroupTree {
     root: Arc<Vec<Branch>>,
@@ -204,6 +204,9 @@ fn remove_below(branches: &mut Vec<Branch>, entry: Adjacent) -> bool {
             Ok(place) => {
                 let chunk = Arc::make_mut(chunk);
                 chunk.remove(place);
+                if 4 * chunk.len() <= chunk.capacity() {
+                    chunk.shrink_to_fit();
+                }
                 (true, chunk.first().copied())
             }
             Err(_) => return false,

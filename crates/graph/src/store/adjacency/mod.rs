@@ -14,12 +14,11 @@ use self::block::{Block, Entries, SLOTS};
 use self::group::Group;
 use super::pages::{Pages, own_slice};
 use super::prefetch::{Counted, prefetch};
-use super::record::RelationshipRecord;
 use super::relationships::Relationships;
-use crate::{Adjacent, Direction, NodeId, TypeId};
+use crate::{Adjacent, Direction, NodeId, RelationshipEnds, RelationshipId, TypeId};
 
 /// `Adjacency::build` sorts the entries of this many nodes at a time, so that they fit into the processor's cache.
-const SORTED_TOGETHER: u32 = 2048;
+const SORTED_TOGETHER: u64 = 2048;
 
 #[derive(Clone, Default)]
 pub(crate) struct Adjacency {
@@ -87,46 +86,51 @@ fn slot(node: NodeId) -> usize {
     node.0 as usize % SLOTS
 }
 
-fn node_and_neighbour(record: RelationshipRecord, direction: Direction) -> (u32, u32) {
+fn node_and_neighbour(ends: RelationshipEnds, direction: Direction) -> (NodeId, NodeId) {
     match direction {
-        Direction::Outgoing => (record.start, record.end),
-        Direction::Incoming => (record.end, record.start),
+        Direction::Outgoing => (ends.start, ends.end),
+        Direction::Incoming => (ends.end, ends.start),
     }
 }
 
-/// Counts the entries of each `SORTED_TOGETHER` nodes. Buckets that grew as they were filled would need twice the
-/// memory.
-fn bucket_sizes(relationships: &Relationships, direction: Direction) -> Vec<usize> {
-    let mut sizes = Vec::new();
-    relationships.for_each(|_, record| {
-        let Some(record) = record else { return };
-        let bucket = (node_and_neighbour(record, direction).0 / SORTED_TOGETHER) as usize;
-        if bucket >= sizes.len() {
-            sizes.resize(bucket + 1, 0);
-        }
-        sizes[bucket] += 1;
+/// The entries of `SORTED_TOGETHER` consecutive nodes.
+#[derive(Clone, Default)]
+struct EntryBucket {
+    /// The entries are counted first, because a vector that grew as it was filled would need twice the memory.
+    count: usize,
+    /// The number beside an entry has the page within the bucket in its highest byte, then the type, then the slot.
+    entries: Vec<(u32, Adjacent)>,
+}
+
+impl Counted for EntryBucket {}
+
+fn buckets(relationships: &Relationships, direction: Direction) -> Pages<EntryBucket> {
+    let mut buckets = Pages::<EntryBucket>::default();
+    relationships.for_each(|_, ends| {
+        buckets.get_mut(node_and_neighbour(ends, direction).0.0 / SORTED_TOGETHER).count += 1
     });
-    sizes
+    relationships.for_each(|id, ends| {
+        let (node, neighbour) = node_and_neighbour(ends, direction);
+        let (bucket, within) = (buckets.get_mut(node.0 / SORTED_TOGETHER), (node.0 % SORTED_TOGETHER) as u32);
+        let place = (within / SLOTS as u32) << 24 | u32::from(ends.type_id.0) << 8 | (within % SLOTS as u32);
+        bucket.entries.reserve_exact(bucket.count - bucket.entries.len());
+        bucket.entries.push((place, Adjacent::new(neighbour, RelationshipId(id))));
+    });
+    buckets
 }
 
 impl Adjacency {
     /// Builds the adjacency of all relationships, which is several times as fast as inserting each.
     pub(crate) fn build(relationships: &Relationships, direction: Direction) -> Self {
-        // The number beside an entry has the page within the bucket in its highest byte, then the type, then the slot.
-        let mut buckets: Vec<Vec<(u32, Adjacent)>> =
-            bucket_sizes(relationships, direction).into_iter().map(Vec::with_capacity).collect();
-        relationships.for_each(|id, record| {
-            let Some(record) = record else { return };
-            let (node, neighbour) = node_and_neighbour(record, direction);
-            let (bucket, within) = ((node / SORTED_TOGETHER) as usize, node % SORTED_TOGETHER);
-            let place =
-                (within / SLOTS as u32) << 24 | u32::from(record.type_id) << 8 | (within % SLOTS as u32);
-            buckets[bucket].push((place, Adjacent { neighbour, relationship: id as u32 }));
-        });
-        let mut pages = Pages::default();
-        for (first_page, mut bucket) in (0_u64..).step_by(SORTED_TOGETHER as usize / SLOTS).zip(buckets) {
+        let (mut buckets, mut pages) = (buckets(relationships, direction), Pages::default());
+        while let Some(number) = buckets.find_from(0, &mut |number, _| Some(number)) {
+            let (first_page, mut bucket) = (
+                number * SORTED_TOGETHER / SLOTS as u64,
+                std::mem::take(&mut buckets.get_mut(number).entries),
+            );
+            buckets.remove(number);
             // The sort is stable, so relationships with the same neighbour stay in the order of their ids.
-            bucket.sort_by_key(|(place, entry)| u64::from(*place) << 32 | u64::from(entry.neighbour));
+            bucket.sort_by_key(|(place, entry)| u128::from(*place) << 64 | u128::from(entry.neighbour().0));
             for page in bucket.chunk_by(|a, b| a.0 >> 24 == b.0 >> 24) {
                 let blocks = page.chunk_by(|a, b| a.0 >> 8 == b.0 >> 8).map(|block| {
                     let pairs = block.iter().map(|(place, entry)| (usize::from(*place as u8), *entry));
@@ -159,6 +163,9 @@ impl Adjacency {
             *page =
                 AdjacencyPage::new(page.blocks().iter().filter(|block| !block.is_empty()).cloned().collect());
         }
+        if page.blocks().is_empty() {
+            self.pages.remove(node.0 / SLOTS as u64);
+        }
         is_removed
     }
 
@@ -179,8 +186,8 @@ impl Adjacency {
 
     /// Reads the way to the entries of many nodes, one level at a time. The loads of one level do not depend on
     /// each other, so the processor waits for many cache misses at once.
-    pub(crate) fn prefetch(&self, ids: &[u32], type_id: Option<TypeId>) {
-        let nodes = ids.iter().map(|id| NodeId((*id).into()));
+    pub(crate) fn prefetch(&self, ids: &[u64], type_id: Option<TypeId>) {
+        let nodes = ids.iter().map(|id| NodeId(*id));
         let pages: Vec<_> = nodes.clone().map(|node| self.blocks(node, None)).collect();
         black_box(pages.iter().filter_map(|all| Some(all.first()?.type_id.0 ^ all.last()?.type_id.0)).max());
         let mut blocks = Vec::with_capacity(ids.len());
@@ -189,7 +196,7 @@ impl Adjacency {
             blocks.extend(block.map(|block| (block, slot(node))));
         }
         let starts: Vec<_> = blocks.iter().map(|(block, slot)| block.entries_from(*slot)).collect();
-        black_box(starts.iter().filter_map(|entries| Some(entries.first()?.neighbour)).max());
+        black_box(starts.iter().filter_map(|entries| Some(entries.first()?.neighbour())).max());
     }
 
     /// Does the same as `prefetch` for nodes that will get a relationship, which copies their whole blocks.
@@ -210,19 +217,19 @@ impl Adjacency {
         &self,
         node: NodeId,
         type_id: Option<TypeId>,
-        neighbour: u32,
+        neighbour: NodeId,
         mut visit: impl FnMut(&[Adjacent]),
     ) {
         for entries in self.blocks(node, type_id).iter().filter_map(|block| block.entries(slot(node))) {
-            let mut next = Some(Adjacent { neighbour, relationship: 0 });
-            while let Some(from) = next.filter(|from| from.neighbour == neighbour) {
+            let mut next = Some(Adjacent::new(neighbour, RelationshipId(0)));
+            while let Some(from) = next.filter(|from| from.neighbour() == neighbour) {
                 let chunk;
                 (chunk, next) = match entries {
                     Entries::Inline(chunk) => (chunk, None),
                     Entries::Group(group) => group.chunk_at(from),
                 };
-                let rest = &chunk[chunk.partition_point(|entry| entry.neighbour < neighbour)..];
-                visit(&rest[..rest.iter().take_while(|entry| entry.neighbour == neighbour).count()]);
+                let rest = &chunk[chunk.partition_point(|entry| entry.neighbour() < neighbour)..];
+                visit(&rest[..rest.iter().take_while(|entry| entry.neighbour() == neighbour).count()]);
             }
         }
     }
@@ -257,7 +264,7 @@ impl<'a> Iterator for AdjacencyChunks<'a> {
             Some(unfinished) => unfinished,
             None => match self.blocks.find_map(|block| block.entries(self.slot))? {
                 Entries::Inline(entries) => return Some(entries),
-                Entries::Group(group) => (group, Adjacent { neighbour: 0, relationship: 0 }),
+                Entries::Group(group) => (group, Adjacent::default()),
             },
         };
         let (entries, next) = group.chunk_at(from);
@@ -271,13 +278,19 @@ mod tests {
     use super::*;
 
     const COUNT: u32 = 60_000;
+    /// With this factor, the ids use all their bits.
+    const SPREAD: u64 = 37_000_000_001;
 
     /// Returns a relationship. The degrees of the start nodes range from one to more than ten thousand.
     fn link(id: u32) -> (NodeId, TypeId, Adjacent) {
         let mixed = id.wrapping_mul(2_654_435_761);
         let node = 3_000 / (1 + (mixed >> 8) % 3_000);
         let type_id = if id.is_multiple_of(4) { id % 23 } else { 1 };
-        (NodeId(node.into()), TypeId(type_id as u16), Adjacent { neighbour: mixed % 5_000, relationship: id })
+        let entry = Adjacent::new(
+            NodeId(u64::from(mixed % 5_000) * SPREAD * 20),
+            RelationshipId(u64::from(id) * SPREAD),
+        );
+        (NodeId(node.into()), TypeId(type_id as u16), entry)
     }
 
     fn assert_holds(adjacency: &Adjacency, ids: impl Iterator<Item = u32>) {
@@ -301,9 +314,10 @@ mod tests {
         let (mut inserted, mut records) = (Adjacency::default(), Relationships::default());
         for (node, type_id, entry) in (0..COUNT).map(link) {
             inserted.insert(node, type_id, entry);
-            let record =
-                RelationshipRecord { start: node.0 as u32, end: entry.neighbour, type_id: type_id.0 };
-            records.insert(entry.relationship.into(), record);
+            records.insert(
+                entry.relationship().0,
+                RelationshipEnds { start: node, end: entry.neighbour(), type_id },
+            );
         }
         for old in [inserted, Adjacency::build(&records, Direction::Outgoing)] {
             let mut new = old.clone();

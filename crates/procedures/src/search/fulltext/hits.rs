@@ -8,7 +8,7 @@ use samyama_exec::procedure::{ProcedureContext, ProcedureRows, RowCursor};
 use crate::search::ranked_row;
 
 /// An entity with its score, which is not negative.
-pub(super) type Hit = (u32, f32);
+pub(super) type Hit = (u64, f32);
 /// In ascending order of the entities, each of them once.
 pub(super) type Hits = Vec<Hit>;
 
@@ -68,8 +68,8 @@ pub(super) struct BestFirst {
 
 /// Returns a number that is smaller for a better hit. The bits of floats that are not negative sort like their values.
 #[inline]
-fn rank_key(hit: &Hit) -> u64 {
-    u64::from(!hit.1.to_bits()) << 32 | u64::from(hit.0)
+fn rank_key(hit: &Hit) -> u128 {
+    u128::from(!hit.1.to_bits()) << 64 | u128::from(hit.0)
 }
 
 impl BestFirst {
@@ -78,7 +78,7 @@ impl BestFirst {
     }
 
     fn best(&self, count: usize) -> Hits {
-        let (mut best, mut worst) = (BinaryHeap::with_capacity(count + 1), u64::MAX);
+        let (mut best, mut worst) = (BinaryHeap::with_capacity(count + 1), u128::MAX);
         for key in self.hits.iter().map(rank_key) {
             if key <= worst {
                 best.push(key);
@@ -89,7 +89,7 @@ impl BestFirst {
         }
         best.into_sorted_vec()
             .into_iter()
-            .map(|key| (key as u32, f32::from_bits(!(key >> 32) as u32)))
+            .map(|key| (key as u64, f32::from_bits(!(key >> 64) as u32)))
             .collect()
     }
 }
@@ -109,8 +109,6 @@ impl RowCursor for BestFirst {
             &self.hits[start..end.min(start + BATCH_ROWS)]
         };
         self.ranks.start += batch.len();
-        Ok(Some(
-            batch.iter().map(|(id, score)| ranked_row((*id).into(), (*score).into(), self.nodes)).collect(),
-        ))
+        Ok(Some(batch.iter().map(|(id, score)| ranked_row(*id, (*score).into(), self.nodes)).collect()))
     }
 }

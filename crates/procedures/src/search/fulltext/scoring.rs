@@ -2,12 +2,13 @@
 
 use std::ops::{Bound, RangeBounds};
 
+use rustc_hash::FxHashMap;
 use samyama_exec::ExecError;
 use samyama_exec::procedure::ProcedureContext;
-use samyama_graph::fulltext::length_of_norm;
+use samyama_graph::fulltext::{Posting, length_of_norm};
 use samyama_graph::{FieldReader, Graph, IndexId, PostingList};
 
-use super::hits::{HitUnion, Hits, merge};
+use super::hits::{Hit, HitUnion, Hits, merge};
 use super::query::{Clause, FieldQuery, Occur, Query};
 use super::{fuzzy, phrase};
 
@@ -43,7 +44,8 @@ impl<'a> Searcher<'a> {
         Self { graph, fields: graph.fulltext_fields(index).into_iter().map(scorer).collect(), context }
     }
 
-    pub(super) fn hits(&self, query: &Query) -> Result<Hits, ExecError> {
+    /// Returns the hits of a query. If there are `candidates`, other entities may be left out.
+    pub(super) fn hits(&self, query: &Query, candidates: Option<&Hits>) -> Result<Hits, ExecError> {
         self.context.check()?;
         match query {
             Query::Boolean(clauses) => self.boolean(clauses),
@@ -55,7 +57,7 @@ impl<'a> Searcher<'a> {
                 for field in &self.fields {
                     if name.as_ref().is_none_or(|name| self.graph.property_key_name(field.reader.key) == name)
                     {
-                        union.add(field.hits(query)?);
+                        union.add(field.hits(query, candidates)?);
                     }
                 }
                 Ok(union.finish())
@@ -66,8 +68,16 @@ impl<'a> Searcher<'a> {
     /// An entity must match every `Must` and no `MustNot`. If there is no `Must`, it has to match a `Should`.
     fn boolean(&self, clauses: &[Clause]) -> Result<Hits, ExecError> {
         let (mut required, mut optional, mut excluded) = (None, HitUnion::default(), HitUnion::default());
+        let mut clauses: Vec<_> = clauses.iter().collect();
+        // The rarest required term comes first, so that the other lists are only asked about its entities.
+        clauses.sort_by_cached_key(|clause| match (&clause.occur, &clause.query) {
+            (Occur::Must, Query::Field(_, FieldQuery::Term(term))) => {
+                self.fields.iter().map(|field| field.reader.postings(term).count()).sum()
+            }
+            _ => usize::MAX,
+        });
         for clause in clauses {
-            let mut hits = self.hits(&clause.query)?;
+            let mut hits = self.hits(&clause.query, required.as_ref())?;
             if clause.boost != 1.0 {
                 hits.iter_mut().for_each(|hit| hit.1 = hit.1.min(f32::MAX) * clause.boost);
             }
@@ -92,18 +102,19 @@ fn constant<'a>(
     lists: impl Iterator<Item = Option<PostingList<'a>>>,
     context: &dyn ProcedureContext,
 ) -> Result<Hits, ExecError> {
-    let (mut bitmap, mut ids, mut hits) = (Vec::<u64>::new(), Vec::new(), Hits::new());
+    let (mut bitmap, mut ids, mut hits) = (FxHashMap::<u64, u64>::default(), Vec::new(), Hits::new());
     for (number, list) in lists.enumerate() {
         if number.is_multiple_of(CHECK_EVERY) {
             context.check()?;
         }
-        list.inspect(|list| list.map_into(&mut ids, |posting| posting.id() as usize));
-        bitmap.resize(bitmap.len().max(ids.last().map_or(0, |id| id / 64 + 1)), 0);
-        ids.drain(..).for_each(|id| bitmap[id / 64] |= 1 << (id % 64));
+        list.inspect(|list| list.map_into(&mut ids, |posting| posting.id()));
+        ids.drain(..).for_each(|id| *bitmap.entry(id / 64).or_default() |= 1 << (id % 64));
     }
-    for (at, mut word) in (0_u32..).zip(bitmap) {
+    let mut words = Vec::from_iter(bitmap);
+    words.sort_unstable();
+    for (at, mut word) in words {
         while word != 0 {
-            hits.push((64 * at + word.trailing_zeros(), 1.0));
+            hits.push((64 * at + u64::from(word.trailing_zeros()), 1.0));
             word &= word - 1;
         }
     }
@@ -111,11 +122,19 @@ fn constant<'a>(
 }
 
 impl<'a> FieldScorer<'a> {
-    fn hits(&self, query: &FieldQuery) -> Result<Hits, ExecError> {
+    fn hits(&self, query: &FieldQuery, candidates: Option<&Hits>) -> Result<Hits, ExecError> {
         match query {
             FieldQuery::Term(term) => {
-                let list = self.reader.postings(term);
-                Ok(self.scored(&list, self.idf(list.count())))
+                let mut list = self.reader.postings(term);
+                let weight = self.idf(list.count());
+                Ok(match candidates {
+                    Some(candidates) => candidates
+                        .iter()
+                        .filter_map(|hit| list.seek(hit.0))
+                        .map(|posting| self.hit(posting, weight))
+                        .collect(),
+                    None => self.scored(&list, weight),
+                })
             }
             FieldQuery::Phrase { terms, slop } => {
                 let lists: Vec<_> = terms.iter().map(|(term, _)| self.reader.postings(term)).collect();
@@ -191,11 +210,14 @@ impl<'a> FieldScorer<'a> {
         weight * frequency / (frequency + self.saturation[usize::from(norm)])
     }
 
+    #[inline]
+    fn hit(&self, posting: Posting<'_>, weight: f32) -> Hit {
+        (posting.id(), self.score(weight, posting.frequency() as f32, posting.norm()))
+    }
+
     fn scored(&self, list: &PostingList<'_>, weight: f32) -> Hits {
         let mut hits = Hits::new();
-        list.map_into(&mut hits, |posting| {
-            (posting.id(), self.score(weight, posting.frequency() as f32, posting.norm()))
-        });
+        list.map_into(&mut hits, |posting| self.hit(posting, weight));
         hits
     }
 }

@@ -168,11 +168,7 @@ impl Automaton {
                 segment.step_at(relationships.len() as u64).write(start, id, end, row, context);
                 relationships.push(Value::Relationship(id));
                 if relationships.len().is_multiple_of(segment.steps.len()) {
-                    if !segment
-                        .predicate
-                        .as_ref()
-                        .map_or(Ok(true), |predicate| predicate.holds(row, context))?
-                    {
+                    if !super::holds(&segment.predicate, row, context)? {
                         return Ok(false);
                     }
                     groups

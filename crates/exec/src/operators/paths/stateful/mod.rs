@@ -53,6 +53,15 @@ struct PathTarget {
     last_length: Option<u64>,
 }
 
+/// Evaluates a predicate. An absent one holds.
+fn holds(
+    predicate: &Option<Expression>,
+    row: &mut [Value],
+    context: &mut Context<'_>,
+) -> Result<bool, ExecError> {
+    predicate.as_ref().map_or(Ok(true), |predicate| predicate.holds(row, context))
+}
+
 impl StatefulShortest {
     fn open(
         &self,
@@ -98,7 +107,7 @@ impl StatefulShortest {
             };
             if length >= search.length_min
                 && self.automaton.bind(search.graph.walk(&edges), row, context)?
-                && self.predicate.as_ref().map_or(Ok(true), |predicate| predicate.holds(row, context))?
+                && holds(&self.predicate, row, context)?
             {
                 let is_same_group = target.last_length.replace(length) == Some(length) && self.groups;
                 target.missing -= u64::from(!is_same_group);

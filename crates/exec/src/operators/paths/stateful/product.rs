@@ -41,6 +41,14 @@ struct Edge {
     next_in: u32,
 }
 
+/// The last relationship of the walks to a vertex. If they all have the same one, no path leaves the vertex over it.
+#[derive(Clone, Copy, PartialEq)]
+enum Entrance {
+    Missing,
+    Only(RelationshipId),
+    Any,
+}
+
 #[derive(Default)]
 pub(super) struct ProductGraph {
     vertices: Vec<Vertex>,
@@ -224,26 +232,45 @@ impl ProductGraph {
         Ok(())
     }
 
+    fn entrances(&self, context: &mut Context<'_>) -> Result<Vec<Entrance>, ExecError> {
+        context.steps(self.edges.len())?;
+        let mut entrances = vec![Entrance::Missing; self.vertices.len()];
+        let mut segment_ends: Vec<_> = self.edges.iter().filter(|edge| edge.relationship.is_none()).collect();
+        segment_ends.sort_unstable_by_key(|edge| self.vertices[edge.from as usize].state.segment);
+        entrances[SOURCE] = Entrance::Any;
+        for edge in self.edges.iter().filter(|edge| edge.relationship.is_some()).chain(segment_ends) {
+            let new = edge.relationship.map_or(entrances[edge.from as usize], Entrance::Only);
+            let known = &mut entrances[edge.to as usize];
+            *known = if [Entrance::Missing, new].contains(known) { new } else { Entrance::Any };
+        }
+        Ok(entrances)
+    }
+
     /// Computes the distances, and lists the edges into each vertex by the distance of their other ends. The edges into one vertex all
     /// have the same length, so the first one lies on a shortest walk.
     fn measure(&mut self, context: &mut Context<'_>) -> Result<(), ExecError> {
         let (mut last_in, mut waiting) = (vec![NONE; self.vertices.len()], VecDeque::from([SOURCE]));
+        let entrances = self.entrances(context)?;
         self.vertices[SOURCE].distance = 0;
         while let Some(from) = waiting.pop_front() {
             let mut next = self.vertices[from].first_out;
             while let Some(edge) = linked(next) {
                 context.step()?;
+                let own = std::mem::replace(&mut next, self.edges[edge].next_out);
+                // At a hub, each leaf would otherwise offer a detour to the search for every other leaf.
+                if self.relationship(edge).is_some_and(|id| entrances[from] == Entrance::Only(id)) {
+                    continue;
+                }
                 let (to, has_length) =
                     (self.edges[edge].to as usize, self.edges[edge].relationship.is_some());
-                if let Some(before) = linked(std::mem::replace(&mut last_in[to], next)) {
-                    self.edges[before].next_in = next;
+                if let Some(before) = linked(std::mem::replace(&mut last_in[to], own)) {
+                    self.edges[before].next_in = own;
                 } else {
-                    self.vertices[to].first_in = next;
+                    self.vertices[to].first_in = own;
                     self.vertices[to].distance = self.vertices[from].distance + u32::from(has_length);
                     if has_length { waiting.push_back(to) } else { waiting.push_front(to) }
                 }
                 self.edges[edge].next_in = NONE;
-                next = self.edges[edge].next_out;
             }
         }
         Ok(())

@@ -9,7 +9,9 @@ use crate::graph::vector::numbers::{Quantized, Vector};
 use crate::schema::Similarity;
 
 fn checksum(vector: &Vector) -> u32 {
-    crc32c::crc32c(&vector.numbers().iter().flat_map(|number| number.to_le_bytes()).collect::<Vec<_>>())
+    crc32c::crc32c(
+        vector.numbers().iter().map(|number| number.to_le_bytes()).collect::<Vec<_>>().as_flattened(),
+    )
 }
 
 impl Hnsw {

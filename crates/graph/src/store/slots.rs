@@ -1,0 +1,89 @@
+//! Arrays with up to `N` items whose memory follows the number of items. The caller keeps a mask of the slots that are present.
+//!
+//! An array of length `N` is indexed by slot. A shorter one holds only the items that are present, in the order of their slots. An
+//! array doubles when it is full, and shrinks when three quarters of it are unused.
+
+use triomphe::Arc;
+
+use super::pages::own_slice;
+use super::prefetch::Counted;
+
+/// The number of entities in a page, which is the number of bits in a mask.
+pub(crate) const SLOTS: usize = 64;
+
+/// Returns the number of an id's page, and its slot in that page.
+#[inline]
+pub(crate) fn place(id: u64) -> (u64, usize) {
+    (id / SLOTS as u64, id as usize % SLOTS)
+}
+
+/// Yields the positions of the bits that are set, in ascending order.
+pub(crate) fn slots_of(mut mask: u64) -> impl Iterator<Item = usize> {
+    (0..mask.count_ones()).map(move |_| {
+        let slot = mask.trailing_zeros() as usize;
+        mask &= mask - 1;
+        slot
+    })
+}
+
+/// Counts the bits that are set below the bit `slot`.
+#[inline]
+pub(crate) fn rank(mask: u64, slot: usize) -> usize {
+    (mask & ((1 << slot) - 1)).count_ones() as usize
+}
+
+/// Returns the item of a slot that is present.
+#[inline(always)]
+pub(crate) fn item<const N: usize, T>(all: &[T], present: u64, slot: usize) -> &T {
+    if all.len() == N { &all[slot] } else { &all[rank(present, slot)] }
+}
+
+/// Returns the item of a slot for writing. If the slot is not present, the function makes room for it, and the item is the default.
+#[inline]
+pub(crate) fn room_for<const N: usize, T: Clone + Default + Counted>(
+    all: &mut Arc<[T]>,
+    present: u64,
+    slot: usize,
+) -> &mut T {
+    if all.len() < N && present >> slot & 1 == 0 {
+        open_slot::<N, T>(all, present, slot);
+    }
+    let at = if all.len() == N { slot } else { rank(present, slot) };
+    &mut own_slice(all)[at]
+}
+
+fn open_slot<const N: usize, T: Clone + Default + Counted>(all: &mut Arc<[T]>, present: u64, slot: usize) {
+    let len = present.count_ones() as usize;
+    if len == all.len() {
+        resize::<N, T>(all, present, N.min(2 * len));
+    }
+    if all.len() < N && present >> slot != 0 {
+        own_slice(all)[rank(present, slot)..=len].rotate_right(1);
+    }
+}
+
+/// Drops the item of a slot that is present.
+pub(crate) fn clear<const N: usize, T: Clone + Default + Counted>(
+    all: &mut Arc<[T]>,
+    present: u64,
+    slot: usize,
+) {
+    *room_for::<N, T>(all, present, slot) = T::default();
+    let rest = present.count_ones() as usize - 1;
+    if all.len() < N {
+        own_slice(all)[rank(present, slot)..=rest].rotate_left(1);
+    }
+    if (1..=all.len() / 4).contains(&rest) {
+        resize::<N, T>(all, present & !(1 << slot), rest);
+    }
+}
+
+fn resize<const N: usize, T: Clone + Default + Counted>(all: &mut Arc<[T]>, present: u64, len: usize) {
+    let mut resized: Arc<[T]> = (0..len).map(|_| T::default()).collect();
+    let (old, new) = (own_slice(all), own_slice(&mut resized));
+    for (rank, slot) in slots_of(present).enumerate() {
+        let [from, to] = [old.len(), len].map(|len| if len == N { slot } else { rank });
+        new[to] = std::mem::take(&mut old[from]);
+    }
+    *all = resized;
+}
