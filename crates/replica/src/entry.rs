@@ -15,7 +15,7 @@ use crate::keys::Keyed;
 use crate::limits::{PART_BYTES_MAX, TRANSACTION_BYTES_MAX};
 
 const MAGIC: &[u8; 4] = b"SMYE";
-const VERSION: u8 = 3;
+const VERSION: u8 = 4;
 const HEADER_BYTES: usize = 56;
 const CRC_BYTES: usize = 4;
 /// The number of effects, the length of the effects, and the length of the keys.

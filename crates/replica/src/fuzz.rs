@@ -34,7 +34,7 @@ fn keyed() -> Keyed {
     let mut answers = Vec::new();
     answer::record(7, &WriteResult::default(), &mut answers);
     let keys = TransactionKeys { forward: Some(forward), client: Some(Arc::from("key")) };
-    Keyed { keys, is_abandoned: false, stamp_ms: 1, answers: answers.into() }
+    Keyed { keys, is_abandoned: false, stamp_ms: 1, table_bytes_max: 1 << 20, answers: answers.into() }
 }
 
 /// Returns a valid log entry with these effects and with keys. Returns None if they are too large.

@@ -53,7 +53,7 @@ pub const CLIENT_KEY_BYTES_MAX: usize = 128;
 /// With this many idempotency keys the table is full. Old ones are dropped then, or new ones refused.
 pub const CLIENT_KEYS_MAX: usize = 262_144;
 
-/// The table is also full when these keys have this size with their answers.
+/// The table is also full when these keys have this size with their answers, or `Bounds::retained_bytes_max` if that is less.
 pub const CLIENT_KEYS_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// An idempotency key is kept for at least this long, by the leaders' clocks. That is twice as long as
@@ -83,9 +83,6 @@ pub const WRITER_PANICS_MAX: u32 = 20;
 
 /// The largest number of statements that wait for the writer. Further ones fail at once.
 pub const WRITER_QUEUE_MAX: usize = 16_384;
-
-/// The memory for effects of earlier transactions that are kept for open ones.
-pub const HISTORY_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// The longest time for which a transaction keeps others from what it has read and written.
 pub const LOCK_MS_MAX: u64 = 2_000;

@@ -132,7 +132,8 @@ impl Node {
                 group: GroupId::SYSTEM,
                 uuid: consensus.status().cluster_id.into(),
             };
-            let database = Database::new(id, consensus, replica, planner.clone(), config);
+            let database =
+                Database::new(id, consensus, replica, planner.clone(), config, &http_state.starting.memory);
             let memory = Arc::clone(&http_state.starting.memory);
             let node_context = NodeContext::new(
                 config,

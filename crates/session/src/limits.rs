@@ -93,3 +93,16 @@ pub const METADATA_BYTES_MAX: usize = 16 * 1024;
 
 /// The connections of a user who is gone stay open for this long, so that clients get the outcomes of their last commits.
 pub const CLOSE_GRACE: Duration = Duration::from_secs(2);
+
+/// A database keeps plans, idempotency keys and effects for which no session is charged. Their limits follow from one of so many parts
+/// of the limit on memory, so that the few databases of one tenant cannot fill a small node.
+pub const RETAINED_PARTS: u64 = 64;
+
+/// The upper bound of that part for keys and effects.
+pub const RETAINED_BYTES_MAX: u64 = 128 * 1024 * 1024;
+
+/// What a statement takes in an open transaction besides its text, its parameters and its plan.
+pub const OPEN_STATEMENT_BYTES: usize = 2 * 1024;
+
+/// An auto-commit statement is not charged for a plan up to this size.
+pub const PLAN_BYTES_FREE: usize = 32 * 1024;

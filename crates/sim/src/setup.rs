@@ -141,6 +141,7 @@ impl Setup {
             bounds: Bounds {
                 uncommitted_bytes_max: [4 << 10, 1 << 26][usize::from(world.chance(0.8))],
                 entity_id_min: (1 << 32) - 20,
+                retained_bytes_max: 64 << 20,
                 commit_timeout: Duration::from_millis([200, 1_000, 5_000][world.between(0, 2) as usize]),
             },
             clients: world.between(2, 8),
@@ -189,6 +190,7 @@ impl Setup {
             bounds: Bounds {
                 uncommitted_bytes_max: 1 << 26,
                 entity_id_min: 0,
+                retained_bytes_max: 64 << 20,
                 commit_timeout: Duration::from_secs(5),
             },
             clients: 0,

@@ -32,7 +32,12 @@ fn busy(nodes: u64) -> Setup {
 #[test]
 fn a_writer_that_is_full_waits_for_what_is_in_flight() {
     let setup = Setup {
-        bounds: Bounds { uncommitted_bytes_max: 1, entity_id_min: 0, commit_timeout: Duration::from_secs(5) },
+        bounds: Bounds {
+            uncommitted_bytes_max: 1,
+            entity_id_min: 0,
+            retained_bytes_max: 64 << 20,
+            commit_timeout: Duration::from_secs(5),
+        },
         disk_latency: Duration::from_millis(5),
         faults: vec![Fault::SlowDisk],
         between_faults: Duration::from_millis(300),

@@ -328,9 +328,12 @@ class Limits(_Section, frozen=True):
     transactions_max: Annotated[
         int, Meta(ge=1, description="Open explicit transactions on one node.")
     ] = 1_000
-    plan_cache_bytes_max: Annotated[Bytes, Meta(description="Memory of the plan cache.")] = (
-        64 * 1024 * 1024
-    )
+    plan_cache_bytes_max: Annotated[
+        Bytes,
+        Meta(
+            description="Memory of the plan cache of each database. It gets at most 1/64 of `memory_bytes_max`."
+        ),
+    ] = 64 * 1024 * 1024
     uncommitted_bytes_max: Annotated[
         Bytes, Meta(description="Writes computed and not yet committed; past it clients wait.")
     ] = 64 * 1024 * 1024

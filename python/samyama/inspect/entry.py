@@ -28,7 +28,7 @@ __all__ = [
     "read_proposal",
 ]
 
-HEADER_BYTES, CRC_BYTES, VERSION = 56, 4, 3
+HEADER_BYTES, CRC_BYTES, VERSION = 56, 4, 4
 
 
 class Epoch(msgspec.Struct, frozen=True):

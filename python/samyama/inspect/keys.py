@@ -29,7 +29,7 @@ __all__ = [
 ANSWERS_BYTES_MAX = 96 * 1024
 #: What each key counts towards the limits, besides its text and answers.
 KEY_BYTES = 128
-CLIENT_KEYS_MAX, CLIENT_KEYS_BYTES_MAX = 262_144, 64 << 20
+CLIENT_KEYS_MAX = 262_144
 CLIENT_KEY_AGE_MS_MIN = 60_000
 FORWARD_KEYS_MAX, FORWARD_KEYS_BYTES_MAX = 65_536, 16 << 20
 FORWARDING_NODES_MAX = 256
@@ -58,6 +58,7 @@ class Keyed(msgspec.Struct, frozen=True):
     stamp_ms: int
     is_abandoned: bool
     answers: bytes
+    table_bytes_max: int
 
 
 class Kept(msgspec.Struct, frozen=True):
@@ -80,12 +81,12 @@ def read_keyed(cursor: Cursor) -> Keyed:
     client = cursor.text32() if cursor.flag() else None
     if forward is None and client is None:
         raise cursor.damage("there is no key")
-    is_abandoned, stamp_ms, length = cursor.flag(), cursor.u64(), cursor.u32()
-    if length > ANSWERS_BYTES_MAX:
+    is_abandoned, stamp_ms, table_bytes_max = cursor.flag(), cursor.u64(), cursor.u32()
+    if (length := cursor.u32()) > ANSWERS_BYTES_MAX:
         raise cursor.damage(f"answers of {length} bytes")
     answers = cursor.take(length)
     cursor.expect_end("a transaction's keys")
-    return Keyed(forward, client, stamp_ms, is_abandoned, answers)
+    return Keyed(forward, client, stamp_ms, is_abandoned, answers, table_bytes_max)
 
 
 @dataclass(slots=True)
@@ -125,15 +126,19 @@ class KeyTable:
         """Remember the keys of a transaction that was applied, and forget older keys beyond the limits."""
         kept = Kept(index, number, keyed.is_abandoned, keyed.answers)
         if keyed.client is not None:
-            self._note_client(keyed.client, KeptForClient(keyed.stamp_ms, kept))
+            self._note_client(
+                keyed.client, KeptForClient(keyed.stamp_ms, kept), keyed.table_bytes_max
+            )
         if keyed.forward is not None:
-            self._note_forward(keyed.forward, kept)
+            self._note_forward(
+                keyed.forward, kept, min(FORWARD_KEYS_BYTES_MAX, keyed.table_bytes_max // 2)
+            )
 
-    def _note_client(self, key: str, kept: KeptForClient) -> None:
+    def _note_client(self, key: str, kept: KeptForClient, bytes_max: int) -> None:
         if key in self.clients:
             return
         self._add_client(key, kept)
-        while len(self.clients) > CLIENT_KEYS_MAX or self.client_bytes > CLIENT_KEYS_BYTES_MAX:
+        while len(self.clients) > CLIENT_KEYS_MAX or self.client_bytes > bytes_max:
             oldest = next(iter(self.clients))
             if kept.stamp_ms - self.clients[oldest].stamp_ms < CLIENT_KEY_AGE_MS_MIN:
                 break
@@ -144,7 +149,7 @@ class KeyTable:
         self.clients[key] = kept
         self.client_bytes += _client_bytes(key, kept)
 
-    def _note_forward(self, key: ForwardKey, kept: Kept) -> None:
+    def _note_forward(self, key: ForwardKey, kept: Kept, bytes_max: int) -> None:
         forwarding = self.forwarding.setdefault(key.node, Forwarding())
         if key.incarnation < forwarding.incarnation:
             return
@@ -155,7 +160,7 @@ class KeyTable:
         if key.sequence >= forwarding.resolved_below and key.sequence not in forwarding.kept:
             forwarding.kept[key.sequence] = kept
             forwarding.bytes += KEY_BYTES + len(kept.answers)
-        while len(forwarding.kept) > FORWARD_KEYS_MAX or forwarding.bytes > FORWARD_KEYS_BYTES_MAX:
+        while len(forwarding.kept) > FORWARD_KEYS_MAX or forwarding.bytes > bytes_max:
             forwarding.forget_below(min(forwarding.kept) + 1)
         if len(self.forwarding) > FORWARDING_NODES_MAX:
             # Forget the node whose last transaction is the oldest; among equals the one with the

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import pytest
 from tests.cluster.security.test_authentication import PASSWORD, ask, with_authentication
 
 import samyama
+from samyama.errors import SamyamaError
 from samyama.testing.node import wait_until
 
 pytestmark = pytest.mark.cluster
@@ -67,3 +69,16 @@ def test_the_graph_is_saved_and_a_damaged_file_is_replaced(tmp_path: Path) -> No
     with samyama.open(tmp_path) as database:
         database.execute("DROP INDEX near").consume()
         assert saved() == []
+
+
+def test_waiting_for_an_index_ends_after_its_timeout(tmp_path: Path) -> None:
+    with samyama.open(tmp_path) as database:
+        database.execute("CREATE ()").consume()
+        # The builder reads this file before it begins, which blocks until somebody writes it.
+        (pipe := tmp_path / "groups/1/vectors/0-2.hnsw").parent.mkdir()
+        os.mkfifo(pipe)
+        for statement in STATEMENTS[:2]:
+            database.execute(statement).consume()
+        with pytest.raises(SamyamaError, match="still being built after 1 seconds"):
+            database.execute(samyama.Query("CALL db.awaitIndexes(1)", timeout=60)).consume()
+        pipe.write_bytes(b"")

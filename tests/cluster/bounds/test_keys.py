@@ -15,7 +15,7 @@ from samyama.testing.bolt.connection import PULL, RUN
 
 pytestmark = pytest.mark.cluster
 
-#: Its answer takes 60 kB, so that about 1,100 of them fill the table.
+#: Its answer takes 60 kB, so that about 140 of them fill the table.
 ORDER = "CREATE (:Order {id: $id}) RETURN left(reduce(s = 'x', i IN range(1, 16) | s + s), 60000)"
 KEPT_S = 60
 
@@ -30,7 +30,10 @@ def order(connection: BoltConnection, id: int) -> BoltFailure | None:
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[Cluster]:
-    with Cluster(3, settings={**STEADY, "storage": {"fsync": False}}) as cluster:
+    with Cluster(
+        3,
+        settings={**STEADY, "storage": {"fsync": False}, "limits": {"memory_bytes_max": 512 << 20}},
+    ) as cluster:
         yield cluster
 
 
@@ -40,7 +43,7 @@ def test_new_keys_are_refused_before_a_young_one_is_forgotten(cluster: Cluster) 
         BoltConnection(cluster.followers()[0].bolt, timeout_s=60) as follower,
     ):
         began = time.monotonic()
-        refusals = [failure for id in range(1_200) if (failure := order(connection, id))]
+        refusals = [failure for id in range(160) if (failure := order(connection, id))]
         repeated = order(follower, 0)
         if time.monotonic() - began >= KEPT_S:
             pytest.skip("this machine cannot fill the table in the time for which keys are kept")
@@ -52,11 +55,11 @@ def test_new_keys_are_refused_before_a_young_one_is_forgotten(cluster: Cluster) 
         assert "idempotency keys" in refusals[0].message
         follower.run(ORDER, {"id": -1})
         orders = connection.run("MATCH (o:Order) RETURN count(o)").value
-        assert orders == 1_200 - len(refusals) + 1, "a forwarded write without a key goes on"
+        assert orders == 160 - len(refusals) + 1, "a forwarded write without a key goes on"
 
 
 def test_a_slow_forwarded_write_survives_the_many_that_pass_it(cluster: Cluster) -> None:
-    """About 280 of these answers fill the table of the follower's keys."""
+    """About 70 of these answers fill the table of the follower's keys."""
     address = cluster.followers()[0].bolt
     with (
         BoltConnection(address, timeout_s=60) as slow,

@@ -20,7 +20,14 @@ def keyed(
     answers: bytes = b"\x09",
     stamp_ms: int = 7,
 ) -> Keyed:
-    return Keyed(forward, client, stamp_ms if client else 0, is_abandoned=False, answers=answers)
+    return Keyed(
+        forward,
+        client,
+        stamp_ms if client else 0,
+        is_abandoned=False,
+        answers=answers,
+        table_bytes_max=2_000,
+    )
 
 
 def forward(
@@ -70,10 +77,9 @@ def test_the_oldest_go_first(monkeypatch: pytest.MonkeyPatch) -> None:
     assert sorted(table.forwarding) == [3, 4], "node 2 has been silent for longest"
 
 
-def test_answers_count(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(bounds, "CLIENT_KEYS_BYTES_MAX", 1_000)
+def test_answers_count() -> None:
     table = KeyTable()
-    table.note(keyed(client="a", answers=bytes(600)), 1, 1)
+    table.note(keyed(client="a", answers=bytes(1_600)), 1, 1)
     table.note(keyed(client="b", answers=bytes(200)), 2, 2)
     assert list(table.clients) == ["a", "b"], "no key is dropped before its time"
     table.note(keyed(client="c", answers=b"", stamp_ms=7 + bounds.CLIENT_KEY_AGE_MS_MIN), 3, 3)
@@ -82,9 +88,13 @@ def test_answers_count(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_keys_that_are_cut_or_too_long_are_damage() -> None:
-    raw = struct.pack("<?4Q?I2s?QI3s", True, 2, 1, 5, 4, True, 2, "ä".encode(), False, 7, 3, b"abc")
+    raw = struct.pack(
+        "<?4Q?I2s?QII3s", True, 2, 1, 5, 4, True, 2, "ä".encode(), False, 7, 2_000, 3, b"abc"
+    )
     whole = read_keyed(Cursor(raw, "here"))
-    assert whole == Keyed(ForwardKey(2, 1, 5, 4), "ä", 7, is_abandoned=False, answers=b"abc")
+    assert whole == Keyed(
+        ForwardKey(2, 1, 5, 4), "ä", 7, is_abandoned=False, answers=b"abc", table_bytes_max=2_000
+    )
     for wrong in (
         *(raw[:length] for length in range(len(raw))),
         raw + b"\0",

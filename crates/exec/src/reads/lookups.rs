@@ -5,7 +5,8 @@ use std::sync::Arc;
 use samyama_graph::compare::equals;
 use samyama_graph::{Graph, KeyId, Value};
 
-use super::Lookup;
+use super::{Lookup, names_bytes};
+use crate::expression::value_bytes;
 
 /// All look-ups with the same label or type and the same keys.
 #[derive(Clone, Debug)]
@@ -16,6 +17,8 @@ pub(super) struct Lookups {
     /// The wanted values of each look-up. None if there were more than `EACH_MAX`; then every
     /// value counts as looked up.
     equal: Option<Vec<Vec<Value>>>,
+    /// About how much memory the names and the values take.
+    pub(super) bytes: usize,
 }
 
 impl Lookups {
@@ -24,6 +27,7 @@ impl Lookups {
 
     pub(super) fn add(&mut self, equal: Vec<Value>) {
         if let Some(known) = &mut self.equal {
+            self.bytes += size_of_val(&equal) + equal.iter().map(value_bytes).sum::<usize>();
             known.push(equal);
             if known.len() > Self::EACH_MAX {
                 self.equal = None;
@@ -59,7 +63,8 @@ pub(super) fn lookups_of<'l>(
     keys: &Arc<[Arc<str>]>,
 ) -> &'l mut Lookups {
     let place = list.iter().position(|one| one.of == *of && one.keys == *keys).unwrap_or_else(|| {
-        list.push(Lookups { of: Arc::clone(of), keys: Arc::clone(keys), equal: Some(Vec::new()) });
+        let bytes = size_of::<Lookups>() + names_bytes(keys.iter().chain([of]));
+        list.push(Lookups { bytes, of: Arc::clone(of), keys: Arc::clone(keys), equal: Some(Vec::new()) });
         list.len() - 1
     });
     &mut list[place]

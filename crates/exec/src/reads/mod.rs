@@ -21,6 +21,10 @@ use self::between::Between;
 use self::ids::Ids;
 use self::lookups::{Lookups, add_lookup, add_lookups, lookups_of};
 
+/// What an id and an adjacency take in their hash tables.
+const ID_BYTES: usize = 16;
+const SIDE_BYTES: usize = 96;
+
 /// One thing that a statement read.
 #[derive(Clone, Debug)]
 pub enum Read {
@@ -96,6 +100,8 @@ struct Reads {
     relationships: Ids<RelationshipId>,
     /// For each node and direction, the type restrictions of the reads. None means that all types were read.
     sides: FxHashMap<(NodeId, Direction), Option<Vec<TypeNames>>>,
+    /// The memory of those restrictions, as if none were shared.
+    side_types_bytes: usize,
     all_nodes: bool,
     all_labels: bool,
     labels: Vec<Arc<str>>,
@@ -114,6 +120,18 @@ impl ReadSet {
 
     pub fn add(&mut self, read: Read) {
         self.reads.get_or_insert_default().add(read);
+    }
+
+    /// Estimates the memory of the set.
+    pub fn memory_bytes(&self) -> usize {
+        let Some(reads) = &self.reads else { return 0 };
+        let lookups = reads.by_label.iter().chain(&reads.by_type).map(|lookups| lookups.bytes);
+        let ids = reads.nodes.len_max() + reads.relationships.len_max();
+        ID_BYTES * ids
+            + SIDE_BYTES * reads.sides.len()
+            + reads.side_types_bytes
+            + lookups.sum::<usize>()
+            + names_bytes(reads.labels.iter().chain(reads.types.iter().flatten()))
     }
 
     /// Returns whether the set has become [`Read::Everything`].
@@ -178,8 +196,11 @@ impl Reads {
         let known = self.sides.entry(side).or_insert_with(|| Some(Vec::new()));
         match (types, known) {
             (None, known) => *known = None,
-            (Some(types), Some(known)) => add_new(known, types.clone()),
-            (Some(_), None) => {}
+            (Some(types), Some(known)) if !known.contains(types) => {
+                self.side_types_bytes += names_bytes(types.iter());
+                known.push(Arc::clone(types));
+            }
+            (Some(_), _) => {}
         }
     }
 
@@ -225,6 +246,10 @@ impl Reads {
         other.by_type.iter().for_each(|lookups| add_lookups(&mut self.by_type, lookups));
         self.keep_bounds();
     }
+}
+
+fn names_bytes<'n>(names: impl Iterator<Item = &'n Arc<str>>) -> usize {
+    names.map(|name| 2 * size_of_val(name) + name.len()).sum()
 }
 
 fn add_new<T: PartialEq>(list: &mut Vec<T>, name: T) {

@@ -39,6 +39,28 @@ impl Rights {
         about.peek().is_some() && about.all(|privilege| !privilege.is_denied)
     }
 
+    /// Returns whether any privilege grants a change of the data, the names or the schema.
+    pub fn may_change(&self) -> bool {
+        use crate::Action::*;
+        let changes = [
+            CreateElement,
+            DeleteElement,
+            SetLabel,
+            RemoveLabel,
+            SetProperty,
+            CreateIndex,
+            DropIndex,
+            CreateConstraint,
+            DropConstraint,
+            CreateLabel,
+            CreateReltype,
+            CreatePropertykey,
+        ];
+        self.privileges
+            .iter()
+            .any(|one| !one.is_denied && changes.iter().any(|change| one.action.contains(*change)))
+    }
+
     /// Returns whether these rights have every grant of `earlier`, and no denial that it has not.
     pub fn include(&self, earlier: &Rights) -> bool {
         earlier.privileges.iter().all(|one| one.is_denied || self.privileges.contains(one))

@@ -1,6 +1,6 @@
 //! The procedures of vector indexes: the search for the nearest vectors, and the wait for the background work.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{ExecError, Read};
@@ -85,16 +85,18 @@ fn await_indexes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Ope
         [Value::Integer(seconds)] => (None, *seconds),
         _ => return Err(invalid("the name of an index is a String, and the time to wait for it an Integer")),
     };
-    let (graph, began) = (context.graph_for(Read::Schema), Instant::now());
+    // A statement that sleeps can be run again, so a clock would begin anew each time.
+    let (graph, mut waited) = (context.graph_for(Read::Schema), Duration::ZERO);
     for index in graph.indexes().filter(|index| name.is_none_or(|name| *name == index.name)) {
         while graph.index_progress(index.id) < 1.0 {
-            if began.elapsed().as_secs() as i64 >= seconds {
+            if waited.as_secs() as i64 >= seconds {
                 let name = &index.name;
                 return Err(failed(format!(
                     "The index `{name}` is still being built after {seconds} seconds"
                 )));
             }
             context.sleep(AWAIT_INTERVAL)?;
+            waited += AWAIT_INTERVAL;
         }
     }
     rows(Vec::new())

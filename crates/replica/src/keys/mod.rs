@@ -114,6 +114,8 @@ pub struct Keyed {
     pub is_abandoned: bool,
     /// The time on the leader's clock, in milliseconds since the epoch. 0 without an idempotency key.
     pub stamp_ms: u64,
+    /// The size of the table that the leader allows. It is in the log so that all members forget the same keys.
+    pub table_bytes_max: u32,
     /// What the client was or is told (`crate::answer`).
     pub answers: Arc<[u8]>,
 }
@@ -143,7 +145,13 @@ mod tests {
             TransactionKeys { forward: Some(forward), client: Some(Arc::from("ä")) },
         ] {
             let stamp_ms = if keys.client.is_some() { 7 } else { 0 };
-            let keyed = Keyed { keys, is_abandoned: false, stamp_ms, answers: Arc::from([1, 2, 3]) };
+            let keyed = Keyed {
+                keys,
+                is_abandoned: false,
+                stamp_ms,
+                table_bytes_max: 9,
+                answers: Arc::from([1, 2, 3]),
+            };
             let mut bytes = to_borsh(&keyed);
             assert_eq!(Keyed::decode(&bytes), Ok(keyed));
             for length in 0..bytes.len() {

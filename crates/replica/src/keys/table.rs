@@ -14,8 +14,7 @@ use samyama_raft::LogIndex;
 
 use super::{ForwardKey, Keyed, TransactionKeys};
 use crate::limits::{
-    CLIENT_KEY_AGE_MS_MIN, CLIENT_KEYS_BYTES_MAX, CLIENT_KEYS_MAX, FORWARD_KEYS_BYTES_MAX, FORWARD_KEYS_MAX,
-    FORWARDING_NODES_MAX,
+    CLIENT_KEY_AGE_MS_MIN, CLIENT_KEYS_MAX, FORWARD_KEYS_BYTES_MAX, FORWARD_KEYS_MAX, FORWARDING_NODES_MAX,
 };
 
 /// The memory that a key takes besides its text and its answers, roughly.
@@ -82,17 +81,27 @@ pub struct KeyTable {
 impl KeyTable {
     /// Adds the keys of a transaction that was applied.
     pub fn note(&mut self, keyed: Keyed, index: LogIndex, number: u64) {
-        let Keyed { keys: TransactionKeys { forward, client }, is_abandoned, stamp_ms, answers } = keyed;
+        let Keyed {
+            keys: TransactionKeys { forward, client },
+            is_abandoned,
+            stamp_ms,
+            table_bytes_max,
+            answers,
+        } = keyed;
         let applied = AppliedTransaction { index, number, is_abandoned, answers };
         if let Some(client) = client {
-            self.note_client(client, ClientApplied { applied: applied.clone(), stamp_ms });
+            self.note_client(
+                client,
+                ClientApplied { applied: applied.clone(), stamp_ms },
+                table_bytes_max as usize,
+            );
         }
         if let Some(forward) = forward {
-            self.note_forward(&forward, applied);
+            self.note_forward(&forward, applied, FORWARD_KEYS_BYTES_MAX.min(table_bytes_max as usize / 2));
         }
     }
 
-    fn note_forward(&mut self, key: &ForwardKey, applied: AppliedTransaction) {
+    fn note_forward(&mut self, key: &ForwardKey, applied: AppliedTransaction, bytes_max: usize) {
         let forwarding = self.forwarding.entry(key.node).or_default();
         if key.incarnation < forwarding.incarnation {
             return;
@@ -106,7 +115,7 @@ impl KeyTable {
             forwarding.bytes += KEY_BYTES + applied.answers.len();
             forwarding.kept.insert(key.sequence, applied);
         }
-        while (forwarding.kept.len() > FORWARD_KEYS_MAX || forwarding.bytes > FORWARD_KEYS_BYTES_MAX)
+        while (forwarding.kept.len() > FORWARD_KEYS_MAX || forwarding.bytes > bytes_max)
             && let Some((&oldest, _)) = forwarding.kept.first_key_value()
         {
             forwarding.forget_below(oldest + 1);
@@ -125,7 +134,7 @@ impl KeyTable {
         self.clients.insert(key, client);
     }
 
-    fn note_client(&mut self, key: Arc<str>, client: ClientApplied) {
+    fn note_client(&mut self, key: Arc<str>, client: ClientApplied, bytes_max: usize) {
         if self.clients.contains_key(&key) {
             return;
         }
@@ -133,7 +142,7 @@ impl KeyTable {
         self.insert_client(key, client);
         // The writer cannot know the size of an answer before the statement has run, and admits several at a time. So
         // the table may go somewhat beyond its limits, but it never drops a key early.
-        while (self.clients.len() > CLIENT_KEYS_MAX || self.client_bytes > CLIENT_KEYS_BYTES_MAX)
+        while (self.clients.len() > CLIENT_KEYS_MAX || self.client_bytes > bytes_max)
             && !self.is_oldest_young(now_ms)
             && let Some((number, oldest)) = self.by_age.get_min().cloned()
         {
@@ -168,10 +177,10 @@ impl KeyTable {
 
     /// Returns true if the table has reached a limit and may not drop its oldest idempotency key yet. `more` other
     /// keys with `more_bytes` of answers are counted as well: they are on the writer's head and not in the table yet.
-    pub fn is_full(&self, more: usize, more_bytes: usize, now_ms: u64) -> bool {
+    pub fn is_full(&self, more: usize, more_bytes: usize, bytes_max: usize, now_ms: u64) -> bool {
         let count = self.clients.len() + more;
         let bytes = self.client_bytes + more_bytes + more * KEY_BYTES;
-        (count >= CLIENT_KEYS_MAX || bytes >= CLIENT_KEYS_BYTES_MAX) && self.is_oldest_young(now_ms)
+        (count >= CLIENT_KEYS_MAX || bytes >= bytes_max) && self.is_oldest_young(now_ms)
     }
 
     /// Returns true if the oldest idempotency key is younger than `CLIENT_KEY_AGE_MS_MIN`.
@@ -229,6 +238,7 @@ impl KeyTable {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::limits::CLIENT_KEYS_BYTES_MAX;
 
     fn forward(incarnation: u64, sequence: u64, resolved_below: u64) -> ForwardKey {
         ForwardKey { node: 2, incarnation, sequence, resolved_below }
@@ -236,7 +246,13 @@ mod tests {
 
     fn keyed(forward: Option<ForwardKey>, client: Option<&str>, stamp_ms: u64) -> Keyed {
         let keys = TransactionKeys { forward, client: client.map(Arc::from) };
-        Keyed { keys, is_abandoned: false, stamp_ms, answers: Arc::from([9]) }
+        Keyed {
+            keys,
+            is_abandoned: false,
+            stamp_ms,
+            table_bytes_max: CLIENT_KEYS_BYTES_MAX as u32,
+            answers: Arc::from([9]),
+        }
     }
 
     fn is_applied(status: &ForwardKeyStatus) -> bool {
@@ -282,8 +298,11 @@ mod tests {
         for number in 1..=CLIENT_KEYS_MAX as u64 {
             table.note(keyed(None, Some(&format!("k{number}")), 1_000), number, number);
         }
-        assert!(table.is_full(0, 0, 1_000 + CLIENT_KEY_AGE_MS_MIN - 1), "the oldest is too young to go");
-        assert!(!table.is_full(0, 0, 1_000 + CLIENT_KEY_AGE_MS_MIN));
+        assert!(
+            table.is_full(0, 0, CLIENT_KEYS_BYTES_MAX, 1_000 + CLIENT_KEY_AGE_MS_MIN - 1),
+            "the oldest is too young to go"
+        );
+        assert!(!table.is_full(0, 0, CLIENT_KEYS_BYTES_MAX, 1_000 + CLIENT_KEY_AGE_MS_MIN));
         let next = CLIENT_KEYS_MAX as u64 + 1;
         table.note(keyed(None, Some("new"), 1_000 + CLIENT_KEY_AGE_MS_MIN), next, next);
         assert_eq!(table.counts(), (0, CLIENT_KEYS_MAX));
@@ -302,7 +321,7 @@ mod tests {
         for number in 0..1_200 {
             table.note(large(number, 1_000), number, number);
         }
-        assert!(table.client("0").is_some() && table.is_full(0, 0, 11_000));
+        assert!(table.client("0").is_some() && table.is_full(0, 0, CLIENT_KEYS_BYTES_MAX, 11_000));
         table.note(large(1_200, 1_000 + CLIENT_KEY_AGE_MS_MIN), 1_200, 1_200);
         assert!(table.client("0").is_none() && table.client_bytes <= CLIENT_KEYS_BYTES_MAX);
     }

@@ -172,6 +172,7 @@ fn parts(epoch: WriterEpoch, first: u64, nodes: std::ops::Range<u64>) -> Vec<Byt
         keys: TransactionKeys { forward: Some(forward_key(first)), client: None },
         is_abandoned: false,
         stamp_ms: 0,
+        table_bytes_max: 1 << 20,
         answers: Arc::from([]),
     };
     builder

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use samyama_exec::{ErrorKind, ExecError};
 use samyama_graph::{Draft, Effect, NodeId, RelationshipId, Value};
 
+use super::Bounds;
 use super::epoch::{OpenEpoch, PendingActions, Waiter, keyed};
 use super::head::Head;
 use super::job::{Job, JobKind, Refusal, Transaction, refuse};
@@ -56,11 +57,11 @@ impl Core {
     }
 
     /// Opens the writer on the published graph.
-    pub fn open(&mut self, epoch: WriterEpoch, published: &Published, entity_id_min: u64) {
+    pub fn open(&mut self, epoch: WriterEpoch, published: &Published, bounds: Bounds) {
         assert!(self.open.is_none(), "the writer opens once at a time");
         let mut head = Head::new(epoch, &published.view);
-        head.reserve(NodeId(entity_id_min), RelationshipId(entity_id_min));
-        self.open = Some(OpenEpoch::new(head, self.next_generation));
+        head.reserve(NodeId(bounds.entity_id_min), RelationshipId(bounds.entity_id_min));
+        self.open = Some(OpenEpoch::new(head, self.next_generation, bounds.retained_bytes_max));
         self.next_generation += 1;
     }
 
@@ -232,7 +233,7 @@ impl Core {
                     return false;
                 }
                 let effects: Arc<[Effect]> = std::mem::take(&mut result.effects).into();
-                let keyed = keyed(&statement, &result, &*self.host);
+                let keyed = keyed(&open.keys, &statement, &result, &*self.host);
                 open.commit_on_head(job, mark, result, effects, keyed)
             }
             Err(failed) => {
@@ -257,7 +258,7 @@ impl Core {
         let Some(open) = &mut self.open else { return self.requeue(job) };
         let keys = TransactionKeys { forward: Some(key), client: None };
         let Some(job) = open.admit(job, &keys, &self.replica) else { return };
-        let keyed = Keyed { keys, is_abandoned: true, stamp_ms: 0, answers: Arc::from([]) };
+        let keyed = Keyed { is_abandoned: true, ..open.keys.keyed(keys, Arc::from([]), &*self.host) };
         let effects: Arc<[Effect]> = Arc::from([]);
         match open.head.apply(Arc::clone(&effects), Some(&keyed)) {
             Ok(number) => open.committed(job, WriteResult::default(), number, &effects, Some(keyed)),

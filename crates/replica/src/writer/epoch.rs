@@ -9,7 +9,7 @@ use samyama_graph::{Effect, NodeId, RelationshipId};
 use super::head::{Head, HeadError, Mark};
 use super::history::History;
 use super::job::{Job, JobKind, Refusal, Reply, Transaction, refuse, send};
-use super::keys::{KeyStatus, KeysOnHead, now_ms};
+use super::keys::{KeyStatus, KeysOnHead};
 use super::locks::Locks;
 use crate::answer;
 use crate::engine::{Statement, WriteResult};
@@ -158,13 +158,13 @@ pub struct OpenEpoch {
 }
 
 impl OpenEpoch {
-    pub(super) fn new(head: Head, generation: u64) -> Self {
+    pub(super) fn new(head: Head, generation: u64, retained_bytes_max: usize) -> Self {
         Self {
-            history: History::new(head.number()),
+            history: History::new(head.number(), 2 * retained_bytes_max),
             head,
             generation,
             locks: Locks::default(),
-            keys: KeysOnHead::default(),
+            keys: KeysOnHead::new(retained_bytes_max),
             waiters: Vec::new(),
             dependents: Vec::new(),
         }
@@ -307,19 +307,19 @@ impl OpenEpoch {
 }
 
 /// Returns what the log has to say about the keys of an auto-commit statement, or None if it has no keys.
-pub(super) fn keyed(statement: &Statement, result: &WriteResult, host: &dyn Host) -> Option<Keyed> {
+pub(super) fn keyed(
+    on_head: &KeysOnHead,
+    statement: &Statement,
+    result: &WriteResult,
+    host: &dyn Host,
+) -> Option<Keyed> {
     let keys = statement.keys.clone();
     if keys.is_empty() {
         return None;
     }
     let mut answers = Vec::new();
     answer::record(statement.digest, result, &mut answers);
-    Some(Keyed {
-        is_abandoned: false,
-        stamp_ms: keys.client.as_ref().map_or(0, |_| now_ms(host)),
-        answers: answers.into(),
-        keys,
-    })
+    Some(on_head.keyed(keys, answers.into(), host))
 }
 
 /// The refusal of a transaction whose reads have changed.

@@ -6,7 +6,7 @@ use samyama_base::panics::PanicId;
 
 use super::Refusal;
 use crate::engine::contained::{UNKNOWN_ERROR, UNKNOWN_STATUS, unchanged_message};
-use crate::limits::{CLIENT_KEY_AGE_MS_MIN, CLIENT_KEYS_BYTES_MAX, CLIENT_KEYS_MAX};
+use crate::limits::CLIENT_KEY_AGE_MS_MIN;
 
 /// Returns the failure for a job that the writer has refused.
 pub fn of_refusal(refusal: &Refusal) -> Failure {
@@ -50,7 +50,7 @@ pub fn of_refusal(refusal: &Refusal) -> Failure {
             "Neo.TransientError.Request.NoThreadsAvailable",
             "51N73",
             format!(
-                "{CLIENT_KEYS_MAX} idempotency keys (or {CLIENT_KEYS_BYTES_MAX} bytes of them) were used within the {} s for \
+                "As many idempotency keys as this database can remember were used within the {} s for \
                  which each is remembered at least. Nothing of this transaction was done. Run it again later, and return less \
                  from writes that have a key.",
                 CLIENT_KEY_AGE_MS_MIN / 1_000

@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use samyama_exec::ReadSet;
+use samyama_exec::expression::growth_of;
 use samyama_graph::{Effect, Graph};
 
-use crate::limits::HISTORY_BYTES_MAX;
-
-/// The memory that an effect takes, roughly. The size of property values is not counted.
-const EFFECT_BYTES: usize = 96;
+/// Estimates the memory of effects with their values.
+pub(super) fn effects_bytes(effects: &[Effect]) -> usize {
+    effects.iter().map(|one| size_of::<Effect>() + growth_of(one)).sum()
+}
 
 /// The latest transactions on the head, and the open transactions that need them.
 #[derive(Default)]
@@ -18,6 +19,7 @@ pub struct History {
     /// Transaction numbers with their effects, oldest first.
     transactions: VecDeque<(u64, Arc<[Effect]>)>,
     bytes: usize,
+    bytes_max: usize,
     /// All transactions with a number above this one are kept.
     from: u64,
     /// For each open transaction, the number of the last transaction on which it rests.
@@ -25,8 +27,8 @@ pub struct History {
 }
 
 impl History {
-    pub fn new(number: u64) -> Self {
-        Self { from: number, ..Self::default() }
+    pub fn new(number: u64, bytes_max: usize) -> Self {
+        Self { from: number, bytes_max, ..Self::default() }
     }
 
     /// Notes that an open transaction rests on transaction number `base` from now on.
@@ -49,9 +51,9 @@ impl History {
             self.from = number;
             return;
         }
-        self.bytes += effects.len() * EFFECT_BYTES;
+        self.bytes += effects_bytes(effects);
         self.transactions.push_back((number, Arc::clone(effects)));
-        while self.bytes > HISTORY_BYTES_MAX {
+        while self.bytes > self.bytes_max {
             self.pop();
         }
     }
@@ -77,7 +79,7 @@ impl History {
 
     fn pop(&mut self) {
         if let Some((number, effects)) = self.transactions.pop_front() {
-            self.bytes -= effects.len() * EFFECT_BYTES;
+            self.bytes -= effects_bytes(&effects);
             self.from = number;
         }
     }

@@ -38,10 +38,17 @@ pub struct Transaction {
     /// The decisions that have admitted its statements. All of them must still hold at COMMIT.
     pub(super) authorizations: Vec<Arc<dyn Authorization>>,
     /// An estimate of the memory that its changes take.
-    pub changes_bytes: usize,
+    pub(super) changes_bytes: usize,
+    /// Whether its idempotency key is recorded even if it changes nothing.
+    pub(super) takes_key: bool,
 }
 
 impl Transaction {
+    /// Estimates the memory that it keeps between two statements. A lock has a second copy of the reads.
+    pub fn memory_bytes(&self) -> usize {
+        self.changes_bytes + 2 * self.reads.memory_bytes() + self.answers.capacity()
+    }
+
     pub fn id(&self) -> u64 {
         self.id
     }

@@ -9,7 +9,8 @@ use std::sync::{Arc, Weak};
 use super::job::Refusal;
 use crate::engine::Statement;
 use crate::host::Host;
-use crate::keys::{AppliedTransaction, ForwardId, ForwardKeyStatus, TransactionKeys};
+use crate::keys::{AppliedTransaction, ForwardId, ForwardKeyStatus, Keyed, TransactionKeys};
+use crate::limits::CLIENT_KEYS_BYTES_MAX;
 use crate::state::ReplicaState;
 
 /// The keys of transactions that are on the head and not applied yet.
@@ -19,6 +20,8 @@ pub struct KeysOnHead {
     /// The idempotency keys, each with the size of its answers in bytes.
     clients: BTreeMap<Arc<str>, usize>,
     client_bytes: usize,
+    /// See [`Keyed::table_bytes_max`].
+    table_bytes_max: usize,
     /// The forwarding keys of statements that were admitted and have not ended yet. No transaction has taken any of them:
     /// each was new when it came here, and `add` removes it. That stays known if the table loses track of the key,
     /// because many later writes of the same node have passed the statement.
@@ -38,6 +41,16 @@ pub enum KeyStatus {
 }
 
 impl KeysOnHead {
+    pub fn new(bytes_max: usize) -> Self {
+        Self { table_bytes_max: bytes_max.min(CLIENT_KEYS_BYTES_MAX), ..Self::default() }
+    }
+
+    /// Returns what the log has to say about the keys of a transaction.
+    pub fn keyed(&self, keys: TransactionKeys, answers: Arc<[u8]>, host: &dyn Host) -> Keyed {
+        let stamp_ms = keys.client.as_ref().map_or(0, |_| now_ms(host));
+        Keyed { keys, is_abandoned: false, stamp_ms, table_bytes_max: self.table_bytes_max as u32, answers }
+    }
+
     /// Returns what is known of the keys of a job.
     pub fn status(&self, keys: &TransactionKeys, replica: &ReplicaState) -> KeyStatus {
         if keys.is_empty() {
@@ -60,7 +73,12 @@ impl KeysOnHead {
             Some(ForwardKeyStatus::New | ForwardKeyStatus::Stale) | None => {}
         }
         if keys.client.is_some()
-            && table.is_full(self.clients.len(), self.client_bytes, now_ms(&**replica.host()))
+            && table.is_full(
+                self.clients.len(),
+                self.client_bytes,
+                self.table_bytes_max,
+                now_ms(&**replica.host()),
+            )
         {
             return KeyStatus::Refused(Refusal::KeysFull);
         }
@@ -104,6 +122,6 @@ impl KeysOnHead {
 }
 
 /// Returns the time of the host, in milliseconds since the epoch.
-pub fn now_ms(host: &dyn Host) -> u64 {
+fn now_ms(host: &dyn Host) -> u64 {
     (host.now_ns() / 1_000_000) as u64
 }

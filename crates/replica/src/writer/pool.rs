@@ -113,7 +113,7 @@ impl Core {
             return self.end(id);
         }
         let effects: Arc<[Effect]> = transaction.effects.into();
-        let keyed = statement.and_then(|statement| keyed(&statement, &result, &*self.host));
+        let keyed = statement.and_then(|statement| keyed(&open.keys, &statement, &result, &*self.host));
         let applied = open.head.adopt(transaction.draft, Arc::clone(&effects), keyed.as_ref());
         match applied {
             Ok(number) => {

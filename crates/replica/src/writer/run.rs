@@ -42,13 +42,15 @@ pub trait ProposalLog: Send + Sync + 'static {
     fn shortage(&self) -> Option<Arc<str>>;
 }
 
-/// Limits for ids, and for entries that are not committed.
+/// The limits of a writer that depend on settings.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
     /// While uncommitted entries have this many bytes, the writer runs no further statement.
     pub uncommitted_bytes_max: usize,
     /// New nodes and relationships get no lower ids than this.
     pub entity_id_min: u64,
+    /// The table of idempotency keys may take this much, and the effects that are kept for open transactions twice as much.
+    pub retained_bytes_max: usize,
     /// An entry that is not committed within this time is given up, and its clients are told that the outcome
     /// is unknown.
     pub commit_timeout: Duration,
@@ -439,7 +441,7 @@ impl Writer {
             return;
         }
         tracing::debug!(term = leader.term, index = published.index, "the writer opens");
-        self.core.open(epoch, &published, self.bounds.entity_id_min);
+        self.core.open(epoch, &published, self.bounds);
         self.last_epoch = Some(epoch);
         self.appended = false;
         self.metrics.epochs.fetch_add(1, Ordering::Relaxed);

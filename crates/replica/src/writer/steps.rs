@@ -3,17 +3,17 @@
 
 use std::sync::Arc;
 
-use samyama_exec::expression::growth_of;
 use samyama_exec::{ExecError, ReadSet};
 use samyama_graph::{Draft, Effect};
 
 use super::core::{Core, run_here};
 use super::epoch::{PendingActions, Start, Waiter, outdated};
+use super::history::effects_bytes;
 use super::job::{Job, JobKind, Refusal, Reply, Transaction, refuse, send};
-use super::keys::{KeyStatus, now_ms};
+use super::keys::KeyStatus;
 use crate::answer;
 use crate::engine::{self, WriteResult};
-use crate::keys::{Keyed, TransactionKeys};
+use crate::keys::TransactionKeys;
 use crate::limits::{POOL_CONFLICTS_MAX, TRANSACTION_EFFECTS_MAX};
 
 impl Core {
@@ -35,6 +35,7 @@ impl Core {
             answered: 0,
             spoilt: false,
             client_key,
+            takes_key: false,
             answers: Vec::new(),
             authorizations: Vec::new(),
             changes_bytes: 0,
@@ -163,8 +164,7 @@ impl Core {
         }
         transaction.reads.extend(&result.reads);
         transaction.effects.extend(effects.iter().cloned());
-        transaction.changes_bytes +=
-            effects.iter().map(|one| size_of::<Effect>() + growth_of(one)).sum::<usize>();
+        transaction.changes_bytes += effects_bytes(&effects);
         if !effects.is_empty() && job.statement().is_none_or(|statement| statement.may_lock()) {
             let seen = (&transaction.reads, &transaction.before);
             open.locks.add(transaction.id, seen, effects.into(), self.host.now());
@@ -174,6 +174,7 @@ impl Core {
         if transaction.client_key.is_some()
             && let Some(statement) = job.statement()
         {
+            transaction.takes_key |= statement.takes_key;
             answer::record(statement.digest, &result, &mut transaction.answers);
         }
         open.answer(Waiter { transaction: Some(transaction), ..Waiter::new(job, Ok(result)) });
@@ -227,13 +228,13 @@ impl Core {
         let effects: Arc<[Effect]> = transaction.effects.clone().into();
         let answers = transaction.answers.as_slice().into();
         let draft = (!transaction.spoilt).then(|| transaction.draft.clone());
+        let takes_key = transaction.takes_key;
         let job = Job::committing(transaction, forward, reply);
-        if effects.is_empty() && keys.client.is_none() {
+        if effects.is_empty() && !takes_key {
             open.answer(Waiter::new(job, Ok(WriteResult::default())));
             return self.end(id);
         }
-        let stamp_ms = keys.client.as_ref().map_or(0, |_| now_ms(&*self.host));
-        let keyed = (!keys.is_empty()).then_some(Keyed { keys, is_abandoned: false, stamp_ms, answers });
+        let keyed = (!keys.is_empty()).then(|| open.keys.keyed(keys, answers, &*self.host));
         let applied = match draft {
             Some(draft) => open.head.adopt(draft, Arc::clone(&effects), keyed.as_ref()),
             None => open.head.apply(Arc::clone(&effects), keyed.as_ref()),

@@ -22,7 +22,8 @@ pub(super) fn open(
     replica: Arc<ReplicaState>,
 ) {
     let id = DatabaseId { name: &record.wanted.name, group: record.group, uuid: Arc::clone(&record.uuid) };
-    let database = Database::new(id, consensus, replica, node_context.planner.clone(), config);
+    let database =
+        Database::new(id, consensus, replica, node_context.planner.clone(), config, &node_context.memory);
     database.replica.set_read_only(record.is_read_only);
     node_context.add(&database);
     // The list may have changed since the caller has read it, and before `follow_catalog` could see this database.

@@ -27,6 +27,7 @@ use self::options::TransactionSettings;
 use crate::compile::plan_cache::Prepared;
 use crate::database::Database;
 use crate::failures;
+use crate::limits::{OPEN_STATEMENT_BYTES, PLAN_BYTES_FREE};
 use crate::shares::memory::Charge;
 
 /// A statement that may run.
@@ -40,7 +41,7 @@ pub struct Admitted {
     pub settings: Arc<TransactionSettings>,
     /// The user on whose behalf it runs.
     pub security: SecurityContext,
-    /// The memory of its text, parameters and options.
+    /// The memory of its text, parameters, options and plan.
     pub charge: Arc<Charge>,
     /// Prevents other modules from constructing this type.
     _private: (),
@@ -148,7 +149,7 @@ impl ClientContext {
             return Err(failures::not_logged_on());
         }
         let bytes = query.len() + map_bytes(parameters) + given.map_or(0, options::memory_bytes);
-        let charge = Arc::new(settings.database.charge(bytes)?);
+        let mut charge = settings.database.charge(bytes)?;
         self.wait_for_turn(&settings.database).await?;
         let mut prepared = self.prepare(&settings.database, query, parameters).await?;
         // The home database of a stale read may be an old one. Only the plan tells that this statement is a write.
@@ -187,6 +188,12 @@ impl ClientContext {
         }
         let checked = self.authorize(|| check(&prepared, parameters, &settings, self));
         let security = checked.await?;
+        // An open result keeps its plan after the cache has dropped it.
+        if open.is_some() || prepared.memory_bytes > PLAN_BYTES_FREE {
+            drop(charge);
+            charge = settings.database.charge(bytes + prepared.memory_bytes + OPEN_STATEMENT_BYTES)?;
+        }
+        let charge = Arc::new(charge);
         let (query, parameters) = (Arc::clone(query), Arc::clone(parameters));
         let mut admitted = Admitted { prepared, query, parameters, settings, security, charge, _private: () };
         if changes_system(&admitted.prepared.plan) && !self.identity.is_forwarded() {

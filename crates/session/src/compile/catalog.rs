@@ -8,7 +8,7 @@ use samyama_graph::{Direction, EntityKind, Graph, IndexDefinition, IndexKind, Ke
 use serde::Serialize;
 
 #[derive(Serialize)]
-struct Catalog<'a> {
+pub struct Catalog<'a> {
     epoch: u64,
     nodes: u64,
     relationships: u64,
@@ -26,6 +26,28 @@ struct Catalog<'a> {
 const PATTERNS_MAX: u32 = 4_096;
 /// If the graph has more indexes than this, the catalog has only those that the query may use.
 const INDEXES_TOLD_MIN: usize = 64;
+/// The same holds for the names of labels, types and keys if they take more than this.
+const NAMES_BYTES_MAX: usize = 1 << 20;
+
+/// Estimates what a name takes while it is encoded, and while Python has it.
+fn name_bytes(name: &str) -> usize {
+    128 + 8 * name.len()
+}
+
+impl Catalog<'_> {
+    /// Estimates the memory that a compilation needs for the catalog.
+    pub fn memory_bytes(&self) -> usize {
+        let of_indexes =
+            self.indexes.iter().flat_map(|index| index.keys.iter().chain([&index.name, &index.label]));
+        let of_patterns = self.patterns.iter().flat_map(|(label, types)| types.keys().chain([label]));
+        let names = self.labels.keys().chain(self.types.keys()).chain(&self.keys);
+        names.chain(of_indexes).chain(of_patterns).copied().map(name_bytes).sum()
+    }
+
+    pub fn encode(self) -> Result<Vec<u8>, rmp_serde::encode::Error> {
+        rmp_serde::to_vec_named(&self)
+    }
+}
 
 #[derive(Serialize)]
 struct Index<'a> {
@@ -43,29 +65,25 @@ struct Index<'a> {
 }
 
 /// Returns the catalog for this query text. `epoch` is passed on unchanged.
-pub fn encode(
-    graph: &Graph,
-    epoch: u64,
-    text: &str,
-    composite: &str,
-) -> Result<Vec<u8>, rmp_serde::encode::Error> {
-    let words = Words::of(text, graph);
-    let (labels, types, keys) = graph.token_counts();
-    let patterns = patterns(graph, labels, types, &words);
-    let labels = (0..labels)
-        .map(|id| LabelId(id as u16))
-        .map(|id| (graph.label_name(id).as_ref(), graph.label_count(id)));
-    let types = (0..types)
-        .map(|id| TypeId(id as u16))
-        .map(|id| (graph.relationship_type_name(id).as_ref(), graph.type_count(id)));
-    let catalog = Catalog {
+pub fn for_query<'a>(graph: &'a Graph, epoch: u64, text: &str, composite: &'a str) -> Catalog<'a> {
+    let (label_count, type_count, key_count) = graph.token_counts();
+    let labels = (0..label_count).map(|id| LabelId(id as u16)).map(|id| (&**graph.label_name(id), id));
+    let types =
+        (0..type_count).map(|id| TypeId(id as u16)).map(|id| (&**graph.relationship_type_name(id), id));
+    let keys = (0..key_count).map(|id| &**graph.property_key_name(KeyId(id)));
+    let mut names = labels.clone().map(|one| one.0).chain(types.clone().map(|one| one.0)).chain(keys.clone());
+    let has_few_names =
+        names.try_fold(NAMES_BYTES_MAX, |left, name| left.checked_sub(name_bytes(name))).is_some();
+    let words = Words::of(text, !has_few_names || graph.indexes().nth(INDEXES_TOLD_MIN).is_some());
+    let is_told = |name: &str| has_few_names || (name.len() <= text.len() && words.may_have(name));
+    Catalog {
         epoch,
         nodes: graph.node_count(),
         relationships: graph.relationship_count(),
-        labels: labels.collect(),
-        types: types.collect(),
-        keys: (0..keys).map(|id| graph.property_key_name(KeyId(id)).as_ref()).collect(),
-        patterns,
+        labels: labels.filter(|one| is_told(one.0)).map(|(name, id)| (name, graph.label_count(id))).collect(),
+        types: types.filter(|one| is_told(one.0)).map(|(name, id)| (name, graph.type_count(id))).collect(),
+        keys: keys.filter(|name| is_told(name)).collect(),
+        patterns: patterns(graph, label_count, type_count, &words),
         composite,
         indexes: graph
             .indexes()
@@ -73,8 +91,7 @@ pub fn encode(
             .filter(|(_, (_, label))| words.may_have(label))
             .map(|(index, about)| describe_index(graph, index, about))
             .collect(),
-    };
-    rmp_serde::to_vec_named(&catalog)
+    }
 }
 
 /// Returns, by label and by relationship type, how many relationships start at nodes with the label, and how
@@ -86,7 +103,7 @@ fn patterns<'a>(
     words: &Words<'_>,
 ) -> BTreeMap<&'a str, BTreeMap<&'a str, (u64, u64)>> {
     let mut found = BTreeMap::new();
-    if labels.saturating_mul(types) > PATTERNS_MAX {
+    if labels.saturating_mul(types.max(1)) > PATTERNS_MAX {
         return found;
     }
     let all: Vec<_> = (0..types).map(|id| TypeId(id as u16)).collect();
@@ -166,13 +183,12 @@ pub fn plan_epoch(graph: &Graph) -> u64 {
 struct Words<'a>(Option<HashSet<&'a str>>);
 
 impl<'a> Words<'a> {
-    /// Returns the words of `text`. For a graph with few indexes all are selected, because the planner keeps
+    /// Returns the words of `text`. Unless the schema is large, all are selected, because the planner keeps
     /// a catalog that does not change from one query to the next.
-    fn of(text: &'a str, graph: &Graph) -> Self {
+    fn of(text: &'a str, is_large: bool) -> Self {
         // Names that are written with escapes are not among the words.
         let is_plain = !text.contains("\\u");
-        let words = is_plain && graph.indexes().nth(INDEXES_TOLD_MIN).is_some();
-        Self(words.then(|| text.split(|c| !is_of_word(c)).collect()))
+        Self((is_plain && is_large).then(|| text.split(|c| !is_of_word(c)).collect()))
     }
 
     /// Returns true if the query may contain this name. Only the first word of the name is looked up, since

@@ -20,6 +20,8 @@ use samyama_replica::writer::{Bounds, WriterHandle};
 
 use crate::compile::plan_cache::PlanCache;
 use crate::compile::planner::Planner;
+use crate::limits::{RETAINED_BYTES_MAX, RETAINED_PARTS};
+use crate::memory::MemoryManager;
 
 /// The names and numbers that identify a database. [`Database`] explains them.
 pub struct DatabaseId<'a> {
@@ -65,14 +67,21 @@ impl Database {
         replica: Arc<ReplicaState>,
         planner: Planner,
         config: &Config,
+        memory: &MemoryManager,
     ) -> Arc<Self> {
+        let retained_bytes_max = (memory.bytes_max / RETAINED_PARTS).min(RETAINED_BYTES_MAX) as usize;
         let commits = Arc::new(CommitMetrics::default());
         let log = Arc::new(Measured::new(raft.clone(), Arc::clone(&commits)));
         let composite = if group == NO_GROUP { name } else { "" };
-        let plans = PlanCache::new(planner, config.limits.plan_cache_bytes_max, composite);
+        let plans = PlanCache::new(
+            planner,
+            config.limits.plan_cache_bytes_max.min((memory.bytes_max / RETAINED_PARTS) as usize),
+            composite,
+        );
         let bounds = Bounds {
             uncommitted_bytes_max: config.limits.uncommitted_bytes_max,
             entity_id_min: config.storage.entity_id_min,
+            retained_bytes_max,
             commit_timeout: Duration::from_millis(config.limits.commit_timeout_ms),
         };
         Arc::new(Self {

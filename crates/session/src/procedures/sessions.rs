@@ -84,10 +84,28 @@ fn terminate(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened 
     listed(context, |_| registry.terminate(ids, is_permitted))
 }
 
+fn has_entity(value: &Value) -> bool {
+    match value {
+        Value::List(items) => items.iter().any(has_entity),
+        Value::Map(map) => map.iter().any(|(_, item)| has_entity(item)),
+        other => matches!(
+            other,
+            Value::Node(_) | Value::Relationship(_) | Value::Path(_) | Value::VirtualRelationship(_)
+        ),
+    }
+}
+
 fn set_metadata(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let [Value::Map(more)] = arguments else {
         return Err(ExecError::type_error("InvalidArgumentValue", "tx.setMetaData takes a Map"));
     };
+    if has_entity(&arguments[0]) {
+        // Another session would look the id up in its own database.
+        return Err(ExecError::type_error(
+            "InvalidArgumentValue",
+            "Metadata cannot contain nodes, relationships or paths. Use elementId().",
+        ));
+    }
     session(context)?.transaction.add_metadata(more).map_err(as_error)?;
     rows(Vec::new())
 }

@@ -7,6 +7,7 @@
 //! If they are the same, the client notices nothing. If not, the client is told to run the transaction again.
 //! `samyama_replica::submit` decides when that happens.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -39,7 +40,9 @@ pub(super) struct RemoteTransaction {
 #[derive(Default)]
 pub(super) struct Transcript {
     /// The statements in the order in which the connection got them. The connection numbers them in the same way.
-    statements: Vec<ToldStatement>,
+    /// Once the transaction is too long to run again, only those with open results are kept.
+    statements: BTreeMap<usize, ToldStatement>,
+    count: usize,
     /// The size of the texts and parameters.
     bytes: usize,
 }
@@ -96,14 +99,22 @@ impl RemoteTransaction {
         sent.map_err(|error| error.into_failure(self.forward.node()))?;
         let parameters = admitted.parameters.iter().map(|(_, value)| value_bytes(value));
         self.transcript.bytes += admitted.query.len() + parameters.sum::<usize>();
-        self.transcript.statements.push(ToldStatement {
-            admitted,
-            started: pending.started,
-            seen: Seen::default(),
-            end: None,
-            final_summary: None,
-        });
-        Ok(self.transcript.statements.len() - 1)
+        if self.transcript.is_too_long() {
+            self.transcript.statements.retain(|_, told| told.end.is_none());
+        }
+        let number = self.transcript.count;
+        self.transcript.count += 1;
+        self.transcript.statements.insert(
+            number,
+            ToldStatement {
+                admitted,
+                started: pending.started,
+                seen: Seen::default(),
+                end: None,
+                final_summary: None,
+            },
+        );
+        Ok(number)
     }
 
     async fn pull<R: RecordSink>(
@@ -113,7 +124,7 @@ impl RemoteTransaction {
         discard: bool,
         records: &mut R,
     ) -> Result<PullReply, ForwardError> {
-        let Some(told) = self.transcript.statements.get_mut(statement) else {
+        let Some(told) = self.transcript.statements.get_mut(&statement) else {
             return Err(ForwardError::Lost("the statement is not known".into()));
         };
         let has = told.seen;
@@ -129,7 +140,7 @@ impl RemoteTransaction {
 
     /// Returns the number of rows of a statement that the client has received.
     pub fn sent(&self, statement: usize) -> u64 {
-        self.transcript.statements.get(statement).map_or(0, |told| told.seen.count)
+        self.transcript.statements.get(&statement).map_or(0, |told| told.seen.count)
     }
 
     pub async fn rollback(mut self: Box<Self>) -> Option<ForwardConnection> {
@@ -140,7 +151,7 @@ impl RemoteTransaction {
 impl Transcript {
     /// Returns whether the transaction is too long to run again.
     pub fn is_too_long(&self) -> bool {
-        self.statements.len() > TRANSCRIPT_STATEMENTS_MAX || self.bytes > TRANSCRIPT_BYTES_MAX
+        self.count > TRANSCRIPT_STATEMENTS_MAX || self.bytes > TRANSCRIPT_BYTES_MAX
     }
 }
 
@@ -239,7 +250,7 @@ impl ClientSession {
         let again = async {
             let mut forward = self.open_forward(node, &open.settings.database).await?;
             forward.begin(&open.options)?;
-            for (number, told) in transcript.statements.iter_mut().enumerate() {
+            for (number, told) in transcript.statements.values_mut().enumerate() {
                 told.repeat(&mut forward, number).await?;
             }
             Ok::<_, ForwardError>(Moved::There(Box::new(forward)))
@@ -260,7 +271,7 @@ impl ClientSession {
         let writer = &open.settings.database.writer;
         let mut held = HeldTransaction::new(None, writer.clone());
         let mut results = Vec::with_capacity(transcript.statements.len());
-        for told in &transcript.statements {
+        for told in transcript.statements.values() {
             let statement = self.statement_of(&told.admitted, self.new_cancel_flag(), open.began_ns);
             let (statement, transaction) = (Arc::new(statement), held.take());
             let answer = match writer.run(JobKind::Step { statement, transaction }).await {

@@ -236,8 +236,12 @@ impl ClientSession {
         let Admitted { prepared, parameters, settings, security, .. } = admitted;
         let client = admitted.owned_key();
         let digest = if client.is_some() { digest(admitted) } else { 0 };
+        // A user who can change nothing needs no key, and must not fill the table of those who can.
+        let may_change =
+            || !security.is_on_system && security.rights.as_ref().is_none_or(|rights| rights.may_change());
         Statement {
-            takes_key: client.is_some() || settings.forward.is_some_and(|note| note.is_again),
+            takes_key: (client.is_some() && may_change())
+                || settings.forward.is_some_and(|note| note.is_again),
             keys: TransactionKeys { forward: settings.forward.map(|note| note.key), client },
             digest,
             program: Program::Cached(Arc::<Prepared>::clone(prepared)),

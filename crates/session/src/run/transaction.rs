@@ -40,7 +40,7 @@ pub struct ExplicitTransaction {
     /// Whether a command about users or databases has been admitted.
     pub changes_system: bool,
     _permit: Permit,
-    /// The memory of its options, and of its changes on this node.
+    /// The memory of its options, and of its changes and reads on this node.
     _charge: Charge,
     changes_charge: Option<Charge>,
 }
@@ -351,7 +351,7 @@ fn stepped(
     answer: Answer,
 ) -> Result<ResultState, Failure> {
     let Answer { outcome, index, leader, transaction, .. } = answer;
-    let bytes = transaction.as_ref().map_or(0, |transaction| transaction.changes_bytes);
+    let bytes = transaction.as_ref().map_or(0, |transaction| transaction.memory_bytes());
     let held = HeldTransaction::new(transaction, open.settings.database.writer.clone());
     let result = outcome.map_err(|error| of_execution(&error, pending.admitted.settings.client_timeout))?;
     open.changes_charge = None;

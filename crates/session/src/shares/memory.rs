@@ -90,7 +90,12 @@ impl TenantMemory {
             Some(_) => Some(self.shares.compilations.acquire(&self.tenant).await),
             None => None,
         };
-        Ok((permit, (bytes > COMPILE_BYTES_FREE).then(|| self.reserve(bytes)).transpose()?))
+        Ok((permit, self.reserve_if_large(bytes)?))
+    }
+
+    /// Reserves further memory for a compilation, as [`TenantMemory::reserve_compilation`] does.
+    pub fn reserve_if_large(self: &Arc<Self>, bytes: usize) -> Result<Option<Reservation>, ExecError> {
+        (bytes > COMPILE_BYTES_FREE).then(|| self.reserve(bytes)).transpose()
     }
 
     fn reserve(self: &Arc<Self>, bytes: usize) -> Result<Reservation, ExecError> {

@@ -161,7 +161,12 @@ impl Bench {
     }
 
     async fn with_uncommitted_max(nodes: u64, uncommitted_bytes_max: usize) -> Self {
-        let bounds = Bounds { uncommitted_bytes_max, entity_id_min: 0, commit_timeout: COMMIT_TIMEOUT };
+        let bounds = Bounds {
+            uncommitted_bytes_max,
+            entity_id_min: 0,
+            retained_bytes_max: 64 << 20,
+            commit_timeout: COMMIT_TIMEOUT,
+        };
         let replica = ReplicaState::new();
         let machine = Machine::new(Arc::clone(&replica), true);
         let state = LogState {

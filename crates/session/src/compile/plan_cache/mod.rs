@@ -27,6 +27,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use parking_lot::Mutex;
 use rustc_hash::FxBuildHasher;
 use samyama_base::shards::Sharded;
+use samyama_exec::expression::value_bytes;
 use samyama_exec::{NamePiece, Notification, Parameters, Plan};
 use samyama_graph::{Graph, Map, Value, simple_type};
 use samyama_replica::engine::CachedPlan;
@@ -37,10 +38,13 @@ use super::catalog;
 use super::frontend::{CompileError, CompileRequest};
 use super::planner::Planner;
 use crate::limits::{
-    COMPILE_BYTES_PER_BYTE, COMPILE_BYTES_PER_TOKEN, THREAD_PLAN_KEY_BYTES_MAX, THREAD_PLANS_MAX,
-    THREAD_PLANS_QUESTIONS,
+    COMPILE_BYTES_PER_BYTE, COMPILE_BYTES_PER_TOKEN, PLAN_BYTES_FREE, THREAD_PLAN_KEY_BYTES_MAX,
+    THREAD_PLANS_MAX, THREAD_PLANS_QUESTIONS,
 };
 use crate::shares::memory::TenantMemory;
+
+/// A decoded plan takes several times as much memory as its document, and both are kept.
+const PLAN_BYTES_PER_BYTE: usize = 7;
 
 /// A plan, with what one text adds to it. It is passed on in one `Arc`, because everybody who runs it counts
 /// a reference.
@@ -56,6 +60,8 @@ pub struct Prepared {
     /// The plan's warnings, with their positions in this text.
     pub notifications: Arc<[Notification]>,
     pub source: PlanSource,
+    /// About how much memory all of this keeps.
+    pub memory_bytes: usize,
     /// Whether the last run took too long for a serving thread. The next one then begins on the pool.
     pub was_long: Arc<AtomicBool>,
 }
@@ -237,7 +243,10 @@ impl PlanCache {
         self.metrics.hits_raw.add(1);
         // If there is no room for a copy, the thread uses the shared plan. To decode the plan for each run
         // would cost more than it saves.
-        if key.len() > THREAD_PLAN_KEY_BYTES_MAX || own.plans.len() >= THREAD_PLANS_MAX {
+        if key.len() > THREAD_PLAN_KEY_BYTES_MAX
+            || shared.memory_bytes > PLAN_BYTES_FREE
+            || own.plans.len() >= THREAD_PLANS_MAX
+        {
             return Some(shared);
         }
         let prepared = Arc::new(shared.apart());
@@ -280,8 +289,7 @@ impl PlanCache {
             }
             None => None,
         };
-        let user = payer.and_then(|payer| payer.limited_user()).cloned();
-        self.compile_once(key, stripped_key, text, parameters, graph, epoch, stripped, user).await
+        self.compile_once(key, stripped_key, text, parameters, graph, epoch, stripped, payer).await
     }
 
     /// Compiles a text, or waits for the compilation of the same text that is under way.
@@ -295,16 +303,15 @@ impl PlanCache {
         graph: &Graph,
         epoch: u64,
         stripped: strip::Stripped,
-        user: Option<Arc<str>>,
+        payer: Option<&Arc<TenantMemory>>,
     ) -> Result<Arc<Prepared>, CompileError> {
         let flight = Arc::clone(self.in_flight.lock().entry(key.as_str().into()).or_default());
         let _landing = InFlightGuard { cache: self, key: &key };
         let result = flight
             .get_or_init(|| async {
-                let (plan, document) = self.compile(text, &stripped, parameters, graph, epoch, user).await?;
+                let (plan, document) = self.compile(text, &stripped, parameters, graph, epoch, payer).await?;
                 let places = notifications::places(plan.notifications(), &stripped.tokens);
-                // The decoded plan takes several times as much memory as its document, and both are kept.
-                let bytes = document.len() * 7;
+                let bytes = document.len() * PLAN_BYTES_PER_BYTE;
                 let shared = SharedPlan { plan, document, places, was_long: Arc::default() };
                 let prepared = Arc::new(assemble(&shared, text, &stripped, PlanSource::Compiled));
                 if shared.plan.cacheable() {
@@ -328,15 +335,17 @@ impl PlanCache {
         parameters: &Map,
         graph: &Graph,
         epoch: u64,
-        user: Option<Arc<str>>,
+        payer: Option<&Arc<TenantMemory>>,
     ) -> Result<(Arc<Plan>, Arc<[u8]>), CompileError> {
         let started = std::time::Instant::now();
         let procedures = Arc::clone(&self.procedures.lock());
-        let catalog = catalog::encode(graph, epoch, text, &self.composite)
-            .map_err(|error| CompileError::internal(error.to_string()))?;
+        let catalog = catalog::for_query(graph, epoch, text, &self.composite);
+        let reserved = payer.map(|payer| payer.reserve_if_large(catalog.memory_bytes())).transpose();
+        let _reserved = reserved.map_err(|error| CompileError::of_limit(&error))?;
+        let catalog = catalog.encode().map_err(|error| CompileError::internal(error.to_string()))?;
         let request = CompileRequest {
             text: Arc::clone(text),
-            user,
+            user: payer.and_then(|payer| payer.limited_user()).cloned(),
             literals: stripped.spans.clone(),
             parameter_types: parameters
                 .iter()
@@ -355,7 +364,7 @@ impl PlanCache {
     }
 
     fn remember_raw(&self, key: String, prepared: &Prepared) {
-        let bytes = key.len() + 64 + prepared.literals.len() * 48;
+        let bytes = key.len() + prepared.memory_bytes;
         let prepared = Prepared { source: PlanSource::Cached, ..prepared.clone() };
         self.raw.lock().insert(key.into(), Arc::new(prepared), bytes);
     }
@@ -411,8 +420,11 @@ fn type_class(value: &Value) -> &'static str {
 fn assemble(shared: &SharedPlan, text: &str, stripped: &strip::Stripped, source: PlanSource) -> Prepared {
     let (plan, document) = (Arc::clone(&shared.plan), Arc::clone(&shared.document));
     let notifications = notifications::placed(plan.notifications(), &shared.places, text, &stripped.tokens);
-    let fields = plan.columns().iter().map(|pieces| column_name(pieces, text, stripped)).collect();
+    let fields: Arc<[Arc<str>]> =
+        plan.columns().iter().map(|pieces| column_name(pieces, text, stripped)).collect();
+    let of_text = stripped.values.iter().map(value_bytes).chain(fields.iter().map(|name| name.len()));
     Prepared {
+        memory_bytes: size_of::<Prepared>() + document.len() * PLAN_BYTES_PER_BYTE + of_text.sum::<usize>(),
         plan,
         document,
         fields,

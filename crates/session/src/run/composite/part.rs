@@ -8,7 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use samyama_api::{Failure, PullReply, RecordSink, Session, TransactionOptions};
 use samyama_bolt::client::RecordReader;
-use samyama_exec::expression::value_bytes;
+use samyama_exec::expression::{map_bytes, value_bytes};
 use samyama_exec::{Counters, ExecError, GraphRows, WaitLimits};
 use samyama_graph::entity_records::Entities;
 use samyama_graph::{Digest, Map, Value};
@@ -22,7 +22,7 @@ use crate::forward::Seen;
 use crate::forward::zones::BundledZones;
 use crate::limits::{GRAPH_PULL_ROWS, TRANSCRIPT_BYTES_MAX, TRANSCRIPT_STATEMENTS_MAX};
 use crate::run::summary::counters_of;
-use crate::shares::memory::{TenantMemory, Unsent};
+use crate::shares::memory::{Charge, TenantMemory, Unsent};
 
 /// How often a thread that waits for rows looks whether its statement is to end.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -34,12 +34,19 @@ pub(super) struct PartQuery {
     pub writes: bool,
 }
 
+impl PartQuery {
+    fn memory_bytes(&self) -> usize {
+        size_of::<PartResult>() + self.text.len() + map_bytes(&self.parameters)
+    }
+}
+
 /// What was read in a part, so that it can be read again.
 struct PartResult {
     text: Arc<str>,
     parameters: Arc<Map>,
     seen: Seen,
     is_over: bool,
+    _charge: Charge,
 }
 
 enum Command {
@@ -47,6 +54,8 @@ enum Command {
         number: u64,
         asked: PartQuery,
         answer: PartReply,
+        /// Whether it belongs into the transcript.
+        is_kept: bool,
     },
     Pull(u64),
     Abandon(u64),
@@ -117,11 +126,11 @@ impl Part {
         let number = self.next;
         self.next += 1;
         if !asked.writes {
-            let parameters = asked.parameters.iter().map(|(_, value)| value_bytes(value));
-            self.asked_bytes += asked.text.len() + parameters.sum::<usize>();
+            self.asked_bytes += asked.memory_bytes();
         }
+        let is_kept = !asked.writes && !self.has_read_too_much();
         // If the task is gone, the rows say so.
-        drop(self.commands.send(Command::Run { number, asked, answer }));
+        drop(self.commands.send(Command::Run { number, asked, answer, is_kept }));
         let (commands, runtime) = (self.commands.clone(), Handle::current());
         Box::new(PartRows { number, commands, pieces, runtime, is_over: false })
     }
@@ -270,7 +279,9 @@ impl PartServer {
         self.failure = self.begin(options, earlier).await.err();
         while let Some(command) = commands.recv().await {
             match command {
-                Command::Run { number, asked, answer } => self.run(number, asked, answer).await,
+                Command::Run { number, asked, answer, is_kept } => {
+                    self.run(number, asked, answer, is_kept).await
+                }
                 Command::Pull(number) => self.pull(number).await,
                 Command::Abandon(number) => {
                     if let Some(open) = self.open.remove(&number) {
@@ -316,18 +327,22 @@ impl PartServer {
         Ok(())
     }
 
-    async fn run(&mut self, number: u64, asked: PartQuery, answer: PartReply) {
+    async fn run(&mut self, number: u64, asked: PartQuery, answer: PartReply, is_kept: bool) {
         if let Some(failure) = &self.failure {
             drop(answer.send(Err(failure.clone())));
             return;
         }
+        let charge = match is_kept.then(|| self.memory.charge(asked.memory_bytes())).transpose() {
+            Ok(charge) => charge,
+            Err(error) => return drop(answer.send(Err(failures::of_execution(&error, false)))),
+        };
         let PartQuery { text, parameters, writes } = asked;
         match self.place.run(Arc::clone(&text), Arc::clone(&parameters)).await {
             Err(failure) => drop(answer.send(Err(failure))),
             Ok(result) => {
                 let seen = Seen::default();
-                let told = (!writes).then(|| {
-                    self.transcript.push(PartResult { text, parameters, seen, is_over: false });
+                let told = charge.map(|_charge| {
+                    self.transcript.push(PartResult { text, parameters, seen, is_over: false, _charge });
                     self.transcript.len() - 1
                 });
                 self.open.insert(number, OpenResult { result, answer, writes, told, seen });

@@ -1,0 +1,111 @@
+"""What outlives a statement is charged to its tenant, or has a limit that fits a small node."""
+
+from collections.abc import Iterator
+from contextlib import ExitStack
+
+import pytest
+from tests.cluster.security.tenants import administer, connect, create_user, secured
+
+from samyama.testing import Node
+from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt.connection import RUN
+
+pytestmark = pytest.mark.cluster
+
+LIMIT_BYTES = 400 << 20
+LARGE = {"text": "x" * 500_000}
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
+    limits, shares = {"memory_bytes_max": LIMIT_BYTES}, {"percent_by_user": {"small": 3}}
+    with secured(1, tmp_path_factory.mktemp("retained"), limits=limits, shares=shares) as cluster:
+        create_user(node := cluster.nodes[0], "small", "reader")
+        administer(
+            node,
+            "CREATE INDEX FOR (n:Item) ON (n.key)",
+            "UNWIND range(1, 30000) AS i CREATE (:Item {key: i})",
+            "CREATE COMPOSITE DATABASE whole",
+            "CREATE ALIAS whole.part FOR DATABASE neo4j",
+        )
+        yield node
+
+
+def use_keys(connection: BoltConnection, database: str) -> None:
+    for number in range(120):
+        connection.begin(db=database, tx_metadata={"samyama.idempotency_key": str(number)})
+        connection.run("RETURN $text", {"text": "x" * 60_000})
+        connection.commit()
+
+
+def test_keys_take_a_small_part_of_the_memory_and_readers_get_none(node: Node) -> None:
+    with connect(node, "small") as reader, connect(node) as writer:
+        use_keys(reader, "system")
+        use_keys(reader, "neo4j")
+        with pytest.raises(BoltFailure, match="idempotency keys"):
+            use_keys(writer, "neo4j")
+
+
+@pytest.mark.parametrize(
+    ("database", "query"),
+    [
+        ("whole", "USE whole.part RETURN size($text)"),
+        ("neo4j", "MATCH (n:Item {key: $text}) RETURN n"),
+        ("neo4j", "MATCH (n:Item) RETURN sum(n.key)"),
+    ],
+)
+def test_an_idle_transaction_is_charged_for_what_it_has_read(
+    node: Node, database: str, query: str
+) -> None:
+    def hold(count: int) -> None:
+        with ExitStack() as stack:
+            for _ in range(count):
+                (connection := stack.enter_context(connect(node, "small"))).begin(db=database)
+                connection.run(query, LARGE)
+
+    hold(1)
+    with pytest.raises(BoltFailure, match="3 % for the user"):
+        hold(40)
+
+
+def test_an_open_result_is_charged_for_its_plan(node: Node) -> None:
+    def hold(connection: BoltConnection) -> None:
+        connection.begin(mode="r")
+        for _ in range(300):
+            connection.send((RUN, f"WITH 1 AS a RETURN size([{'a+a,' * 500}a]) AS n", {}, {}))
+            connection.summary()
+
+    with connect(node, "small") as connection, pytest.raises(BoltFailure, match="3 % for the user"):
+        hold(connection)
+
+
+def test_an_idle_transaction_does_not_keep_all_later_values(node: Node) -> None:
+    with connect(node) as idle, connect(node) as busy:
+        idle.begin()
+        idle.run("CREATE (:Idle)")
+        for number in range(30):
+            busy.run(
+                "MATCH (n:Item {key: 1}) SET n.text = $text + $number", LARGE | {"number": number}
+            )
+        with pytest.raises(BoltFailure, match="Outdated"):
+            idle.commit()
+
+
+def test_the_plan_cache_takes_a_small_part_of_the_memory(node: Node) -> None:
+    administer(node, *(f"RETURN size('{number}{'x' * 100_000}') AS n" for number in range(100)))
+    assert node.metrics()["samyama_plan_cache_bytes"] < LIMIT_BYTES / 64
+
+
+def test_a_compilation_gets_only_the_names_that_its_text_can_mean(node: Node) -> None:
+    administer(node, f"UNWIND range(1, 200) AS i CREATE (:$('{'x' * 16_000}' + i))")
+    with connect(node, "small") as connection:
+        reply = connection.run("MATCH (n:Item) WHERE n.key < 3 RETURN count(n)")
+        assert (reply.value, "UnknownLabel" in str(reply.summary)) == (2, False)
+        # With an escape, a long text can mean any name.
+        with pytest.raises(BoltFailure, match="3 % for the user"):
+            connection.run(f"MATCH (n:`\\u0078{'x' * 16_100}`) RETURN n")
+
+
+def test_metadata_has_no_nodes(node: Node) -> None:
+    with pytest.raises(BoltFailure, match="Metadata cannot contain nodes"):
+        administer(node, "MATCH (n:Item {key: 2}) CALL tx.setMetaData({a: [n]}) RETURN 1")
