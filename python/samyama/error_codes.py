@@ -364,7 +364,7 @@ ERROR_CODES = (
     ErrorCode(
         "DatabaseError.Statement.ExecutionFailed",
         "50N00 50N42",
-        "A bug: the executor met a state that it should not. Or all ids are used, of which a database has four thousand million. Or `IN TRANSACTIONS` was ended after some batches were committed. The message says which.",
+        "A bug: the executor met a state that it should not. Or all ids are used, of which a database has 2^52. Or `IN TRANSACTIONS` was ended after some batches were committed. The message says which.",
         "Report it, with the query and the node's log.",
     ),
     ErrorCode(

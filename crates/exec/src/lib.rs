@@ -32,7 +32,7 @@ pub use execution::{Execution, Finished};
 pub use interface::procedure;
 pub use interface::resources::{
     CompiledText, Constituents, FileSource, GraphQuery, GraphRows, Growth, InnerOutcome, InnerTransactions,
-    QueryCompiler, Resources, Scheduler, SharedMemory, SpareCores, SpillFile, SpillSpace,
+    QueryCompiler, Reservation, Resources, Scheduler, SharedMemory, SpareCores, SpillFile, SpillSpace,
 };
 pub use interface::security::{Authorization, ExternalUser, SecurityContext};
 pub use interface::waits::{CompletedWaits, Downloads};

@@ -22,9 +22,10 @@ const LOOPS: &str = "WITH $node AS node MATCH (node)-[loop]->(node) RETURN loop"
 const MOVE_RELATIONSHIPS: &str = "
     UNWIND $others AS other MATCH (other)-[old]-()
     WITH DISTINCT old ORDER BY id(old)
-    WITH old, CASE WHEN startNode(old) IN $others THEN $node ELSE startNode(old) END AS start,
+    WITH old, type(old) AS type, properties(old) AS properties,
+      CASE WHEN startNode(old) IN $others THEN $node ELSE startNode(old) END AS start,
       CASE WHEN endNode(old) IN $others THEN $node ELSE endNode(old) END AS end
-    CREATE (start)-[new:$(type(old))]->(end) SET new = properties(old) DELETE old";
+    DELETE old CREATE (start)-[new:$(type)]->(end) SET new = properties";
 const LABELS: &str = "UNWIND $others AS other UNWIND labels(other) AS label RETURN DISTINCT label";
 const PARALLEL_RELATIONSHIPS: &str = "
     WITH $node AS node MATCH (node)-[one]-() WHERE NOT one IN $loops

@@ -8,7 +8,7 @@
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, checked, put_checksum};
-use samyama_graph::Effect;
+use samyama_graph::{Effect, Value};
 use samyama_raft::{Leadership, LogIndex};
 
 use crate::keys::Keyed;
@@ -76,6 +76,29 @@ fn damaged(what: &str) -> EntryError {
 /// Returns the CRC32C at the end of a payload.
 pub fn checksum_of(payload: &[u8]) -> u32 {
     payload.last_chunk::<CRC_BYTES>().and_then(|crc| (&crc[..]).take_u32().ok()).unwrap_or(0)
+}
+
+/// Estimates the memory for encoding the strings and lists of effects, first as one body and then as parts. That can be far more than the
+/// effects take, because many of them can share one value. Deletions count nothing, so that a full node accepts them.
+pub(crate) fn encoding_bytes(effects: &[Effect]) -> usize {
+    fn of_value(value: &Value) -> usize {
+        match value {
+            Value::String(text) => text.len(),
+            Value::Bytes(bytes) => bytes.len(),
+            Value::List(items) => items.iter().map(|item| size_of::<u64>() + of_value(item)).sum(),
+            _ => 0,
+        }
+    }
+    let of_effect = |effect: &Effect| match effect {
+        Effect::CreateNode { properties, .. } | Effect::CreateRelationship { properties, .. } => {
+            properties.iter().map(|(_, value)| of_value(value)).sum()
+        }
+        Effect::SetNodeProperty { value, .. } | Effect::SetRelationshipProperty { value, .. } => {
+            of_value(value)
+        }
+        _ => 0,
+    };
+    2 * effects.iter().map(of_effect).sum::<usize>()
 }
 
 /// An entry to which transactions are still appended.

@@ -121,3 +121,6 @@ pub const INLINE_READ_BUDGET: Duration = Duration::from_millis(1);
 
 /// The largest number of effects in one explicit transaction.
 pub const TRANSACTION_EFFECTS_MAX: usize = 4_000_000;
+
+/// A write reserves no memory for rows up to this size, so that short ones write no shared counter.
+pub const WRITE_ROWS_BYTES_FREE: usize = 8 * 1024;

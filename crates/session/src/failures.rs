@@ -193,6 +193,16 @@ pub fn rows_lost(sent: u64) -> Failure {
     )
 }
 
+/// Returns the failure for a forwarded write whose answer does not fit into the memory of this node.
+pub fn rows_too_large() -> Failure {
+    Failure::new(
+        COMMIT_FAILED,
+        "08007",
+        "This node has no memory left for the answer of the leader. The statement is probably committed: check that \
+         before you run it again. Return smaller rows, or connect with neo4j:// so that writes go to the leader.",
+    )
+}
+
 /// Returns the failure for a write that was committed before it was interrupted.
 pub fn terminated_after_commit() -> Failure {
     let message = "The statement was ended while its rows were sent. What it changed is committed: do not run it again.";

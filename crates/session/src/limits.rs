@@ -37,6 +37,9 @@ pub const BOOKMARK_DATABASES_MAX: usize = 256;
 /// The number of rows that a graph of a composite database sends at a time.
 pub const GRAPH_PULL_ROWS: u64 = 1_000;
 
+/// No memory is reserved for the values that a query for such a graph imports, up to this size.
+pub const GRAPH_IMPORT_BYTES_FREE: usize = 8 * 1024;
+
 /// The largest number of threads that wait until their clients read on. They use no core, but each keeps a
 /// stack.
 pub const STREAMS_WAITING_MAX: usize = 1_024;
@@ -106,3 +109,6 @@ pub const OPEN_STATEMENT_BYTES: usize = 2 * 1024;
 
 /// An auto-commit statement is not charged for a plan up to this size.
 pub const PLAN_BYTES_FREE: usize = 32 * 1024;
+
+/// Rows that are ready are only charged up to this size. The memory of larger ones is reserved.
+pub const READY_ROWS_BYTES_FREE: usize = 64 * 1024;

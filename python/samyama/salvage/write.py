@@ -11,6 +11,7 @@ from typing import BinaryIO
 
 from samyama._directory import create_private, make_private_directory
 from samyama.inspect import Entry, Identity, Kind, Leader, LogId, crc32c
+from samyama.inspect.entry import VERSION as ENTRY_VERSION
 from samyama.inspect.entry import Member
 from samyama.inspect.identity import IDENTITY_VERSION
 from samyama.inspect.log import HEADER_BYTES
@@ -89,7 +90,17 @@ def sole_voter(member: Member) -> bytes:
 def proposal(id: LogId, number: int, effects: list[bytes]) -> bytes:
     """Return the payload of the entry ``id``, with one transaction."""
     body = struct.pack("<3I", len(effects), sum(map(len, effects)), 0) + b"".join(effects)
-    fields = (3, id.leader.term, id.leader.node, id.index - 1, number, 1, len(body), 0, 1)
+    fields = (
+        ENTRY_VERSION,
+        id.leader.term,
+        id.leader.node,
+        id.index - 1,
+        number,
+        1,
+        len(body),
+        0,
+        1,
+    )
     return _with_checksum(b"SMYE" + struct.pack("<B3x4Q4I", *fields) + body)
 
 

@@ -2,17 +2,21 @@
 
 from collections.abc import Iterator
 from contextlib import ExitStack
+from pathlib import Path
 
 import pytest
-from tests.cluster.security.tenants import administer, connect, create_user, secured
+from tests.cluster.security.tenants import PASSWORD, administer, connect, create_user, secured
+from tests.cluster.steady import STEADY
 
-from samyama.testing import Node
+from samyama.bench.bulk import memory_bytes
+from samyama.testing import Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import RUN
 
 pytestmark = pytest.mark.cluster
 
 LIMIT_BYTES = 400 << 20
+SHARE_IS_USED = "MemoryPoolOutOfMemoryError.*3 % for the user"
 LARGE = {"text": "x" * 500_000}
 
 
@@ -64,8 +68,8 @@ def test_an_idle_transaction_is_charged_for_what_it_has_read(
                 connection.run(query, LARGE)
 
     hold(1)
-    with pytest.raises(BoltFailure, match="3 % for the user"):
-        hold(40)
+    with pytest.raises(BoltFailure, match=SHARE_IS_USED):
+        hold(25)
 
 
 def test_an_open_result_is_charged_for_its_plan(node: Node) -> None:
@@ -75,7 +79,7 @@ def test_an_open_result_is_charged_for_its_plan(node: Node) -> None:
             connection.send((RUN, f"WITH 1 AS a RETURN size([{'a+a,' * 500}a]) AS n", {}, {}))
             connection.summary()
 
-    with connect(node, "small") as connection, pytest.raises(BoltFailure, match="3 % for the user"):
+    with connect(node, "small") as connection, pytest.raises(BoltFailure, match=SHARE_IS_USED):
         hold(connection)
 
 
@@ -102,10 +106,69 @@ def test_a_compilation_gets_only_the_names_that_its_text_can_mean(node: Node) ->
         reply = connection.run("MATCH (n:Item) WHERE n.key < 3 RETURN count(n)")
         assert (reply.value, "UnknownLabel" in str(reply.summary)) == (2, False)
         # With an escape, a long text can mean any name.
-        with pytest.raises(BoltFailure, match="3 % for the user"):
+        with pytest.raises(BoltFailure, match=SHARE_IS_USED):
             connection.run(f"MATCH (n:`\\u0078{'x' * 16_100}`) RETURN n")
+
+
+@pytest.mark.parametrize(
+    ("database", "query"),
+    [
+        ("whole", "USE whole.part UNWIND range(1, 1000) AS i RETURN $text + i"),
+        (
+            "whole",
+            "UNWIND range(1, 32) AS i WITH $text AS t"
+            " CALL (t) { USE whole.part CALL apoc.util.sleep(5000) RETURN t AS u } FINISH",
+        ),
+        (
+            "neo4j",
+            "UNWIND range(1, 1000) AS i WITH $text + i AS t CALL (t) { RETURN size(t) AS n } IN TRANSACTIONS FINISH",
+        ),
+    ],
+)
+def test_rows_are_charged_while_they_are_collected(node: Node, database: str, query: str) -> None:
+    with connect(node, "small") as connection, pytest.raises(BoltFailure, match=SHARE_IS_USED):
+        connection.run(query, LARGE, db=database)
+    assert memory_bytes(node.pid, "VmHWM") < LIMIT_BYTES
+
+
+def test_a_shared_value_counts_each_time_that_it_is_written_to_the_log(node: Node) -> None:
+    query = "WITH [$text + 0, $text + 1] AS l MATCH (n:Item {key: 3}) UNWIND range(1, $count) AS i SET n.t = l[i % 2]"
+    with connect(node) as connection:
+        with pytest.raises(BoltFailure, match="MemoryPoolOutOfMemoryError"):
+            connection.run(query, LARGE | {"count": 400})
+        connection.begin()
+        for _ in range(10):
+            connection.run(query, LARGE | {"count": 40})
+        with pytest.raises(BoltFailure, match="MemoryPoolOutOfMemoryError"):
+            connection.commit()
+        assert connection.run("MATCH (n:Item {key: 3}) RETURN n.t").value is None
 
 
 def test_metadata_has_no_nodes(node: Node) -> None:
     with pytest.raises(BoltFailure, match="Metadata cannot contain nodes"):
         administer(node, "MATCH (n:Item {key: 2}) CALL tx.setMetaData({a: [n]}) RETURN 1")
+
+
+def test_a_follower_pays_for_the_rows_that_it_passes_on(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)
+    limits, shares = {"memory_bytes_max": LIMIT_BYTES}, {"percent_by_user": {"small": 5}}
+    query = "CREATE (:Written) RETURN [i IN range(1, $copies) | $text]"
+    with (
+        secured(3, tmp_path, limits=limits, shares=shares, **STEADY) as cluster,
+        ExitStack() as stack,
+    ):
+        create_user(follower := cluster.followers()[0], "small", "publisher")
+        small = stack.enter_context(connect(follower, "small"))
+        with pytest.raises(BoltFailure, match=r"TransactionCommitFailed.*probably committed"):
+            small.run(query, LARGE | {"copies": 14})
+        assert small.run("MATCH (n:Written) RETURN count(n)").value == 1
+        # Each of these transactions keeps a connection to the leader.
+        for _ in range(8):
+            (connection := stack.enter_context(connect(follower))).begin()
+            connection.run(query, LARGE | {"copies": 30})
+        wait_until(
+            "free buffers",
+            lambda: follower.metrics()["samyama_memory_used_bytes"] < LIMIT_BYTES / 2,
+        )

@@ -334,3 +334,13 @@ def test_a_member_that_is_cut_off_is_named_and_refuses_users(
         with pytest.raises(BoltFailure, match="Unauthorized"):
             connect(cut, "ada")
         assert administer(cut, "MATCH (n) RETURN count(n)", db="alone").value == 0
+
+
+def test_suspending_a_user_ends_what_others_do_in_that_name(cluster: Cluster) -> None:
+    create_user(cluster.nodes[0], "ada", "admin")
+    with connect(cluster.leader()) as connection:
+        connection.begin(imp_user="ada")
+        connection.run("CREATE (:Impersonated)")
+        remove(cluster, "suspend")
+        with pytest.raises(BoltFailure, match="Outdated"):
+            connection.commit()

@@ -18,7 +18,7 @@ use tokio::net::TcpStream;
 use crate::chunk::{Dechunker, begin_message, end_message};
 use crate::failure::read_failure;
 use crate::handshake;
-use crate::limits::{ANSWER_BYTES_MAX, RESULT_NESTING_DEPTH_MAX};
+use crate::limits::{ANSWER_BYTES_MAX, IDLE_BUFFER_BYTES, RESULT_NESTING_DEPTH_MAX};
 use crate::message::{FORWARD, Summary, tag, write_options, write_request_run};
 use crate::packstream::{DecodeError, Decoder, EncodeError, Encoder, Interner, UtcOnly, Zones};
 use crate::version::{Dialect, Version};
@@ -35,6 +35,8 @@ pub enum ClientError {
     Encode(#[from] EncodeError),
     #[error("{0}")]
     Protocol(String),
+    #[error("no memory is left for the server's answer")]
+    NoMemory,
     /// The server has refused the greeting, for example because the password is wrong.
     #[error("{}: {}", .0.code, .0.message)]
     Refused(Failure),
@@ -253,18 +255,32 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     pub async fn flush(&mut self) -> io::Result<()> {
         self.stream.write_all(&self.out).await?;
         self.out.clear();
+        self.out.shrink_to(IDLE_BUFFER_BYTES);
         self.stream.flush().await
     }
 
     /// Waits for the next answer.
     pub async fn response(&mut self) -> Result<Response<'_>, ClientError> {
+        self.response_within(|_| true).await
+    }
+
+    /// Waits for the next answer. Before each read, `may_hold` is asked with the number of bytes that have arrived of it.
+    pub async fn response_within(
+        &mut self,
+        mut may_hold: impl FnMut(usize) -> bool,
+    ) -> Result<Response<'_>, ClientError> {
+        self.current.clear();
+        self.current.shrink_to(IDLE_BUFFER_BYTES);
         loop {
             if let Some(message) = self.dechunker.next_message(ANSWER_BYTES_MAX).map_err(|_| too_long())? {
                 // The message is copied, because the borrow checker does not allow a borrow from inside the
                 // loop to be returned.
-                self.current.clear();
                 self.current.extend_from_slice(message);
+                self.dechunker.shrink(IDLE_BUFFER_BYTES);
                 break;
+            }
+            if !may_hold(self.dechunker.pending_bytes()) {
+                return Err(ClientError::NoMemory);
             }
             if self.read().await? == 0 {
                 return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());

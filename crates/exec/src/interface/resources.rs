@@ -109,6 +109,8 @@ pub struct GraphQuery {
     /// The name of the graph or, with `by_element_id`, the element id of something in it.
     pub graph: Arc<str>,
     pub by_element_id: bool,
+    /// The memory of the parameters that were copied for this query alone. Nobody is charged for it yet.
+    pub copied_bytes: usize,
     pub text: Arc<str>,
     pub parameters: Arc<Map>,
     /// Whether the statement changes the graph.
@@ -172,6 +174,26 @@ pub struct Growth<'g> {
     pub statement_bytes: usize,
     /// What its next change adds.
     pub next_bytes: usize,
+}
+
+/// Shared memory that is taken before it is used. Dropping it gives the memory back.
+pub struct Reservation {
+    memory: Arc<dyn SharedMemory>,
+    bytes: usize,
+}
+
+impl Reservation {
+    /// # Errors
+    /// That much is not left.
+    pub fn new(memory: Arc<dyn SharedMemory>, bytes: usize) -> Result<Self, ExecError> {
+        if memory.take(bytes) { Ok(Self { memory, bytes }) } else { Err(memory.refusal()) }
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.memory.give_back(self.bytes);
+    }
 }
 
 /// The memory that all statements of a process share. The server implements it.

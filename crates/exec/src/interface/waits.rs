@@ -19,6 +19,8 @@ use crate::ExecError;
 
 /// The number of plans that one statement keeps. A statement that needs more can only run on the pool.
 const PLANS_MAX: usize = 1_024;
+/// The same holds once their texts have this size together. A plan takes many times the size of its text.
+const PLAN_TEXTS_BYTES_MAX: usize = 64 << 10;
 
 /// The bodies of web addresses by URL, in files without names.
 pub type Downloads = Mutex<BTreeMap<String, Arc<File>>>;
@@ -80,7 +82,9 @@ impl CompletedWaits {
         // The values may be large, and are not kept.
         compiled.parameters.named = Arc::default();
         let mut plans = self.plans.lock();
-        if plans.len() < PLANS_MAX {
+        if plans.len() < PLANS_MAX
+            && plans.keys().map(|(text, _)| text.len()).sum::<usize>() < PLAN_TEXTS_BYTES_MAX
+        {
             plans.entry(key).or_insert_with(|| compiled.clone());
         }
         compiled.parameters.named = Arc::clone(parameters);

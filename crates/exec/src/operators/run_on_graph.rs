@@ -33,13 +33,14 @@ impl GraphQueryTemplate {
             let what = "USE needs the name of a graph, or an element id, as a String";
             return Err(ExecError::type_error("InvalidArgumentType", what));
         };
-        let mut parameters = Arc::clone(&self.parameters);
+        let (mut parameters, mut copied_bytes) = (Arc::clone(&self.parameters), 0);
         for (name, value) in self.imports.iter().zip(&self.values) {
             let value = value.evaluate(row, context)?;
             if has_copies(&value) {
                 return Err(ExecError::import_of_entity(name.trim_start_matches('@'), &graph));
             }
-            context.memory.ensure(value_bytes(&value))?;
+            copied_bytes += value_bytes(&value);
+            context.memory.ensure(copied_bytes)?;
             untracked(|| Arc::make_mut(&mut parameters).insert(Arc::clone(name), export(&value)));
         }
         let Some(constituents) = &context.caller.resources.constituents else {
@@ -48,7 +49,14 @@ impl GraphQueryTemplate {
         let (text, by_element_id, writes) = (Arc::clone(&self.text), self.by_element_id, self.writes);
         // Another thread runs the statement and frees its parts.
         untracked(|| {
-            let query = GraphQuery { graph: Arc::from(&*graph), by_element_id, text, parameters, writes };
+            let query = GraphQuery {
+                graph: Arc::from(&*graph),
+                by_element_id,
+                copied_bytes,
+                text,
+                parameters,
+                writes,
+            };
             constituents.run(query, &context.wait_limits())
         })
     }

@@ -6,7 +6,7 @@
 use crate::store::column::PropertyColumn;
 use crate::store::id_set::IdSet;
 use crate::store::properties::{PropertyStore, position};
-use crate::store::slots::{SLOTS, place};
+use crate::store::slots::{SLOTS, item, place};
 use crate::value::borrowed::ValueRef;
 use crate::{Graph, KeyId, LabelId, NodeId, RelationshipId};
 
@@ -66,14 +66,14 @@ impl<'a> PropertyReader<'a> {
     /// Appends the values of these entities to `out`, up to the first one that is not an integer. This is faster
     /// than calling `get` for each.
     pub fn integers(&mut self, ids: &[u64], out: &mut Vec<i64>) {
-        self.numbers(ids, out, PropertyColumn::all_integers, |value| {
+        self.numbers(ids, out, PropertyColumn::integers, |value| {
             if let ValueRef::Integer(one) = value { Some(one) } else { None }
         });
     }
 
     /// Does the same as `integers` for floats.
     pub fn floats(&mut self, ids: &[u64], out: &mut Vec<f64>) {
-        self.numbers(ids, out, PropertyColumn::all_floats, |value| {
+        self.numbers(ids, out, PropertyColumn::floats, |value| {
             if let ValueRef::Float(one) = value { Some(one) } else { None }
         });
     }
@@ -82,7 +82,7 @@ impl<'a> PropertyReader<'a> {
         &mut self,
         mut ids: &[u64],
         out: &mut Vec<T>,
-        all_of: impl Fn(&'a PropertyColumn) -> Option<&'a [T; SLOTS]>,
+        all_of: impl Fn(&'a PropertyColumn) -> Option<(&'a [T], u64)>,
         number_of: impl Fn(ValueRef<'a>) -> Option<T>,
     ) {
         out.reserve(ids.len());
@@ -95,8 +95,11 @@ impl<'a> PropertyReader<'a> {
             if self.restricted.is_none() {
                 self.turn_to(page);
             }
-            if let Some(all) = self.column.and_then(&all_of) {
-                places.extend(same.iter().map(|id| &all[*id as usize % SLOTS]));
+            let slots = same.iter().map(|id| place(*id).1);
+            if let Some((all, present)) = self.column.and_then(&all_of)
+                && (present == u64::MAX || slots.clone().all(|slot| present >> slot & 1 == 1))
+            {
+                places.extend(slots.map(|slot| item::<SLOTS, T>(all, present, slot)));
                 continue;
             }
             out.extend(places.drain(..).copied());

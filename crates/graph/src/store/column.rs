@@ -80,22 +80,16 @@ impl PropertyColumn {
         }
     }
 
-    /// Returns the values by slot, if every slot has an integer.
+    /// Returns the array and its mask, if all values are integers.
     #[inline]
-    pub(crate) fn all_integers(&self) -> Option<&[i64; SLOTS]> {
-        match &self.values {
-            Values::Integers(all) if self.present == u64::MAX => all.first_chunk(),
-            _ => None,
-        }
+    pub(crate) fn integers(&self) -> Option<(&[i64], u64)> {
+        if let Values::Integers(all) = &self.values { Some((all, self.present)) } else { None }
     }
 
-    /// Returns the values by slot, if every slot has a float.
+    /// Returns the array and its mask, if all values are floats.
     #[inline]
-    pub(crate) fn all_floats(&self) -> Option<&[f64; SLOTS]> {
-        match &self.values {
-            Values::Floats(all) if self.present == u64::MAX => all.first_chunk(),
-            _ => None,
-        }
+    pub(crate) fn floats(&self) -> Option<(&[f64], u64)> {
+        if let Values::Floats(all) = &self.values { Some((all, self.present)) } else { None }
     }
 
     /// Adds or replaces a value, which must not be null.

@@ -12,15 +12,16 @@ use samyama_base::failpoints::{self, Place};
 use samyama_base::panics;
 use samyama_exec::{
     Access, Batch, Caller, CancelFlag, ClockAndSeed, CompletedWaits, Counters, ErrorKind, ExecError,
-    Execution, Limits, Parameters, Plan, PlanMode, ReadSet, Resources, SecurityContext,
+    Execution, Limits, Parameters, Plan, PlanMode, ReadSet, Reservation, Resources, SecurityContext,
 };
 use samyama_graph::{Draft, Effect, Graph, Value, View};
 
 use self::contained::error_unchanged;
 use self::cores::CORES;
+use crate::entry::encoding_bytes;
 use crate::host::{self, Host};
 use crate::keys::TransactionKeys;
-use crate::limits::INLINE_READ_BUDGET;
+use crate::limits::{ENTRY_BYTES_TARGET, INLINE_READ_BUDGET, WRITE_ROWS_BYTES_FREE};
 
 /// What a statement executes.
 pub enum Program {
@@ -148,6 +149,10 @@ pub enum RunOn {
 #[derive(Default)]
 pub struct WriteResult {
     pub rows: Vec<Batch>,
+    /// The memory for sending large rows. It is taken before the commit, because the rows cannot be refused afterwards.
+    pub rows_memory: Option<Reservation>,
+    /// The same for encoding large effects.
+    pub entry_memory: Option<Reservation>,
     /// The graph in which the nodes and relationships among the rows are looked up. Set only if there are
     /// any.
     pub entities: Option<View>,
@@ -231,6 +236,15 @@ fn execute_write(
             }
         }
         let finished = execution.finish();
+        let reserve = |bytes: usize, bytes_free: usize| {
+            let memory = statement.resources.memory.as_ref().filter(|_| bytes > bytes_free);
+            memory
+                .map(|memory| Reservation::new(Arc::clone(memory), bytes))
+                .transpose()
+                .map_err(|error| Failed { error, dirty: true })
+        };
+        result.rows_memory = reserve(bytes, WRITE_ROWS_BYTES_FREE)?;
+        result.entry_memory = reserve(encoding_bytes(&finished.effects), ENTRY_BYTES_TARGET)?;
         result.effects = finished.effects;
         result.reads = finished.reads;
         result.counters = finished.counters;

@@ -10,6 +10,11 @@ pub struct HeldTransaction {
 }
 
 impl HeldTransaction {
+    /// Estimates the memory that a commit needs for its entry.
+    pub fn encoding_bytes(&self) -> usize {
+        self.transaction.as_ref().map_or(0, |transaction| crate::entry::encoding_bytes(&transaction.effects))
+    }
+
     pub fn new(transaction: Option<Box<Transaction>>, writer: WriterHandle) -> Self {
         Self { transaction, writer }
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use samyama_api::{Failure, PullReply, RecordSink, TransactionOptions};
 use samyama_base::watch;
 use samyama_bolt::client::{ClientError, Response};
+use samyama_exec::SharedMemory;
 use samyama_graph::{Map, Value};
 use samyama_raft::{LogIndex, MemberId};
 use samyama_replica::submit::key_allocator::ForwardNote;
@@ -14,8 +15,13 @@ use samyama_replica::submit::key_allocator::ForwardNote;
 use super::seen::{Passing, Seen};
 use super::{PeerClient, PoolKey};
 use crate::database::bookmark::parse_bookmark;
-use crate::failures::unknown;
+use crate::failures::{of_execution, unknown};
 use crate::limits::FORWARD_DEPOSED_GRACE;
+use crate::shares::memory::TenantMemory;
+
+/// A record is in a buffer that may have twice its size, and then in a second one.
+const RECORD_COPIES: usize = 3;
+const RESERVED_STEP_BYTES: usize = 256 << 10;
 
 /// Why a forwarded request failed.
 #[derive(Debug)]
@@ -31,13 +37,17 @@ pub enum ForwardError {
     /// COMMIT has succeeded, but its bookmark is not of the database that was meant. The key of the transaction is not in
     /// that database's log, so a lookup would wrongly say that it can run again.
     CommittedElsewhere,
+    /// This node has no memory for an answer to PULL. The statement may have been done.
+    NoMemory(Failure),
 }
 
 impl ForwardError {
     /// Returns the failure that the client is told, if the request certainly was not done.
     pub fn into_failure(self, node: MemberId) -> Failure {
         match self {
-            ForwardError::Answered(failure) | ForwardError::Invalid(failure) => failure,
+            ForwardError::Answered(failure)
+            | ForwardError::Invalid(failure)
+            | ForwardError::NoMemory(failure) => failure,
             ForwardError::Lost(why) => unreachable(node, &why),
             ForwardError::Differs => unreachable(node, "another run gives another answer"),
             ForwardError::CommittedElsewhere => unknown(),
@@ -67,6 +77,8 @@ pub struct ForwardConnection {
     /// The database of all transactions, as [`crate::database::bookmark_prefix`] writes it.
     bookmark_prefix: Arc<str>,
     leader: watch::Receiver<Option<MemberId>>,
+    /// Pays for the records that pass through this node.
+    memory: Arc<TenantMemory>,
     /// The requests that were written and are not answered yet, without the current one.
     owed: VecDeque<Owed>,
     /// The leader's numbers of the statements whose RUN it has answered, in the order of the calls of `run`.
@@ -84,12 +96,14 @@ impl ForwardConnection {
         key: PoolKey,
         bookmark_prefix: Arc<str>,
         leader: watch::Receiver<Option<MemberId>>,
+        memory: &Arc<TenantMemory>,
     ) -> Self {
         Self {
             client,
             key,
             bookmark_prefix,
             leader,
+            memory: Arc::clone(memory),
             owed: VecDeque::new(),
             qids: Vec::new(),
             result: 0,
@@ -156,8 +170,18 @@ impl ForwardConnection {
         self.send().await?;
         let mut passing = Passing::new(records, *seen, has);
         loop {
-            let response = answer(&mut self.client, &mut self.leader, self.key.node).await;
-            match response.map_err(|error| ForwardError::Lost(error.to_string()))? {
+            let mut reserved = Vec::new();
+            let may_hold = |bytes: usize| {
+                (reserved.len()..bytes * RECORD_COPIES / RESERVED_STEP_BYTES)
+                    .all(|_| self.memory.reserve(RESERVED_STEP_BYTES).map(|step| reserved.push(step)).is_ok())
+            };
+            let response =
+                answer(self.client.response_within(may_hold), &mut self.leader, self.key.node).await;
+            let response = response.map_err(|error| match error {
+                ClientError::NoMemory => ForwardError::NoMemory(of_execution(&self.memory.refusal(), false)),
+                error => ForwardError::Lost(error.to_string()),
+            });
+            match response? {
                 Response::Record(record) => passing.raw(record),
                 Response::Success(summary) => {
                     *seen = passing.seen;
@@ -192,7 +216,7 @@ impl ForwardConnection {
         self.is_clean = false;
         self.client.flush().await.map_err(|error| ForwardError::Lost(error.to_string()))?;
         while let Some(owed) = self.owed.pop_front() {
-            let response = answer(&mut self.client, &mut self.leader, self.key.node).await;
+            let response = answer(self.client.response(), &mut self.leader, self.key.node).await;
             match response.map_err(|error| ForwardError::Lost(error.to_string()))? {
                 Response::Success(mut reply) => {
                     if matches!(owed, Owed::Run) {
@@ -212,7 +236,7 @@ impl ForwardConnection {
     /// Sends the current request and returns the summary in its answer.
     async fn summary(&mut self) -> Result<Map, ForwardError> {
         self.send().await?;
-        let response = answer(&mut self.client, &mut self.leader, self.key.node).await;
+        let response = answer(self.client.response(), &mut self.leader, self.key.node).await;
         match response.map_err(|error| ForwardError::Lost(error.to_string()))? {
             Response::Success(map) => {
                 self.is_clean = true;
@@ -253,7 +277,7 @@ impl ForwardConnection {
 /// Waits for the next answer. Gives up if the node is known to have lost its leadership and has had some time
 /// to say so itself.
 async fn answer<'a>(
-    client: &'a mut PeerClient,
+    response: impl Future<Output = Result<Response<'a>, ClientError>>,
     leader: &mut watch::Receiver<Option<MemberId>>,
     node: MemberId,
 ) -> Result<Response<'a>, ClientError> {
@@ -264,7 +288,7 @@ async fn answer<'a>(
     };
     tokio::select! {
         biased;
-        response = client.response() => response,
+        response = response => response,
         () = deposed => Err(ClientError::Protocol(format!("node {node} leads no more, and does not answer"))),
     }
 }

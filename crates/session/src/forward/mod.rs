@@ -26,6 +26,7 @@ use samyama_raft::{MemberId, RaftProcess};
 use crate::limits::{FORWARD_POOL_MAX, FORWARD_SILENCE_MAX};
 use crate::security::FORWARDED;
 use crate::security::principal::Principal;
+use crate::shares::memory::TenantMemory;
 
 pub use self::connection::{ForwardConnection, ForwardError};
 pub use self::seen::Seen;
@@ -81,6 +82,7 @@ impl Forwarder {
         info: &ConnectionInfo,
         bookmark_prefix: Arc<str>,
         leader: watch::Receiver<Option<MemberId>>,
+        memory: &Arc<TenantMemory>,
     ) -> Result<ForwardConnection, ForwardError> {
         failpoints::pass(Place::Forward);
         let version = Version::new(info.version.0, info.version.1);
@@ -92,7 +94,7 @@ impl Forwarder {
             .get_mut(&node)
             .and_then(|idle| idle.remove(idle.iter().rposition(|(_, of)| *of == key)?));
         if let Some((client, _)) = idle {
-            return Ok(ForwardConnection::new(client, key, bookmark_prefix, leader));
+            return Ok(ForwardConnection::new(client, key, bookmark_prefix, leader, memory));
         }
         let Some(raft) = &self.raft else {
             return Err(ForwardError::Lost("a database in memory has no other members".into()));
@@ -110,7 +112,7 @@ impl Forwarder {
         match tokio::time::timeout(self.connect_timeout, connect).await {
             Ok(Ok(mut client)) => {
                 client.set_silence_max(FORWARD_SILENCE_MAX);
-                Ok(ForwardConnection::new(client, key, bookmark_prefix, leader))
+                Ok(ForwardConnection::new(client, key, bookmark_prefix, leader, memory))
             }
             Ok(Err(ClientError::Refused(failure))) => Err(ForwardError::Answered(failure)),
             Ok(Err(error)) => Err(ForwardError::Lost(error.to_string())),

@@ -162,11 +162,21 @@ impl ClientSession {
         let mut outer =
             self.client.interrupt.guard(opening).await?.map_err(|error| of_execution(&error, timeout))?;
         let (mut waiting, mut is_broken, mut is_over) = (BatchRows::new(), false, false);
+        let (mut waiting_bytes, mut charge) = (0, None);
         while !is_over {
             let next = super::until(from_now(pending.admitted.settings.timeout), outer.next());
             match self.client.interrupt.guard(next).await?.map_err(|error| of_execution(&error, timeout))? {
-                Next::Rows(batch, _room) => waiting.extend(batch.to_rows()),
+                Next::Rows(batch, _room) => {
+                    let known = waiting.len();
+                    waiting.extend(batch.to_rows());
+                    waiting_bytes += added_bytes(&waiting, known);
+                    drop(charge.take());
+                    charge = Some(pending.admitted.settings.database.charge(waiting_bytes)?);
+                }
                 Next::End(_) => is_over = true,
+            }
+            if waiting.len() >= size {
+                waiting_bytes = added_bytes(&waiting[waiting.len() / size * size..], 0);
             }
             while waiting.len() >= size || (is_over && !waiting.is_empty()) {
                 let rest = waiting.split_off(size.min(waiting.len()));
@@ -454,4 +464,22 @@ fn status(started: bool, committed: bool, id: Option<&str>, error: Option<&str>)
         ("errorMessage", text(error)),
     ];
     Map::from_pairs(pairs.map(|(key, value)| (Arc::from(key), value))).into()
+}
+
+/// Estimates the memory of the rows from `first` on, with the copy that a batch gets. A value that the row before has too is not counted again.
+fn added_bytes(rows: &[Vec<Value>], first: usize) -> usize {
+    let bytes = |(value, before): (&Value, Option<&Value>)| match (value, before) {
+        (Value::List(own), Some(Value::List(other))) if Arc::ptr_eq(own, other) => size_of::<Value>(),
+        (Value::Map(own), Some(Value::Map(other))) if Arc::ptr_eq(own, other) => size_of::<Value>(),
+        (Value::String(own), Some(Value::String(other))) if Arc::ptr_eq(own, other) => size_of::<Value>(),
+        _ => value_bytes(value),
+    };
+    let of_row = |at: usize| {
+        let pairs = rows[at]
+            .iter()
+            .enumerate()
+            .map(|(column, value)| (value, rows[..at].last().and_then(|row| row.get(column))));
+        (3 + rows[at].len()) * size_of::<Value>() + pairs.map(bytes).sum::<usize>()
+    };
+    (first..rows.len()).map(of_row).sum()
 }

@@ -62,6 +62,7 @@ impl ClientSession {
         let node = forward.node();
         let mut pending = forwarded.pending;
         let attempt_error = match error {
+            ForwardError::NoMemory(_) => AttemptError::Final(failures::rows_too_large()),
             error if pending.is_many() => of_many(node, error),
             ForwardError::Differs => AttemptError::Final(failures::rows_lost(pending.seen.count)),
             error => self.attempt_error(node, error),

@@ -81,7 +81,7 @@ impl ClientSession {
     pub(super) async fn open_forward(
         &self,
         node: MemberId,
-        database: &Database,
+        database: &SessionDatabase,
     ) -> Result<ForwardConnection, ForwardError> {
         let bookmark_prefix = Arc::clone(&database.bookmark_prefix);
         self.forwarder
@@ -91,6 +91,7 @@ impl ClientSession {
                 &self.client.info,
                 bookmark_prefix,
                 database.raft.leader(),
+                &database.memory,
             )
             .await
     }
@@ -132,7 +133,7 @@ impl ClientSession {
                 self.forwarder.forget(node);
                 AttemptError::Unknown
             }
-            ForwardError::Invalid(failure) => AttemptError::Failed(failure),
+            ForwardError::Invalid(failure) | ForwardError::NoMemory(failure) => AttemptError::Failed(failure),
             ForwardError::CommittedElsewhere => AttemptError::Final(failures::unknown()),
             ForwardError::Differs => AttemptError::Final(failures::another_answer()),
         }

@@ -17,6 +17,7 @@ use futures_util::FutureExt;
 use samyama_api::{Failure, PipelinedStatement, TransactionOptions};
 use samyama_base::clock::now_ns;
 use samyama_graph::Map;
+use samyama_replica::limits::WRITE_ROWS_BYTES_FREE;
 use samyama_replica::writer::{Refusal, Reply};
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
@@ -24,6 +25,7 @@ use tokio::sync::oneshot::error::TryRecvError;
 use super::ClientSession;
 use super::statement::Pending;
 use crate::admit::{Admitted, Execution};
+use crate::shares::memory::Charge;
 
 /// The auto-commit statements that have arrived behind the one that runs.
 #[derive(Default)]
@@ -32,6 +34,8 @@ pub(super) struct Pipeline {
     announced: VecDeque<PipelinedStatement>,
     /// The statements that are in the writer. They come before the `announced` ones.
     submitted: VecDeque<Submitted>,
+    /// The memory for their replies, which wait until the client has read the earlier ones.
+    charge: Option<Charge>,
 }
 
 /// A statement that was handed to the writer before its RUN.
@@ -51,6 +55,7 @@ impl Pipeline {
     pub fn clear(&mut self) {
         self.announced.clear();
         self.submitted.clear();
+        self.charge = None;
     }
 
     /// Returns the number of statements in the writer.
@@ -67,6 +72,7 @@ impl Pipeline {
                 is_it((&next.admitted.query, &next.admitted.parameters)),
                 "statements come in the order in which they were announced"
             );
+            self.charge.take_if(|_| self.submitted.len() == 1);
             return self.submitted.pop_front();
         }
         if self.announced.front().is_some_and(|next| is_it((&next.query, &next.parameters))) {
@@ -87,8 +93,15 @@ impl ClientSession {
         if self.pipeline.submitted.iter_mut().all(|submitted| is_refused_as_behind(&mut submitted.reply)) {
             followers.extend(self.pipeline.submitted.drain(..).map(|one| (one.admitted, one.options)));
         }
+        if self.pipeline.submitted.is_empty() && !self.pipeline.announced.is_empty() {
+            self.pipeline.charge = None;
+            self.pipeline.charge = database
+                .memory
+                .try_charge((followers.len() + self.pipeline.announced.len()) * WRITE_ROWS_BYTES_FREE);
+        }
         // No statement may overtake those that still wait for their turn with a reply of the writer.
         while self.pipeline.submitted.is_empty()
+            && self.pipeline.charge.is_some()
             && let Some(next) = self.pipeline.announced.front()
             && let Some(admitted) = self.admit_behind(&pending.admitted, next)
         {
@@ -104,6 +117,7 @@ impl ClientSession {
         for ((admitted, options), reply) in followers.into_iter().zip(replies) {
             self.pipeline.submitted.push_back(Submitted { admitted, options, reply });
         }
+        self.pipeline.charge.take_if(|_| self.pipeline.submitted.is_empty());
         match own {
             Some(own) => own.await.unwrap_or(Reply::Refused(Refusal::Unknown)),
             None => Reply::Refused(Refusal::Unknown),

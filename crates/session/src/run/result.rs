@@ -7,7 +7,7 @@ use std::sync::Arc;
 use samyama_api::RecordSink;
 use samyama_bolt::Dialect;
 use samyama_bolt::packstream::write_record;
-use samyama_exec::{Batch, ExecError};
+use samyama_exec::{Batch, ExecError, Reservation};
 use samyama_graph::entity_records::{Entities, NoEntities};
 use samyama_graph::{Value, View};
 use samyama_replica::answer::StoredEntities;
@@ -21,6 +21,7 @@ use crate::database::Database;
 use crate::forward::Seen;
 use crate::limits::INLINE_READ_ROWS_MAX;
 use crate::node::NodeContext;
+use crate::shares::memory::Unsent;
 
 /// The rows of a result.
 pub struct Rows {
@@ -32,6 +33,10 @@ pub struct Rows {
     stream: Option<Stream>,
     /// The room that the batch being given takes in the stream.
     room: Option<BufferPermit>,
+    /// The memory of the rows that [`Rows::gather`] has waited for.
+    gathered: Vec<Unsent>,
+    /// The memory of large rows that were ready from the beginning.
+    pub reserved: Option<Reservation>,
     /// The error of the statement, if it has failed after the `ready` rows.
     failure: Option<ExecError>,
     /// Whether the client wants a profile of the statement.
@@ -85,6 +90,8 @@ impl Rows {
             skip: 0,
             stream: None,
             room: None,
+            gathered: Vec::new(),
+            reserved: None,
             failure: None,
             is_profiled: false,
             are_missing: false,
@@ -184,6 +191,11 @@ impl Rows {
         }
     }
 
+    /// Returns whether the memory of the rows that are ready is taken already.
+    pub fn is_reserved(&self) -> bool {
+        self.reserved.is_some() || !self.gathered.is_empty()
+    }
+
     /// Returns the memory of the rows that are ready.
     pub fn ready_bytes(&self) -> usize {
         self.ready.iter().map(|batch| batch.bytes).sum()
@@ -193,6 +205,7 @@ impl Rows {
     pub async fn gather(&mut self, bytes_max: usize) -> Result<(), ExecError> {
         let mut bytes = self.ready_bytes();
         while self.fill().await? {
+            self.gathered.extend(self.room.take().map(|room| room.unsent));
             bytes += self.ready.back().map_or(0, |batch| batch.bytes);
             if bytes > bytes_max {
                 return Err(engine::too_many_rows(bytes_max));

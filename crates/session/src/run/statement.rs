@@ -29,6 +29,7 @@ use crate::admit::{Admitted, is_from_session};
 use crate::compile::plan_cache::Prepared;
 use crate::failures::of_execution;
 use crate::forward::Seen;
+use crate::limits::READY_ROWS_BYTES_FREE;
 use crate::shares::memory::Charge;
 
 /// A statement between RUN and its first PULL.
@@ -128,7 +129,8 @@ impl Pending {
     /// Makes the result of a statement that has run in the writer of this node.
     pub fn written(&self, result: WriteResult, index: LogIndex, leader: Leadership) -> Running {
         let view = result.entities.unwrap_or_default();
-        let rows = Rows::buffered(result.rows, view, Arc::clone(&self.admitted.settings.database.uuid));
+        let mut rows = Rows::buffered(result.rows, view, Arc::clone(&self.admitted.settings.database.uuid));
+        rows.reserved = result.rows_memory;
         let done = self.done(rows, result.counters, index);
         Running { profile: result.profile, leader: Some(leader), ..done }
     }
@@ -167,7 +169,15 @@ impl Pending {
 impl Running {
     /// Charges the rows that wait for the client. Those of a committed write cannot be refused.
     pub fn charge_rows(&mut self, is_committed: bool) -> Result<(), Failure> {
+        if self.rows.is_reserved() {
+            return Ok(());
+        }
         let (database, bytes) = (&self.settings.database, self.rows.ready_bytes());
+        // Values that share their parts take their full size only when they are sent, so the node cannot measure them yet.
+        if bytes > READY_ROWS_BYTES_FREE && (!is_committed || self.prepared.plan.batched().is_some()) {
+            self.rows.reserved = Some(database.memory.reserve(bytes).map_err(|error| self.failure(&error))?);
+            return Ok(());
+        }
         self.charges.1 =
             Some(if is_committed { database.memory.charge_anyway(bytes) } else { database.charge(bytes)? });
         Ok(())

@@ -31,7 +31,7 @@ pub enum Next {
 /// sent yet.
 pub struct BufferPermit {
     _permit: OwnedSemaphorePermit,
-    _unsent: Unsent,
+    pub unsent: Unsent,
 }
 
 /// The receiving end of a stream.
@@ -126,7 +126,7 @@ impl Producer {
         else {
             return false;
         };
-        let room = BufferPermit { _permit: permit, _unsent: unsent };
+        let room = BufferPermit { _permit: permit, unsent };
         self.pieces.send(Ok(Next::Rows(batch, room))).is_ok()
     }
 

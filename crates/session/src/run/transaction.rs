@@ -7,10 +7,11 @@ use samyama_api::{Failure, TransactionOptions};
 use samyama_base::clock::now_ns;
 use samyama_raft::{LogIndex, MemberId};
 use samyama_replica::keys::ForwardKey;
+use samyama_replica::limits::ENTRY_BYTES_TARGET;
 use samyama_replica::state::{Published, ReplicaState};
 use samyama_replica::submit::key_allocator::{ForwardNote, KeyAllocator};
 use samyama_replica::submit::{self, AttemptError, Leader, Resolution, Submission, SubmitError};
-use samyama_replica::writer::{Answer, HeldTransaction, JobKind, Refusal, Reply, Transaction};
+use samyama_replica::writer::{Answer, HeldTransaction, JobKind, Refusal, Reply};
 
 use super::composite::CompositeTransaction;
 use super::leader::{LeaderLocator, WritePlace};
@@ -20,7 +21,6 @@ use super::statement::{Pending, ResultState};
 use super::{ClientSession, result};
 use crate::admit::databases::SessionDatabase;
 use crate::admit::options::{TransactionSettings, memory_bytes};
-use crate::database::Database;
 use crate::failures::{self, of_execution, of_read, of_refusal};
 use crate::forward::Forwarder;
 use crate::node::databases::waiting::Awaited;
@@ -167,7 +167,7 @@ impl ClientSession {
             Mode::Reading(None) | Mode::Writing(Writing::Nowhere) => database.published().index,
             Mode::Writing(Writing::Repeated(repeat)) => repeat.commit()?,
             Mode::Writing(Writing::Here(held)) => {
-                commit_here(&database, held.take(), note.map(|note| note.key)).await?
+                commit_here(&database, held, note.map(|note| note.key)).await?
             }
             Mode::Composite(_) => {
                 return Err(failures::invalid("A composite database has no log of its own."));
@@ -327,11 +327,14 @@ impl ClientSession {
 
 /// Commits a transaction in the writer of this node.
 async fn commit_here(
-    database: &Database,
-    transaction: Option<Box<Transaction>>,
+    database: &SessionDatabase,
+    held: &mut HeldTransaction,
     forward: Option<ForwardKey>,
 ) -> Result<LogIndex, Failure> {
-    let Some(transaction) = transaction else { return Ok(database.published().index) };
+    let bytes = held.encoding_bytes();
+    let reserved = (bytes > ENTRY_BYTES_TARGET).then(|| database.memory.reserve(bytes)).transpose();
+    let _reserved = reserved.map_err(|error| of_execution(&error, false))?;
+    let Some(transaction) = held.take() else { return Ok(database.published().index) };
     match database.writer.run(JobKind::Commit { transaction, forward }).await {
         Reply::Answer(answer) if answer.proven => Ok(answer.index),
         // The transaction has changed nothing. What it has read was true if this node still leads.
@@ -413,7 +416,7 @@ impl submit::Transaction for OpenTransaction<'_> {
             },
             // The transaction has run again on this node, which leads now.
             Mode::Writing(Writing::Here(mut held)) => {
-                Ok(commit_here(&self.open.settings.database, held.take(), None).await?)
+                Ok(commit_here(&self.open.settings.database, &mut held, None).await?)
             }
             lost => {
                 self.open.mode = lost;

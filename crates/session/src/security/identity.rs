@@ -37,6 +37,8 @@ struct Decision {
     /// The database whose privileges apply.
     database: Arc<str>,
     impersonated: Option<Arc<str>>,
+    /// The session epoch of the impersonated user.
+    impersonated_epoch: Option<u64>,
     context: SecurityContext,
 }
 
@@ -135,6 +137,7 @@ impl Subject {
             catalog_version: catalog.version,
             database: Arc::clone(database),
             impersonated: impersonated.cloned(),
+            impersonated_epoch: session_epoch(&catalog, impersonated),
         })
     }
 
@@ -183,6 +186,7 @@ impl Decision {
         let has_all = now.rights.zip(before.rights.as_ref()).is_none_or(|(now, before)| now.include(before));
         let holds = has_all
             && now.user_id == before.user_id
+            && session_epoch(catalog, self.impersonated.as_ref()) == self.impersonated_epoch
             && (before.must_change_password || !now.must_change_password);
         if holds { Ok(()) } else { Err(failures::rights_changed()) }
     }
@@ -206,6 +210,10 @@ impl fmt::Debug for Decision {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.context.fmt(f)
     }
+}
+
+fn session_epoch(catalog: &SystemCatalog, user: Option<&Arc<str>>) -> Option<u64> {
+    Some(catalog.users.get(user?)?.session_epoch)
 }
 
 /// Returns whether the user of a statement may use a database.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
-use samyama_exec::{ExecError, Growth, SharedMemory};
+use samyama_exec::{ExecError, Growth, Reservation, SharedMemory};
 
 use super::Shares;
 use super::quota::Permit;
@@ -39,14 +39,12 @@ pub struct Charge {
     bytes: usize,
 }
 
-/// Memory that is taken before it is used. Dropping it gives the memory back.
-pub struct Reservation {
-    memory: Arc<TenantMemory>,
+/// Counts rows on their way to a client until it is dropped.
+pub struct Unsent {
+    _reservation: Reservation,
+    shares: Arc<Shares>,
     bytes: usize,
 }
-
-/// Counts rows on their way to a client until it is dropped.
-pub struct Unsent(Reservation);
 
 impl TenantMemory {
     pub fn new(shares: &Arc<Shares>, tenant: &Arc<Tenant>) -> Arc<Self> {
@@ -56,8 +54,13 @@ impl TenantMemory {
     /// # Errors
     /// The tenant would hold more than its share.
     pub fn charge(self: &Arc<Self>, bytes: usize) -> Result<Charge, ExecError> {
+        self.try_charge(bytes).ok_or_else(|| self.refusal())
+    }
+
+    /// Does the same as [`TenantMemory::charge`] for memory that the caller can do without.
+    pub fn try_charge(self: &Arc<Self>, bytes: usize) -> Option<Charge> {
         let (charge, has_grown) = self.add_charge(bytes);
-        if has_grown && !self.add_usage(0) { Err(self.refusal()) } else { Ok(charge) }
+        (!has_grown || self.add_usage(0)).then_some(charge)
     }
 
     /// Charges memory that cannot be refused, because it has the result of a committed write.
@@ -68,9 +71,9 @@ impl TenantMemory {
     /// # Errors
     /// No memory is left for these rows.
     pub fn unsent(self: &Arc<Self>, bytes: usize) -> Result<Unsent, ExecError> {
-        let reservation = self.reserve(bytes)?;
+        let _reservation = self.reserve(bytes)?;
         self.shares.unsent_bytes.fetch_add(bytes, Ordering::Relaxed);
-        Ok(Unsent(reservation))
+        Ok(Unsent { _reservation, shares: Arc::clone(&self.shares), bytes })
     }
 
     /// Returns the user, if that one is held to a share.
@@ -98,12 +101,10 @@ impl TenantMemory {
         (bytes > COMPILE_BYTES_FREE).then(|| self.reserve(bytes)).transpose()
     }
 
-    fn reserve(self: &Arc<Self>, bytes: usize) -> Result<Reservation, ExecError> {
-        if self.take(bytes) {
-            Ok(Reservation { memory: Arc::clone(self), bytes })
-        } else {
-            Err(self.refusal())
-        }
+    /// # Errors
+    /// The node has not that much left, or the tenant would hold more than its share.
+    pub fn reserve(self: &Arc<Self>, bytes: usize) -> Result<Reservation, ExecError> {
+        Reservation::new(Arc::<Self>::clone(self), bytes)
     }
 
     /// Also returns whether the usage of the tenant has grown.
@@ -238,12 +239,6 @@ impl Drop for Charge {
 
 impl Drop for Unsent {
     fn drop(&mut self) {
-        self.0.memory.shares.unsent_bytes.fetch_sub(self.0.bytes, Ordering::Relaxed);
-    }
-}
-
-impl Drop for Reservation {
-    fn drop(&mut self) {
-        self.memory.give_back(self.bytes);
+        self.shares.unsent_bytes.fetch_sub(self.bytes, Ordering::Relaxed);
     }
 }

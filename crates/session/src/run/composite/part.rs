@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use samyama_api::{Failure, PullReply, RecordSink, Session, TransactionOptions};
 use samyama_bolt::client::RecordReader;
 use samyama_exec::expression::{map_bytes, value_bytes};
-use samyama_exec::{Counters, ExecError, GraphRows, WaitLimits};
+use samyama_exec::{Counters, ExecError, GraphRows, Reservation, WaitLimits};
 use samyama_graph::entity_records::Entities;
 use samyama_graph::{Digest, Map, Value};
 use tokio::runtime::Handle;
@@ -27,11 +27,16 @@ use crate::shares::memory::{Charge, TenantMemory, Unsent};
 /// How often a thread that waits for rows looks whether its statement is to end.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+/// Memory is taken each time when rows of this size have arrived.
+const UNRESERVED_BYTES_MAX: usize = 256 << 10;
+
 /// A statement for a part.
 pub(super) struct PartQuery {
     pub text: Arc<str>,
     pub parameters: Arc<Map>,
     pub writes: bool,
+    /// The memory of large parameters, while the statement waits for its turn.
+    pub reserved: Option<Reservation>,
 }
 
 impl PartQuery {
@@ -71,7 +76,7 @@ struct PartMessage {
     rows: Vec<Vec<Value>>,
     has_more: bool,
     /// Counts the rows in the memory of the process until they are taken.
-    _unsent: Unsent,
+    unsent: Vec<Unsent>,
 }
 
 /// The open transaction in one part. Dropping it rolls back.
@@ -132,7 +137,7 @@ impl Part {
         // If the task is gone, the rows say so.
         drop(self.commands.send(Command::Run { number, asked, answer, is_kept }));
         let (commands, runtime) = (self.commands.clone(), Handle::current());
-        Box::new(PartRows { number, commands, pieces, runtime, is_over: false })
+        Box::new(PartRows { number, commands, pieces, runtime, in_use: Vec::new(), is_over: false })
     }
 
     /// Returns whether it has read too much to read it all again.
@@ -162,11 +167,14 @@ struct PartRows {
     commands: mpsc::UnboundedSender<Command>,
     pieces: mpsc::UnboundedReceiver<Result<PartMessage, Failure>>,
     runtime: Handle,
+    /// The memory of the rows that were returned last.
+    in_use: Vec<Unsent>,
     is_over: bool,
 }
 
 impl GraphRows for PartRows {
     fn next(&mut self, wait_limits: &WaitLimits) -> Result<Option<Vec<Vec<Value>>>, ExecError> {
+        self.in_use.clear();
         if self.is_over {
             return Ok(None);
         }
@@ -189,6 +197,7 @@ impl GraphRows for PartRows {
             // The next rows are made while these are used.
             drop(self.commands.send(Command::Pull(self.number)));
         }
+        self.in_use = piece.unsent;
         Ok(Some(piece.rows))
     }
 }
@@ -204,16 +213,39 @@ impl Drop for PartRows {
 /// Takes the rows of one pull.
 struct Received {
     rows: Vec<Vec<Value>>,
+    memory: Arc<TenantMemory>,
+    unsent: Vec<Unsent>,
+    /// The size of the rows that `unsent` does not cover yet.
     bytes: usize,
+    /// Why no more rows are taken.
+    refusal: Option<Failure>,
     seen: Seen,
     reader: RecordReader,
     is_damaged: bool,
 }
 
 impl Received {
-    fn new(seen: Seen) -> Self {
+    fn new(seen: Seen, memory: &Arc<TenantMemory>) -> Self {
         let reader = RecordReader::new(Arc::new(BundledZones));
-        Self { rows: Vec::new(), bytes: 0, seen, reader, is_damaged: false }
+        Self {
+            rows: Vec::new(),
+            bytes: 0,
+            memory: Arc::clone(memory),
+            unsent: Vec::new(),
+            refusal: None,
+            seen,
+            reader,
+            is_damaged: false,
+        }
+    }
+
+    /// Takes the memory for the newest rows.
+    fn reserve(&mut self) -> Result<(), Failure> {
+        match self.memory.unsent(std::mem::take(&mut self.bytes)) {
+            Ok(unsent) => self.unsent.push(unsent),
+            Err(error) => self.refusal = Some(failures::of_execution(&error, false)),
+        }
+        self.refusal.clone().map_or(Ok(()), Err)
     }
 
     fn push(&mut self, row: Vec<Value>) {
@@ -240,7 +272,14 @@ impl RecordSink for Received {
         }
     }
 
+    fn is_full(&self) -> bool {
+        self.bytes > UNRESERVED_BYTES_MAX
+    }
+
     async fn flush_if_full(&mut self) -> std::io::Result<()> {
+        if self.is_full() && self.reserve().is_err() {
+            return Err(std::io::ErrorKind::OutOfMemory.into());
+        }
         Ok(())
     }
 }
@@ -312,12 +351,13 @@ impl PartServer {
             Some(earlier) => earlier.finish().await?,
             None => Vec::new(),
         };
-        self.place.begin(options, &mut Received::new(Seen::default())).await?;
+        self.place.begin(options, &mut Received::new(Seen::default(), &self.memory)).await?;
         for told in transcript {
             let result = self.place.run(told.text, told.parameters).await?;
-            let mut received = Received::new(Seen::default());
+            let mut received = Received::new(Seen::default(), &self.memory);
             let most = (!told.is_over).then_some(told.seen.count);
-            let pulled = self.place.pull(result, most, &mut received).await?;
+            let pulled = self.place.pull(result, most, &mut received).await;
+            let pulled = received.reserve().and(pulled)?;
             let is_over = matches!(pulled, PullReply::Done(_));
             if received.seen != told.seen || (told.is_over && !is_over) {
                 return Err(failures::changed_since_read());
@@ -336,7 +376,7 @@ impl PartServer {
             Ok(charge) => charge,
             Err(error) => return drop(answer.send(Err(failures::of_execution(&error, false)))),
         };
-        let PartQuery { text, parameters, writes } = asked;
+        let PartQuery { text, parameters, writes, reserved: _reserved } = asked;
         match self.place.run(Arc::clone(&text), Arc::clone(&parameters)).await {
             Err(failure) => drop(answer.send(Err(failure))),
             Ok(result) => {
@@ -356,7 +396,7 @@ impl PartServer {
     async fn pull(&mut self, number: u64) {
         let Some(mut open) = self.open.remove(&number) else { return };
         loop {
-            let mut received = Received::new(open.seen);
+            let mut received = Received::new(open.seen, &self.memory);
             let reply = self.place.pull(open.result, Some(GRAPH_PULL_ROWS), &mut received).await;
             open.seen = received.seen;
             let is_over = matches!(reply, Ok(PullReply::Done(_)));
@@ -381,7 +421,12 @@ impl PartServer {
         }
     }
 
-    fn piece(&self, reply: Result<PullReply, Failure>, received: Received) -> Result<PartMessage, Failure> {
+    fn piece(
+        &self,
+        reply: Result<PullReply, Failure>,
+        mut received: Received,
+    ) -> Result<PartMessage, Failure> {
+        received.reserve()?;
         let has_more = match reply? {
             PullReply::HasMore => true,
             PullReply::Done(summary) => {
@@ -394,8 +439,6 @@ impl PartServer {
                 "Rows of another member cannot be read; is it of another version?",
             ));
         }
-        let unsent =
-            self.memory.unsent(received.bytes).map_err(|error| failures::of_execution(&error, false))?;
-        Ok(PartMessage { rows: received.rows, has_more, _unsent: unsent })
+        Ok(PartMessage { rows: received.rows, has_more, unsent: received.unsent })
     }
 }

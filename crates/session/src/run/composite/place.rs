@@ -14,6 +14,7 @@ use crate::forward::{ForwardConnection, ForwardError, Forwarder, Seen};
 use crate::node::NodeContext;
 use crate::run::ContainedSession;
 use crate::security::principal::Principal;
+use crate::shares::memory::TenantMemory;
 
 pub(super) enum PartLocation {
     Here(Box<ContainedSession>),
@@ -82,6 +83,7 @@ pub(super) struct Remote {
     pub forwarder: Arc<Forwarder>,
     pub info: Arc<ConnectionInfo>,
     pub principal: Principal,
+    pub memory: Arc<TenantMemory>,
     pub record: Arc<DatabaseRecord>,
     pub bookmark_prefix: Arc<str>,
     pub open: Option<OpenForward>,
@@ -141,7 +143,7 @@ impl Remote {
         let bookmark_prefix = Arc::clone(&self.bookmark_prefix);
         let mut forward = self
             .forwarder
-            .open(node, &self.principal, &self.info, bookmark_prefix, place.subscribe())
+            .open(node, &self.principal, &self.info, bookmark_prefix, place.subscribe(), &self.memory)
             .await?;
         forward.begin(options)?;
         // The member looks for the database, and whether it leads, with the first statement.

@@ -22,6 +22,7 @@ use crate::database::bookmark::merge_bookmarks;
 use crate::database::bookmark_prefix;
 use crate::failures;
 use crate::forward::Forwarder;
+use crate::limits::GRAPH_IMPORT_BYTES_FREE;
 use crate::node::NodeContext;
 use crate::node::databases::DatabaseLookup;
 use crate::run::{ContainedSession, SessionFactory};
@@ -102,6 +103,7 @@ impl CompositeTransaction {
                     forwarder,
                     info,
                     principal,
+                    memory: Arc::clone(memory),
                     record,
                     bookmark_prefix,
                     open: None,
@@ -127,7 +129,10 @@ impl CompositeTransaction {
 
     fn ask(&self, query: GraphQuery) -> Result<Box<dyn GraphRows>, ExecError> {
         let graph = graphs::find(&self.client.node_context, &self.name, &query)?;
-        let asked = PartQuery { text: query.text, parameters: query.parameters, writes: query.writes };
+        let is_large = query.copied_bytes > GRAPH_IMPORT_BYTES_FREE;
+        let reserved = is_large.then(|| self.client.memory.reserve(query.copied_bytes)).transpose()?;
+        let asked =
+            PartQuery { reserved, text: query.text, parameters: query.parameters, writes: query.writes };
         let mut parts = self.parts.lock();
         let OpenParts { reading, writing, groups } = &mut *parts;
         for name in [&graph.name, &graph.database] {
