@@ -36,7 +36,7 @@ def test_a_slice_finds_nothing(nodes: int, kinds: tuple[str, ...], tmp_path: Pat
 
 
 def test_a_seed_is_always_the_same_plan_and_seeds_draw_every_operation() -> None:
-    plans = [draw_plan(seed) for seed in range(100)]
+    plans = [draw_plan(seed) for seed in range(200)]
     assert plans[7] == draw_plan(7)
     assert {name for plan in plans for name, _ in plan.steps} == operations().keys()
 

@@ -221,6 +221,7 @@ def test_numbers_in_the_configuration_say_their_unit() -> None:
         "_entries",
         "_percent",
         "id",
+        "id_min",
     )
     for section in msgspec.structs.fields(Settings):
         kind = msgspec.inspect.type_info(section.type)

@@ -25,6 +25,7 @@ mod profile;
 mod reads;
 pub mod schema_graph;
 mod stack;
+mod value_size;
 
 pub use batch::Batch;
 pub use error::{ErrorKind, ExecError};

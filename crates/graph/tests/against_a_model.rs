@@ -264,7 +264,7 @@ fn snapshots_give_the_same_graph(view: &View) -> Result<(), TestCaseError> {
     write_snapshot(view, &mut bytes).map_err(|e| TestCaseError::fail(e.to_string()))?;
     let loaded = read_snapshot(&mut &bytes[..]).map_err(|e| TestCaseError::fail(e.to_string()))?;
     loaded.verify().map_err(TestCaseError::fail)?;
-    prop_assert_eq!(loaded.fingerprint(), view.fingerprint());
+    prop_assert_eq!((loaded.fingerprint(), loaded.size_bytes()), (view.fingerprint(), view.size_bytes()));
     prop_assert_eq!(loaded.next_node_id(), view.next_node_id());
     prop_assert_eq!(loaded.next_relationship_id(), view.next_relationship_id());
     prop_assert_eq!(loaded.indexes().collect::<Vec<_>>(), view.indexes().collect::<Vec<_>>());

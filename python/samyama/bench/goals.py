@@ -48,7 +48,7 @@ _TABLE = (
     Figure("reads_64x1",         "one node, point read, 64 connections",         "/s", {"echo": 1},                    3,    1.5),
     Figure("reads_64x16",        "one node, point read, 64 connections x 16",    "/s", {"echo": 1},                    0.9,  0.35),
     Figure("count_3_hops",       "3-hop count in the engine, a thousand paths",  "us", {"array": 1},                   6,    1.5),
-    Figure("relationship_bytes", "memory of a relationship without properties",  "B",  {},                             48,   28),
+    Figure("relationship_bytes", "memory of a relationship without properties",  "B",  {},                             72,   48),
     Figure("embedded_read",      "embedded point read from Python, plan cached", "us", {"sqlite": 1},                  12,   1.5),
     Figure("plan_hit",           "plan of a cached query found",                 "us", {"sqlite": 1},                  0.1,  0.03),
     Figure("plan_miss",          "five clauses compiled in Python",              "ms", {"sqlite": 1},                  750,  300),

@@ -22,9 +22,13 @@ LARGE = {"text": "x" * 500_000}
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
-    limits, shares = {"memory_bytes_max": LIMIT_BYTES}, {"percent_by_user": {"small": 3}}
+    limits, shares = (
+        {"memory_bytes_max": LIMIT_BYTES},
+        {"percent_by_user": {"small": 3, "medium": 15}, "bytes_by_database": {"trial": 500_000}},
+    )
     with secured(1, tmp_path_factory.mktemp("retained"), limits=limits, shares=shares) as cluster:
         create_user(node := cluster.nodes[0], "small", "reader")
+        create_user(node, "medium", "reader")
         administer(
             node,
             "CREATE INDEX FOR (n:Item) ON (n.key)",
@@ -113,7 +117,7 @@ def test_a_compilation_gets_only_the_names_that_its_text_can_mean(node: Node) ->
 @pytest.mark.parametrize(
     ("database", "query"),
     [
-        ("whole", "USE whole.part UNWIND range(1, 1000) AS i RETURN $text + i"),
+        ("whole", "USE whole.part UNWIND range(1, 300) AS i RETURN $text + i"),
         (
             "whole",
             "UNWIND range(1, 32) AS i WITH $text AS t"
@@ -121,14 +125,19 @@ def test_a_compilation_gets_only_the_names_that_its_text_can_mean(node: Node) ->
         ),
         (
             "neo4j",
-            "UNWIND range(1, 1000) AS i WITH $text + i AS t CALL (t) { RETURN size(t) AS n } IN TRANSACTIONS FINISH",
+            "UNWIND range(1, 300) AS i WITH $text + i AS t CALL (t) { RETURN size(t) AS n } IN TRANSACTIONS FINISH",
         ),
     ],
 )
 def test_rows_are_charged_while_they_are_collected(node: Node, database: str, query: str) -> None:
-    with connect(node, "small") as connection, pytest.raises(BoltFailure, match=SHARE_IS_USED):
-        connection.run(query, LARGE, db=database)
-    assert memory_bytes(node.pid, "VmHWM") < LIMIT_BYTES
+    Path(f"/proc/{node.pid}/clear_refs").write_text("5")  # This resets the peak.
+    before = memory_bytes(node.pid, "VmHWM")
+    with (
+        connect(node, "medium") as connection,
+        pytest.raises(BoltFailure, match="MemoryPoolOutOfMemoryError"),
+    ):
+        connection.run(query, {"text": "x" * 2_000_000}, db=database)
+    assert memory_bytes(node.pid, "VmHWM") - before < LIMIT_BYTES / 4
 
 
 def test_a_shared_value_counts_each_time_that_it_is_written_to_the_log(node: Node) -> None:
@@ -142,6 +151,20 @@ def test_a_shared_value_counts_each_time_that_it_is_written_to_the_log(node: Nod
         with pytest.raises(BoltFailure, match="MemoryPoolOutOfMemoryError"):
             connection.commit()
         assert connection.run("MATCH (n:Item {key: 3}) RETURN n.t").value is None
+
+
+@pytest.mark.parametrize(
+    "rest",
+    [
+        "CREATE (n:$(labels)) FOREACH (i IN range(1, 300) | CREATE (n)-[:$('T' + i)]->(n))",
+        "CREATE (n) FOREACH (i IN range(1, 300) | CREATE (n)-[:$('T' + i)]->(n)) SET n:$(labels)",
+        "FOREACH (i IN range(1, 600) | CREATE (:$(labels)))",
+    ],
+)
+def test_labels_and_their_pairs_with_types_count_towards_a_quota(node: Node, rest: str) -> None:
+    administer(node, "CREATE DATABASE trial IF NOT EXISTS WAIT")
+    with pytest.raises(BoltFailure, match="bytes_by_database"):
+        administer(node, f"WITH [i IN range(1, 300) | 'L' + i] AS labels {rest}", db="trial")
 
 
 def test_metadata_has_no_nodes(node: Node) -> None:

@@ -8,9 +8,9 @@ use samyama_graph::Value;
 use super::Context;
 use super::functions::{temporal, text};
 use super::statement::is_simple;
-use super::value_size::check_items;
 use crate::ExecError;
 use crate::plan::BinaryOperator;
+use crate::value_size::check_items;
 
 /// Computes `a operator b` for an arithmetic operator.
 pub(super) fn arithmetic(

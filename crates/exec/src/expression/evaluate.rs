@@ -4,10 +4,10 @@ use samyama_graph::{Map, Value, ValueType};
 use smallvec::SmallVec;
 
 use super::functions::Function;
-use super::value_size::check_depth;
 use super::{Context, Expression, ExpressionNode, KeyRef, Labels, arithmetic, entity, iterate, logic, path};
 use crate::ExecError;
 use crate::plan::{BinaryOperator, ComparisonOperator};
+use crate::value_size::check_depth;
 
 impl Expression {
     /// Returns the value for this row. Writes the slots of variables inside comprehensions and

@@ -7,11 +7,11 @@ use std::mem::take;
 
 use samyama_graph::Value;
 
-use super::value_size::check_depth;
 use super::{Context, ExpressionNode, apply_binary, logic};
 use crate::ExecError;
 use crate::limits::LIST_LENGTH_MAX;
 use crate::plan::{BinaryOperator, QuantifierKind};
+use crate::value_size::check_depth;
 
 /// How many iterations may pass before the clock and the cancel flag are checked again.
 const CHECK_EVERY: usize = 1024;

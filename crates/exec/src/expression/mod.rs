@@ -26,7 +26,6 @@ pub(crate) mod shared_memory;
 pub(crate) mod statement;
 mod tokens;
 pub mod transfer;
-mod value_size;
 
 use std::sync::Arc;
 
@@ -35,6 +34,8 @@ use samyama_graph::Value;
 use self::functions::Function;
 use crate::plan::{BinaryOperator, ComparisonOperator, QuantifierKind};
 
+pub(crate) use crate::value_size::{check_depth, check_new};
+pub use crate::value_size::{map_bytes, value_bytes};
 pub(crate) use arithmetic::floats as float_arithmetic;
 pub use compile::Compiler;
 pub(crate) use context::Fork;
@@ -46,8 +47,6 @@ pub use logic::{is_true, truth};
 pub use memory::Memory;
 pub use shared_memory::growth_of;
 pub use tokens::{KeyRef, LabelRef, TokenCache, TypeRef};
-pub(crate) use value_size::{check_depth, check_new};
-pub use value_size::{map_bytes, value_bytes};
 
 pub(crate) use entity::{as_list, deleted_node, deleted_relationship, entity_properties, property_by_name};
 

@@ -123,12 +123,12 @@ pub fn growth_of(effect: &Effect) -> usize {
             350 + properties.iter().map(|(_, value)| property(value)).sum::<usize>()
         }
         Effect::CreateRelationship { properties, .. } => {
-            70 + properties.iter().map(|(_, value)| property(value)).sum::<usize>()
+            100 + properties.iter().map(|(_, value)| property(value)).sum::<usize>()
         }
         Effect::SetNodeProperty { value, .. } | Effect::SetRelationshipProperty { value, .. } => {
             if value.is_null() { 0 } else { property(value) }
         }
-        Effect::AddLabel { .. } => 2,
+        Effect::AddLabel { .. } => 16,
         Effect::CreateToken { name, .. } => 64 + name.len(),
         Effect::CreateIndex(_) | Effect::CreateConstraint { index: Some(_), .. } => GROWTH_STEP_BYTES,
         _ => 0,

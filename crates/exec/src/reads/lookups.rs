@@ -6,7 +6,7 @@ use samyama_graph::compare::equals;
 use samyama_graph::{Graph, KeyId, Value};
 
 use super::{Lookup, names_bytes};
-use crate::expression::value_bytes;
+use crate::value_size::value_bytes;
 
 /// All look-ups with the same label or type and the same keys.
 #[derive(Clone, Debug)]

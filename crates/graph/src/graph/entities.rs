@@ -2,7 +2,7 @@
 //! all effects follow.
 
 use super::draft::{label_fact, property_fact, relationship_fact};
-use super::size::property_bytes;
+use super::size::{VALUE_BYTES, property_bytes};
 use crate::fingerprint::{Fact, FactHasher};
 use crate::index::schema_catalog::Numbers;
 use crate::limits::IDS_MAX;
@@ -41,7 +41,7 @@ impl Graph {
         self.check_unique(&entries, id.0)?;
         for label in labels.as_slice() {
             self.by_label[usize::from(label.0)].insert(id.0);
-            self.note(label_fact(id, *label), true);
+            self.note_label(id, *label, true);
         }
         self.insert_entries(entries, id.0);
         self.note_properties(Fact::NodeProperty, id.0, &properties, true);
@@ -63,7 +63,7 @@ impl Graph {
         self.remove_entries(entries, id.0);
         for label in labels.as_slice() {
             self.by_label[usize::from(label.0)].remove(id.0);
-            self.note(label_fact(id, *label), false);
+            self.note_label(id, *label, false);
         }
         self.note_properties(Fact::NodeProperty, id.0, &properties, false);
         self.note(FactHasher::new(Fact::Node).word(id.0).finish(), false);
@@ -258,7 +258,13 @@ impl Graph {
         } else {
             set.remove(id.0)
         };
+        self.note_label(id, label, is_there);
+    }
+
+    fn note_label(&mut self, id: NodeId, label: LabelId, is_there: bool) {
         self.note(label_fact(id, label), is_there);
+        let change = if is_there { u64::saturating_add } else { u64::saturating_sub };
+        self.content_bytes = change(self.content_bytes, VALUE_BYTES);
     }
 
     fn check_unused_node(&self, id: NodeId) -> Result<(), ApplyError> {

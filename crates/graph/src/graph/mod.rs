@@ -87,7 +87,7 @@ pub struct Graph {
     pub(crate) transaction_number: u64,
     pub(crate) schema_epoch: u64,
     pub(crate) fingerprint: u128,
-    /// The part of [`Graph::size_bytes`] that properties and names take.
+    /// The part of [`Graph::size_bytes`] that labels, properties and names take.
     pub(crate) content_bytes: u64,
     /// See [`Graph::is_outline`].
     pub(crate) is_outline: bool,

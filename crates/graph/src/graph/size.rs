@@ -4,13 +4,24 @@ use crate::{Graph, Value};
 
 /// What a node or relationship counts without its properties, and a name without its bytes.
 pub(super) const ENTITY_BYTES: u64 = 64;
-/// What a property or an element of a list counts, beside the bytes of a string.
-const VALUE_BYTES: u64 = 16;
+/// What a label of a node, a property or an element of a list counts, beside the bytes of a string.
+pub(super) const VALUE_BYTES: u64 = 16;
+/// What a label and a relationship type count if they meet at a node. One node can have millions of such pairs.
+const PAIR_BYTES: u64 = 32;
+/// With more labels and types than this, one effect can change too many counts of pairs to be taken for a short step.
+const FEW_NAMES_MAX: usize = 256;
 
 impl Graph {
-    /// Returns about how much memory the nodes, relationships, properties and names take, including hidden ones. Indexes do not count.
+    /// Returns about how much memory the nodes, relationships, labels, properties and names take, including hidden ones. Indexes do not count.
     pub fn size_bytes(&self) -> u64 {
-        ENTITY_BYTES * (self.all_nodes.len() + self.all_relationships.len()) + self.content_bytes
+        ENTITY_BYTES * (self.all_nodes.len() + self.all_relationships.len())
+            + PAIR_BYTES * self.pattern_counts.pairs
+            + self.content_bytes
+    }
+
+    /// Returns whether a new relationship or label can take long, because it is counted for each label or type of its nodes.
+    pub fn has_many_names(&self) -> bool {
+        self.by_label.len() + self.by_type.len() > FEW_NAMES_MAX
     }
 }
 

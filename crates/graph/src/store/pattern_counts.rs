@@ -13,6 +13,8 @@ pub(crate) type PatternKey = (LabelId, Direction, Option<TypeId>);
 #[derive(Clone, Default)]
 pub(crate) struct PatternCounts {
     by_label: Pages<OfLabel>,
+    /// The number of pairs of a label and a type that occur together.
+    pub(crate) pairs: u64,
 }
 
 /// The counts of one label. Each array is indexed by direction.
@@ -35,7 +37,9 @@ impl PatternCounts {
 
     pub(crate) fn add(&mut self, label: LabelId, direction: Direction, type_id: TypeId, change: i64) {
         let OfLabel { total, by_type } = self.by_label.get_mut(u64::from(label.0));
-        for counts in [total, by_type.get_mut(u64::from(type_id.0))] {
+        let of_type = by_type.get_mut(u64::from(type_id.0));
+        self.pairs += u64::from(*of_type == [0; 2]);
+        for counts in [total, &mut *of_type] {
             let count = &mut counts[direction as usize];
             let Some(changed) = count.checked_add_signed(change) else {
                 panic!(
@@ -43,6 +47,10 @@ impl PatternCounts {
                 )
             };
             *count = changed;
+        }
+        if *of_type == [0; 2] {
+            self.pairs -= 1;
+            by_type.remove(u64::from(type_id.0));
         }
     }
 

@@ -29,7 +29,8 @@ pub(crate) fn frees_space(payload: &Bytes) -> bool {
 /// Returns whether the time to apply entries to `view` is bounded by their size, and that is small.
 ///
 /// It is not if they change the schema, which builds or frees an index. And with an index of words or trigrams, an effect of
-/// a few bytes can add or remove a long text. `uses_prepared` tells whether the views of the writer are taken as they are.
+/// a few bytes can add or remove a long text. With many labels and types, it can change many counts.
+/// `uses_prepared` tells whether the views of the writer are taken as they are.
 pub(crate) fn is_quick(
     entries: &[CommittedEntry],
     view: &View,
@@ -51,7 +52,7 @@ pub(crate) fn is_quick(
         };
         match replica.prepared_epoch(&entry.header, checksum_of(payload)).filter(|_| uses_prepared) {
             Some(epoch) => epoch == view.schema_epoch(),
-            None => !indexes_texts() && !has_effect(&entry, changes_schema),
+            None => !view.has_many_names() && !indexes_texts() && !has_effect(&entry, changes_schema),
         }
     })
 }

@@ -46,7 +46,8 @@ pub struct Transaction {
 impl Transaction {
     /// Estimates the memory that it keeps between two statements. A lock has a second copy of the reads.
     pub fn memory_bytes(&self) -> usize {
-        self.changes_bytes + 2 * self.reads.memory_bytes() + self.answers.capacity()
+        let growth = self.draft.size_bytes().saturating_sub(self.before.size_bytes()) as usize;
+        self.changes_bytes.max(growth) + 2 * self.reads.memory_bytes() + self.answers.capacity()
     }
 
     pub fn id(&self) -> u64 {

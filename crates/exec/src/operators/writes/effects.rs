@@ -40,8 +40,7 @@ fn owned_bytes(effect: &Effect) -> usize {
 impl Context<'_> {
     /// Returns an error if the effect makes the graph grow while it may not. Values that count as growth no longer count as
     /// memory of the statement.
-    fn check_growth(&self, effect: &Effect) -> Result<(), ExecError> {
-        let growth = growth_of(effect);
+    fn check_growth(&self, effect: &Effect, growth: usize) -> Result<(), ExecError> {
         if growth == 0 {
             return Ok(());
         }
@@ -76,9 +75,14 @@ impl Context<'_> {
     /// Changes the graph and keeps the effect.
     pub(crate) fn apply(&mut self, effect: Effect) -> Result<(), ExecError> {
         check_name(&effect)?;
-        self.check_growth(&effect)?;
+        let (growth, size_before) = (growth_of(&effect), self.graph().size_bytes());
+        self.check_growth(&effect, growth)?;
         untracked(|| self.apply_to_draft(effect))?;
-        self.memory.check()
+        // What an effect adds also depends on the labels and the relationship types of its nodes.
+        if let more @ 1.. = self.graph().size_bytes().saturating_sub(size_before + growth as u64) {
+            self.memory.ensure_growth(self.graph(), more as usize, 0)?;
+        }
+        if self.graph().has_many_names() { self.check() } else { self.memory.check() }
     }
 
     fn apply_to_draft(&mut self, effect: Effect) -> Result<(), ExecError> {

@@ -43,7 +43,7 @@ pub(crate) fn check_depth(item: &Value) -> Result<(), ExecError> {
 }
 
 /// Does the same as [`check_depth`] for several items together.
-pub(super) fn check_items(items: &[Value]) -> Result<(), ExecError> {
+pub(crate) fn check_items(items: &[Value]) -> Result<(), ExecError> {
     let mut parts_left = LIST_LENGTH_MAX;
     items.iter().try_for_each(|item| visit(item, VALUE_DEPTH_MAX - 1, &mut parts_left))
 }
