@@ -265,7 +265,7 @@ fn check_readers(graph: &Graph) {
             );
             assert_eq!(labelled.has(NodeId(id)), graph.has_label(NodeId(id), label));
             let mut integers = Vec::new();
-            nodes.integers(&[id as u64], &mut integers);
+            nodes.integers(&[id], &mut integers);
             assert_eq!(integers.len() == 1, matches!(nodes.get(id), ValueRef::Integer(_)));
         }
     }

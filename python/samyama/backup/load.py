@@ -42,8 +42,8 @@ def load_graph(
 
     Raises:
         NotEmpty: there are nodes, indexes or constraints already.
-        ValueError: the name of the database has come to stand for another one, or a record cannot be
-            loaded although the file is undamaged.
+        ValueError: the user does not see all of the database, its name has come to stand for another one,
+            or a record cannot be loaded although the file is undamaged.
         SamyamaError: the database refuses a record, for example because it violates a constraint.
     """
     loader = _Loader(session, progress)
@@ -60,6 +60,11 @@ def _require_no_nodes(runner: Session | Transaction) -> None:
 
 
 def _require_empty(session: Session) -> None:
+    _require_no_nodes(session)
+    if not session.run("CALL samyama.seesEverything()").single(strict=True)[0]:
+        raise ValueError(
+            "the privileges of this user hide a part of the database, so it may not be empty"
+        )
     _require_no_nodes(session)
     rules = [
         *session.run("SHOW CONSTRAINTS YIELD name RETURN name").value(),

@@ -167,6 +167,26 @@ def test_labels_and_their_pairs_with_types_count_towards_a_quota(node: Node, res
         administer(node, f"WITH [i IN range(1, 300) | 'L' + i] AS labels {rest}", db="trial")
 
 
+@pytest.mark.parametrize("order", [1, -1])
+def test_labels_and_types_of_two_transactions_do_not_multiply_unchecked(
+    node: Node, order: int
+) -> None:
+    first, second = [
+        "MATCH (n) WHERE id(n) = $id SET n:$([i IN range(1, 300) | 'L' + i])",
+        "MATCH (n) WHERE id(n) = $id FOREACH (i IN range(1, 300) | CREATE (n)-[:$('T' + i)]->(n))",
+    ][::order]
+    administer(node, "CREATE DATABASE trial IF NOT EXISTS WAIT")
+    with connect(node) as one, connect(node) as other:
+        for query in (first, second):  # New names would be a conflict by themselves.
+            one.run(query, {"id": one.run("CREATE (n) RETURN id(n)", db="trial").value}, db="trial")
+        parameters = {"id": one.run("CREATE (n) RETURN id(n)", db="trial").value}
+        one.begin(db="trial")
+        one.run(first, parameters)
+        other.run(second, parameters, db="trial")
+        with pytest.raises(BoltFailure, match="Outdated"):
+            one.commit()
+
+
 def test_metadata_has_no_nodes(node: Node) -> None:
     with pytest.raises(BoltFailure, match="Metadata cannot contain nodes"):
         administer(node, "MATCH (n:Item {key: 2}) CALL tx.setMetaData({a: [n]}) RETURN 1")

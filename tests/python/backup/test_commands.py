@@ -162,7 +162,9 @@ def test_a_backup_that_would_lack_something_is_refused(tmp_path: Path) -> None:
             driver.execute_query("DENY CREATE ON GRAPH * NODES Other TO admin")
             done = as_ada("backup", uri, "--to", str(file))
             assert ("2 nodes" in done.stdout, "Users" in done.stderr) == (True, True)
-            driver.execute_query("MATCH (n) DETACH DELETE n")
+            driver.execute_query("DENY TRAVERSE ON GRAPH * TO admin")
+            refused = as_ada("restore", str(file), "--into", uri)
+            assert (refused.returncode, "may not be empty" in refused.stderr) == (4, True)
         refused = as_ada("restore", str(file), "--into", uri, "--database", "system")
         assert (refused.returncode, "in the database `system`" in refused.stderr) == (4, True)
 

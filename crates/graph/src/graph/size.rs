@@ -1,6 +1,6 @@
 //! The size of a graph's data, for quotas. It depends only on the content, so it is the same on every member.
 
-use crate::{Graph, Value};
+use crate::{Effect, Graph, NodeId, Value};
 
 /// What a node or relationship counts without its properties, and a name without its bytes.
 pub(super) const ENTITY_BYTES: u64 = 64;
@@ -10,6 +10,8 @@ pub(super) const VALUE_BYTES: u64 = 16;
 const PAIR_BYTES: u64 = 32;
 /// With more labels and types than this, one effect can change too many counts of pairs to be taken for a short step.
 const FEW_NAMES_MAX: usize = 256;
+/// An effect that changes no more counts of pairs than this at a node is cheap.
+const FEW_PAIRS_MAX: usize = 16;
 
 impl Graph {
     /// Returns about how much memory the nodes, relationships, labels, properties and names take, including hidden ones. Indexes do not count.
@@ -22,6 +24,27 @@ impl Graph {
     /// Returns whether a new relationship or label can take long, because it is counted for each label or type of its nodes.
     pub fn has_many_names(&self) -> bool {
         self.by_label.len() + self.by_type.len() > FEW_NAMES_MAX
+    }
+
+    /// Returns whether an effect that was checked against limits on `before` can take much more time and memory on this graph.
+    ///
+    /// For example, one transaction gives a node 5,000 labels while another gives it 4,000 types of relationships.
+    pub fn costs_more_than_on(&self, before: &Graph, effect: &Effect) -> bool {
+        let has_more = |count: fn(&Graph, NodeId) -> usize, node| {
+            let now = count(self, node);
+            now > FEW_PAIRS_MAX && now > count(before, node)
+        };
+        let has_more_labels = |node| has_more(|graph, node| graph.labels(node).count(), node);
+        match *effect {
+            Effect::AddLabel { id, .. } | Effect::RemoveLabel { id, .. } => {
+                has_more(|graph, node| graph.sides.iter().map(|side| side.types(node).count()).sum(), id)
+            }
+            Effect::CreateRelationship { start, end, .. } => has_more_labels(start) || has_more_labels(end),
+            Effect::DeleteRelationship { id } => self
+                .relationship(id)
+                .is_some_and(|ends| has_more_labels(ends.start) || has_more_labels(ends.end)),
+            _ => false,
+        }
     }
 }
 

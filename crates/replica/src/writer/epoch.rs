@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use samyama_base::panics::PanicId;
 use samyama_exec::{ExecError, ReadSet};
-use samyama_graph::{Effect, NodeId, RelationshipId};
+use samyama_graph::{Effect, Graph, NodeId, RelationshipId};
 
 use super::head::{Head, HeadError, Mark};
 use super::history::History;
@@ -260,7 +260,7 @@ impl OpenEpoch {
         if !transaction.spoilt && transaction.base() == self.head.number() {
             return Ok(());
         }
-        if transaction.answered > 0 && self.changed_since(transaction, &transaction.reads) {
+        if transaction.answered > 0 && self.is_outdated(transaction) {
             return Err(outdated());
         }
         let before = self.head.draft().clone();
@@ -297,12 +297,21 @@ impl OpenEpoch {
         if draft.token_counts() != start.tokens && now.token_counts() != start.tokens {
             return true;
         }
-        self.changed_since(transaction, &transaction.reads) || self.changed_since(transaction, &result.reads)
+        self.is_outdated(transaction) || self.conflicts(&transaction.before, &result.reads, &result.effects)
     }
 
-    /// Returns true if any transaction after this one's base would have changed what these reads have found.
-    pub(super) fn changed_since(&self, transaction: &Transaction, reads: &ReadSet) -> bool {
-        self.history.changed_since(&transaction.before, reads, self.head.draft())
+    /// Returns true if the statements that a transaction has run so far conflict with a later transaction.
+    pub(super) fn is_outdated(&self, transaction: &Transaction) -> bool {
+        self.conflicts(&transaction.before, &transaction.reads, &transaction.effects)
+    }
+
+    /// Returns true if a transaction after `before` has changed what these reads have found, or what these effects cost.
+    /// The writer applies effects without limits on time and memory, so such statements have to run again.
+    fn conflicts(&self, before: &Graph, reads: &ReadSet, effects: &[Effect]) -> bool {
+        let now = self.head.draft();
+        self.history.changed_since(before, reads, now)
+            || before.transaction_number() != now.transaction_number()
+                && effects.iter().any(|effect| now.costs_more_than_on(before, effect))
     }
 }
 

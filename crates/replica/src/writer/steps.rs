@@ -221,7 +221,7 @@ impl Core {
             self.end(id);
             return send(reply, Reply::Refused(refusal));
         }
-        if !transaction.effects.is_empty() && open.changed_since(&transaction, &transaction.reads) {
+        if !transaction.effects.is_empty() && open.is_outdated(&transaction) {
             self.end(id);
             return send(reply, Reply::Refused(outdated()));
         }
