@@ -65,7 +65,6 @@ def _require_empty(session: Session) -> None:
         raise ValueError(
             "the privileges of this user hide a part of the database, so it may not be empty"
         )
-    _require_no_nodes(session)
     rules = [
         *session.run("SHOW CONSTRAINTS YIELD name RETURN name").value(),
         *session.run("SHOW INDEXES YIELD name, type WHERE type <> 'LOOKUP' RETURN name").value(),
