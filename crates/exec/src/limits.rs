@@ -23,8 +23,10 @@ pub const CSV_RECORD_BYTES_MAX: usize = 16 << 20;
 pub const REGEX_BYTES_MAX: usize = 10 << 20;
 /// A statement on a thread that others wait for moves to the pool if a compiled regular expression is larger than this.
 pub const QUICK_REGEX_BYTES_MAX: usize = 128 << 10;
-/// A string, list or map that is longer than this may take long to process, so the limits of time are checked each time.
+/// A string that is longer than this may take long to process, so the limits of time are checked each time.
 pub const QUICK_OPERAND_LENGTH_MAX: usize = 4 << 10;
+/// A statement on a thread that others wait for moves to the pool before it works on a value with more parts than this.
+pub(crate) const QUICK_OPERAND_PARTS_MAX: usize = 32 << 10;
 /// Maximum length of the text of a regular expression in bytes. Nothing can interrupt its compilation.
 pub const REGEX_TEXT_BYTES_MAX: usize = 256 << 10;
 /// Maximum number of sets of Unicode characters in a regular expression. Folding the case of one takes up to 10 ms.

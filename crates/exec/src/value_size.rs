@@ -60,6 +60,11 @@ pub(crate) fn check_new(value: &Value) -> Result<(), ExecError> {
     if is_new { visit(value, VALUE_DEPTH_MAX, &mut { LIST_LENGTH_MAX }) } else { Ok(()) }
 }
 
+/// Returns whether a value has more than `parts_max` parts at all its levels together, in a time that `parts_max` bounds.
+pub(crate) fn has_more_parts(value: &Value, mut parts_max: usize) -> bool {
+    visit(value, usize::MAX, &mut parts_max).is_err()
+}
+
 /// Goes through a value, at most `levels` deep. A part that is contained twice counts twice: a map that contains
 /// another one twice, a hundred times over, needs little memory, but nothing could ever compare or send it.
 fn visit(value: &Value, levels: usize, parts_left: &mut usize) -> Result<(), ExecError> {
@@ -76,6 +81,8 @@ fn visit(value: &Value, levels: usize, parts_left: &mut usize) -> Result<(), Exe
             return items.iter().try_for_each(|item| visit(item, levels - 1, parts_left));
         }
         Value::String(text) => return count(text.len() / size_of::<Value>(), parts_left),
+        Value::Bytes(bytes) => return count(bytes.len() / size_of::<Value>(), parts_left),
+        Value::Path(path) => return count(path.steps.len(), parts_left),
         Value::Map(map) => map,
         Value::VirtualRelationship(one) => &one.properties,
         _ => return Ok(()),

@@ -317,7 +317,8 @@ fn lookups(graph: &Graph, out: &mut String) {
         }
     }
     for (index, descending) in [(0, false), (0, true), (2, false), (2, true)] {
-        let first = graph.first_in_index(IndexId(index), &ranges[1], descending, 2);
+        let mut first = Vec::new();
+        graph.first_in_index(IndexId(index), &ranges[1], descending, 2, &mut first);
         writeln!(out, "{index} descending {descending}: {first:?}").expect("memory");
     }
     for index in (0..5).map(IndexId) {

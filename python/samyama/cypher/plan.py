@@ -511,6 +511,8 @@ class SelectPaths(Operator_, tag="SelectPaths", frozen=True):
 
     input: Operator
     length: Expression
+    #: Receives the length of the first row, and null before that, so that the search below can stop.
+    slot: int
 
 
 class SegmentStep(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

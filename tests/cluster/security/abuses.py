@@ -169,6 +169,13 @@ def costly_functions(abuser: Abuser) -> None:
 
 
 @abuse
+def repeated_parts(abuser: Abuser) -> None:
+    """Each list has 16 million parts, but needs hardly any memory."""
+    doubled = "reduce(l = [1], i IN range(1, 23) | [l, l])"
+    abuser.start(f"WITH {doubled} AS a, {doubled} AS b RETURN all(i IN range(1, 900) WHERE a = b)")
+
+
+@abuse
 def long_texts(abuser: Abuser) -> None:
     with connect(abuser.node, "evil") as connection, suppress(BoltFailure):
         connection.run(f"WITH 1 AS a RETURN size([{'a+1,' * 400_000}1])")

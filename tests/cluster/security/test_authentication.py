@@ -162,12 +162,15 @@ def test_a_connection_can_be_used_by_another_user(node: Node) -> None:
 
 
 def test_passwords_are_written_nowhere(node: Node) -> None:
-    secret = "never to be seen"
+    secret = "never_to_be_seen"
     sleep = "CALL apoc.util.sleep(5)"
     ask(node, f"CREATE USER dora SET PASSWORD '{secret}'")
     ask(node, "ALTER USER dora SET PASSWORD $secret", secret=secret)
     with pytest.raises(ClientError):
         ask(node, f"ALTER USER dora SET PASSWORD '{secret}' {sleep}")
+    url = f"https://user:{secret}@host/file.csv"
+    ask(node, f"{sleep} RETURN '{url}'")
+    ask(node, f"{sleep} RETURN $url", url=url)
     with driver(node) as own, own.session() as session, session.begin_transaction() as transaction:
         transaction.run(f"ALTER USER dora SET PASSWORD '{secret}'").consume()
         row = ask(

@@ -61,6 +61,11 @@ KNOWN = {
     "first_of_all_shortest": Known(
         f"{_CORNERS} MATCH p = allShortestPaths((a)-[:GRID*]-(b)) RETURN length(p) LIMIT 3", 3_000
     ),
+    "all_shortest_with_predicate": Known(
+        "MATCH (a:Chain {id: 0}), (b:Chain {id: 10}), p = allShortestPaths((a)-[*]-(b)) "
+        f"WHERE length(p) > 5 {_LENGTHS}",
+        200,
+    ),
     "least_length": Known(
         "MATCH p = (:Social {id: 0})-[:SOCIAL*1..7]-(b) WITH b, min(length(p)) AS d RETURN sum(d)",
         40_000,
@@ -101,6 +106,33 @@ KNOWN = {
     ),
     "path_along_chain": Known(
         "MATCH p = (:Chain {id: 0})-[:CHAIN*]->(b) WHERE NOT (b)-->() RETURN size(nodes(p))", 15_000
+    ),
+    "join_with_offset": Known(
+        "WITH 1 AS x MATCH (a:Social), (b:Chain) WHERE a.k = b.k + x RETURN count(*)", 40_000
+    ),
+    "first_of_many_equal": Known(
+        f"{_EACH} WITH i WHERE EXISTS {{ (:Table {{g: i % 2}}) }} RETURN count(i)", 1_000
+    ),
+    "key_in_brackets": Known(
+        f"{_EACH} OPTIONAL MATCH (n:Table) WHERE n['id'] = i RETURN count(n)", 1_500
+    ),
+    "first_neighbour_of_hub": Known(
+        f"MATCH (h:Hub {{id: 0}}) {_EACH} RETURN count([(h)<--(f) WHERE f.k > i | f][0])", 70_000
+    ),
+    "neighbours_of_hub": Known(
+        f"MATCH (h:Hub {{id: 0}}) {_EACH} RETURN sum(size([(h)<--(f) | f]))", 1_000
+    ),
+    "through_hub": Known(
+        f"{_EACH} MATCH (a:Hub {{id: i}}), (b:Hub {{id: 7}}), p = shortestPath((a)-[*]-(b)) {_LENGTHS}",
+        2_500,
+    ),
+    "growing_property": Known(
+        "MATCH (h:Hub {id: 0}) SET h.l = [] WITH h UNWIND $rows AS row SET h.l = h.l + row.id",
+        20_000,
+    ),
+    "several_patterns": Known(
+        "MATCH (n:Chain) WHERE any(p IN ['n1.*', '.*2', '(?i)N3.'] WHERE n.name =~ p) RETURN count(n)",
+        30_000,
     ),
     "three_steps": Known(
         "MATCH (:Social)-[:SOCIAL]->()-[:SOCIAL]->()-[:SOCIAL]->() RETURN count(*)", 260_000

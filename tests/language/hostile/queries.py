@@ -69,6 +69,8 @@ _WRAPPERS = {
 
 
 HOSTILE = (
+    Hostile("a type of 3,000 levels", f"RETURN 1 IS :: INTEGER{' LIST' * 3_000}", "refused"),
+    Hostile("a type of many alternatives", f"RETURN 1 IS :: {'DATE | ' * 3_000}INTEGER", "refused"),
     Hostile("a list of ten thousand million", "RETURN size(range(1, 10000000000)) AS s", "memory"),
     Hostile(
         "JSON of many small lists",

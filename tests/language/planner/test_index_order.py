@@ -1,4 +1,4 @@
-"""ORDER BY with LIMIT reads only the beginning of an index, and gives the rows that a full sort gives."""
+"""A seek reads only as much of an index as is needed, and gives the rows of a scan or of a full sort."""
 
 from __future__ import annotations
 
@@ -26,3 +26,17 @@ def test_the_rows_are_those_without_an_index() -> None:
             while operator["operatorType"] != "NodeIndexSeek":
                 operator = operator["children"][0]
             assert operator["rows"] < 2 * limit + 20, rest
+
+
+def test_a_seek_finds_what_was_there_when_it_began() -> None:
+    """These seeks read the index three times, and meanwhile the statement changes its entries."""
+    with samyama.open() as database:
+        database.execute("UNWIND range(0, 2999) AS i CREATE (:A {x: i})-[:R {x: i}]->()").consume()
+        database.execute("CREATE INDEX FOR (n:A) ON (n.x)").consume()
+        database.execute("CREATE INDEX FOR ()-[n:R]-() ON (n.x)").consume()
+        for pattern, (condition, change) in product(
+            ("(n:A)", "()-[n:R]->()"),
+            (("n.x >= 0", "+ 3000"), ("n.x >= 3000", "- 3000"), ("n.x IN range(0, 2999)", "+ 1")),
+        ):
+            query = f"MATCH {pattern} WHERE {condition} SET n.x = n.x {change} RETURN count(DISTINCT n), count(*)"
+            assert [*database.execute(query).fetch_all()[0]] == [3_000, 3_000], query

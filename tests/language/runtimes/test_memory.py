@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -72,3 +73,21 @@ def test_the_filters_of_a_subgraph_have_a_limit(database: samyama.Database) -> N
     query = "MATCH (n:Large) CALL apoc.path.subgraphNodes(n, {labelFilter: $s}) YIELD node RETURN 1"
     with pytest.raises(SamyamaError, match="a filter can have at most"):
         database.execute(query, s=LARGE).fetch_all()
+
+
+def test_only_the_last_version_of_a_growing_list_is_logged(tmp_path: Path) -> None:
+    """At the second start, the log must free the unique list of one node before the other one takes it."""
+    with samyama.open(tmp_path) as opened:
+        opened.execute("CREATE CONSTRAINT FOR (n:A) REQUIRE n.l IS UNIQUE").consume()
+        opened.execute("CREATE (:A {i: 0, l: range(0, 99)}), (:A {i: 1})").consume()
+        opened.execute(
+            "MATCH (a:A {i: 0}), (b:A {i: 1}) SET a.l = a.l + 100 SET b.l = range(0, 99) "
+            "FOREACH (i IN range(101, 999) | SET a.l = a.l + i)"
+        ).consume()
+    assert (
+        len(b"".join(file.read_bytes() for file in tmp_path.rglob("*.wal")).replace(b"\0", b""))
+        < 50_000
+    )
+    with samyama.open(tmp_path) as opened:
+        lists = opened.execute("MATCH (n:A) RETURN n.l ORDER BY n.i").fetch_all()
+    assert [row[0] for row in lists] == [[*range(1_000)], [*range(100)]]

@@ -17,6 +17,8 @@ QUERIES = (
     "MATCH (a:A)-[r:R]->(b) RETURN b.i, a.mixed, count(*), sum(a.f), collect(DISTINCT r.w)",
     "MATCH (a:A)-[:R]->(b) WITH a, b, count(*) AS n RETURN a.i, b.i ORDER BY n",
     "CYPHER runtime=slotted MATCH (a:A)-[:R]->(b), (c:A)-[:R]->(d) WHERE b.i = d.i + 1 RETURN a.i, c.i LIMIT 5000",
+    # Each row refers to the same list. Written for each of them, it would pass the limit of the disk.
+    "WITH range(1, 1000) AS l MATCH (a:A)-[r:R]->(b) WITH a, b, l ORDER BY b.s, a.i RETURN a.i, l[b.i]",
 )
 
 

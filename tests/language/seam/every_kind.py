@@ -102,7 +102,7 @@ def operators() -> list[p.Operator]:
             a, 0, 1, 2, ["T"], "both", 1, 5, True, 3, ONE, True, some=[ONE], longest=[ONE]
         ),
         p.Repeat(a, a, 0, 1, True, 2, 3, [1], 3, [1], [2], 0, None),
-        p.SelectPaths(a, ONE),
+        p.SelectPaths(a, ONE, 0),
         p.StatefulShortestPath(
             a,
             0,

@@ -3,12 +3,14 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use samyama_graph::Value;
+use samyama_graph::{FloatList, Value};
 
 use super::Result;
 use super::cell::{Cell, NONE, NULL_ID};
+use crate::ExecError;
 use crate::expression::{truth, value_bytes};
 use crate::operators::node_of;
+use crate::value_size::has_more_parts;
 
 /// A column has the narrowest form that fits its values. Every form can be read with [`ChunkColumn::cell`].
 #[derive(Clone, Debug)]
@@ -166,6 +168,27 @@ impl<'a> ChunkColumn<'a> {
         }
     }
 
+    /// Comes before a loop that compares, hashes or searches the values. Such a loop does not check the limits of the statement.
+    ///
+    /// # Errors
+    /// A value is so large that the statement has to go on in the row runtime.
+    pub(super) fn check_short(&self) -> Result<()> {
+        let is_long = |cell: Cell<'_>| match cell {
+            Cell::String(text) => text.len() > SHORT_STRING_BYTES_MAX,
+            Cell::FloatList(FloatList::Single(numbers)) => numbers.len() > SHORT_PARTS_MAX,
+            Cell::FloatList(FloatList::Double(numbers)) => numbers.len() > SHORT_PARTS_MAX,
+            Cell::Other(value) => has_more_parts(value, SHORT_PARTS_MAX),
+            _ => false,
+        };
+        let has_long = match self {
+            ChunkColumn::Same(value) => is_long(value.into()),
+            ChunkColumn::Cells(cells) => cells.iter().copied().any(is_long),
+            ChunkColumn::Values(values) => values.iter().map(Cell::from).any(is_long),
+            _ => false,
+        };
+        if has_long { Err(too_large()) } else { Ok(()) }
+    }
+
     /// Returns the ids of the nodes in the column.
     ///
     /// # Errors
@@ -198,6 +221,15 @@ impl FromIterator<Value> for ChunkColumn<'_> {
         values.into_iter().for_each(|value| column.push(value));
         column
     }
+}
+
+/// See [`ChunkColumn::check_short`].
+const SHORT_STRING_BYTES_MAX: usize = 16 << 10;
+const SHORT_PARTS_MAX: usize = 128;
+
+/// Returns the error after which a statement goes on in the row runtime.
+pub(super) fn too_large() -> ExecError {
+    ExecError::memory_limit("The values are too large for the column runtime.")
 }
 
 /// The values that were computed for one column may have this much memory together.

@@ -1,8 +1,9 @@
 //! The state of an execution that expressions and operators use: the graph, the parameters, the clock and
 //! random seed, and the memory accounting.
 
+use std::cell::Cell;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -11,11 +12,15 @@ use samyama_graph::{Graph, KeyId, Value};
 
 use super::membership::Lists;
 use super::memory::Memory;
+use super::regex_cache::RegexCache;
 use super::shared_memory::Share;
 use super::statement::Statement;
 use super::tokens::{KeyRef, TokenCache};
-use crate::limits::QUICK_OPERAND_LENGTH_MAX;
+use crate::limits::{QUICK_OPERAND_LENGTH_MAX, QUICK_OPERAND_PARTS_MAX};
+use crate::value_size::has_more_parts;
 use crate::{Access, Caller, CancelFlag, ClockAndSeed, ExecError, Limits, Parameters, WaitLimits};
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(1);
 
 /// A plan inside an expression, which runs for one row. The operators implement this trait.
 pub trait RowSubplan {
@@ -40,8 +45,9 @@ pub struct Context<'a> {
     pub statement: Statement<'a>,
     /// The statement's random numbers. Created at first use, because seeding takes longer than many queries.
     random: Option<Box<StdRng>>,
-    /// The last pattern of `=~` with its compiled form.
-    regex: Option<(Arc<str>, regex::Regex)>,
+    regexes: RegexCache,
+    /// See [`Context::check_if_due`].
+    check_due: Cell<Option<Instant>>,
     /// The lists about which `IN` has asked last.
     pub(crate) lists: Lists,
     /// On a helper thread, this flag says that its work is not needed any more.
@@ -95,7 +101,8 @@ impl<'a> Context<'a> {
 
             statement: Statement::default(),
             random: None,
-            regex: None,
+            regexes: RegexCache::default(),
+            check_due: Cell::new(None),
             lists: Lists::default(),
             stop: None,
             clock_and_seed,
@@ -204,16 +211,39 @@ impl<'a> Context<'a> {
         Ok(())
     }
 
-    /// Calls [`Context::check`] if an operand is so long that a thousand operations on it would take too long.
+    /// Comes before an operation whose time grows with the size of its operand. Counting operations does not bound the time between two
+    /// checks then. Any list or map is such an operand, because a short one can contain long ones.
     #[inline]
     pub(crate) fn check_if_long(&self, operand: &Value) -> Result<(), ExecError> {
-        let length = match operand {
-            Value::String(text) => text.len(),
-            Value::List(items) => items.len(),
-            Value::Map(map) => map.len(),
-            _ => 0,
-        };
-        if length > QUICK_OPERAND_LENGTH_MAX { self.check() } else { Ok(()) }
+        match operand {
+            Value::String(text) if text.len() <= QUICK_OPERAND_LENGTH_MAX => Ok(()),
+            Value::String(_)
+            | Value::Bytes(_)
+            | Value::List(_)
+            | Value::Map(_)
+            | Value::Path(_)
+            | Value::VirtualRelationship(_)
+            | Value::Copied(_) => self.check_long(operand),
+            _ => Ok(()),
+        }
+    }
+
+    fn check_long(&self, operand: &Value) -> Result<(), ExecError> {
+        // Nothing can interrupt the operation itself.
+        if self.limits.budget.is_some() && has_more_parts(operand, QUICK_OPERAND_PARTS_MAX) {
+            return Err(ExecError::budget_spent());
+        }
+        self.check_if_due()
+    }
+
+    /// Calls [`Context::check`] if this function has not done so for a while. It is cheaper, because it never gives up the core.
+    pub(crate) fn check_if_due(&self) -> Result<(), ExecError> {
+        let now = Instant::now();
+        if self.check_due.get().is_some_and(|due| now < due) {
+            return self.memory.check();
+        }
+        self.check_due.set(Some(now + CHECK_INTERVAL));
+        self.check()
     }
 
     /// Returns the next number of the statement's own random sequence, at least 0 and less than 1.
@@ -230,35 +260,22 @@ impl<'a> Context<'a> {
     }
 
     /// Computes `value IN list`. None stands for null.
-    pub(crate) fn is_in(&mut self, value: &Value, list: &Value) -> Option<bool> {
-        self.lists.contain(value, list, &self.memory)
+    pub(crate) fn is_in(&mut self, value: &Value, list: &Value) -> Result<Option<bool>, ExecError> {
+        if let Some(found) = self.lists.look_up(value, list) {
+            return Ok(found);
+        }
+        self.check_if_long(list)?;
+        Ok(self.lists.contain(value, list, &self.memory))
     }
 
-    /// Returns whether a Java pattern matches a whole string. Keeps the last compiled pattern, so that it is not compiled for every
-    /// row. Nothing can interrupt a compilation or a match, so long ones leave a thread that others wait for.
+    /// Returns whether a Java pattern matches a whole string. Nothing can interrupt a compilation or a match, so long ones leave a
+    /// thread that others wait for.
     pub fn matches_regex(&mut self, text: &str, pattern: &Arc<str>) -> Result<bool, ExecError> {
         let must_be_quick = self.limits.budget.is_some();
         if must_be_quick && text.len() > QUICK_OPERAND_LENGTH_MAX {
             return Err(ExecError::budget_spent());
         }
         self.check()?;
-        if self.regex.as_ref().is_none_or(|(text, _)| text != pattern) {
-            let invalid = |problem: String| {
-                ExecError::semantic_error("InvalidRegex", format!("Invalid Regex: {problem} in `{pattern}`"))
-            };
-            let compiled = match super::pattern::compile_quickly(pattern) {
-                Some(compiled) => compiled,
-                None if must_be_quick => return Err(ExecError::budget_spent()),
-                None => {
-                    self.memory.ensure_shared(super::pattern::compilation_bytes(pattern))?;
-                    super::pattern::compile(pattern).map_err(invalid)?
-                }
-            };
-            self.regex = Some((pattern.clone(), compiled));
-        }
-        match &self.regex {
-            Some((_, regex)) => Ok(regex.is_match(text)),
-            None => Err(ExecError::internal("the compiled pattern is gone")),
-        }
+        Ok(self.regexes.get(pattern, must_be_quick, &self.memory)?.is_match(text))
     }
 }

@@ -13,7 +13,7 @@ impl Expression {
     /// Returns the value for this row. Writes the slots of variables inside comprehensions and
     /// subplans, and no others.
     pub fn evaluate(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
-        self.0.evaluate(row, context)
+        self.0.operand(row, context)
     }
 
     /// Evaluates the expression as a condition. Returns true only if the value is true, not if it is null.
@@ -33,6 +33,14 @@ impl Expression {
 }
 
 impl ExpressionNode {
+    /// Evaluates the expression for a caller that may go through the whole value.
+    #[inline]
+    fn operand(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
+        let value = self.evaluate(row, context)?;
+        context.check_if_long(&value)?;
+        Ok(value)
+    }
+
     /// Each arm is a single call, so that this function needs little stack. It is called once per level of
     /// nesting, and an unoptimised build reserves separate stack space for the temporary values of every arm.
     pub(crate) fn evaluate(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
@@ -98,8 +106,7 @@ fn compare(
     row: &mut [Value],
     context: &mut Context<'_>,
 ) -> Evaluated {
-    let (a, b) = (a.evaluate(row, context)?, b.evaluate(row, context)?);
-    context.check_if_long(&a)?;
+    let (a, b) = (a.operand(row, context)?, b.evaluate(row, context)?);
     Ok(logic::from_truth(logic::compare(operator, &a, &b)))
 }
 
@@ -182,7 +189,7 @@ fn is_type(
     row: &mut [Value],
     context: &mut Context<'_>,
 ) -> Evaluated {
-    Ok(Value::Boolean(kind.includes(&value.evaluate(row, context)?)))
+    Ok(Value::Boolean(kind.includes(&value.operand(row, context)?)))
 }
 
 fn call(
@@ -231,7 +238,7 @@ fn simple_case(
 ) -> Evaluated {
     let subject = subject.evaluate(row, context)?;
     for (when, then) in branches {
-        let when = when.evaluate(row, context)?;
+        let when = when.operand(row, context)?;
         if logic::compare(ComparisonOperator::Equal, &subject, &when) == Some(true) {
             return then.evaluate(row, context);
         }
@@ -270,7 +277,7 @@ fn compare_chain(
     let mut result = Value::Boolean(true);
     let mut left = first.evaluate(row, context)?;
     for (operator, operand) in operators.iter().zip(rest) {
-        let right = operand.evaluate(row, context)?;
+        let right = operand.operand(row, context)?;
         match logic::compare(*operator, &left, &right) {
             Some(false) => return Ok(Value::Boolean(false)),
             Some(true) => {}
@@ -288,13 +295,12 @@ pub(crate) fn apply_binary(
     context: &mut Context<'_>,
 ) -> Result<Value, ExecError> {
     context.check_if_long(&a)?;
-    // A long list after IN is hashed once.
     if !matches!(operator, BinaryOperator::In) {
         context.check_if_long(&b)?;
     }
     match operator {
         BinaryOperator::Xor => Ok(logic::from_truth(logic::xor(logic::truth(&a)?, logic::truth(&b)?))),
-        BinaryOperator::In => Ok(logic::from_truth(context.is_in(&a, &b))),
+        BinaryOperator::In => Ok(logic::from_truth(context.is_in(&a, &b)?)),
         BinaryOperator::StartsWith => Ok(logic::string_predicate(&a, &b, |a, b| a.starts_with(b))),
         BinaryOperator::EndsWith => Ok(logic::string_predicate(&a, &b, |a, b| a.ends_with(b))),
         BinaryOperator::Contains => Ok(logic::string_predicate(&a, &b, |a, b| a.contains(b))),
@@ -322,7 +328,7 @@ fn map_literal(
 ) -> Result<Value, ExecError> {
     let mut map = Map::new();
     for (key, value) in entries {
-        let value = value.evaluate(row, context)?;
+        let value = value.operand(row, context)?;
         check_depth(&value)?;
         map.insert(key.clone(), value);
         context.memory.check()?;

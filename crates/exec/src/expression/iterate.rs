@@ -32,8 +32,8 @@ pub(super) fn list_literal(
 }
 
 fn push(list: &mut Vec<Value>, item: Value, context: &Context<'_>) -> Result<(), ExecError> {
-    check_depth(&item)?;
     context.check_if_long(&item)?;
+    check_depth(&item)?;
     if list.len() >= LIST_LENGTH_MAX {
         context.memory.ensure_list(LIST_LENGTH_MAX + 1)?;
     }

@@ -79,6 +79,13 @@ impl Elements {
 }
 
 impl Lists {
+    /// Computes `value IN list` if the elements of the list are known by hash.
+    pub(super) fn look_up(&self, value: &Value, list: &Value) -> Option<Option<bool>> {
+        let Value::List(items) = list else { return None };
+        let known = self.known.iter().find(|known| known.list.as_ptr() == Arc::as_ptr(items))?;
+        known.elements.as_ref()?.contain(value)
+    }
+
     /// Computes `value IN list`. None stands for null.
     pub(super) fn contain(&mut self, value: &Value, list: &Value, memory: &Memory<'_>) -> Option<bool> {
         let Value::List(items) = list else { return contained(value, list) };

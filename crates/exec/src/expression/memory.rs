@@ -96,6 +96,11 @@ impl<'a> Memory<'a> {
         self.share.as_ref().map_or(Ok(()), |share| share.grow(graph, bytes, index_bytes))
     }
 
+    /// Takes back `bytes` of the growth that [`Memory::ensure_growth`] has counted.
+    pub(crate) fn undo_growth(&self, bytes: usize) {
+        self.share.iter().for_each(|share| share.shrink(bytes));
+    }
+
     /// Attributes the next calls of `track` to `operator`. Returns the operator that was set before, so that
     /// the caller can restore it.
     pub fn run_as(&mut self, operator: Option<usize>) -> Option<usize> {
@@ -128,6 +133,10 @@ impl<'a> Memory<'a> {
     /// Goes on measuring after the thread has done other work. `used_bytes` is what the execution owned before that.
     pub(crate) fn resume(&mut self, used_bytes: usize) {
         self.base_bytes.set(balance_bytes().wrapping_sub_unsigned(used_bytes));
+    }
+
+    pub(crate) fn max_bytes(&self) -> usize {
+        self.max_bytes
     }
 
     pub fn peak_bytes(&self) -> usize {

@@ -22,6 +22,7 @@ mod memory;
 mod path;
 pub(crate) mod pattern;
 mod pattern_class;
+mod regex_cache;
 pub(crate) mod shared_memory;
 pub(crate) mod statement;
 mod tokens;

@@ -103,6 +103,10 @@ impl<'a> Share<'a> {
         self.growth.set(growth);
         Ok(())
     }
+
+    pub(crate) fn shrink(&self, bytes: usize) {
+        self.growth.set(self.growth.get().saturating_sub(bytes));
+    }
 }
 
 impl Drop for Share<'_> {

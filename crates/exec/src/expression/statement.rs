@@ -19,6 +19,8 @@ pub struct Statement<'a> {
     pub reads: Option<ReadSet>,
     /// The changes that the statement made, in order.
     pub effects: Vec<Effect>,
+    /// The position in `effects` of the last large value that was written to each property.
+    pub(crate) large_values: FxHashMap<(Entity, KeyId), usize>,
     pub counters: Counters,
     /// End nodes and types of the relationships that this statement deleted. `type(r)` still works for them.
     pub deleted_relationships: FxHashMap<RelationshipId, RelationshipEnds>,
@@ -58,6 +60,12 @@ impl Statement<'_> {
     pub(crate) fn can_have_columns(&self) -> bool {
         self.waits_for_columns && self.reads.as_ref().is_some_and(ReadSet::is_everything)
     }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Entity {
+    Node(NodeId),
+    Relationship(RelationshipId),
 }
 
 /// A relationship whose end node was deleted first. It was removed from the graph together with that

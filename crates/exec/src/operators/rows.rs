@@ -90,6 +90,7 @@ impl RowOperator for Distinct {
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
         while self.input.next(row, context)? {
             context.step()?;
+            self.slots.iter().try_for_each(|slot| context.check_if_long(&row[*slot]))?;
             let key: Vec<_> = self.slots.iter().map(|slot| Equivalent(row[*slot].clone())).collect();
             if !self.seen.contains(&key) {
                 context.memory.track()?;

@@ -63,6 +63,8 @@ impl RowOperator for Sort {
             self.run(row, context)?;
         }
         let Some(mut record) = self.sorted.as_mut().map_or(Ok(None), Sorter::pop)? else { return Ok(false) };
+        // Merging the runs of a file compares keys, too.
+        record[..self.keys.len()].iter().try_for_each(|key| context.check_if_long(key))?;
         row.swap_with_slice(&mut record[self.keys.len()..]);
         Ok(true)
     }

@@ -5,12 +5,13 @@
 
 use std::cmp::Ordering;
 use std::ops::Range;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use samyama_base::allocator::untracked;
 use samyama_graph::Value;
 use samyama_graph::compare::order;
 
-use super::spill::{self, SpillTrigger, can_be_written};
+use super::spill::{self, RecordCodec, SpillTrigger};
 use crate::expression::Context;
 use crate::{ExecError, SpillFile};
 
@@ -19,6 +20,8 @@ use crate::{ExecError, SpillFile};
 const CUT_AT_LEAST: usize = 64;
 /// Runs are written and read in blocks of at most about this size.
 const BLOCK_BYTES_MAX: usize = 64 << 10;
+
+const COMPARISONS_PER_CHECK: usize = 32;
 
 pub(super) type SortRecord = Vec<Value>;
 
@@ -31,6 +34,7 @@ pub(super) struct Sorter {
     records: Vec<SortRecord>,
     trigger: SpillTrigger,
     file: Option<Box<dyn SpillFile>>,
+    codec: RecordCodec,
     /// After `finish`, the runs are ordered by their heads, and the next one is the last.
     runs: Vec<Run>,
 }
@@ -53,6 +57,29 @@ fn compare(descending: &[bool], a: &[Value], b: &[Value]) -> Ordering {
         .unwrap_or(Ordering::Equal)
 }
 
+/// Sorts stably, and checks the limits of the statement meanwhile. After an error, the items are in any order.
+fn sort_interruptibly<T>(
+    items: &mut [T],
+    context: &Context<'_>,
+    compare: impl Fn(&T, &T) -> Ordering,
+) -> Result<(), ExecError> {
+    let mut comparisons = 0_usize;
+    let checked = |a: &T, b: &T| {
+        comparisons += 1;
+        if comparisons.is_multiple_of(COMPARISONS_PER_CHECK)
+            && let Err(error) = context.check_if_due()
+        {
+            // Only unwinding can leave the sort of the standard library. This is no panic, so no hook runs.
+            resume_unwind(Box::new(error));
+        }
+        compare(a, b)
+    };
+    catch_unwind(AssertUnwindSafe(|| items.sort_by(checked))).map_err(|payload| match payload.downcast() {
+        Ok(error) => *error,
+        Err(panic) => resume_unwind(panic),
+    })
+}
+
 impl Sorter {
     pub(super) fn new(descending: Vec<bool>, limit: usize) -> Self {
         Sorter {
@@ -61,6 +88,7 @@ impl Sorter {
             records: Vec::new(),
             trigger: SpillTrigger::default(),
             file: None,
+            codec: RecordCodec::default(),
             runs: Vec::new(),
         }
     }
@@ -69,11 +97,11 @@ impl Sorter {
         self.records.push(record);
         context.memory.track()?;
         if self.records.len() >= self.limit.saturating_mul(2).max(CUT_AT_LEAST) {
-            self.cut();
+            self.cut(context)?;
         }
         // Records that cannot be written stay in memory as long as they fit.
         if self.trigger.should_spill(context)?
-            && self.records.iter().take(1).flatten().all(|value| can_be_written(value, 0))
+            && self.records.first().is_none_or(|record| RecordCodec::can_encode(record))
         {
             self.write_run(context)?;
         }
@@ -81,13 +109,14 @@ impl Sorter {
     }
 
     /// Sorts the records in memory, and drops those behind the limit.
-    fn cut(&mut self) {
-        self.records.sort_by(|a, b| compare(&self.descending, a, b));
+    fn cut(&mut self, context: &Context<'_>) -> Result<(), ExecError> {
+        sort_interruptibly(&mut self.records, context, |a, b| compare(&self.descending, a, b))?;
         self.records.truncate(self.limit);
+        Ok(())
     }
 
     fn write_run(&mut self, context: &mut Context<'_>) -> Result<(), ExecError> {
-        self.cut();
+        self.cut(context)?;
         let file = match &mut self.file {
             Some(file) => file,
             none => none.insert(spill::create_file(context)?),
@@ -96,7 +125,7 @@ impl Sorter {
         let (first, mut block) = (self.runs.last().map_or(0, |run| run.blocks.end), Vec::new());
         let mut run = Run { blocks: first..first, bytes: Vec::new(), at: 0, head: Vec::new() };
         for (at, record) in self.records.iter().enumerate() {
-            spill::encode(record, &mut block, context)?;
+            self.codec.encode(record, &mut block, context)?;
             if block.len() >= block_bytes || at + 1 == self.records.len() {
                 // The list of blocks grows with the file, which has a limit of its own.
                 untracked(|| file.write(&block))?;
@@ -114,7 +143,7 @@ impl Sorter {
     /// Ends the input. After this, `pop` returns the records in order.
     pub(super) fn finish(&mut self, context: &mut Context<'_>) -> Result<(), ExecError> {
         if self.runs.is_empty() {
-            self.cut();
+            self.cut(context)?;
             self.records.reverse();
             return Ok(());
         }
@@ -133,7 +162,7 @@ impl Sorter {
             (run.bytes, run.at) = (file.read(block)?, 0);
         }
         let (mut rest, bytes) = (&run.bytes[run.at..], run.bytes.len());
-        spill::decode(&mut run.head, &mut rest)?;
+        self.codec.decode(&mut run.head, &mut rest)?;
         run.at = bytes - rest.len();
         // Of two records with equal keys, the one from the earlier run comes first.
         let is_later = |other: &Run| {

@@ -1,10 +1,20 @@
 //! What the operators that spill to disk have in common.
 
+use std::sync::Arc;
+
+use rustc_hash::FxHashMap;
 use samyama_graph::limits::VALUE_DEPTH_MAX;
 use samyama_graph::{Value, decode_value, encode_value};
 
 use crate::expression::{Context, value_bytes};
 use crate::{ExecError, SpillFile};
+
+/// A list or map counts as shared from this many references and this size on.
+const SHARED_REFERENCES_MIN: usize = 16;
+const SHARED_BYTES_MIN: usize = 1 << 10;
+/// The byte before each value of a record.
+const INLINE: u8 = 0;
+const SHARED: u8 = 1;
 
 /// Decides when an operator has to spill.
 #[derive(Default)]
@@ -41,7 +51,7 @@ pub(super) fn create_file(context: &Context<'_>) -> Result<Box<dyn SpillFile>, E
 }
 
 /// Returns whether a value is the same after it was written and read.
-pub(super) fn can_be_written(value: &Value, depth: usize) -> bool {
+fn can_be_written(value: &Value, depth: usize) -> bool {
     match value {
         _ if depth >= VALUE_DEPTH_MAX => false,
         Value::Copied(_) | Value::VirtualRelationship(_) => false,
@@ -51,28 +61,78 @@ pub(super) fn can_be_written(value: &Value, depth: usize) -> bool {
     }
 }
 
-/// Appends a record to a block.
-pub(super) fn encode(
-    record: &[Value],
-    block: &mut Vec<u8>,
-    context: &mut Context<'_>,
-) -> Result<(), ExecError> {
-    context.step()?;
-    if !record.iter().all(|value| can_be_written(value, 0)) {
-        return Err(context.memory.exceeded());
-    }
-    // A part that is shared in memory is written each time.
-    context.memory.ensure(record.iter().map(value_bytes).sum())?;
-    let before = block.len();
-    record.iter().for_each(|value| encode_value(value, block));
-    context.statement.spilled_bytes += (block.len() - before) as u64;
-    Ok(())
+/// Returns the address of a value that many rows refer to, such as the result of `collect()` after an `UNWIND` of it.
+fn shared_address(value: &Value) -> Option<usize> {
+    let (address, references) = match value {
+        Value::List(items) => (Arc::as_ptr(items).addr(), Arc::strong_count(items)),
+        Value::Map(map) => (Arc::as_ptr(map).addr(), Arc::strong_count(map)),
+        _ => return None,
+    };
+    (references >= SHARED_REFERENCES_MIN).then_some(address)
 }
 
-/// Reads the next record of a block, and moves behind it.
-pub(super) fn decode(record: &mut [Value], block: &mut &[u8]) -> Result<(), ExecError> {
-    for value in record {
-        *value = decode_value(block).map_err(|error| ExecError::internal(error.to_string()))?;
+/// Writes records and reads them back. A large value that many records share stays in memory, and the records have only its number.
+/// Otherwise the file would grow with the square of the rows.
+#[derive(Default)]
+pub(super) struct RecordCodec {
+    shared: Vec<Value>,
+    /// The positions in `shared`, by address.
+    numbers: FxHashMap<usize, usize>,
+}
+
+impl RecordCodec {
+    pub(super) fn can_encode(record: &[Value]) -> bool {
+        record.iter().all(|value| can_be_written(value, 0))
     }
-    Ok(())
+
+    fn number_of(&mut self, value: &Value) -> Option<usize> {
+        let address = shared_address(value)?;
+        if !self.numbers.contains_key(&address) && value_bytes(value) >= SHARED_BYTES_MIN {
+            self.numbers.insert(address, self.shared.len());
+            self.shared.push(value.clone());
+        }
+        self.numbers.get(&address).copied()
+    }
+
+    /// Appends a record to a block.
+    pub(super) fn encode(
+        &mut self,
+        record: &[Value],
+        block: &mut Vec<u8>,
+        context: &mut Context<'_>,
+    ) -> Result<(), ExecError> {
+        context.step()?;
+        let before = block.len();
+        for value in record {
+            if let Some(number) = self.number_of(value) {
+                block.push(SHARED);
+                block.extend(number.to_ne_bytes());
+                continue;
+            }
+            if !can_be_written(value, 0) {
+                return Err(context.memory.exceeded());
+            }
+            // A part of it that is shared in memory is written each time.
+            context.memory.ensure(value_bytes(value))?;
+            block.push(INLINE);
+            encode_value(value, block);
+        }
+        context.statement.spilled_bytes += (block.len() - before) as u64;
+        Ok(())
+    }
+
+    /// Reads the next record of a block, and moves behind it.
+    pub(super) fn decode(&self, record: &mut [Value], block: &mut &[u8]) -> Result<(), ExecError> {
+        let damaged = || ExecError::internal("a temporary file is damaged".to_owned());
+        for value in record {
+            *value = if *block.split_off_first().ok_or_else(damaged)? == SHARED {
+                let (number, rest) = block.split_first_chunk().ok_or_else(damaged)?;
+                *block = rest;
+                self.shared.get(usize::from_ne_bytes(*number)).ok_or_else(damaged)?.clone()
+            } else {
+                decode_value(block).map_err(|error| ExecError::internal(error.to_string()))?
+            };
+        }
+        Ok(())
+    }
 }

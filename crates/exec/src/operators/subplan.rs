@@ -27,6 +27,7 @@ impl RowSubplan for Subplan {
                 let mut items = Vec::new();
                 while self.source.next(row, context)? {
                     context.step()?;
+                    context.check_if_long(&row[slot])?;
                     check_depth(&row[slot])?;
                     context.memory.check()?;
                     items.push(row[slot].clone());

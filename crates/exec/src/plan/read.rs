@@ -300,6 +300,8 @@ pub struct SelectPaths {
     pub info: Info,
     pub input: Operator,
     pub length: Expression,
+    /// Receives the length of the first row, and null before that, so that the search below can stop.
+    pub slot: u32,
 }
 
 /// Finds the `count` shortest paths of a pattern from the node in `from` to each node, or with `groups` all paths of the `count`

@@ -82,6 +82,7 @@ impl Operator {
             O::DynamicLabelNodeLookup(o) => SlotSet::of([&o.slot]),
             O::StatefulShortestPath(o) => SlotSet::of(o.segments.iter().flat_map(PathSegment::slots)),
             O::CountStore(o) => SlotSet::of([&o.slot]),
+            O::SelectPaths(o) => SlotSet::of([&o.slot]),
             O::Unwind(o) => SlotSet::of([&o.slot]),
             O::LoadCsv(o) => SlotSet::of([&o.slot]),
             O::RelationshipIndexSeek(o) => SlotSet::of(&[o.relationship, o.start, o.end]),
@@ -101,7 +102,6 @@ impl Operator {
             O::RunOnGraph(o) => SlotSet::of(&o.slots),
             // These operators only pass rows on.
             O::Argument(_)
-            | O::SelectPaths(_)
             | O::Filter(_)
             | O::Distinct(_)
             | O::Sort(_)

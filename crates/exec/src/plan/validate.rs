@@ -159,6 +159,7 @@ impl Check {
             O::Sort(o) => equal_lengths("keys and directions of Sort", o.keys.len(), o.descending.len())
                 .and(self.slots(name, &o.dead)),
             O::Unwind(o) => self.slot(name, o.slot),
+            O::SelectPaths(o) => self.slot(name, o.slot),
             O::LoadCsv(o) => self.slot(name, o.slot),
             O::RunOnGraph(o) => {
                 equal_lengths("imports and values of RunOnGraph", o.imports.len(), o.values.len())?;

@@ -418,36 +418,30 @@ impl Graph {
     /// next value lies between the bounds under Cypher's `<`. If a value of `range.equal` is a list or a map,
     /// the executor checks the entities again.
     pub fn index_seek(&self, index: IndexId, range: &IndexRange, out: &mut Vec<u64>) {
-        let Some(index) = self.index(index) else { return };
-        if self.filter.is_none() {
-            return index.seek(range, out);
-        }
-        // Not even the capacity of `out` may depend on hidden entities, because the memory of a statement is measured.
-        let (entity, keys, mut found) = (index.definition.entity, &index.definition.keys, Vec::new());
-        index.seek(range, &mut found);
-        out.extend(found.into_iter().filter(|id| self.sees_values(entity, *id, keys)));
+        self.first_in_index(index, range, false, usize::MAX, out);
     }
 
-    /// Returns the first `count` entities between the bounds of a range, from either end. The index has one key.
+    /// Does the same as [`Graph::index_seek`] for the first `count` entities, which is at least 1. With `descending` they are the last
+    /// ones; then the index has one key, and the range nothing but bounds.
     pub fn first_in_index(
         &self,
         index: IndexId,
         range: &IndexRange,
         descending: bool,
         count: usize,
-    ) -> Vec<u64> {
-        let mut found = Vec::new();
-        if let Some(index) = self.index(index) {
-            index.walk(range, descending, |id| {
-                if self.filter.is_none()
-                    || self.sees_values(index.definition.entity, id, &index.definition.keys)
-                {
-                    found.push(id);
-                }
-                found.len() < count
-            });
-        }
-        found
+        out: &mut Vec<u64>,
+    ) {
+        let Some(index) = self.index(index) else { return };
+        let (IndexDefinition { entity, keys, .. }, end) =
+            (&index.definition, out.len().saturating_add(count));
+        // Not even the capacity of `out` may depend on hidden entities, because the memory of a statement is measured.
+        let visit = |id| {
+            if self.filter.is_none() || self.sees_values(*entity, id, keys) {
+                out.push(id);
+            }
+            out.len() < end
+        };
+        if descending { index.seek_back(range, visit) } else { index.seek(range, visit) }
     }
 
     /// Returns the number of entries and the number of distinct keys of an index. The planner uses them.

@@ -163,20 +163,11 @@ impl Index {
         });
     }
 
-    /// Appends the entities in the range to `out`. Without a fragment, they are in index order.
-    pub(crate) fn seek(&self, range: &IndexRange, out: &mut Vec<u64>) {
+    /// Visits the entities in the range until `visit` returns false. Without a fragment or an area, they are in index order.
+    pub(crate) fn seek(&self, range: &IndexRange, mut visit: impl FnMut(u64) -> bool) {
         let depth = range.equal.len();
         assert!(depth <= self.definition.keys.len(), "a look-up has more values than the index has keys");
-        if let Some(fragment) = range.fragment.as_ref().filter(|_| self.has_trigrams()) {
-            return match self.trigrams.candidates(fragment) {
-                Some(ids) => out.extend(ids),
-                None => out.extend(self.entries.with_fragment(fragment)),
-            };
-        }
-        if let Some(corners) = &range.area {
-            return self.points.seek(**corners, out);
-        }
-        if self.seek_directly(range, out) || range.equal.iter().any(never_equal) {
+        if self.seek_directly(range, &mut visit).is_some() || range.equal.iter().any(never_equal) {
             return;
         }
         let prefix: IndexKey = range.equal.iter().cloned().map(Equivalent).collect();
@@ -195,49 +186,50 @@ impl Index {
                 return false;
             }
             match if has_range { within(&key[depth].0, range) } else { Within::Yes } {
-                Within::Yes => out.push(id),
-                Within::NotYet => {}
-                Within::Past => return false,
+                Within::Yes => visit(id),
+                Within::NotYet => true,
+                Within::Past => false,
             }
-            true
         });
     }
 
-    /// Visits the entities between the bounds of a range on the only key, until `visit` returns false.
-    pub(crate) fn walk(&self, range: &IndexRange, descending: bool, mut visit: impl FnMut(u64) -> bool) {
+    /// Does the same as `seek` in descending order, for a range with nothing but bounds on the only key.
+    pub(crate) fn seek_back(&self, range: &IndexRange, mut visit: impl FnMut(u64) -> bool) {
         let [lower, upper] = [&range.lower, &range.upper].map(|bound| match bound {
             Bound::Included(value) | Bound::Excluded(value) => Some(Equivalent(value.clone())),
             Bound::Unbounded => None,
         });
-        let step = |key: &[Equivalent], id| match within(&key[0].0, range) {
+        // Null sorts behind all other values.
+        self.entries.scan_back(&[upper.unwrap_or_default()], |key, id| match within(&key[0].0, range) {
             Within::Yes => visit(id),
-            _ if descending => key >= lower.as_slice(),
-            outside => matches!(outside, Within::NotYet),
-        };
-        if descending {
-            // Null sorts behind all other values.
-            self.entries.scan_back(&[upper.unwrap_or_default()], step);
-        } else {
-            self.entries.scan(lower.as_slice(), step);
-        }
+            _ => key >= lower.as_slice(),
+        });
     }
 
-    /// Answers the most common lookups in an index on one property. Returns false for all others.
-    fn seek_directly(&self, range: &IndexRange, out: &mut Vec<u64>) -> bool {
-        match (&range.equal[..], &range.prefix) {
-            _ if self.definition.keys.len() > 1 => return false,
-            ([Value::Integer(key)], _) => out.extend(self.entries.with_integers(*key..=*key)),
-            ([Value::String(key)], _) => out.extend(self.entries.with_string(key)),
-            ([], Some(prefix)) => out.extend(self.entries.with_prefix(prefix)),
+    /// Answers the lookups that need no scan of the entries, and returns whether it has visited all. Returns None for other lookups.
+    fn seek_directly(&self, range: &IndexRange, visit: impl FnMut(u64) -> bool) -> Option<bool> {
+        if let Some(fragment) = range.fragment.as_ref().filter(|_| self.has_trigrams()) {
+            return Some(match self.trigrams.candidates(fragment) {
+                Some(ids) => ids.into_iter().all(visit),
+                None => self.entries.with_fragment(fragment).all(visit),
+            });
+        }
+        if let Some(corners) = &range.area {
+            return Some(self.points.within(**corners).all(visit));
+        }
+        Some(match (&range.equal[..], &range.prefix) {
+            _ if self.definition.keys.len() > 1 => return None,
+            ([Value::Integer(key)], _) => self.entries.with_integers(*key..=*key).all(visit),
+            ([Value::String(key)], _) => self.entries.with_string(key).all(visit),
+            ([], Some(prefix)) => self.entries.with_prefix(prefix).all(visit),
             ([], None)
                 if let Some(keys) = integers_in(range)
                     && self.entries.others_from(&[]).next().is_none() =>
             {
-                out.extend(self.entries.with_integers(keys));
+                self.entries.with_integers(keys).all(visit)
             }
-            _ => return false,
-        }
-        true
+            _ => return None,
+        })
     }
 }
 

@@ -49,20 +49,24 @@ impl PointSet {
         }
     }
 
-    /// Appends the entities in a box. If its values of x are in the wrong order, it crosses the antimeridian.
-    pub(super) fn seek(&self, [low, high]: [Point; 2], out: &mut Vec<u64>) {
+    /// Yields the entities in a box. If its values of x are in the wrong order, it crosses the antimeridian.
+    pub(super) fn within(&self, [low, high]: [Point; 2]) -> impl Iterator<Item = u64> {
         let (west, east, rows) = (ordinal(low.x), ordinal(high.x), ordinal(low.y)..=ordinal(high.y));
-        let mut read_strip = |west: i64, east: i64| {
-            let after = self.0.after(|one| (one.srid, one.x) < (low.srid, west));
-            let strip = after.take_while(|one| one.srid == low.srid && one.x <= east);
-            out.extend(strip.filter(|one| rows.contains(&one.y)).map(|one| one.id));
-        };
-        if west > east {
-            read_strip(i64::MIN, east);
-            read_strip(west, i64::MAX);
+        let strips = if west > east {
+            [Some((i64::MIN, east)), Some((west, i64::MAX))]
         } else {
-            read_strip(west, east);
-        }
+            [Some((west, east)), None]
+        };
+        let read_strip = move |(west, east): (i64, i64)| {
+            let after = self.0.after(|one| (one.srid, one.x) < (low.srid, west));
+            after.take_while(move |one| one.srid == low.srid && one.x <= east)
+        };
+        strips
+            .into_iter()
+            .flatten()
+            .flat_map(read_strip)
+            .filter(move |one| rows.contains(&one.y))
+            .map(|one| one.id)
     }
 }
 

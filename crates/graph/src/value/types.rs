@@ -6,6 +6,10 @@
 
 use crate::{Copied, Value};
 
+/// Bounds the depth of the recursion, and the number of alternatives that are tried for each element of a list. The front end refuses
+/// longer types with a message.
+const TEXT_BYTES_MAX: usize = 1_024;
+
 /// A type, as a list of alternatives. A value has the type if it has one of the alternatives.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ValueType(Vec<Alternative>);
@@ -49,8 +53,11 @@ const SIMPLE: [&str; 17] = [
 ];
 
 impl ValueType {
-    /// Parses a type. Returns None if `text` is not a type.
+    /// Parses a type. Returns None if `text` is not a type, or is too long.
     pub fn parse(text: &str) -> Option<Self> {
+        if text.len() > TEXT_BYTES_MAX {
+            return None;
+        }
         split(text).into_iter().map(Alternative::parse).collect::<Option<Vec<_>>>().map(ValueType)
     }
 

@@ -9,7 +9,8 @@ const TEXT_BYTES_MAX: usize = 2_000;
 /// can contain another command.
 pub fn of_admitted(query: &str) -> String {
     let beginning = &query[..query.floor_char_boundary(TEXT_BYTES_MAX)];
-    let shown = password_position(beginning).map_or(beginning, |at| &beginning[..at]);
+    let secret = [password_position(beginning), url_password_position(query)].into_iter().flatten().min();
+    let shown = &beginning[..secret.unwrap_or(usize::MAX).min(beginning.len())];
     if shown.len() < query.len() { format!("{shown}…") } else { shown.into() }
 }
 
@@ -20,6 +21,17 @@ pub fn of_refused(query: &str) -> String {
         query.split_whitespace().next().filter(|word| word.len() < query.trim().len()).unwrap_or_default();
     let word: String = first.chars().take_while(char::is_ascii_alphabetic).take(12).collect();
     format!("{word}… (refused, {} bytes)", query.len())
+}
+
+/// Returns where the password begins in the first URL that has one, such as `https://user:password@host/file.csv`.
+fn url_password_position(text: &str) -> Option<usize> {
+    let beginning = &text[..text.floor_char_boundary(TEXT_BYTES_MAX)];
+    beginning.match_indices("://").find_map(|(at, separator)| {
+        let start = at + separator.len();
+        let authority = text[start..].split(['/', '\'', '"', ' ']).next()?;
+        let (credentials, _) = authority.rsplit_once('@')?;
+        Some(start + credentials.find(':').map_or(0, |colon| colon + 1))
+    })
 }
 
 /// Returns the end of the first `SET PASSWORD` whose password is not masked.

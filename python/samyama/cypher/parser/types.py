@@ -7,6 +7,8 @@ from samyama.cypher.parser.cursor import Cursor
 
 __all__ = ["Types"]
 
+#: The engine reads no longer type.
+TYPE_LENGTH_MAX = 1_024
 #: The accepted spellings of types, with the spelling that the engine reads.
 NAMES: dict[str, str] = {
     "TIMESTAMP WITHOUT TIMEZONE": "LOCAL DATETIME",
@@ -67,7 +69,7 @@ class Types(Cursor):
             self.joining_bars.append(self.at)
             self.at += 1
             parts.append(self._alternative())
-        return " | ".join(parts)
+        return self._short(" | ".join(parts))
 
     def _alternative(self) -> str:
         if (self.is_word("LIST") or self.is_word("ARRAY")) and (
@@ -101,8 +103,13 @@ class Types(Cursor):
         """Parses the rest of ``INTEGER LIST`` or ``INTEGER ARRAY``."""
         while self.is_word("LIST") or self.is_word("ARRAY"):
             self.at += 1
-            name = f"LIST<{name}>{self._not_null()}"
+            name = self._short(f"LIST<{name}>{self._not_null()}")
         return name
+
+    def _short(self, text: str) -> str:
+        if len(text) > TYPE_LENGTH_MAX:
+            self.fail(f"Invalid type: it is longer than {TYPE_LENGTH_MAX} characters")
+        return text
 
     def _not_null(self) -> str:
         return " NOT NULL" if self.accept_words("NOT", "NULL") or self.accept_op("!") else ""

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from samyama.cypher import ast
 from samyama.cypher import plan as p
 from samyama.cypher.planner.context import Context, Names
-from samyama.cypher.planner.rules import rewrite_subplan
+from samyama.cypher.planner.rules import partial_list, rewrite_subplan
 from samyama.cypher.planner.slots import slots_read
 from samyama.cypher.privileges import OWN_FUNCTIONS
 from samyama.cypher.semantic.aggregation import is_aggregate
@@ -140,10 +140,17 @@ class Lowering:
         return p.Property(self.lower(node.entity), node.key)
 
     def _index(self, node: ast.Index) -> p.Expression:
-        return p.Index(self.lower(node.container), self.lower(node.index))
+        return self._of_list(p.Index(self.lower(node.container), self.lower(node.index)))
 
     def _slice(self, node: ast.Slice) -> p.Expression:
-        return p.Slice(self.lower(node.list), self.optional(node.first), self.optional(node.last))
+        return self._of_list(
+            p.Slice(self.lower(node.list), self.optional(node.first), self.optional(node.last))
+        )
+
+    def _of_list(self, expression: p.Expression) -> p.Expression:
+        """Returns an expression that may use only a part of a list, without the work for the rest."""
+        is_off = "partial_list" in self.context.without
+        return expression if is_off else partial_list.apply(expression) or expression
 
     def _listliteral(self, node: ast.ListLiteral) -> p.Expression:
         return p.ListLiteral(self.all(node.items))
@@ -208,7 +215,7 @@ class Lowering:
             self.context.draws = True
         if name.startswith(OWN_FUNCTIONS):
             self.context.require("execute_function", name=BY_NAME[name].name)
-        return p.Function(name, self.all(node.arguments))
+        return self._of_list(p.Function(name, self.all(node.arguments)))
 
     # -------------------------------------------------------------------------------------------- comprehensions
 

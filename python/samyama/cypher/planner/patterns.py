@@ -292,7 +292,9 @@ class Patterns:
         if "start_point" in self.context.without:
             free = next(slot for slot in graph.nodes if slot not in bound)
             return self.starts.node_access(free, graph, bound)
-        accesses = self.starts.accesses(graph, pending, bound)
+        accesses: Sequence[Access] = self.starts.accesses(graph, pending, bound)
+        if bound and len(accesses) > 1 and self._may_hash():
+            accesses = hash_join.probing_first(accesses, graph, pending, bound)
         return start_point.choose(accesses, pending, bound, self.estimates)
 
     def _begin_with(

@@ -149,6 +149,9 @@ def shortest_step(
     some = found.some if asks_more else []
     if some and not every:
         every = [p.Literal(True)]
+    longest = [*found.longest] if asks_more else []
+    if asks_more and is_all:
+        longest.append(p.Slot(shortest := context.new_slot()))
     search = p.ShortestPath(
         input=p.Argument() if asks_more else source,
         from_=from_,
@@ -163,14 +166,14 @@ def shortest_step(
         predicate=conjunction(every),
         longer=asks_more,
         some=some,
-        longest=found.longest if asks_more else [],
+        longest=longest,
     )
     if not asks_more:
         return search
     right = filtered(search)
     if is_all:
         size = p.Function("size", [p.Slot(relationship.slot)])
-        right = p.SelectPaths(input=right, length=size)
+        right = p.SelectPaths(input=right, length=size, slot=shortest)
     else:
         right = p.Limit(input=right, count=p.Literal(1))
     return p.Apply(input=source, right=right)

@@ -106,6 +106,19 @@ SHAPES = (
         "MATCH ()-[s:$T]->() WITH collect(id(s)) AS l MATCH (a)$B[r]$E(b) WHERE id(r) IN l + l",
         "a.$K AS x, b.$P AS y",
     ),
+    (
+        "UNWIND [0, 1, null] AS t MATCH (a:$L)$B[]$E(c), (b:$M) WHERE c.i = b.i + t",
+        "t AS x, a.$K AS y, b.$P AS z",
+    ),
+    ("MATCH (a:$L) WHERE a['$K'] = $V OR NOT a.$P <> $W", "a.$K AS x, a.$P AS y"),
+    (
+        "MATCH (a:$L)",
+        "size([(a)$B[:$T]$E(b) | b]) AS x, head([(a)$B[]$E(b:$M) | a.$K]) AS y, [(a)--(b) | 1][$N..2] AS z",
+    ),
+    (
+        "MATCH (a:$L)",
+        "COLLECT { MATCH (a)--(b) RETURN b.$O AS v ORDER BY v }[$N] AS x, [(a)$B[]$E() | 1][-1] AS y",
+    ),
 )
 ARROWS = (("-", "->"), ("<-", "-"), ("-", "-"))
 

@@ -94,9 +94,14 @@ impl<'a> Sink<'a> for Grouping<'a> {
     fn add(&mut self, chunk: &Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
         let keys: Vec<_> =
             self.keys.iter_mut().map(|key| key.evaluate(chunk, context)).collect::<Result<_>>()?;
+        keys.iter().try_for_each(|key| key.check_short())?;
         let groups = self.groups_of(&Vec::from_iter(keys.iter().map(|key| &**key)), chunk.rows, context)?;
         for (aggregate, formulas) in self.groups.aggregates.iter_mut().zip(&mut self.arguments) {
             let arguments = VectorizedExpression::evaluate_all(formulas, chunk, context)?;
+            let plan = aggregate.plan;
+            if plan.distinct || matches!(plan.function, AggregateFunction::Min | AggregateFunction::Max) {
+                arguments.iter().try_for_each(ChunkColumn::check_short)?;
+            }
             aggregate.add(
                 AggregateInput { groups: groups.clone(), arguments },
                 chunk.weights.as_deref(),

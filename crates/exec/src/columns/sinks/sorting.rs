@@ -120,10 +120,11 @@ impl<'a> Sink<'a> for Sorting<'a> {
 
     fn add(&mut self, chunk: &Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
         let (Some(bound), [first, others @ ..]) = (&self.bound, &mut self.formulas[..]) else {
-            let keys = VectorizedExpression::evaluate_all(&mut self.formulas, chunk, context)?;
+            let keys = VectorizedExpression::evaluate_short(&mut self.formulas, chunk, context)?;
             return self.keep(chunk, &keys, context);
         };
         let first = first.evaluate(chunk, context)?;
+        first.check_short()?;
         let behind = if self.descending[0] { Ordering::Less } else { Ordering::Greater };
         let candidates = match (&*first, Cell::from(bound)) {
             (ChunkColumn::Integers(numbers), Cell::Integer(bound)) => {
@@ -135,7 +136,7 @@ impl<'a> Sink<'a> for Sorting<'a> {
             return Ok(());
         }
         let rows = chunk.pick(&candidates, SlotSet::ALL);
-        let mut keys = VectorizedExpression::evaluate_all(others, &rows, context)?;
+        let mut keys = VectorizedExpression::evaluate_short(others, &rows, context)?;
         keys.insert(0, first.pick(&candidates));
         self.keep(&rows, &keys, context)
     }

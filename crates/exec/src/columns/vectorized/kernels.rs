@@ -93,6 +93,9 @@ pub(super) fn binary<'a>(
     context: &mut Context<'a>,
 ) -> Result<ChunkColumn<'a>> {
     use BinaryOperator as B;
+    if matches!(operator, B::StartsWith | B::EndsWith | B::Contains | B::In) {
+        a.check_short()?;
+    }
     let quick = match (operator, b) {
         (B::StartsWith, ChunkColumn::Same(Value::String(part))) => {
             Some(test_strings(a, rows, |text| text.starts_with(&**part)))
@@ -101,6 +104,7 @@ pub(super) fn binary<'a>(
             Some(test_strings(a, rows, |text| text.ends_with(&**part)))
         }
         (B::Contains, ChunkColumn::Same(Value::String(part))) => {
+            b.check_short()?;
             let finder = Finder::new(part.as_bytes());
             Some(test_strings(a, rows, |text| finder.find(text.as_bytes()).is_some()))
         }
@@ -114,9 +118,12 @@ pub(super) fn binary<'a>(
         (B::In, _) => {
             let is_in = |row| {
                 let (value, list) = (a.cell(row), b.cell(row));
-                is_in_short(value, list).or_else(|| context.is_in(&value.as_value(), &list.as_value()))
+                match is_in_short(value, list) {
+                    None => context.is_in(&value.as_value(), &list.as_value()),
+                    found => Ok(found),
+                }
             };
-            Some(ChunkColumn::Booleans((0..rows).map(is_in).collect()))
+            Some(ChunkColumn::Booleans((0..rows).map(is_in).collect::<Result<_>>()?))
         }
         (B::Add, _) => arithmetic(operator, a, b, rows, i64::checked_add),
         (B::Sub, _) => arithmetic(operator, a, b, rows, i64::checked_sub),

@@ -16,7 +16,7 @@ use samyama_graph::{Graph, KeyId, LabelId, Map, NodeId, Value};
 use super::Result;
 use super::cell::NULL_ID;
 use super::chunk::Chunk;
-use super::column::{ChunkColumn, NEW_BYTES_MAX, new_bytes};
+use super::column::{ChunkColumn, NEW_BYTES_MAX, new_bytes, too_large};
 use super::pipeline::Pipeline;
 use crate::ExecError;
 use crate::expression::functions::Function;
@@ -108,9 +108,10 @@ fn for_rows<'a>(
     let (mut column, mut bytes) = (ChunkColumn::default(), 0);
     for row in 0..rows {
         if bytes > NEW_BYTES_MAX {
-            return Err(ExecError::memory_limit("The values are too large for the column runtime."));
+            return Err(too_large());
         }
         let value = compute(row, context)?;
+        context.check_if_long(&value)?;
         bytes += if rows > 1 { new_bytes(&value, &column) } else { 0 };
         column.push(value);
     }
@@ -142,6 +143,17 @@ impl<'a> VectorizedExpression<'a> {
         context: &mut Context<'a>,
     ) -> Result<Vec<ChunkColumn<'a>>> {
         formulas.iter_mut().map(|formula| Ok(formula.evaluate(chunk, context)?.into_owned())).collect()
+    }
+
+    /// Does the same as `evaluate_all` for values that are compared or hashed; see [`ChunkColumn::check_short`].
+    pub(super) fn evaluate_short(
+        formulas: &mut [Self],
+        chunk: &Chunk<'a>,
+        context: &mut Context<'a>,
+    ) -> Result<Vec<ChunkColumn<'a>>> {
+        let columns = Self::evaluate_all(formulas, chunk, context)?;
+        columns.iter().try_for_each(ChunkColumn::check_short)?;
+        Ok(columns)
     }
 
     /// Evaluates the expression as a condition.
@@ -184,7 +196,7 @@ impl<'a> VectorizedExpression<'a> {
                 )
             }
             ExpressionKind::Compare(operands, operators) => {
-                kernels::compare_chain(&Self::evaluate_all(operands, chunk, context)?, operators, rows)
+                kernels::compare_chain(&Self::evaluate_short(operands, chunk, context)?, operators, rows)
             }
             ExpressionKind::Binary(operator, a, b) => {
                 let (a, b) = (a.evaluate(chunk, context)?, b.evaluate(chunk, context)?);
@@ -267,9 +279,10 @@ fn maps<'a>(
 ) -> Result<ChunkColumn<'a>> {
     // Threads that shared the names of the plan would all write the same reference counts.
     let keys: Vec<Arc<str>> = keys.iter().map(|key| Arc::from(&**key)).collect();
-    for_rows(rows, context, |row, _| {
+    for_rows(rows, context, |row, context| {
         let map = Map::from_pairs(keys.iter().cloned().zip(values.iter().map(|column| column.value(row))));
-        map.iter().try_for_each(|(_, value)| check_depth(value))?;
+        map.iter()
+            .try_for_each(|(_, value)| context.check_if_long(value).and_then(|()| check_depth(value)))?;
         Ok(map.into())
     })
 }

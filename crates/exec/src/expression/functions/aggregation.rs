@@ -96,6 +96,7 @@ impl Accumulator {
                 }
             }
             AggregateState::Collect(values) => {
+                context.check_if_long(value)?;
                 check_depth(value)?;
                 context.memory.track()?;
                 values.push(value.clone());

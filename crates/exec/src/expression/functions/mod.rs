@@ -65,12 +65,13 @@ impl Function {
         if self.strict && arguments.iter().any(Value::is_null) {
             return Ok(Value::Null);
         }
+        arguments.iter().try_for_each(|value| context.check_if_long(value))?;
         // These functions go through whole values, in which a shared part can occur any number of times.
         if self.name.starts_with("apoc.") && self.name != "apoc.any.property" {
             context.memory.ensure(arguments.iter().map(value_bytes).sum())?;
         }
         let result = (self.body)(arguments, context)?;
-        arguments.iter().chain([&result]).try_for_each(|value| context.check_if_long(value))?;
+        context.check_if_long(&result)?;
         check_new(&result)?;
         if matches!(result, Value::String(_) | Value::List(_) | Value::Map(_)) {
             context.memory.check()?;

@@ -1,5 +1,6 @@
 //! Functions that belong to no other family: null checks, `timestamp`, UUIDs, maps, types.
 
+use rustc_hash::FxHashSet;
 use samyama_graph::compare::{equals, equivalent};
 use samyama_graph::{Map, Value, ValueType, simple_type};
 
@@ -152,9 +153,8 @@ fn type_text(value: &Value) -> String {
         Value::Null => "NULL".to_owned(),
         Value::List(items) if items.is_empty() => "LIST<NOTHING> NOT NULL".to_owned(),
         Value::List(items) => {
-            let mut types: Vec<String> = items.iter().map(type_text).collect();
+            let mut types = Vec::from_iter(items.iter().map(type_text).collect::<FxHashSet<_>>());
             types.sort_by(|a, b| list_element(a).cmp(&list_element(b)));
-            types.dedup();
             let nullable = types.iter().any(|name| name == "NULL");
             types.retain(|name| name != "NULL" || items.iter().all(Value::is_null));
             if nullable {

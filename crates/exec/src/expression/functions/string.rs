@@ -96,6 +96,9 @@ fn length(function: &str, value: &Value) -> Result<Value, ExecError> {
 
 /// Returns the byte position of the code point at `position`, or of the end of the text.
 fn byte_at(text: &str, position: usize) -> usize {
+    if text.as_bytes().get(..position).is_some_and(<[u8]>::is_ascii) {
+        return position;
+    }
     text.char_indices().nth(position).map_or(text.len(), |(byte, _)| byte)
 }
 

@@ -19,7 +19,7 @@ use super::rows::*;
 use super::run_on_graph::{GraphQueryTemplate, RunOnGraph, RunOnGraphOnce, with_literals};
 use super::scans::count_store::CountStore;
 use super::scans::dynamic::DynamicLookup;
-use super::scans::ordered_seek::OrderedSeek;
+use super::scans::index_cursor::IndexCursor;
 use super::scans::relationship_seek::RelationshipIndexSeek;
 use super::scans::scan::{NodeScan, NodeSelection, RelationshipScan};
 use super::scans::seek::{IndexSeek, Predicates};
@@ -258,20 +258,15 @@ impl<'p> OperatorBuilder<'p> {
     fn index_seek(&mut self, o: &plan::NodeIndexSeek) -> Result<Source, ExecError> {
         let bounds = [(&o.lower, o.lower_included), (&o.upper, o.upper_included)];
         let predicates = self.predicates(&o.equal, &o.in_list, bounds, [&o.prefix, &o.fragment, &o.area])?;
-        let seek = IndexSeek {
+        Ok(Box::new(IndexSeek {
             slot: slot(o.slot),
-            known_index: None,
             label: Arc::clone(&o.label),
             keys: o.keys.as_slice().into(),
             predicates,
-            found: Vec::new(),
-            at: 0,
+            descending: o.descending,
+            cursor: IndexCursor::default(),
             input: self.build(&o.input)?,
-        };
-        Ok(match o.descending {
-            Some(descending) => Box::new(OrderedSeek { seek, descending, has_more: false }),
-            None => Box::new(seek),
-        })
+        }))
     }
 
     fn relationship_seek(&mut self, o: &plan::RelationshipIndexSeek) -> Result<Source, ExecError> {
@@ -285,7 +280,8 @@ impl<'p> OperatorBuilder<'p> {
             direction: o.direction,
             keys: o.keys.as_slice().into(),
             predicates,
-            found: Vec::new(),
+            cursor: IndexCursor::default(),
+            reversed: None,
             input: self.build(&o.input)?,
         }))
     }

@@ -67,6 +67,7 @@ impl OperatorBuilder<'_> {
             }
             Plan::SelectPaths(o) => Box::new(SelectPaths {
                 length: self.compile(&o.length)?,
+                slot: slot(o.slot),
                 shortest: None,
                 input: self.build(&o.input)?,
             }),

@@ -5,7 +5,7 @@ use samyama_graph::Value;
 
 use crate::expression::Context;
 use crate::operators::sorter::Sorter;
-use crate::operators::spill;
+use crate::operators::spill::{self, RecordCodec};
 use crate::{ExecError, SpillFile};
 
 const BLOCK_BYTES: usize = 4 << 10;
@@ -15,6 +15,7 @@ pub(super) struct DiskTableWriter(Sorter);
 /// Each record in a block follows its hash and its length, so that others need not be decoded.
 pub(super) struct DiskTable {
     file: Box<dyn SpillFile>,
+    codec: RecordCodec,
     /// The hash of the last record of each block.
     last_hashes: Vec<i64>,
     wanted: i64,
@@ -43,11 +44,11 @@ impl DiskTableWriter {
 
     pub(super) fn finish(mut self, context: &mut Context<'_>) -> Result<DiskTable, ExecError> {
         self.0.finish(context)?;
-        let mut file = spill::create_file(context)?;
+        let (mut file, mut codec) = (spill::create_file(context)?, RecordCodec::default());
         let (mut last_hashes, mut block, mut encoded, mut record) =
             (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         while let Some([Value::Integer(hash), values @ ..]) = self.0.pop()?.as_deref() {
-            spill::encode(values, &mut encoded, context)?;
+            codec.encode(values, &mut encoded, context)?;
             block.extend(hash.to_ne_bytes().into_iter().chain(encoded.len().to_ne_bytes()));
             block.append(&mut encoded);
             record.resize(values.len(), Value::Null);
@@ -59,7 +60,7 @@ impl DiskTableWriter {
         }
         file.write(&block)?;
         last_hashes.push(i64::MAX);
-        Ok(DiskTable { file, last_hashes, wanted: 0, next_block: 0, block, at: 0, record })
+        Ok(DiskTable { file, codec, last_hashes, wanted: 0, next_block: 0, block, at: 0, record })
     }
 }
 
@@ -82,7 +83,7 @@ impl DiskTable {
                     return Ok(None);
                 }
                 if hash == self.wanted {
-                    spill::decode(&mut self.record, &mut rest)?;
+                    self.codec.decode(&mut self.record, &mut rest)?;
                     return Ok(Some(&self.record));
                 }
             } else if self.next_block < self.last_hashes.len() {

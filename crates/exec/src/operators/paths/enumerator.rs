@@ -52,7 +52,7 @@ pub(crate) struct PathEnumerator {
     walk: Walk,
     /// The length of the paths that are searched now, and the greatest length.
     length: u64,
-    max: u64,
+    pub(super) max: u64,
     /// Whether there may be paths that are longer than `length`.
     goes_on: bool,
     /// The distance from a node to the end, for each set of conditions that the
@@ -97,6 +97,9 @@ impl PathEnumerator {
         row: &mut [Value],
         context: &mut Context<'_>,
     ) -> Result<Option<Vec<RelationshipId>>, ExecError> {
+        if self.frames.is_empty() && self.length >= self.max {
+            return Ok(None);
+        }
         if self.distances.is_empty() {
             self.measure(asked, row, context)?;
         }

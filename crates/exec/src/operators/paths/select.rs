@@ -10,6 +10,7 @@ use crate::operators::{RowOperator, Source};
 pub(crate) struct SelectPaths {
     pub(crate) input: Source,
     pub(crate) length: Expression,
+    pub(crate) slot: usize,
     pub(crate) shortest: Option<Value>,
 }
 
@@ -20,6 +21,7 @@ impl RowOperator for SelectPaths {
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
+        row[self.slot] = self.shortest.clone().unwrap_or_default();
         if !self.input.next(row, context)? {
             return Ok(false);
         }

@@ -1,6 +1,6 @@
 //! Shortest paths between two bound nodes, by a breadth-first search from both.
 //!
-//! The search always continues on the side that has fewer nodes in its last layer. It remembers all
+//! The search always continues on the side whose last layer has fewer relationships. It remembers all
 //! relationships that lead to a node from the layer before. When the two sides meet, the paths are put
 //! together from the meeting nodes to both ends.
 //!
@@ -17,6 +17,9 @@ use crate::expression::{Context, Expression};
 use crate::operators::walk::{Hop, Walk, node_at, relationship_list};
 use crate::operators::{RowOperator, Source};
 use crate::{ExecError, Read};
+
+/// Longer layers are compared by their numbers of nodes.
+const MEASURED_NODES_MAX: usize = 32;
 
 /// Runs [`crate::plan::ShortestPath`].
 pub(crate) struct Shortest {
@@ -67,7 +70,7 @@ impl Shortest {
             && !ahead.layer.is_empty()
             && !behind.layer.is_empty()
         {
-            let (near, far) = if ahead.layer.len() <= behind.layer.len() {
+            let (near, far) = if ahead.is_cheaper_than(&behind, context) {
                 (&mut ahead, &behind)
             } else {
                 (&mut behind, &ahead)
@@ -92,6 +95,8 @@ impl Shortest {
         context: &mut Context<'_>,
     ) -> Result<Option<Vec<RelationshipId>>, ExecError> {
         let Some(others) = &mut self.others else { return Ok(None) };
+        // The bounds get lower when a path has fulfilled the conditions of the query.
+        others.max = length_max(others.max, &self.longest, row, context)?;
         let found = others.next(&HopConditions { hop: &self.hop, some: &self.some }, row, context)?;
         if found.is_none() {
             self.others = None;
@@ -205,6 +210,19 @@ impl SearchFrontier {
         let mut reached = Reached::default();
         reached.insert(root, (0, SmallVec::new()));
         SearchFrontier { root, walk, reached, layer: vec![root], depth: 0 }
+    }
+
+    /// Returns whether this side has no more relationships to follow than the other. Only short layers are measured: it matters
+    /// most if one of their nodes is a hub.
+    fn is_cheaper_than(&self, other: &Self, context: &mut Context<'_>) -> bool {
+        if self.layer.len().max(other.layer.len()) > MEASURED_NODES_MAX {
+            return self.layer.len() <= other.layer.len();
+        }
+        let [own, others] = [self, other].map(|side| {
+            let sides = side.walk.sides(context);
+            side.layer.iter().map(|node| sides.entries(context.graph(), *node)).sum::<u64>()
+        });
+        own <= others
     }
 }
 

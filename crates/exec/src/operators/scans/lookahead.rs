@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use samyama_graph::{Direction, EntityKind, Graph, IndexId, TypeId, Value};
 
-use super::seek::ordered_index;
+use super::index_cursor::ordered_index;
 use crate::plan::{Expression, NodeIndexSeek, Operator};
 
 /// The number of elements for which memory is loaded at once. What they need must fit into the processor's cache.

@@ -2,8 +2,8 @@
 
 pub(crate) mod count_store;
 pub(crate) mod dynamic;
+pub(crate) mod index_cursor;
 pub(crate) mod lookahead;
-pub(crate) mod ordered_seek;
 pub(crate) mod relationship_seek;
 pub(crate) mod scan;
 pub(crate) mod seek;

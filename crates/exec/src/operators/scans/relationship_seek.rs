@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use samyama_graph::{EntityKind, RelationshipId, Value};
 
-use super::seek::{Predicates, find, ordered_index};
+use super::index_cursor::IndexCursor;
+use super::seek::{Predicates, key_ids};
 use crate::expression::Context;
 use crate::operators::walk::write_relationship;
 use crate::operators::{RowOperator, Source};
@@ -22,13 +23,13 @@ pub(crate) struct RelationshipIndexSeek {
     pub(crate) direction: PatternDirection,
     pub(crate) keys: Arc<[Arc<str>]>,
     pub(crate) predicates: Predicates,
-    /// The relationships to return, last one first. The flag says whether to exchange the end nodes.
-    pub(crate) found: Vec<(RelationshipId, bool)>,
+    pub(crate) cursor: IndexCursor,
+    /// The last relationship, if it has yet to be returned with its end nodes exchanged.
+    pub(crate) reversed: Option<RelationshipId>,
 }
 
 impl RelationshipIndexSeek {
     fn open(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
-        self.found.clear();
         let ranges = self.predicates.ranges(row, context)?;
         for range in &ranges {
             context.note(|| {
@@ -36,37 +37,38 @@ impl RelationshipIndexSeek {
                 Read::RelationshipIndex { type_name: Arc::clone(&self.type_name), lookup }
             });
         }
-        let graph = context.access.graph();
-        let Some(type_id) = graph.relationship_type(&self.type_name) else { return Ok(()) };
-        let keys: Option<Vec<_>> = self.keys.iter().map(|key| graph.property_key(key)).collect();
-        let Some(keys) = keys else { return Ok(()) };
-        let (entity, mut ids) = (EntityKind::Relationship(type_id), Vec::new());
-        let index = ordered_index(graph, entity, &keys);
-        for range in &ranges {
-            find(graph, entity, index, &keys, range, &mut ids);
-        }
-        for id in ids.into_iter().map(RelationshipId).rev() {
-            let is_loop = graph.relationship(id).is_some_and(|ends| ends.start == ends.end);
-            match self.direction {
-                PatternDirection::Out => self.found.push((id, false)),
-                PatternDirection::In => self.found.push((id, true)),
-                PatternDirection::Both if is_loop => self.found.push((id, false)),
-                PatternDirection::Both => self.found.extend([(id, true), (id, false)]),
-            }
-        }
+        let graph = context.graph();
+        self.cursor.open(ranges, None, graph, || {
+            let type_id = graph.relationship_type(&self.type_name)?;
+            Some((EntityKind::Relationship(type_id), key_ids(&self.keys, graph)?))
+        });
         Ok(())
+    }
+
+    /// Returns the next relationship, and whether to exchange its end nodes.
+    fn next_found(&mut self, context: &mut Context<'_>) -> Option<(RelationshipId, bool)> {
+        if let Some(id) = self.reversed.take() {
+            return Some((id, true));
+        }
+        let id = RelationshipId(self.cursor.next(context)?);
+        if self.direction == PatternDirection::Both {
+            self.reversed =
+                context.graph().relationship(id).filter(|ends| ends.start != ends.end).map(|_| id);
+        }
+        Some((id, self.direction == PatternDirection::In))
     }
 }
 
 impl RowOperator for RelationshipIndexSeek {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
-        self.found.clear();
+        self.cursor.close();
+        self.reversed = None;
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
         loop {
-            while let Some((id, reversed)) = self.found.pop() {
+            while let Some((id, reversed)) = self.next_found(context) {
                 let slots = [self.relationship, self.start, self.end];
                 if write_relationship(id, reversed, slots, row, context) {
                     return Ok(true);

@@ -6,11 +6,14 @@ use samyama_base::allocator::{add_to_balance, untracked};
 use samyama_graph::{Effect, KeyId, LabelId, TokenKind, TypeId, Value};
 
 use crate::expression::shared_memory::{BYTES_FREE, growth_of};
-use crate::expression::statement::is_simple;
+use crate::expression::statement::{Entity, is_simple};
 use crate::expression::{Context, value_bytes};
 use crate::limits::NAME_BYTES_MAX;
 use crate::operators::schema::errors;
 use crate::{Access, ExecError, Read};
+
+/// A value of this size does not go to the log if its statement overwrites it.
+const LARGE_VALUE_BYTES: usize = 512;
 
 /// Returns at most how much memory passes from a statement to its transaction with an effect.
 fn owned_bytes(effect: &Effect) -> usize {
@@ -78,6 +81,9 @@ impl Context<'_> {
         let (growth, size_before) = (growth_of(&effect), self.graph().size_bytes());
         self.check_growth(&effect, growth)?;
         untracked(|| self.apply_to_draft(effect))?;
+        if growth >= LARGE_VALUE_BYTES {
+            self.drop_overwritten_value();
+        }
         // What an effect adds also depends on the labels and the relationship types of its nodes.
         if let more @ 1.. = self.graph().size_bytes().saturating_sub(size_before + growth as u64) {
             self.memory.ensure_growth(self.graph(), more as usize, 0)?;
@@ -96,6 +102,30 @@ impl Context<'_> {
         }
         self.statement.effects.push(effect);
         Ok(())
+    }
+
+    /// If the last effect overwrites a large value that this statement has written, lets the earlier effect remove the property
+    /// instead. Otherwise `SET n.list = n.list + x` for each row would keep every version of the list.
+    ///
+    /// The earlier effect has to stay, because another entity may have taken the old value of a unique property in between.
+    fn drop_overwritten_value(&mut self) {
+        let effects = &mut self.statement.effects;
+        let property = match effects.last() {
+            Some(Effect::SetNodeProperty { id, key, .. }) => (Entity::Node(*id), *key),
+            Some(Effect::SetRelationshipProperty { id, key, .. }) => (Entity::Relationship(*id), *key),
+            _ => return,
+        };
+        let Some(at) = untracked(|| self.statement.large_values.insert(property, effects.len() - 1)) else {
+            return;
+        };
+        self.memory.undo_growth(growth_of(&effects[at]));
+        // The value belongs to the statement again, which may still have it in a row.
+        add_to_balance(owned_bytes(&effects[at]).cast_signed());
+        if let Effect::SetNodeProperty { value, .. } | Effect::SetRelationshipProperty { value, .. } =
+            &mut effects[at]
+        {
+            *value = Value::Null;
+        }
     }
 
     /// Records which entity an effect changed, for `check_rules`.

@@ -7,6 +7,7 @@
 //! - integers that do not fit into 64 bits, because their error needs the original
 //! - hexadecimal and octal numbers
 //! - strings with invalid escapes
+//! - the key in `n['key']`, because an index may cover it
 //! - everything in a statement with one of the words INDEX, CONSTRAINT, SHOW and TRANSACTIONS
 //!
 //! In the stripped text, each literal is replaced by a mark of its type, each comment is removed, and blanks
@@ -226,8 +227,10 @@ impl Lexer<'_> {
 
     fn string(&mut self, quote: char) {
         let (bytes, value) = string_value(self.rest(), quote);
+        let is_key = self.out.text.strip_suffix('[').is_some_and(|before| before.ends_with(is_name_part))
+            && self.rest()[bytes..].starts_with(']');
         match value {
-            Some(value) if !self.keep => self.cut(bytes, Value::from(value), STRING_MARK),
+            Some(value) if !self.keep && !is_key => self.cut(bytes, Value::from(value), STRING_MARK),
             _ => self.copy(bytes),
         }
         self.previous = Previous::Other;

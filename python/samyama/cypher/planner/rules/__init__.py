@@ -51,7 +51,7 @@ Rewrite = Callable[[Any, Context], Any]
 REWRITES: tuple[tuple[str, tuple[type, ...], Rewrite], ...] = (
     ("top_k", (p.Limit,), top_k.apply),
     ("limit_below_optional", (p.Limit, p.Sort), limit_below_optional.apply),
-    ("index_order", (p.Limit, p.Sort, p.Aggregation, p.Subplan), index_order.apply),
+    ("index_order", (p.Limit, p.Sort, p.Aggregation), index_order.apply),
     ("late_projection", (p.Limit, p.Sort), late_projection.apply),
     ("count_store", (p.Aggregation,), count_store.apply),
     ("count_hops", (p.Aggregation,), count_hops.apply),
@@ -73,6 +73,7 @@ CHOICES = (
     "path_predicates",
     "dynamic_label",
     "seek_neighbour",
+    "partial_list",
 )
 #: The names of all rules.
 RULES = (

@@ -13,7 +13,8 @@ slot of the left one, so it can be read once and kept in memory. The executor re
 side has returned its first row. An earlier clause that writes has finished by then, because an
 Eager stands between the two if they can meet. A null equals nothing, as with ``=``. A MATCH must
 not use a relationship twice, so the relationships of the two parts are compared after the join. If
-both parts qualify, the one with fewer rows is kept.
+both parts qualify, the one with fewer rows is kept. A part whose key needs a variable of an earlier
+clause, as in ``a.x = b.x + offset``, cannot be kept, so the pattern begins with it.
 
 The rule does not apply
 
@@ -39,7 +40,7 @@ from samyama.cypher.planner.query_graph import (
     Relationship,
     may_be_same,
 )
-from samyama.cypher.planner.rules.start_point import followed
+from samyama.cypher.planner.rules.start_point import followed, parts
 from samyama.cypher.planner.slots import varies_with_input
 
 __all__ = [
@@ -51,6 +52,7 @@ __all__ = [
     "is_independent",
     "keys",
     "part_around",
+    "probing_first",
     "wins",
 ]
 
@@ -118,6 +120,37 @@ def keys(predicates: Iterable[Predicate], part: Part, left: set[int]) -> list[Ke
                 elif _is_of(other, left) and _is_of(one, part.slots):
                     found.append(Key(predicate, other, one))
     return found
+
+
+def probing_first(
+    accesses: Sequence[Access], graph: QueryGraph, pending: Sequence[Relationship], bound: set[int]
+) -> Sequence[Access]:
+    """Leaves out the beginnings in a part that can only be the kept side of its join."""
+    part_of = parts(pending, bound)
+    for relationship in pending:
+        part_of[relationship.slot] = part_of.get(relationship.left, relationship.left)
+
+    def parts_in(slots: set[int]) -> set[int]:
+        return {part_of.get(slot, slot) for slot in slots - bound}
+
+    joins = [
+        [slots_of(side) for side in predicate.expression.operands]
+        for predicate in graph.predicates
+        if isinstance(predicate.expression, p.Comparison)
+        and predicate.expression.operators == ["="]
+        and len(parts_in(predicate.needs)) == 2
+    ]
+    # With several equalities, the other order may have a seek or a join of its own.
+    if len(joins) != 1:
+        return accesses
+    kept, probing = sorted(joins[0], key=lambda slots: bool(slots & bound))
+    if kept & bound or not probing & bound or parts_in(kept) & parts_in(probing):
+        return accesses
+    return [
+        access
+        for access in accesses
+        if access.cost <= 1 or not parts_in(access.binds) & parts_in(kept)
+    ] or accesses
 
 
 def _is_of(expression: p.Expression, slots: set[int]) -> bool:

@@ -8,8 +8,7 @@ when it has enough rows and that key changes. This is correct because an index h
 ORDER BY, and because filters, projections and expansions keep the order of their input.
 
 A lone ``min`` or ``max`` of the property reads the index in the same way, up to the first row. The
-scan of a label becomes that of an index if nodes without the property do not matter. EXISTS and a
-LIMIT without an order read only the beginning of a range too.
+scan of a label becomes that of an index if nodes without the property do not matter.
 
 The rule does not apply
 
@@ -35,26 +34,9 @@ __all__ = ["apply"]
 
 def apply(operator: Any, context: Context) -> Any:
     """Returns the new operator, or None if the rule does not apply."""
-    match operator:
-        case p.Aggregation():
-            return _extreme(operator, context.catalog)
-        case p.Subplan(kind="exists") | p.Limit(exhaust=False) if below := _lazy(operator.input):
-            return replace(operator, input=below)
+    if isinstance(operator, p.Aggregation):
+        return _extreme(operator, context.catalog)
     return _presorted(operator, context)
-
-
-def _lazy(operator: p.Operator) -> p.Operator | None:
-    """Gives a seek of a range the order that it has anyway, with which it reads only as much as is asked for."""
-    if (
-        isinstance(operator, p.NodeIndexSeek)
-        and len(operator.keys) == 1
-        and operator.descending is None
-    ):
-        return replace(operator, descending=False) if operator.lower or operator.upper else None
-    if not isinstance(operator, p.Projection | p.Filter | p.Expand):
-        return None
-    below = _lazy(operator.input)
-    return below and replace(operator, input=below)
 
 
 def _presorted(operator: p.Operator, context: Context) -> p.Operator | None:

@@ -253,8 +253,17 @@ def property_test(expression: p.Expression, slot: int) -> tuple[str, str, p.Expr
         return tests[0][0], "in", p.ListLiteral([value for _, _, value in tests])
 
     def key_of(side: p.Expression) -> str | None:
-        return side.key if isinstance(side, p.Property) and side.entity == p.Slot(slot) else None
+        match side:
+            case (
+                p.Property(entity=p.Slot(slot=own), key=key)
+                | p.Index(container=p.Slot(slot=own), index=p.Literal(value=str(key)))
+            ) if own == slot:
+                return key
+        return None
 
+    match expression:
+        case p.Unary(operator="not", operand=p.Comparison(operators=["<>"]) as unequal):
+            expression = p.Comparison(unequal.operands, ["="])
     if (
         isinstance(expression, p.Comparison)
         and len(expression.operators) == 1

@@ -21,7 +21,7 @@ from samyama.cypher.planner.estimates import Estimates
 from samyama.cypher.planner.query_graph import Relationship
 from samyama.cypher.planner.rules import expand_direction
 
-__all__ = ["choose", "followed"]
+__all__ = ["choose", "followed", "parts"]
 
 #: Limits the work of this rule: how many relationships it looks at while it estimates the steps. A
 #: pattern of twenty relationships is estimated from every beginning, one of a hundred only from the
@@ -49,7 +49,7 @@ def choose(
     places_max = max(1, LOOKS_MAX // max(1, len(pending)) ** 2)
     if len(places) > places_max:
         places = sorted(places, key=lambda access: access.cost)[:places_max]
-    part_of = _parts(pending, bound)
+    part_of = parts(pending, bound)
     best: dict[int, tuple[float, float, Access]] = {}
     for access in places:
         cost, rows = followed(access, pending, bound, estimates)
@@ -60,7 +60,7 @@ def choose(
     return min(best.values(), key=lambda found: (found[1], found[0]))[2]
 
 
-def _parts(pending: Sequence[Relationship], bound: set[int]) -> dict[int, int]:
+def parts(pending: Sequence[Relationship], bound: set[int]) -> dict[int, int]:
     """Returns the part of the pattern to which each node belongs. A part is named by one of its nodes.
 
     Nodes that are bound already connect nothing, because the steps from them come first anyway.

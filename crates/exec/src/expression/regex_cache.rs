@@ -1,0 +1,58 @@
+//! Keeps the compiled patterns of `=~` for one execution. A compilation takes a thousand times as long as a match.
+
+use std::collections::hash_map::Entry;
+use std::sync::Arc;
+
+use regex::Regex;
+use rustc_hash::FxHashMap;
+
+use super::{Memory, pattern};
+use crate::ExecError;
+
+/// A list of keywords that is tried on each row can have this many patterns before they are compiled again and again.
+const PATTERNS_MAX: usize = 1_000;
+/// The cache begins anew when its patterns have taken this much memory, or a 16th of what the execution may have.
+const BYTES_MAX: usize = 32 << 20;
+
+#[derive(Default)]
+pub(super) struct RegexCache {
+    compiled: FxHashMap<Arc<str>, Regex>,
+    /// The memory of the execution when the cache was empty. Whatever has come since counts, because a pattern grows while it is used.
+    empty_at_bytes: usize,
+}
+
+impl RegexCache {
+    /// Returns a Java pattern in compiled form.
+    ///
+    /// # Errors
+    /// The pattern is wrong. With `must_be_quick`, an error of kind `BudgetSpent` says that its compilation would take long.
+    pub(super) fn get(
+        &mut self,
+        java: &Arc<str>,
+        must_be_quick: bool,
+        memory: &Memory<'_>,
+    ) -> Result<&Regex, ExecError> {
+        let grown_bytes = memory.used_bytes().saturating_sub(self.empty_at_bytes);
+        if self.compiled.len() > PATTERNS_MAX || grown_bytes > BYTES_MAX.min(memory.max_bytes() / 16) {
+            self.compiled.retain(|known, _| known == java);
+            self.empty_at_bytes = memory.used_bytes();
+        }
+        Ok(match self.compiled.entry(Arc::clone(java)) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => new.insert(compile(java, must_be_quick, memory)?),
+        })
+    }
+}
+
+fn compile(java: &str, must_be_quick: bool, memory: &Memory<'_>) -> Result<Regex, ExecError> {
+    if let Some(compiled) = pattern::compile_quickly(java) {
+        return Ok(compiled);
+    }
+    if must_be_quick {
+        return Err(ExecError::budget_spent());
+    }
+    memory.ensure_shared(pattern::compilation_bytes(java))?;
+    pattern::compile(java).map_err(|problem| {
+        ExecError::semantic_error("InvalidRegex", format!("Invalid Regex: {problem} in `{java}`"))
+    })
+}

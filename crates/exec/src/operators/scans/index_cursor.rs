@@ -1,0 +1,175 @@
+//! Reads the entities in ranges of an index, but not many more than are asked for. So `LIMIT` and `EXISTS` cost little, however
+//! many entities match.
+//!
+//! If the index was dropped after the plan was made, the cursor scans the label or the type and applies the same predicates.
+
+use std::cmp::Ordering;
+
+use samyama_graph::compare::{Comparison, compare, equals, order};
+use samyama_graph::{
+    Bound, EntityKind, Graph, IndexId, IndexKind, IndexRange, KeyId, NodeId, RelationshipId, Value,
+};
+use smallvec::SmallVec;
+
+use crate::expression::Context;
+
+/// The index is asked for this many entities at first. `PROFILE` counts one hit for each such number of entries.
+const FIRST_COUNT: usize = 64;
+/// Each further time, the index is read from the beginning for this many times as many entities.
+const GROWTH: usize = 16;
+
+pub(super) type IndexRanges = SmallVec<[IndexRange; 1]>;
+
+/// The index that a seek reads, in the ids of one graph.
+struct Target {
+    entity: EntityKind,
+    keys: SmallVec<[KeyId; 2]>,
+    /// None if the index was dropped.
+    index: Option<IndexId>,
+    /// See [`crate::plan::NodeIndexSeek::descending`].
+    descending: Option<bool>,
+}
+
+#[derive(Default)]
+pub(crate) struct IndexCursor {
+    /// The target of the last row, with the schema epoch at that time.
+    target: Option<(Target, u64)>,
+    /// The ids that were read. `at` is the next one to return.
+    found: Vec<u64>,
+    at: usize,
+    /// If there may be more entities: the graph as it was at `open`, because the statement may change the index meanwhile.
+    rest: Option<Box<(Graph, IndexRanges)>>,
+}
+
+impl IndexCursor {
+    pub(super) fn close(&mut self) {
+        self.found.clear();
+        (self.at, self.rest) = (0, None);
+    }
+
+    /// Begins to read. `resolve` returns the ids of the label or type and of the keys, or None if the graph lacks one of the names.
+    pub(super) fn open(
+        &mut self,
+        ranges: IndexRanges,
+        descending: Option<bool>,
+        graph: &Graph,
+        resolve: impl FnOnce() -> Option<(EntityKind, SmallVec<[KeyId; 2]>)>,
+    ) {
+        self.close();
+        if self.target.as_ref().is_none_or(|(_, epoch)| *epoch != graph.schema_epoch()) {
+            self.target = resolve().map(|(entity, keys)| {
+                let index = ordered_index(graph, entity, &keys);
+                (Target { entity, keys, index, descending }, graph.schema_epoch())
+            });
+        }
+        if let Some((target, _)) = &self.target
+            && !target.read(graph, &ranges, FIRST_COUNT, &mut self.found)
+        {
+            self.rest = Some(Box::new((graph.clone(), ranges)));
+        }
+    }
+
+    #[inline]
+    pub(super) fn next(&mut self, context: &mut Context<'_>) -> Option<u64> {
+        if self.at == self.found.len() && self.rest.is_some() {
+            self.read_more(context);
+        }
+        let id = *self.found.get(self.at)?;
+        self.at += 1;
+        Some(id)
+    }
+
+    fn read_more(&mut self, context: &mut Context<'_>) {
+        let (Some(rest), Some((target, _))) = (self.rest.take(), &self.target) else { return };
+        self.found.clear();
+        if !target.read(&rest.0, &rest.1, self.at.saturating_mul(GROWTH), &mut self.found) {
+            self.rest = Some(rest);
+        }
+        context.statement.hits += (self.found.len() / FIRST_COUNT) as u64;
+    }
+}
+
+impl Target {
+    /// Fills the empty `out` with the first entities, at least `count` of them if there are as many. Returns whether those are all.
+    fn read(&self, graph: &Graph, ranges: &[IndexRange], count: usize, out: &mut Vec<u64>) -> bool {
+        let Some(index) = self.index else {
+            self.scan(graph, ranges, out);
+            return true;
+        };
+        for range in ranges {
+            let (before, descending) = (out.len(), self.descending == Some(true));
+            // An index also finds lists and maps that contain nulls. They are not equal under Cypher's `=`.
+            if range.equal.iter().any(|value| matches!(value, Value::List(_) | Value::Map(_))) {
+                graph.index_seek(index, range, out);
+                let candidates = out.split_off(before);
+                out.extend(candidates.into_iter().filter(|id| fulfils(&self.values(graph, *id), range)));
+            } else {
+                graph.first_in_index(index, range, descending, count - before, out);
+            }
+            if out.len() >= count {
+                return false;
+            }
+        }
+        true
+    }
+
+    fn scan(&self, graph: &Graph, ranges: &[IndexRange], out: &mut Vec<u64>) {
+        let all: Vec<_> = match self.entity {
+            EntityKind::Node(label) => {
+                let mut nodes = Vec::new();
+                graph.nodes_with_label_from(label, NodeId(0), usize::MAX, &mut nodes);
+                nodes.iter().map(|id| id.0).collect()
+            }
+            EntityKind::Relationship(type_id) => {
+                let mut relationships = Vec::new();
+                graph.relationships_from(Some(type_id), RelationshipId(0), usize::MAX, &mut relationships);
+                relationships.iter().map(|id| id.0).collect()
+            }
+        };
+        for range in ranges {
+            out.extend(all.iter().filter(|id| fulfils(&self.values(graph, **id), range)));
+        }
+        if let Some(descending) = self.descending {
+            let value = |id: &u64| graph.entity_property(self.entity, *id, self.keys[0]);
+            out.sort_by(|a, b| order(&value(a), &value(b)));
+            if descending {
+                out.reverse();
+            }
+        }
+    }
+
+    fn values(&self, graph: &Graph, id: u64) -> Vec<Value> {
+        self.keys.iter().map(|key| graph.entity_property(self.entity, id, *key)).collect()
+    }
+}
+
+/// Returns the index that keeps these keys in order, or None if it was dropped. A text index is preferred,
+/// because it serves more kinds of lookups.
+pub(super) fn ordered_index(graph: &Graph, entity: EntityKind, keys: &[KeyId]) -> Option<IndexId> {
+    graph
+        .indexes_on(entity)
+        .filter(|i| i.kind.is_ordered() && i.entity == entity && i.keys == keys)
+        .min_by_key(|i| i.kind != IndexKind::Text)
+        .map(|i| i.id)
+}
+
+/// Returns whether the values of an index's keys fulfil the predicates under Cypher's comparisons.
+fn fulfils(values: &[Value], range: &IndexRange) -> bool {
+    if values.iter().any(Value::is_null) {
+        return false;
+    }
+    let equal = range.equal.iter().zip(values).all(|(wanted, value)| equals(wanted, value) == Some(true));
+    let Some(value) = values.get(range.equal.len()) else { return equal };
+    let side = |bound: &Bound, wanted: Ordering| match bound {
+        Bound::Unbounded => true,
+        Bound::Included(limit) => {
+            matches!(compare(value, limit), Comparison::Ordered(o) if o == wanted || o == Ordering::Equal)
+        }
+        Bound::Excluded(limit) => compare(value, limit) == Comparison::Ordered(wanted),
+    };
+    let prefix = range
+        .prefix
+        .as_ref()
+        .is_none_or(|prefix| matches!(value, Value::String(text) if text.starts_with(prefix.as_ref())));
+    equal && prefix && side(&range.lower, Ordering::Greater) && side(&range.upper, Ordering::Less)
+}
