@@ -8,6 +8,12 @@ pub const WRITER_BUDGET_MS: u64 = 5;
 /// A write with more rows than this in a parameter goes to the pool without a first attempt on the writer.
 pub const WRITER_ROWS_MAX: usize = 4_000;
 
+/// A write on the pool, or a read that waits for its client, reserves this much memory for its thread: for the stack, the caches of
+/// the allocator, and what a statement may use without asking. There can be a thousand of these threads.
+pub const THREAD_BYTES: usize = 1024 * 1024;
+/// This many writes of a database run on the pool without a reservation, so that a full node accepts deletions and commands.
+pub const POOL_WRITES_FREE: usize = 4;
+
 /// After this many conflicts, a long statement runs on the writer, for at most `limits.exclusive_write_timeout_ms`.
 pub const POOL_CONFLICTS_MAX: u32 = 3;
 /// A write that cannot run on the writer, because it calls a Python procedure, fails after this many conflicts. Drivers retry it.

@@ -107,6 +107,10 @@ impl Node {
         lifecycle: Arc<Lifecycle>,
     ) -> io::Result<Node> {
         let memory = MemoryManager::new(config.limits.memory_bytes_max);
+        // An embedded database leaves the settings of its process alone.
+        if !config.listen.bolt.is_empty() {
+            memory.limit_huge_pages();
+        }
         let encryption = Encryption::new(&config.tls).map_err(io::Error::other)?;
         let seed = seeds::in_directory(&config.node.data_directory, &memory)?;
         let starting = Starting::new(memory, Arc::clone(&lifecycle));

@@ -57,6 +57,10 @@ pub const COMPILE_TIMEOUT: Duration = Duration::from_secs(10);
 pub const COMPILE_BYTES_PER_TOKEN: usize = 400;
 pub const COMPILE_BYTES_PER_BYTE: usize = 6;
 
+/// A plan document may have this many bytes for each byte of its text, and this many more. Only that much memory is reserved for it.
+pub const PLAN_BYTES_PER_TEXT_BYTE: usize = 100;
+pub const PLAN_BYTES_BESIDE_TEXT: usize = 4 * 1024 * 1024;
+
 /// The largest number of redirects that LOAD CSV follows.
 pub const CSV_REDIRECTS_MAX: usize = 5;
 

@@ -46,6 +46,7 @@ INTEGER_OVERFLOW = Problem("IntegerOverflow", "22003")
 FLOAT_OVERFLOW = Problem("FloatingPointOverflow", "22003")
 BAD_RELATIONSHIP_PATTERN = Problem("InvalidRelationshipPattern", "42I06")
 NESTED_TOO_DEEP = Problem("NestingTooDeep", "51N37")
+TOO_MANY_VARIABLES = Problem("TooManyVariables", "51N37")
 NOT_SUPPORTED = Problem("NotSupported", "51N26")
 
 # Variables.

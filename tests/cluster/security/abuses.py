@@ -268,6 +268,15 @@ def query_memory(abuser: Abuser) -> None:
 
 
 @abuse
+def sleeping_writes(abuser: Abuser) -> None:
+    """Each has a thread, and a list in each size class of the allocator."""
+    abuser.start(
+        "WITH [i IN range(10, 72) | range(1, toInteger(1.15 ^ i))] AS lists "
+        "CALL apoc.util.sleep(600000) CREATE ({n: size(lists)})"
+    )
+
+
+@abuse
 def nulls(abuser: Abuser) -> None:
     """RUN with a list of nulls, each of which has one byte in the message and many in memory."""
     length = 8 << 20

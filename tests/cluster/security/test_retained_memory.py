@@ -11,7 +11,7 @@ from tests.cluster.steady import STEADY
 from samyama.bench.bulk import memory_bytes
 from samyama.testing import Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
-from samyama.testing.bolt.connection import RUN
+from samyama.testing.bolt.connection import PULL, RUN
 
 pytestmark = pytest.mark.cluster
 
@@ -24,10 +24,14 @@ LARGE = {"text": "x" * 500_000}
 def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
     limits, shares = (
         {"memory_bytes_max": LIMIT_BYTES},
-        {"percent_by_user": {"small": 3, "medium": 15}, "bytes_by_database": {"trial": 500_000}},
+        {
+            "percent_by_user": {"small": 3, "writer": 3, "medium": 15},
+            "bytes_by_database": {"trial": 500_000},
+        },
     )
     with secured(1, tmp_path_factory.mktemp("retained"), limits=limits, shares=shares) as cluster:
         create_user(node := cluster.nodes[0], "small", "reader")
+        create_user(node, "writer", "editor")
         create_user(node, "medium", "reader")
         administer(
             node,
@@ -69,7 +73,7 @@ def test_an_idle_transaction_is_charged_for_what_it_has_read(
         with ExitStack() as stack:
             for _ in range(count):
                 (connection := stack.enter_context(connect(node, "small"))).begin(db=database)
-                connection.run(query, LARGE)
+                connection.run(query, {"text": "x" * 900_000})
 
     hold(1)
     with pytest.raises(BoltFailure, match=SHARE_IS_USED):
@@ -85,6 +89,30 @@ def test_an_open_result_is_charged_for_its_plan(node: Node) -> None:
 
     with connect(node, "small") as connection, pytest.raises(BoltFailure, match=SHARE_IS_USED):
         hold(connection)
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "UNWIND range(1, 300000) AS i WITH sum(i) AS n CALL apoc.util.sleep(600000) CREATE ()",
+        "UNWIND range(1, 20000000) AS i RETURN null",
+    ],
+    ids=["a long write", "an unread result"],
+)
+def test_a_statement_is_charged_for_its_thread(node: Node, query: str) -> None:
+    def refusals() -> float:
+        return node.metrics()['samyama_memory_refusals_total{wanted_by="statements"}']
+
+    before = refusals()
+    with ExitStack() as stack:
+        for _ in range(20):
+            connection = stack.enter_context(connect(node, "writer"))
+            connection.send((RUN, query, {}, {}), (PULL, {"n": 1}))
+        wait_until("a refusal", lambda: refusals() > before)
+
+
+def test_a_small_node_has_no_huge_pages(node: Node) -> None:
+    assert "THP_enabled:\t1" not in Path(f"/proc/{node.pid}/status").read_text()
 
 
 def test_an_idle_transaction_does_not_keep_all_later_values(node: Node) -> None:
@@ -141,7 +169,7 @@ def test_rows_are_charged_while_they_are_collected(node: Node, database: str, qu
 
 
 def test_a_shared_value_counts_each_time_that_it_is_written_to_the_log(node: Node) -> None:
-    query = "WITH [$text + 0, $text + 1] AS l MATCH (n:Item {key: 3}) UNWIND range(1, $count) AS i SET n.t = l[i % 2]"
+    query = "FOREACH (i IN range(1, $count) | CREATE (n {t: $text}) DELETE n) CREATE (:Logged)"
     with connect(node) as connection:
         with pytest.raises(BoltFailure, match="MemoryPoolOutOfMemoryError"):
             connection.run(query, LARGE | {"count": 400})
@@ -150,7 +178,7 @@ def test_a_shared_value_counts_each_time_that_it_is_written_to_the_log(node: Nod
             connection.run(query, LARGE | {"count": 40})
         with pytest.raises(BoltFailure, match="MemoryPoolOutOfMemoryError"):
             connection.commit()
-        assert connection.run("MATCH (n:Item {key: 3}) RETURN n.t").value is None
+        assert connection.run("MATCH (n:Logged) RETURN count(n)").value == 0
 
 
 @pytest.mark.parametrize(

@@ -68,7 +68,23 @@ _WRAPPERS = {
 }
 
 
+_MANY_VARIABLES = "WITH " + ", ".join(f"1 AS a{number}" for number in range(2_000))
+
 HOSTILE = (
+    Hostile(
+        "many variables, often passed on", f"{_MANY_VARIABLES}{' WITH *' * 900} RETURN 1", "refused"
+    ),
+    Hostile(
+        "many variables in many scopes",
+        f"{_MANY_VARIABLES} RETURN {'any(x IN [1] WHERE ' * 600}true{')' * 600}",
+        "refused",
+    ),
+    Hostile(
+        "tests of labels inside each other",
+        f"MATCH (n:K) RETURN {'CASE WHEN (' * 40}n{'):$($l)&$($l) THEN n END' * 40}",
+        "answers",
+        {"l": "K"},
+    ),
     Hostile("a type of 3,000 levels", f"RETURN 1 IS :: INTEGER{' LIST' * 3_000}", "refused"),
     Hostile("a type of many alternatives", f"RETURN 1 IS :: {'DATE | ' * 3_000}INTEGER", "refused"),
     Hostile("a list of ten thousand million", "RETURN size(range(1, 10000000000)) AS s", "memory"),

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use samyama_base::failpoints::{self, Place};
 use samyama_base::watch;
+use samyama_exec::Reservation;
 use samyama_raft::{Leadership, LogIndex};
 use tokio::sync::mpsc;
 
@@ -20,7 +21,7 @@ use crate::entry::{EntryHeader, WriterEpoch};
 use crate::host::Host;
 use crate::limits::{
     ENTRIES_IN_FLIGHT_MAX, ENTRIES_IN_FLIGHT_USUAL, ENTRY_BYTES_TARGET, ENTRY_BYTES_WORTH_IT, LEADER_WAIT,
-    PARTS_IN_FLIGHT_MAX, WRITER_TICK, WRITER_TURN_STATEMENTS_MAX,
+    PARTS_IN_FLIGHT_MAX, POOL_WRITES_FREE, THREAD_BYTES, WRITER_TICK, WRITER_TURN_STATEMENTS_MAX,
 };
 use crate::state::ReplicaState;
 
@@ -101,6 +102,7 @@ impl WriterHandle {
             host: Arc::clone(&host),
             receiver,
             pool: sender.downgrade(),
+            pool_threads: Arc::default(),
             sealed: VecDeque::new(),
             in_flight: InFlight::new(host.now()),
             bounds,
@@ -163,6 +165,8 @@ pub(super) struct Writer {
     /// The other end of `receiver`, for results from the pool and for messages of the writer to itself. It is
     /// weak, so that the writer ends when the last [`WriterHandle`] is dropped.
     pub(super) pool: mpsc::WeakUnboundedSender<Message>,
+    /// Each statement that runs on the pool has a clone of this.
+    pool_threads: Arc<()>,
     /// Parts of an entry that is too large to be proposed at once. While there are any, no statement runs,
     /// because its own entry would only wait behind them.
     pub(super) sealed: VecDeque<Sealed>,
@@ -314,11 +318,23 @@ impl Writer {
     fn start_pool_runs(&mut self, todo: PendingActions) {
         for mut run in todo.pool {
             let Some(sender) = self.pool.upgrade() else { return };
+            let memory = run.statement.resources.memory.clone();
+            let reserved = memory
+                .filter(|_| Arc::strong_count(&self.pool_threads) > POOL_WRITES_FREE)
+                .map(|memory| Reservation::new(memory, THREAD_BYTES));
+            let thread = match reserved.transpose() {
+                Ok(reservation) => (reservation, Arc::clone(&self.pool_threads)),
+                Err(error) => {
+                    drop(sender.send(Message::PoolDone(Box::new(run), Err(Failed { error, dirty: false }))));
+                    continue;
+                }
+            };
             self.metrics.pool_runs.fetch_add(1, Ordering::Relaxed);
             let host = Arc::clone(&self.host);
             self.host.on_pool(Box::new(move || {
                 let result =
                     engine::run_write(&*host, &run.statement, &mut run.transaction.draft, RunOn::Pool);
+                drop(thread);
                 drop(sender.send(Message::PoolDone(Box::new(run), result)));
             }));
         }

@@ -20,12 +20,14 @@ use std::time::{Duration, Instant};
 use rustc_hash::FxBuildHasher;
 use samyama_base::failpoints::{self, Place};
 use samyama_base::panics;
-use samyama_exec::{ErrorKind, Plan};
+use samyama_exec::{ErrorKind, ExecError, Plan};
 use samyama_replica::engine::contained::unchanged_message;
 use tokio::sync::oneshot;
 
 use super::frontend::{CompileError, CompileRequest, Frontend};
-use crate::limits::{COMPILATIONS_WAITING_MAX, COMPILE_TIMEOUT};
+use crate::limits::{
+    COMPILATIONS_WAITING_MAX, COMPILE_TIMEOUT, PLAN_BYTES_BESIDE_TEXT, PLAN_BYTES_PER_TEXT_BYTE,
+};
 
 /// The number of threads for quick texts.
 const QUICK_THREADS: usize = 2;
@@ -258,7 +260,7 @@ impl SharedPlanner {
             // be left half done.
             let compiled = panics::contained(|| {
                 failpoints::pass(Place::Planner);
-                decoded(self.frontend.compile(job.number, &job.request))
+                decoded(self.frontend.compile(job.number, &job.request), &job.request)
             });
             let compiled = compiled.unwrap_or_else(|id| Err(CompileError::internal(unchanged_message(id))));
             let is_interrupted = self.end(job.number);
@@ -364,8 +366,15 @@ fn hash(request: &CompileRequest) -> u64 {
 }
 
 /// Decodes the plan that the front end has made.
-fn decoded(compiled: Result<Vec<u8>, CompileError>) -> CompileAnswer {
+fn decoded(compiled: Result<Vec<u8>, CompileError>, request: &CompileRequest) -> CompileAnswer {
     let bytes = compiled?;
+    let bytes_max = PLAN_BYTES_BESIDE_TEXT + PLAN_BYTES_PER_TEXT_BYTE * request.text.len();
+    if bytes.len() > bytes_max {
+        let why = format!(
+            "The plan of this query has more than {bytes_max} bytes. Split the query, or use fewer variables."
+        );
+        return Err(CompileError::of_limit(&ExecError::memory_limit(why)));
+    }
     failpoints::pass(Place::Plan);
     match Plan::decode(&bytes) {
         Ok(plan) => Ok(Compiled { plan: Arc::new(plan), document: bytes.into() }),

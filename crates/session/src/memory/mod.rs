@@ -38,6 +38,10 @@ const RETURN_EVERY: u64 = 12;
 const PURGE_PERCENT: u64 = 70;
 const PURGE_INTERVAL: Duration = Duration::from_millis(10);
 
+/// A server with a lower limit than this uses no huge pages.
+#[cfg(target_os = "linux")]
+const HUGE_PAGES_BYTES_MIN: u64 = 4 << 30;
+
 /// The figures from which the memory manager decides.
 #[derive(Clone, Copy, Debug, Default)]
 struct Figures {
@@ -130,6 +134,17 @@ impl MemoryManager {
         };
         manager.measured(|_| ());
         Arc::new(manager)
+    }
+
+    /// Turns transparent huge pages off for the process if its limit is low. With them, the sparse heap of each thread takes ten times
+    /// the memory that its statement is charged for, so a few dozen statements fill a small node.
+    pub fn limit_huge_pages(&self) {
+        #[cfg(target_os = "linux")]
+        if self.bytes_max < HUGE_PAGES_BYTES_MIN
+            && let Err(error) = rustix::thread::disable_transparent_huge_pages(true)
+        {
+            tracing::warn!(%error, "huge pages stay on, so many statements at once can pass the limit of memory");
+        }
     }
 
     /// Measures, and then looks at the figures or changes them.

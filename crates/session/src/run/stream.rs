@@ -7,9 +7,10 @@
 use std::sync::Arc;
 
 use futures_util::FutureExt;
-use samyama_exec::{Batch, CancelFlag, ErrorKind, ExecError};
+use samyama_exec::{Batch, CancelFlag, ErrorKind, ExecError, Reservation};
 use samyama_graph::View;
 use samyama_replica::engine::{self, ReadDone, RunOn, Statement};
+use samyama_replica::limits::THREAD_BYTES;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, mpsc};
 
@@ -65,6 +66,7 @@ impl Stream {
             pieces: sender,
             room: Arc::clone(&room),
             place: Some(place),
+            thread_memory: None,
             refusal: None,
         };
         tokio::task::spawn_blocking(move || {
@@ -104,6 +106,8 @@ struct Producer {
     room: Arc<Semaphore>,
     /// The place of this thread in the pool. None while it waits for the client.
     place: Option<Permit>,
+    /// Reserved at the first wait, because the pool no longer limits the number of these threads then.
+    thread_memory: Option<Reservation>,
     /// Why the stream has to end although its statement has not failed.
     refusal: Option<ExecError>,
 }
@@ -137,6 +141,10 @@ impl Producer {
             self.refusal = Some(too_many_waiting(&self.database.tenant));
             return None;
         };
+        if self.thread_memory.is_none() {
+            let reserved = self.database.memory.reserve(THREAD_BYTES);
+            self.thread_memory = Some(reserved.map_err(|error| self.refusal = Some(error)).ok()?);
+        }
         self.place = None;
         let permit = self.runtime.block_on(Arc::clone(&self.room).acquire_many_owned(weight)).ok()?;
         let place = self.runtime.block_on(self.pool.acquire(&self.database.tenant));

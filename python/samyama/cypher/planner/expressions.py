@@ -181,6 +181,13 @@ class Lowering:
         """
         if not any(isinstance(node, ast.LabelValue) for node in walk(labels)):
             return p.HasLabels(entity, _lower_labels(labels))
+        if not isinstance(entity, p.Slot):
+            # A copy of the entity in each test would double the plan at each level of nesting.
+            slot = self.context.new_slot()
+            test = self.has_labels(p.Slot(slot), labels)
+            return p.Index(
+                p.ListComprehension(slot, p.ListLiteral([entity]), None, test), p.Literal(0)
+            )
         match labels:
             case ast.LabelValue():
                 name = p.HAS_ANY_LABEL if labels.is_any else p.HAS_ALL_LABELS

@@ -21,6 +21,11 @@ if TYPE_CHECKING:
 __all__ = ["Analyser", "Analysis"]
 
 
+#: Each clause and inner scope keeps a list of its variables, so the memory of a compilation can grow with the
+#: square of the text. This many take about 40 MB.
+VARIABLES_PASSED_MAX = 1_000_000
+
+
 @dataclass(slots=True)
 class Analysis:
     """What the planner gets besides the syntax tree."""
@@ -49,12 +54,20 @@ class Analyser:
         self.no_aggregates = "here"
         self.no_writes = ""
         self._taken: dict[str, int] = {}
+        self._variables_passed = 0
 
     def fail(self, node: ast.Node | int, problem: Problem, message: str) -> NoReturn:
         """Raises an error at a node or position."""
         raise CypherError(
             self.text, node if isinstance(node, int) else node.start, message, problem
         )
+
+    def pass_variables(self, node: ast.Node | int, count: int) -> None:
+        """Counts variables that reach a clause or an inner scope, and fails if the statement has too many of those."""
+        self._variables_passed += count
+        if self._variables_passed > VARIABLES_PASSED_MAX:
+            message = "The query takes too many variables through too many clauses; keep fewer with WITH, or split it"
+            self.fail(node, e.TOO_MANY_VARIABLES, message)
 
     def fail_shadowed(self, node: ast.Node, name: str) -> NoReturn:
         """Reports that a variable in a subquery has the name of one outside it."""

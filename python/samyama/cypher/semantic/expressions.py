@@ -105,6 +105,7 @@ class Expressions:
 
     def local(self, scope: Scope, name: str, kind: Type) -> tuple[Scope, Symbol]:
         """Returns a scope with one more variable, which hides another variable of the same name."""
+        self.analyser.pass_variables(0, scope.size)
         inner = scope.copy()
         symbol = inner.names[name] = self.analyser.symbol(name, kind)
         return inner, symbol
@@ -328,6 +329,7 @@ class Expressions:
         self.analyser.fail(node, e.PATTERN_AS_VALUE, message)
 
     def _pattern_comprehension(self, node: ast.PatternComprehension, scope: Scope) -> Type:
+        self.analyser.pass_variables(node, scope.size)
         inner = scope.copy()
         with self.analyser.aggregates("inside a pattern comprehension"):
             self.queries.patterns.match([node.path], inner)

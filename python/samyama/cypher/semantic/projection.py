@@ -99,6 +99,8 @@ class Projections:
         if not scope.names and not clause.items and clause.is_return:
             message = "RETURN * is not allowed when there are no variables in scope"
             self.analyser.fail(clause, e.NOTHING_TO_RETURN, message)
+        # An item takes four times the memory of a place in a list.
+        self.analyser.pass_variables(clause, 4 * len(scope.names))
         start = clause.start
         every = [
             ast.Item(start, start, ast.Variable(start, start, name), name, True)

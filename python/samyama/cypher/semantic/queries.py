@@ -67,6 +67,10 @@ class Queries:
                 message = f"Nothing can stand behind {ended_by}; use WITH to go on"
                 self.analyser.fail(clause, e.BEHIND_RETURN, message)
             is_alone = top and last == 0
+            # Scripts have thousands of CREATE clauses, which keep no such list.
+            if not isinstance(clause, ast.Create):
+                hidden = 0 if top else len(scope.hidden)
+                self.analyser.pass_variables(clause, scope.size + hidden)
             before = scope.names
             scope, columns = self.clause(clause, scope, is_alone=is_alone, top=top)
             ended_by = _ends_by(clause)

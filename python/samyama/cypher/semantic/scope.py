@@ -62,6 +62,11 @@ class Scope:
     fixed: dict[str, Symbol] = field(default_factory=dict)
     hidden: dict[str, tuple[Problem, str]] = field(default_factory=dict)
 
+    @property
+    def size(self) -> int:
+        """The number of variables that can be used here."""
+        return len(self.names) + len(self.fixed)
+
     def find(self, name: str) -> Symbol | None:
         return self.names.get(name) or self.fixed.get(name)
 

@@ -283,13 +283,15 @@ impl PlanCache {
         self.metrics.misses.fetch_add(1, Ordering::Relaxed);
         let tokens = if stripped.tokens.is_empty() { text.len() } else { stripped.tokens.len() };
         let bytes = tokens * COMPILE_BYTES_PER_TOKEN + text.len() * COMPILE_BYTES_PER_BYTE;
-        let _reserved = match payer {
-            Some(payer) => {
-                Some(payer.reserve_compilation(bytes).await.map_err(|error| CompileError::of_limit(&error))?)
-            }
-            None => None,
-        };
-        self.compile_once(key, stripped_key, text, parameters, graph, epoch, stripped, payer).await
+        let compiling = self.compile_once(key, stripped_key, text, parameters, graph, epoch, stripped, payer);
+        let Some(payer) = payer else { return compiling.await };
+        let _reserved =
+            payer.reserve_compilation(bytes).await.map_err(|error| CompileError::of_limit(&error))?;
+        tokio::select! {
+            biased;
+            compiled = compiling => compiled,
+            error = payer.watch_compilation() => Err(CompileError::of_limit(&error)),
+        }
     }
 
     /// Compiles a text, or waits for the compilation of the same text that is under way.
