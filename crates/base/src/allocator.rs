@@ -61,10 +61,15 @@ pub fn add_to_balance(bytes: isize) {
 /// Runs `work` without changing the balance of this thread.
 #[inline]
 pub fn untracked<T>(work: impl FnOnce() -> T) -> T {
+    measured(work).0
+}
+
+/// Does the same as [`untracked`], and also returns what `work` has allocated, minus what it has freed.
+#[inline]
+pub fn measured<T>(work: impl FnOnce() -> T) -> (T, isize) {
     let before = balance_bytes();
     let result = work();
-    BALANCE_BYTES.set(before);
-    result
+    (result, BALANCE_BYTES.replace(before).wrapping_sub(before))
 }
 
 /// Returns freed memory to the operating system.

@@ -39,6 +39,7 @@ use samyama_session::node::NodeContext;
 use samyama_session::node::databases::{OpenDatabases, seeds};
 use samyama_session::node::lifecycle::Lifecycle;
 use samyama_session::run::SessionFactory;
+use samyama_session::shares::old_views::limit_old_views;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::{mpsc, oneshot};
@@ -316,6 +317,7 @@ async fn serve(
     let bolt_listener = Arc::new(bolt_listener);
     tokio::spawn(Arc::clone(&encryption).follow());
     tokio::spawn(Arc::clone(&node_context).maintain_security());
+    tokio::spawn(limit_old_views(Arc::clone(&node_context)));
     if let Some(tokens) = &node_context.security.tokens {
         tokio::spawn(Arc::clone(tokens).follow());
     }

@@ -56,4 +56,4 @@ class Provider:
         """Return a signed token."""
         algorithm, private = self.keys[key]
         claims = self.claims(user, lasts_s, **more)
-        return jwt.encode(claims, private, algorithm, headers={"kid": key})
+        return jwt.PyJWS().encode(json.dumps(claims).encode(), private, algorithm, {"kid": key})

@@ -171,6 +171,7 @@ def test_passwords_are_written_nowhere(node: Node) -> None:
     url = f"https://user:{secret}@host/file.csv"
     ask(node, f"{sleep} RETURN '{url}'")
     ask(node, f"{sleep} RETURN $url", url=url)
+    ask(node, f'{sleep} RETURN "https://o\'brien:{secret}@host"')
     with driver(node) as own, own.session() as session, session.begin_transaction() as transaction:
         transaction.run(f"ALTER USER dora SET PASSWORD '{secret}'").consume()
         row = ask(

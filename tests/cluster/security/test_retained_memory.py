@@ -111,6 +111,45 @@ def test_a_statement_is_charged_for_its_thread(node: Node, query: str) -> None:
         wait_until("a refusal", lambda: refusals() > before)
 
 
+def test_a_change_is_charged_for_the_pages_that_it_copies(node: Node) -> None:
+    create = "UNWIND range(1, 40000) AS i CREATE (n {a: 'a', b: [1], c: date()}) RETURN min(id(n))"
+    first = administer(node, create).value
+    query = "UNWIND range($id, $id + 39000, 64) AS i MATCH (n) WHERE id(n) = i REMOVE n.a, n.b, n.c"
+
+    def hold(count: int) -> None:
+        with ExitStack() as stack:
+            for rest in range(count):
+                (connection := stack.enter_context(connect(node, "writer"))).begin()
+                connection.run(query, {"id": first + rest})
+
+    hold(1)
+    with pytest.raises(BoltFailure, match=r"MemoryPoolOutOfMemoryError.*`writer`"):
+        hold(6)
+
+
+def test_pages_that_are_copied_again_and_again_count_once(node: Node) -> None:
+    with connect(node, "writer") as connection:
+        connection.begin()
+        for number in range(1_500):
+            connection.run("CREATE (n:Item {key: $key}) RETURN n", {"key": -number})
+
+
+def test_transactions_that_keep_too_many_old_states_are_terminated(node: Node) -> None:
+    create_user(node, "rewriter", "editor")
+    administer(node, "UNWIND range(1, 10) AS i CREATE (:Rewritten {i: i, text: 0})")
+    rewrite = "MATCH (n:Rewritten) SET n.text = $text + $number + n.i"
+    with ExitStack() as stack:
+        writer, *readers = (stack.enter_context(connect(node, "rewriter")) for _ in range(46))
+        for number, reader in enumerate(readers):
+            writer.run(rewrite, {"text": "x" * 700_000, "number": number})
+            reader.begin(mode="r")
+            reader.run("RETURN 1")
+        readers[-1].commit()
+        with pytest.raises(BoltFailure, match="Terminated"):
+            readers[0].commit()
+    administer(node, "MATCH (n:Rewritten) DELETE n")
+
+
 def test_a_small_node_has_no_huge_pages(node: Node) -> None:
     assert "THP_enabled:\t1" not in Path(f"/proc/{node.pid}/status").read_text()
 
@@ -171,7 +210,8 @@ def test_rows_are_charged_while_they_are_collected(node: Node, database: str, qu
 def test_a_shared_value_counts_each_time_that_it_is_written_to_the_log(node: Node) -> None:
     query = "FOREACH (i IN range(1, $count) | CREATE (n {t: $text}) DELETE n) CREATE (:Logged)"
     with connect(node) as connection:
-        with pytest.raises(BoltFailure, match="MemoryPoolOutOfMemoryError"):
+        # The rest of the graph decides whether the limit on growth or that of all statements is reached first.
+        with pytest.raises(BoltFailure, match="OutOfMemoryError"):
             connection.run(query, LARGE | {"count": 400})
         connection.begin()
         for _ in range(10):

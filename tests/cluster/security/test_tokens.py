@@ -168,6 +168,7 @@ def test_other_tokens_are_refused(node: Node, provider: Provider) -> None:
         assert refusal(node, bearer(token)) == "Unauthorized", name
     told = {
         "has another issuer": provider.token("mallory", iss="https://evil.example/", **admins),
+        "`iss` is no string": provider.token("mallory", iss=["another", ISSUER], **admins),
         "for another audience": provider.token("mallory", aud="another service", **admins),
         "no claim `aud`": provider.token("mallory", aud=None, **admins),
         "no claim `exp`": provider.token("mallory", exp=None, **admins),

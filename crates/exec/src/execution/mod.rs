@@ -32,6 +32,8 @@ const SHARED_ROWS_DIVISOR: usize = 64;
 pub struct Finished {
     /// The changes to the graph, in order.
     pub effects: Vec<Effect>,
+    /// What applying them to the draft has allocated, minus what it has freed.
+    pub draft_bytes: isize,
     /// What the statement read. Empty if it ran on a view.
     pub reads: ReadSet,
     pub counters: Counters,
@@ -197,6 +199,7 @@ impl<'a> Execution<'a> {
         }
         Finished {
             effects: statement.effects,
+            draft_bytes: statement.draft_bytes,
             reads: statement.reads.unwrap_or_default(),
             counters: statement.counters,
             profile,

@@ -31,9 +31,11 @@ pub struct Memory<'a> {
     share: Option<Share<'a>>,
     /// How much may be used before more has to be taken from the shared memory.
     covered_bytes: Cell<usize>,
-    /// Rows that the caller of the execution keeps. They need shared memory as well, but have a limit of their
-    /// own.
+    /// Rows that the caller of the execution keeps, and changes of the graph. They need shared memory as well, but have limits of
+    /// their own.
     kept_bytes: usize,
+    /// The part of `kept_bytes` that changes have freed again.
+    spare_bytes: usize,
 }
 
 /// The memory that one operator keeps now, and its maximum so far.
@@ -55,6 +57,7 @@ impl<'a> Memory<'a> {
             share: None,
             covered_bytes: Cell::new(usize::MAX),
             kept_bytes: 0,
+            spare_bytes: 0,
         }
     }
 
@@ -78,6 +81,14 @@ impl<'a> Memory<'a> {
         self.kept_bytes += bytes;
         self.covered_bytes.set(self.covered_bytes.get().saturating_sub(bytes));
         if self.covered_bytes.get() <= self.used_bytes() { self.cover(self.used_bytes()) } else { Ok(()) }
+    }
+
+    /// Takes shared memory for what a change of the graph has allocated. A negative number is what it has freed.
+    #[inline]
+    pub(crate) fn keep_changes(&mut self, bytes: isize) -> Result<(), ExecError> {
+        let missing = bytes.saturating_sub_unsigned(self.spare_bytes);
+        self.spare_bytes = missing.min(0).unsigned_abs().min(self.kept_bytes);
+        if missing > 0 { self.keep(missing.unsigned_abs()) } else { Ok(()) }
     }
 
     /// Takes shared memory for a short-lived copy, which does not count towards the limit of the execution.

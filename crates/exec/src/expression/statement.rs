@@ -21,6 +21,8 @@ pub struct Statement<'a> {
     pub effects: Vec<Effect>,
     /// The position in `effects` of the last large value that was written to each property.
     pub(crate) large_values: FxHashMap<(Entity, KeyId), usize>,
+    /// What applying them has allocated, minus what it has freed.
+    pub(crate) draft_bytes: isize,
     pub counters: Counters,
     /// End nodes and types of the relationships that this statement deleted. `type(r)` still works for them.
     pub deleted_relationships: FxHashMap<RelationshipId, RelationshipEnds>,

@@ -157,6 +157,8 @@ pub struct WriteResult {
     /// any.
     pub entities: Option<View>,
     pub effects: Vec<Effect>,
+    /// What the effects have allocated in the draft, minus what they have freed.
+    pub draft_bytes: isize,
     pub reads: ReadSet,
     pub counters: Counters,
     pub profile: Option<Value>,
@@ -246,6 +248,7 @@ fn execute_write(
         result.rows_memory = reserve(bytes, WRITE_ROWS_BYTES_FREE)?;
         result.entry_memory = reserve(encoding_bytes(&finished.effects), ENTRY_BYTES_TARGET)?;
         result.effects = finished.effects;
+        result.draft_bytes = finished.draft_bytes;
         result.reads = finished.reads;
         result.counters = finished.counters;
         result.profile = finished.profile;

@@ -9,7 +9,7 @@ mod vector_files;
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -166,6 +166,8 @@ pub struct ReplicaState {
     /// The log index of the published view.
     changed: watch::Sender<LogIndex>,
     is_read_only: AtomicBool,
+    /// See [`ReplicaState::allocated_bytes`].
+    allocated_bytes: AtomicU64,
     vector_files: OnceLock<Arc<VectorFiles>>,
     host: Arc<dyn Host>,
 }
@@ -192,6 +194,7 @@ impl ReplicaState {
             fingerprints: Mutex::default(),
             changed: watch::Sender::new(0),
             is_read_only: AtomicBool::new(false),
+            allocated_bytes: AtomicU64::new(0),
         })
     }
 
@@ -207,6 +210,16 @@ impl ReplicaState {
 
     pub fn set_read_only(&self, is_read_only: bool) {
         self.is_read_only.store(is_read_only, Ordering::Relaxed);
+    }
+
+    /// Returns what all changes of the graph have allocated on this node so far. An old view keeps no more memory than this number has
+    /// grown by since.
+    pub fn allocated_bytes(&self) -> u64 {
+        self.allocated_bytes.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn note_allocated(&self, bytes: isize) {
+        self.allocated_bytes.fetch_add(bytes.try_into().unwrap_or(0), Ordering::Relaxed);
     }
 
     /// Keeps the HNSW graphs of vector indexes in a directory. Its parent has to exist.

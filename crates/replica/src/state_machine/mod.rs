@@ -21,6 +21,7 @@ mod tests;
 use std::io::{self, Write};
 use std::sync::Arc;
 
+use samyama_base::allocator::measured;
 use samyama_base::panics::{self, Fatal, PanicId};
 use samyama_graph::{Draft, View};
 use samyama_raft::{
@@ -375,7 +376,9 @@ impl StateMachine for Machine {
                 entry.index,
                 self.state.applied
             );
-            results.push(self.apply_entry(&mut work, entry));
+            let (applied, bytes) = measured(|| self.apply_entry(&mut work, entry));
+            self.replica.note_allocated(bytes);
+            results.push(applied);
             self.state.applied = Some(entry.index);
             fingerprints.push((entry.index, work.fingerprint()));
         }

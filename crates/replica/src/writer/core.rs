@@ -13,6 +13,7 @@ use samyama_graph::{Draft, Effect, NodeId, RelationshipId, Value};
 use super::Bounds;
 use super::epoch::{OpenEpoch, PendingActions, Waiter, keyed};
 use super::head::Head;
+use super::history::added_bytes;
 use super::job::{Job, JobKind, Refusal, Transaction, refuse};
 use crate::engine::{self, Failed, RunOn, Statement, WriteResult};
 use crate::entry::WriterEpoch;
@@ -232,6 +233,7 @@ impl Core {
                     open.locks.park(holder, None, job);
                     return false;
                 }
+                self.replica.note_allocated(added_bytes(result.draft_bytes, &result.effects));
                 let effects: Arc<[Effect]> = std::mem::take(&mut result.effects).into();
                 let keyed = keyed(&open.keys, &statement, &result, &*self.host);
                 open.commit_on_head(job, mark, result, effects, keyed)

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use samyama_base::allocator::measured;
 use samyama_base::panics::PanicId;
 use samyama_exec::{ExecError, ReadSet};
 use samyama_graph::{Effect, Graph, NodeId, RelationshipId};
@@ -265,11 +266,10 @@ impl OpenEpoch {
         }
         let before = self.head.draft().clone();
         let mut draft = before.clone();
-        for effect in &transaction.effects {
-            draft
-                .apply(effect)
-                .map_err(|error| Refusal::Outdated(format!("what it did no longer fits: {error}")))?;
-        }
+        let (applied, bytes) =
+            measured(|| transaction.effects.iter().try_for_each(|effect| draft.apply(effect)));
+        applied.map_err(|error| Refusal::Outdated(format!("what it did no longer fits: {error}")))?;
+        (transaction.draft_bytes, transaction.last_view) = (bytes, None);
         transaction.before = before;
         transaction.draft = draft;
         transaction.spoilt = false;

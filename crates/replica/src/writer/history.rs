@@ -13,6 +13,11 @@ pub(super) fn effects_bytes(effects: &[Effect]) -> usize {
     effects.iter().map(|one| size_of::<Effect>() + growth_of(one)).sum()
 }
 
+/// Estimates the memory that a statement has added: what applying its effects has allocated, and their values, which existed before.
+pub(super) fn added_bytes(draft_bytes: isize, effects: &[Effect]) -> isize {
+    draft_bytes.max(0).saturating_add_unsigned(effects_bytes(effects))
+}
+
 /// The latest transactions on the head, and the open transactions that need them.
 #[derive(Default)]
 pub struct History {

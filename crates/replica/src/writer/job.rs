@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use samyama_base::panics::{self, PanicId};
 use samyama_exec::{Authorization, ExecError, ReadSet};
-use samyama_graph::{Draft, Effect};
+use samyama_graph::{Draft, Effect, View};
 use samyama_raft::{Leadership, LogIndex};
 use tokio::sync::oneshot;
 
@@ -39,6 +39,10 @@ pub struct Transaction {
     pub(super) authorizations: Vec<Arc<dyn Authorization>>,
     /// An estimate of the memory that its changes take.
     pub(super) changes_bytes: usize,
+    /// The measured memory of the pages that `draft` does not share with `before`. A change of one value copies a whole page.
+    pub(super) draft_bytes: isize,
+    /// The view for the rows of the last statement. The next one copies pages from it, and dropping it then shows what that has freed.
+    pub(super) last_view: Option<View>,
     /// Whether its idempotency key is recorded even if it changes nothing.
     pub(super) takes_key: bool,
 }
@@ -47,7 +51,9 @@ impl Transaction {
     /// Estimates the memory that it keeps between two statements. A lock has a second copy of the reads.
     pub fn memory_bytes(&self) -> usize {
         let growth = self.draft.size_bytes().saturating_sub(self.before.size_bytes()) as usize;
-        self.changes_bytes.max(growth) + 2 * self.reads.memory_bytes() + self.answers.capacity()
+        self.changes_bytes.max(growth).max(self.draft_bytes.try_into().unwrap_or(0))
+            + 2 * self.reads.memory_bytes()
+            + self.answers.capacity()
     }
 
     pub fn id(&self) -> u64 {

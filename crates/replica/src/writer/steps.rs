@@ -3,12 +3,13 @@
 
 use std::sync::Arc;
 
+use samyama_base::allocator::measured;
 use samyama_exec::{ExecError, ReadSet};
 use samyama_graph::{Draft, Effect};
 
 use super::core::{Core, run_here};
 use super::epoch::{PendingActions, Start, Waiter, outdated};
-use super::history::effects_bytes;
+use super::history::{added_bytes, effects_bytes};
 use super::job::{Job, JobKind, Refusal, Reply, Transaction, refuse, send};
 use super::keys::KeyStatus;
 use crate::answer;
@@ -39,6 +40,8 @@ impl Core {
             answers: Vec::new(),
             authorizations: Vec::new(),
             changes_bytes: 0,
+            draft_bytes: 0,
+            last_view: None,
         })
     }
 
@@ -144,6 +147,7 @@ impl Core {
                 Refusal::TooLarge { what: format!("it has more than {TRANSACTION_EFFECTS_MAX} changes") },
             );
         }
+        self.replica.note_allocated(added_bytes(result.draft_bytes, &effects));
         // From here on the history keeps all later effects for this transaction, including those of its own
         // new tokens.
         open.history.set_base(transaction.id, transaction.base());
@@ -165,6 +169,8 @@ impl Core {
         transaction.reads.extend(&result.reads);
         transaction.effects.extend(effects.iter().cloned());
         transaction.changes_bytes += effects_bytes(&effects);
+        let ((), dropped_bytes) = measured(|| transaction.last_view.clone_from(&result.entities));
+        transaction.draft_bytes += result.draft_bytes + dropped_bytes;
         if !effects.is_empty() && job.statement().is_none_or(|statement| statement.may_lock()) {
             let seen = (&transaction.reads, &transaction.before);
             open.locks.add(transaction.id, seen, effects.into(), self.host.now());
@@ -188,7 +194,8 @@ impl Core {
             self.end(transaction.id);
             return refuse(job, Refusal::Deadlock);
         }
-        transaction.spoilt = true;
+        // Nobody is charged for the changes of a statement while it waits.
+        (transaction.spoilt, transaction.draft) = (true, transaction.before.clone());
         if let JobKind::Step { transaction: slot, .. } = &mut job.kind {
             *slot = Some(transaction);
         }

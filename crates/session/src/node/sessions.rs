@@ -64,6 +64,8 @@ struct Current {
     query: Arc<str>,
     /// The number of its statements so far.
     queries: u64,
+    /// How many results were open when the last one began. Each may keep a view.
+    results_open: u64,
     began_ns: i128,
     metadata: Arc<Map>,
     is_explicit: bool,
@@ -71,6 +73,33 @@ struct Current {
     is_terminated: bool,
     /// What its commands have changed, for the audit log.
     changes: Vec<AuditedChange>,
+}
+
+/// A transaction that may keep views of its database.
+pub(crate) struct ViewHolder {
+    pub(crate) number: u64,
+    pub(crate) database: Arc<str>,
+    pub(crate) principal: Principal,
+    /// The greatest number of its views.
+    pub(crate) views: u64,
+    session: Arc<SessionActivity>,
+}
+
+impl ViewHolder {
+    pub(crate) fn terminate(&self) {
+        self.session.terminate_if(|current| current.number == self.number);
+    }
+}
+
+impl SessionActivity {
+    /// Ends the transaction of the session if it is the one that is meant, and returns whether it was.
+    fn terminate_if(&self, is_meant: impl FnOnce(&Current) -> bool) -> bool {
+        let mut current = self.current.lock();
+        let Some(current) = current.as_mut().filter(|current| is_meant(current)) else { return false };
+        current.is_terminated = true;
+        self.interrupt.raise();
+        true
+    }
 }
 
 /// A session's place in the registry. Dropping it removes the session.
@@ -159,7 +188,13 @@ impl SessionRegistration {
     }
 
     /// Notes that a statement begins, in the open transaction or as a transaction of its own.
-    pub fn run(&self, database: &Arc<str>, query: &Arc<str>, metadata: Option<&Arc<Map>>) {
+    pub fn run(
+        &self,
+        database: &Arc<str>,
+        query: &Arc<str>,
+        metadata: Option<&Arc<Map>>,
+        results_open: usize,
+    ) {
         let mut current = self.doing.current.lock();
         match &mut *current {
             Some(current) if current.is_explicit => {
@@ -167,6 +202,7 @@ impl SessionRegistration {
                 current.database = Arc::clone(database);
                 current.query = Arc::clone(query);
                 current.queries += 1;
+                current.results_open = results_open as u64;
             }
             _ => {
                 let query = Arc::clone(query);
@@ -253,6 +289,7 @@ impl SessionRegistry {
             database: Arc::clone(database),
             query,
             queries: 1,
+            results_open: 0,
             began_ns: now_ns(),
             metadata: metadata.cloned().unwrap_or_default(),
             is_explicit,
@@ -287,6 +324,18 @@ impl SessionRegistry {
             }
             before = now;
         }
+    }
+
+    /// Returns the transactions that run or are open, and have not been terminated.
+    pub(crate) fn view_holders(&self) -> Vec<ViewHolder> {
+        let holder = |session: Arc<SessionActivity>| {
+            let (number, database, views) = (session.current.lock().as_ref())
+                .filter(|current| !current.is_terminated)
+                .map(|current| (current.number, Arc::clone(&current.database), current.results_open + 1))?;
+            let principal = session.principal.lock().clone();
+            Some(ViewHolder { number, database, principal, views, session })
+        };
+        self.sessions().into_iter().filter_map(holder).collect()
     }
 
     /// Returns the number of this node's clients that wait for something or have a transaction open. Clients
@@ -354,17 +403,12 @@ impl SessionRegistry {
         let sessions = self.sessions();
         let end = |id: &Value| {
             let Value::String(id) = id else { return (id.clone(), "A transaction id is a text.") };
-            for doing in &sessions {
-                let mut current = doing.current.lock();
-                if let Some(current) =
-                    current.as_mut().filter(|current| current.id() == id.as_ref() && is_permitted(id))
-                {
-                    current.is_terminated = true;
-                    doing.interrupt.raise();
-                    return (Value::String(Arc::clone(id)), "Transaction terminated.");
-                }
-            }
-            (Value::String(Arc::clone(id)), "Transaction not found.")
+            let is_meant = |current: &Current| current.id() == id.as_ref() && is_permitted(id);
+            let is_found = sessions.iter().any(|doing| doing.terminate_if(is_meant));
+            (
+                Value::String(Arc::clone(id)),
+                if is_found { "Transaction terminated." } else { "Transaction not found." },
+            )
         };
         let row = |(id, message): (Value, &'static str)| {
             vec![("transactionId", id), ("username", Value::Null), ("message", message.into())]

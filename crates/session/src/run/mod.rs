@@ -368,7 +368,7 @@ impl ClientSession {
     fn open_result(&mut self, pending: Pending) -> RunReply {
         let metadata = pending.options.as_ref().map(|options| &options.metadata);
         let database = &pending.admitted.settings.database.name;
-        self.client.registration.run(database, &pending.admitted.query, metadata);
+        self.client.registration.run(database, &pending.admitted.query, metadata, self.results.len());
         let mut extra = Map::with_capacity(2);
         let first_ms = pending.started.elapsed().as_millis() as i64;
         WORDS.with(|words| {

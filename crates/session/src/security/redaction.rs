@@ -28,7 +28,7 @@ fn url_password_position(text: &str) -> Option<usize> {
     let beginning = &text[..text.floor_char_boundary(TEXT_BYTES_MAX)];
     beginning.match_indices("://").find_map(|(at, separator)| {
         let start = at + separator.len();
-        let authority = text[start..].split(['/', '\'', '"', ' ']).next()?;
+        let authority = text[start..].split(['/', ' ']).next()?;
         let (credentials, _) = authority.rsplit_once('@')?;
         Some(start + credentials.find(':').map_or(0, |colon| colon + 1))
     })

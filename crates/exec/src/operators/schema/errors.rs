@@ -201,11 +201,13 @@ fn rule_text(graph: &Graph, constraint: &ConstraintDefinition, violation: &Viola
         ConstraintKind::Type(text) => {
             let value = graph.entity_property(constraint.entity, id, violation.key);
             let found = match simple_type(&value) {
-                Some(name) => name.to_owned(),
-                None => value.type_name().to_uppercase(),
+                // A missing property violates no type, so this one is hidden from the user.
+                _ if value.is_null() => "another type".to_owned(),
+                Some(name) => format!("type `{name}`"),
+                None => format!("type `{}`", value.type_name().to_uppercase()),
             };
             format!(
-                "{what}({id}) with {kind} `{name}` required the property `{key}` to be of type `{text}`, but was of type `{found}`."
+                "{what}({id}) with {kind} `{name}` required the property `{key}` to be of type `{text}`, but was of {found}."
             )
         }
         _ => format!("{what}({id}) with {kind} `{name}` must have the property `{key}`"),

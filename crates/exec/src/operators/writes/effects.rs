@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use samyama_base::allocator::{add_to_balance, untracked};
+use samyama_base::allocator::{add_to_balance, measured, untracked};
 use samyama_graph::{Effect, KeyId, LabelId, TokenKind, TypeId, Value};
 
 use crate::expression::shared_memory::{BYTES_FREE, growth_of};
@@ -80,7 +80,15 @@ impl Context<'_> {
         check_name(&effect)?;
         let (growth, size_before) = (growth_of(&effect), self.graph().size_bytes());
         self.check_growth(&effect, growth)?;
-        untracked(|| self.apply_to_draft(effect))?;
+        let builds_index = matches!(effect, Effect::CreateIndex(_) | Effect::CreateConstraint { .. });
+        let (applied, bytes) = measured(|| self.apply_to_draft(effect));
+        applied?;
+        self.statement.draft_bytes += bytes;
+        // Even an effect that only removes something copies the pages that the draft shares with views. The memory of an index
+        // was checked before it was built.
+        if !builds_index {
+            self.memory.keep_changes(bytes)?;
+        }
         if growth >= LARGE_VALUE_BYTES {
             self.drop_overwritten_value();
         }

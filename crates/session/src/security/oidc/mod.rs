@@ -112,6 +112,10 @@ impl TokenVerifier {
     }
 
     fn proven(&self, claims: &Map<String, Value>) -> Result<Proven, String> {
+        // `jsonwebtoken` also accepts a list that contains the issuer.
+        if !claims.get("iss").is_some_and(Value::is_string) {
+            return Err("the token's claim `iss` is no string".into());
+        }
         let claim = &self.user_claim;
         let name = claims.get(claim).and_then(Value::as_str).unwrap_or_default();
         if name.is_empty() || name.len() > NAME_BYTES_MAX || name.chars().any(char::is_control) {
