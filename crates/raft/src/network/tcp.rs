@@ -361,7 +361,8 @@ impl ConnectionTask {
         if error.kind() == io::ErrorKind::PermissionDenied
             && std::mem::replace(&mut *self.refused.lock(), text.clone()) != text
         {
-            tracing::warn!(
+            // This lasts until an operator acts, so it has to be in the log at every level.
+            tracing::error!(
                 peer = self.to,
                 "node {} at {} refused this node: {error}",
                 self.to,
