@@ -107,6 +107,9 @@ KNOWN = {
     "path_along_chain": Known(
         "MATCH p = (:Chain {id: 0})-[:CHAIN*]->(b) WHERE NOT (b)-->() RETURN size(nodes(p))", 15_000
     ),
+    "unused_inner_variables": Known(
+        "MATCH (a:Hub {id: 183}) ((c)-[:HUB]-(d)){1,2} (b) WITH b LIMIT 10 RETURN count(b)", 100
+    ),
     "join_with_offset": Known(
         "WITH 1 AS x MATCH (a:Social), (b:Chain) WHERE a.k = b.k + x RETURN count(*)", 40_000
     ),

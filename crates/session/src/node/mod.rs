@@ -3,6 +3,7 @@
 pub mod databases;
 pub(crate) mod interrupt;
 pub mod lifecycle;
+pub mod old_views;
 pub(crate) mod own_address;
 pub(crate) mod sessions;
 pub mod slow_statements;

@@ -10,7 +10,6 @@
 pub mod address_slots;
 pub mod connections;
 pub mod memory;
-pub mod old_views;
 pub mod processor;
 pub mod quota;
 pub mod tenant;

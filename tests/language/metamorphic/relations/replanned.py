@@ -110,6 +110,17 @@ SHAPES = (
         "UNWIND [0, 1, null] AS t MATCH (a:$L)$B[]$E(c), (b:$M) WHERE c.i = b.i + t",
         "t AS x, a.$K AS y, b.$P AS z",
     ),
+    (
+        "MATCH (a:$L) OPTIONAL MATCH (a)$B[:$U]-() ((c)$B[r:$T]$E(d) WHERE r.i <> 1){$N,3} (b)",
+        "[a.i, a.s, a.b] AS x, [b.i, b.s, b.b] AS y",
+    ),
+    (
+        "MATCH p = (a) ((c)$B[r]$E(d)){$N,3} (b:$M {$K: $V})",
+        "[n IN nodes(p) | n.i] AS x, EXISTS { (a) ((e)$B[:$T]$E(f))+ (b) } AS y",
+    ),
+    ("MATCH (a:$L) ((c)$B[:$T]$E(d)){$N,2} (b), (e:$M) WHERE e.i = b.i", "a.$K AS x, e.$P AS y"),
+    ("MATCH (e:$M), (a:$L) ((c)$B[:$T]$E(d)){$N,2} (b)", "count(*) AS x"),
+    ("MATCH (a:$L) ((c)$B[r]$E(d)){$N,3} (b)", "b.$K AS x, [n IN d | n.i] AS y"),
     ("MATCH (a:$L) WHERE a['$K'] = $V OR NOT a.$P <> $W", "a.$K AS x, a.$P AS y"),
     (
         "MATCH (a:$L)",

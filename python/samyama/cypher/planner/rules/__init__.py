@@ -35,6 +35,7 @@ from samyama.cypher.planner.rules import (
     path_length,
     pruned_search,
     top_k,
+    unused_groups,
 )
 
 __all__ = [
@@ -80,6 +81,7 @@ RULES = (
     *(name for name, _, _ in REWRITES),
     *CHOICES,
     "path_length",
+    "unused_groups",
     "drop_eager",
     "first_subquery",
     "dead_slots",
@@ -102,6 +104,8 @@ def improved(context: Context, source: p.Operator, columns: list[int]) -> p.Prod
     """Applies all rules that work on finished plans, and returns the root. ``columns`` has the slots of the result."""
     if context.has_long_paths and "path_length" not in context.without:
         source = path_length.apply(p.ProduceResults(source, columns)).input
+    if context.has_long_paths and "unused_groups" not in context.without:
+        source = unused_groups.apply(p.ProduceResults(source, columns)).input
     source = rewrite(source, context)
     if context.writes and "drop_eager" not in context.without:
         source = drop_eager.apply(source)

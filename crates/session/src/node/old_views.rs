@@ -8,8 +8,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::node::NodeContext;
-use crate::node::sessions::ViewHolder;
+use super::NodeContext;
+use super::sessions::ViewHolder;
 
 const INTERVAL: Duration = Duration::from_millis(100);
 /// Transactions are followed while less than this part of the limit is left before graphs may not grow.
