@@ -75,10 +75,12 @@ def databases(context: Context, names: list[str], kinds: list[str]) -> Iterator[
     home, default = map(cluster.resolve, (next(homes, None) or DEFAULT_DATABASE, DEFAULT_DATABASE))
     asked = [home] if "HOME" in kinds else [default] if "DEFAULT" in kinds else names
     known = cluster.databases | {SYSTEM: DatabaseNode(SYSTEM, created_millis=0, changed_millis=0)}
-    for name in sorted(
-        _accessible(context) & known.keys() & {str(one).lower() for one in asked or known}
-    ):
+    accessible = _accessible(context)
+    for name in sorted(accessible & known.keys() & {str(one).lower() for one in asked or known}):
         one, has_leader = known[name], any(replica["leader"] for replica in replicas[name])
+        constituents = [
+            alias for alias in cluster.constituents(name) if cluster.resolve(alias) in accessible
+        ]
         for replica in replicas[name] or [{}]:
             status, message = _status(replica, is_stopped=one.stopped, has_leader=has_leader)
             yield DatabaseRow(
@@ -94,7 +96,7 @@ def databases(context: Context, names: list[str], kinds: list[str]) -> Iterator[
                 status_message=message,
                 default=name == default,
                 home=name == home,
-                constituents=cluster.constituents(name),
+                constituents=constituents,
                 database_id=replica.get("uuid", one.uuid),
                 server_id=str(replica["id"]) if replica else None,
                 requested_primaries_count=one.primaries_count,

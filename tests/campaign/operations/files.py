@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from tests.campaign.drawing import draw_batch
-from tests.campaign.model import Database
+from tests.campaign.model import DEFAULT, Database
 from tests.campaign.operations.faults import stopped
 from tests.campaign.registry import operation
 from tests.campaign.run import Run, Skip
@@ -96,10 +96,11 @@ def inspect_a_node(run: Run) -> None:
         data = node.directory / "data"
         run.command("log verify", data)
         snapshots = sorted(data.rglob("snap-" + "?" * 16 + "-" + "?" * 16))
+        database = DEFAULT if DEFAULT in run.model.databases else "system"
         run.pick(
             [
-                lambda: run.command("log graph", data),
-                lambda: run.command("log show", data),
+                lambda: run.command("log graph", data, "--database", database),
+                lambda: run.command("log show", data, "--database", database),
                 lambda: run.command("config check", "--config", node.config_file),
                 lambda: run.command("config show", "--config", node.config_file),
                 *[lambda: run.command("snapshot show", snapshots[-1])] * bool(snapshots),

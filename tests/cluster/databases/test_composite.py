@@ -278,6 +278,8 @@ def test_users_ask_the_parts_that_they_may_use() -> None:
                     "all.open"
                 ]
                 assert session.run(SUMS).values() == [["all.open", 0]]
+                show = "SHOW DATABASE `all` YIELD constituents"
+                assert driver.execute_query(show, database_="system").records[0][0] == ["all.open"]
                 shut = "CALL { USE all.shut MATCH (n) RETURN count(n) AS n } RETURN n"
                 with pytest.raises(Neo4jError, match="access"):
                     session.run(shut).consume()  # type: ignore[arg-type]

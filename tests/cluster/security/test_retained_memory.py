@@ -32,6 +32,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
     with secured(1, tmp_path_factory.mktemp("retained"), limits=limits, shares=shares) as cluster:
         create_user(node := cluster.nodes[0], "small", "reader")
         create_user(node, "writer", "editor")
+        create_user(node, "rewriter", "editor")
         create_user(node, "medium", "reader")
         administer(
             node,
@@ -134,16 +135,16 @@ def test_pages_that_are_copied_again_and_again_count_once(node: Node) -> None:
             connection.run("CREATE (n:Item {key: $key}) RETURN n", {"key": -number})
 
 
-def test_transactions_that_keep_too_many_old_states_are_terminated(node: Node) -> None:
-    create_user(node, "rewriter", "editor")
+@pytest.mark.parametrize("graph", ["neo4j", "whole.part"])
+def test_transactions_that_keep_too_many_old_states_are_terminated(node: Node, graph: str) -> None:
     administer(node, "UNWIND range(1, 10) AS i CREATE (:Rewritten {i: i, text: 0})")
     rewrite = "MATCH (n:Rewritten) SET n.text = $text + $number + n.i"
     with ExitStack() as stack:
         writer, *readers = (stack.enter_context(connect(node, "rewriter")) for _ in range(46))
         for number, reader in enumerate(readers):
             writer.run(rewrite, {"text": "x" * 700_000, "number": number})
-            reader.begin(mode="r")
-            reader.run("RETURN 1")
+            reader.begin(mode="r", db=graph.split(".")[0])
+            reader.run(f"USE {graph} MATCH (n:Rewritten) RETURN count(n)")
         readers[-1].commit()
         with pytest.raises(BoltFailure, match="Terminated"):
             readers[0].commit()

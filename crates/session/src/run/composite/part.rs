@@ -316,7 +316,7 @@ impl PartServer {
         mut commands: mpsc::UnboundedReceiver<Command>,
     ) {
         self.failure = self.begin(options, earlier).await.err();
-        while let Some(command) = commands.recv().await {
+        while let Some(command) = self.place.rest_until(commands.recv()).await {
             match command {
                 Command::Run { number, asked, answer, is_kept } => {
                     self.run(number, asked, answer, is_kept).await

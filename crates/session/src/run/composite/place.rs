@@ -54,6 +54,16 @@ impl PartLocation {
         }
     }
 
+    /// Waits for `next`. Meanwhile the transaction ends if it is terminated or out of time, which frees its views.
+    pub async fn rest_until<T>(&mut self, next: impl Future<Output = T>) -> T {
+        let PartLocation::Here(session) = self else { return next.await };
+        tokio::select! {
+            biased;
+            value = next => value,
+            never = session.rest() => match never {},
+        }
+    }
+
     /// Drops a result. Another member keeps it until the transaction ends.
     pub fn abandon(&mut self, result: Option<i64>) {
         if let PartLocation::Here(session) = self {
