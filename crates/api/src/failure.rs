@@ -148,7 +148,8 @@ impl Failure {
         Self::new(
             "Neo.ClientError.Transaction.Terminated",
             "25N14",
-            "The transaction was ended before it was done: the client reset it, or an operator stopped it.",
+            "The transaction was ended before it was done: the client reset it, an operator stopped it, or its old state of \
+             the graph took memory that the node needed.",
         )
     }
 

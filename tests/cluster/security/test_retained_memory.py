@@ -1,7 +1,7 @@
 """What outlives a statement is charged to its tenant, or has a limit that fits a small node."""
 
 from collections.abc import Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import pytest
@@ -149,6 +149,37 @@ def test_transactions_that_keep_too_many_old_states_are_terminated(node: Node, g
         with pytest.raises(BoltFailure, match="Terminated"):
             readers[0].commit()
     administer(node, "MATCH (n:Rewritten) DELETE n")
+
+
+def test_one_old_state_of_a_large_graph_does_not_stop_other_tenants() -> None:
+    def rewrite_beside(reader: BoltConnection, version: int) -> None:
+        reader.begin(mode="r")
+        reader.run("MATCH (n) RETURN count(n)")
+        for i in range(320):
+            with suppress(BoltFailure):
+                writer.run(
+                    "MATCH (n:Large {i: $i}) SET n.text = $text + $v",
+                    LARGE | {"i": i, "v": version},
+                )
+        other.run("CREATE (:Small)", db="theirs")
+
+    with secured(1, None, limits={"memory_bytes_max": LIMIT_BYTES}) as cluster:
+        create_user(node := cluster.nodes[0], "rewriter", "publisher")
+        create_user(node, "other", "publisher")
+        administer(node, "CREATE DATABASE theirs WAIT")
+        with connect(node, "rewriter") as writer, connect(node, "other") as other:
+            for i in range(320):
+                writer.run("CREATE (:Large {i: $i, text: $text + 1})", LARGE | {"i": i})
+            # The transaction of an administrator is not terminated, so the writes have to be refused in time.
+            with connect(node) as administrator:
+                rewrite_beside(administrator, 2)
+                administrator.commit()
+            wait_until("room", lambda: memory_bytes(node.pid, "VmRSS") < LIMIT_BYTES * 0.8, 120)
+            with connect(node, "rewriter") as reader:
+                rewrite_beside(reader, 3)
+                wait_until("the termination", lambda: "are terminated" in node.log_text(), 120)
+                with pytest.raises(BoltFailure, match=r"Terminated.*memory"):
+                    reader.commit()
 
 
 def test_a_small_node_has_no_huge_pages(node: Node) -> None:

@@ -107,6 +107,11 @@ impl<'a> Memory<'a> {
         self.share.as_ref().map_or(Ok(()), |share| share.grow(graph, bytes, index_bytes))
     }
 
+    /// See [`SharedMemory::may_overwrite`](crate::SharedMemory::may_overwrite).
+    pub(crate) fn may_overwrite(&self) -> bool {
+        self.share.as_ref().is_none_or(|share| share.may_overwrite())
+    }
+
     /// Takes back `bytes` of the growth that [`Memory::ensure_growth`] has counted.
     pub(crate) fn undo_growth(&self, bytes: usize) {
         self.share.iter().for_each(|share| share.shrink(bytes));

@@ -104,6 +104,10 @@ impl<'a> Share<'a> {
         Ok(())
     }
 
+    pub(crate) fn may_overwrite(&self) -> bool {
+        self.memory.may_overwrite()
+    }
+
     pub(crate) fn shrink(&self, bytes: usize) {
         self.growth.set(self.growth.get().saturating_sub(bytes));
     }

@@ -204,6 +204,8 @@ pub trait SharedMemory: Send + Sync {
     /// # Errors
     /// The graph may not grow by that much.
     fn check_growth(&self, growth: Growth<'_>) -> Result<(), ExecError>;
+    /// Returns whether a large value may be overwritten although the graph may not grow. Older views may keep the old value.
+    fn may_overwrite(&self) -> bool;
     /// Counts a statement that fails because `take` gave it nothing, and returns its error.
     fn refusal(&self) -> ExecError;
     /// Returns the number of statements that wait for memory. The statements count themselves.

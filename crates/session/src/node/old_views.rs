@@ -2,7 +2,7 @@
 //!
 //! An open transaction keeps the pages that later writes have replaced. So a tenant who rewrites a small graph, and opens a
 //! transaction after each round, needs memory without a bound, although no statement holds any. Nothing is done while memory is
-//! plentiful, and a single old view is always allowed.
+//! plentiful, and a single old view of a database is allowed until the node is full.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -56,6 +56,7 @@ fn largest_holders(node_context: &NodeContext, first_seen: &mut FirstSeen) -> Op
             by_database.entry(Arc::clone(&holder.database)).or_default().push(holder);
         }
     }
+    let views_allowed = u64::from(!node_context.memory.is_full());
     let estimates = node_context.databases().into_iter().filter_map(|database| {
         let (mut holders, allocated) =
             (by_database.remove(&database.name)?, database.replica.allocated_bytes());
@@ -65,8 +66,8 @@ fn largest_holders(node_context: &NodeContext, first_seen: &mut FirstSeen) -> Op
         holders.sort_by_key(|one| earlier[&one.number]);
         let replaced_bytes = allocated - earlier[&holders.first()?.number];
         let view = &database.published().view;
-        let further_views = holders.iter().map(|one| one.views).sum::<u64>() - 1;
-        Some((replaced_bytes.min(further_views * 2 * (view.size_bytes() + view.index_bytes())), holders))
+        let views = holders.iter().map(|one| one.views).sum::<u64>() - views_allowed;
+        Some((replaced_bytes.min(views * 2 * (view.size_bytes() + view.index_bytes())), holders))
     });
     estimates.max_by_key(|(bytes, _)| *bytes)
 }

@@ -26,6 +26,8 @@ const COMPILE_GROWTH_BYTES_FREE: i64 = 16 << 20;
 const SNAPSHOT_MARGIN_BYTES: u64 = 32 << 20;
 /// The part of the limit by which small graphs may pass the threshold for growth.
 const SMALL_GRAPHS_PERCENT: u64 = 6;
+/// The part by which overwrites may pass it. It is smaller, so that small graphs keep some room.
+const OVERWRITES_PERCENT: u64 = 2;
 /// Shares are taken of at least this part of the limit, so that a tenant can still read and delete when the graphs are full.
 const AVAILABLE_PERCENT_MIN: u64 = 5;
 
@@ -235,6 +237,11 @@ impl SharedMemory for TenantMemory {
              needed, or ask the operator for a larger share."
         );
         Err(ExecError { message, ..refusal() })
+    }
+
+    fn may_overwrite(&self) -> bool {
+        let memory = &self.shares.memory;
+        memory.measure_headroom() > -(memory.bytes_max / 100 * OVERWRITES_PERCENT).cast_signed()
     }
 
     fn refusal(&self) -> ExecError {

@@ -71,7 +71,8 @@ impl Context<'_> {
         };
         let fits = !before.is_null()
             && value_bytes(value) <= value_bytes(&before)
-            && index_growth <= self.graph().index_growth_bytes(&undo);
+            && index_growth <= self.graph().index_growth_bytes(&undo)
+            && (growth < LARGE_VALUE_BYTES || self.memory.may_overwrite());
         if fits { Ok(()) } else { Err(refusal) }
     }
 

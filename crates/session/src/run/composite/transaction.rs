@@ -163,15 +163,10 @@ impl CompositeTransaction {
     /// none.
     pub async fn commit(&self) -> Result<Option<Arc<str>>, Failure> {
         let OpenParts { reading, writing, .. } = std::mem::take(&mut *self.parts.lock());
-        let mut bookmarks = Vec::new();
+        // The write comes last, so that it does not take effect if a part that was read has been terminated.
+        let mut bookmarks = try_join_all(reading.values().map(Part::commit)).await?;
         if let Some(one) = &writing {
-            bookmarks.push(one.part.commit().await?);
-        }
-        match try_join_all(reading.values().map(Part::commit)).await {
-            Ok(read) => bookmarks.extend(read),
-            // The write is committed, and nobody may run it again.
-            Err(failure) if writing.is_some() => tracing::debug!("a part that was read: {}", failure.message),
-            Err(failure) => return Err(failure),
+            bookmarks.insert(0, one.part.commit().await?);
         }
         Ok(merge_bookmarks(&bookmarks, None))
     }
