@@ -105,6 +105,9 @@ chart: ## draw the README's chart from docs/against_neo4j.md; REPORTS='target/be
 bench-import: shipped ## long: 10 M relationships are imported into three nodes: time, memory, and the copies
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m tools.bench_neo4j.importing
 
+bench-restore: shipped ## long: 10 M relationships are backed up and restored, as a cluster backup and as a logical one
+	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m tools.bench_neo4j.restoring
+
 bench-tenants: shipped ## long: the rate that one tenant keeps while another one, or a stranger, abuses the node
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m tests.cluster.security.abuses
 

@@ -4,6 +4,7 @@
 //! Three rules hold here. The GIL is never held during a wait (`py.detach`). Only the threads of the planner and
 //! of the pool enter Python on behalf of a query. A panic becomes an exception and never ends the host process.
 
+mod backup;
 mod client;
 mod convert;
 mod frontend;
@@ -70,6 +71,8 @@ fn move_log(py: Python<'_>, directory: PathBuf, to: &str) -> PyResult<Option<u64
 
 #[pymodule]
 mod _core {
+    #[pymodule_export]
+    use super::backup::LoadedGraph;
     #[pymodule_export]
     use super::built_in_procedures;
     #[pymodule_export]

@@ -330,7 +330,14 @@ async fn serve(
         tokio::spawn(listen::clients(listener, bolt_listener));
     }
     let console = config.console.clone();
-    http_state.open(Handlers { node_context: Arc::clone(&node_context), statements, encryption, console });
+    let downloads = Arc::new(tokio::sync::Semaphore::new(crate::http::DOWNLOADS_MAX));
+    http_state.open(Handlers {
+        node_context: Arc::clone(&node_context),
+        statements,
+        encryption,
+        console,
+        downloads,
+    });
     if address.is_some() && node_context.security.needs_first_user() {
         let file = config.security.initial_password_file.clone();
         tokio::spawn(ensure_first_user(Arc::clone(&node_context), file));

@@ -29,6 +29,9 @@ class DatabaseNode(msgspec.Struct, rename="camel"):
     #: Its Raft group, which no other database ever gets. A composite database has none.
     group: int | None = None
     uuid: str = msgspec.field(default_factory=lambda: str(uuid4()))
+    #: The id of the seed with which it began, and whether its access has not been set since.
+    seed: str | None = None
+    seeding: bool | None = None
     stopped: bool = False
     read_only: bool = False
     created_millis: int = msgspec.field(default_factory=now_ms)
@@ -69,13 +72,13 @@ class Cluster:
         self.aliases = {alias["name"]: alias for alias in nodes(context, "Alias")}
 
     def create(self, name: str, *, is_composite: bool = False, seed: str | None = None) -> None:
-        """Adds a database. The id of its seed becomes its UUID."""
+        """Adds a database."""
         database = self.databases[name] = DatabaseNode(name)
         if not is_composite:
             database.group = self.last_group = self.last_group + 1
         if seed is not None:
             # No member may begin with an empty graph.
-            database.uuid, database.initial_members = seed, []
+            database.seed, database.initial_members = seed, []
 
     def is_composite(self, name: str) -> bool:
         return name in self.databases and self.databases[name].group is None

@@ -1,7 +1,7 @@
 """The commands for databases and aliases. They only change ``system``; the members follow it."""
 
 import re
-from typing import Any
+from typing import Any, Literal
 from uuid import UUID
 
 from samyama.admin.cluster import SYSTEM, Cluster, now_ms
@@ -59,13 +59,15 @@ def _check_topology(
     raise operation.failed(why, (ARGUMENT_ERROR, "51N53"))
 
 
-def _unused_seed(operation: Operation, cluster: Cluster, seed: str) -> str:
+def _unused_id(
+    operation: Operation, cluster: Cluster, key: Literal["seed", "uuid"], text: str
+) -> str:
     try:
-        id = str(UUID(seed))
+        id = str(UUID(text))
     except ValueError:
-        raise operation.failed("The id of a seed is a UUID.") from None
-    if any(one.uuid == id for one in cluster.databases.values()):
-        raise operation.failed("Another database has this seed.")
+        raise operation.failed(f"The option `{key}` is a UUID.") from None
+    if any(getattr(one, key) == id for one in cluster.databases.values()):
+        raise operation.failed(f"Another database has this {key}.")
     return id
 
 
@@ -94,6 +96,7 @@ def define_database(
     secondaries: int = 0,
     is_read_only: bool | None = None,
     seed: str | None = None,
+    uuid: str | None = None,
 ) -> int:
     name, cluster = name.lower(), Cluster(context)
     operation = Operation(verb_of(mode), "composite " * is_composite + "database", name)
@@ -108,9 +111,7 @@ def define_database(
         _check_new_name(operation)
         if name in cluster.aliases:
             raise operation.failed("An alias has this name.", ALIAS_EXISTS)
-        if seed is not None:
-            # No write may be acknowledged while there is only one copy.
-            seed, is_read_only = _unused_seed(operation, cluster, seed), True
+        seed = None if seed is None else _unused_id(operation, cluster, "seed", seed)
         if exists:
             _drop(context, cluster, name, [])
         cluster.create(name, is_composite=is_composite, seed=seed)
@@ -118,8 +119,13 @@ def define_database(
     if primaries is not None:
         _check_topology(operation, cluster, primaries, secondaries)
         database.primaries_count, database.secondaries_count = primaries, secondaries
-    if is_read_only is not None:
-        database.read_only = is_read_only
+    if uuid is not None:
+        database.uuid = _unused_id(operation, cluster, "uuid", uuid)
+    if seed is not None:
+        # No write may be acknowledged while there is only one copy.
+        database.read_only = database.seeding = True
+    elif is_read_only is not None:
+        database.read_only, database.seeding = is_read_only, None
     cluster.save()
     return 1
 

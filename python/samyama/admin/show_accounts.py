@@ -110,7 +110,7 @@ class PrivilegeCommand(Row):
 def commands(context: Context, names: list[str], kinds: list[str]) -> Iterator[PrivilegeCommand]:
     form = "REVOKE {} FROM {}" if "REVOKE" in kinds else "{} TO {}"
     found = {
-        form.format(_command(one), "$role" if user else quoted_name(role))
+        form.format(privilege_command(one), "$role" if user else quoted_name(role))
         for one, role, user in _held(context, names, kinds)
     }
     yield from map(PrivilegeCommand, sorted(found))
@@ -120,7 +120,7 @@ def _name(name: str, plain: str = r"\*|[A-Za-z_][A-Za-z0-9_]*") -> str:
     return name if re.fullmatch(plain, name) else quoted_name(name)
 
 
-def _command(one: Map) -> str:
+def privilege_command(one: Map) -> str:
     """Returns a command up to its role, for example ``GRANT READ {name} ON GRAPH * NODE Person``."""
     segment, pattern = one["segment"], one["pattern"]
     privilege = _BY_ACTION[one["action"], segment == "FUNCTION"]

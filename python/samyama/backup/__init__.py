@@ -1,12 +1,9 @@
-"""Backups: all data of a database at one moment, written to a file and loaded from it again.
+"""Backups. The package ``cluster`` copies the snapshots of a whole cluster. The other modules are for logical backups.
 
-A backup is logical: it holds nodes, relationships, indexes and constraints, as one read transaction
-returns them. It can therefore be taken from a running cluster or from an embedded directory, and
-restored into either, also by a later version. The file has counts and a checksum, so a damaged or
-incomplete one is refused.
-
-A backup does not hold users, roles or privileges, element ids (entities get new ones), the log,
-user-defined procedures, or the configuration.
+A logical backup is one file with the nodes, relationships, indexes and constraints of one database, as one read
+transaction returns them. It can therefore be taken from a running cluster or from an embedded directory, and restored
+into either, also by a later version. The file has counts and a checksum, so a damaged or incomplete one is refused. It
+does not hold users, roles, privileges or element ids.
 """
 
 from samyama.backup.export import export_graph

@@ -47,7 +47,7 @@ def load_graph(
         SamyamaError: the database refuses a record, for example because it violates a constraint.
     """
     loader = _Loader(session, progress)
-    _require_empty(session)
+    require_empty(session)
     for record in records:
         loader.take(record)
     loader.finish()
@@ -59,7 +59,8 @@ def _require_no_nodes(runner: Session | Transaction) -> None:
         raise NotEmpty(f"there are {nodes} nodes in it")
 
 
-def _require_empty(session: Session) -> None:
+def require_empty(session: Session) -> None:
+    """Raise NotEmpty if the database of the session has nodes, indexes or constraints."""
     _require_no_nodes(session)
     if not session.run("CALL samyama.seesEverything()").single(strict=True)[0]:
         raise ValueError(

@@ -1,340 +1,269 @@
-"""``samyama backup``, ``samyama restore`` and ``samyama dump``."""
+"""``samyama backup`` and ``samyama restore``."""
 
 from __future__ import annotations
 
 import sys
-import tempfile
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
-from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
-from rich.progress import Progress
 
-from samyama._directory import create_private, make_private_directory, sync_directory
-from samyama._terminal import Console
-from samyama.cli.addresses import URI_DEFAULT, URI_VARIABLE, ca_option, is_by_default
+from samyama.backup import BackupDamaged
+from samyama.backup.cluster import BackupDirectory, Restore, SavedGraph, create_backup
+from samyama.cli import logical_backup
+from samyama.cli.addresses import URI_DEFAULT, ca_option
 from samyama.cli.credentials import credentials_options
 from samyama.cli.output import echo
+from samyama.cli.progress import status_line
+from samyama.cluster.client import NodeUnreachable, Refused
+from samyama.cluster.remote import RemoteCluster
+from samyama.cluster.seeding import Unfinished
+from samyama.errors import SamyamaError
 from samyama.exits import Exit
+from samyama.importer.targets import NewDirectory
 
-if TYPE_CHECKING:
-    from samyama._session import Session
-    from samyama.backup import Contents
+__all__ = ["backup", "restore"]
 
-__all__ = ["backup", "dump", "restore"]
+BACKUP_TIMEOUT_S, RESTORE_TIMEOUT_S = 30, 3_600
 
-F = TypeVar("F", bound=Callable[..., Any])
-
-
-def _source_argument(function: F) -> F:
-    function = credentials_options(function)
-    return click.argument("uri", required=False, envvar=URI_VARIABLE)(function)
-
-
-_path_option = click.option(
-    "--path",
-    type=click.Path(exists=True, file_okay=False),
-    help="The directory of an embedded database that nobody has open, instead of a URI.",
+_backup_argument = click.argument(
+    "source", metavar="BACKUP", type=click.Path(exists=True, path_type=Path)
 )
 
 
-_database_option = click.option(
-    "--database", help="The database, if it is not the one with which a session begins."
-)
+class _CreatesByDefault(click.Group):
+    def parse_args(self, context: click.Context, args: list[str]) -> list[str]:
+        if args and args[0] not in (*self.commands, *context.help_option_names):
+            args = ["create", *args]
+        return super().parse_args(context, args)
 
 
-@click.command()
-@_source_argument
-@_path_option
-@_database_option
+@click.group(cls=_CreatesByDefault)
+def backup() -> None:
+    """Take a backup, or verify one. The word `create` may be left out."""
+
+
+@backup.command()
+@logical_backup.source_argument
 @click.option(
     "--to",
     "target",
     required=True,
-    type=click.Path(dir_okay=False, path_type=Path),
-    help="The file to write; it must not exist.",
+    type=click.Path(path_type=Path),
+    help="What to write; it must not exist.",
 )
+@click.option(
+    "--database",
+    "databases",
+    multiple=True,
+    help="Copy only this database, besides `system`. Can be repeated, except with --logical.",
+)
+@click.option(
+    "--logical",
+    is_flag=True,
+    help="Write one database as a file that other versions can read, without ids and users. --path implies this.",
+)
+@logical_backup.path_option
 @click.option(
     "--rescue",
     is_flag=True,
     help="--path belongs to a member of a larger cluster, which is lost: take what this member knew.",
 )
+@click.option(
+    "--timeout-s",
+    type=click.IntRange(min=1),
+    help=f"How long to wait for a member that can send a database (default: {BACKUP_TIMEOUT_S}).",
+)
 @ca_option
-def backup(
-    uri: str | None, path: str | None, database: str | None, target: Path, rescue: bool
+def create(
+    uri: str | None,
+    target: Path,
+    databases: tuple[str, ...],
+    logical: bool,
+    path: str | None,
+    rescue: bool,
+    timeout_s: int | None,
 ) -> None:
-    """Write everything in a database, as it is at one moment, to a file.
+    """Copy all databases of a cluster, with users and privileges, into a new directory.
 
-    URI is bolt://HOST:PORT or neo4j://HOST:PORT, by default bolt://127.0.0.1:7687. Reads and writes
-    can go on in the meantime. The file is compressed and ends with a checksum. It gets its name
-    only when it is complete and on the disk. Users, roles and privileges are not in the backup;
-    neither are aliases, element ids and user-defined procedures. Exit code 4: nothing was written,
-    for example because the privileges of the user hide a part of the database.
+    URI is bolt://HOST:PORT or neo4j://HOST:PORT, by default bolt://127.0.0.1:7687. Reads and writes can
+    go on in the meantime. The backup has every write that was acknowledged before it began. It gets
+    its name only when it is complete and on the disk. The user needs the privilege BACKUP, and the
+    HTTP ports of the members have to be reachable. Exit code 4: nothing was written.
 
     \b
-    Example: samyama backup neo4j://127.0.0.1:7687 --to graph.backup
+    Examples:
+      samyama backup neo4j://127.0.0.1:7687 --to monday
+      samyama backup --logical --database films --to films.backup
     """
-    from samyama.backup import BackupFile, export_graph
-
     if rescue and path is None:
         raise click.UsageError("--rescue is about a directory: give --path")
-    if rescue:
-        echo(
-            "This member alone does not know whether its newest writes are committed, and leaves them out. To get"
-            " them too, or a stopped database, use `samyama log salvage --standalone` first.",
-            err=True,
-        )
-    opened = _session(uri, path, database, read_only=True, rescue=rescue)
-    with opened as session, _reporting_errors(target):
-        with export_graph(session, _program()) as export, _progress(export.contents) as note:
-            contents = BackupFile(target).write(export.head, note(export.records()))
-        echo(f"{target}: {_words(contents)}, log index {export.head.index}")
-    echo("Users, roles and privileges are not in a backup.", err=True)
-
-
-@click.command()
-@click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path))
-@credentials_options
-@click.option("--into", "target", help="A URI of an empty database, or a directory to be made.")
-@_database_option
-@click.option("--check", "check_only", is_flag=True, help="Only say whether the file is whole.")
-@ca_option
-def restore(file: Path, target: str | None, database: str | None, check_only: bool) -> None:
-    """Load a backup into an empty database.
-
-    The whole FILE is checked before anything is written. A new directory is created under a
-    temporary name and renamed when it is complete. The database of a server must be empty. If
-    loading is interrupted, it holds a part of the data, and must be emptied before the next try.
-    Exit code 1: the file is damaged, or holds something other than data, indexes and constraints.
-
-    \b
-    Examples:
-      samyama restore graph.backup --check
-      samyama restore graph.backup --into ./graph
-      samyama restore graph.backup --into neo4j://127.0.0.1:7687 --database films
-    """
-    from samyama.backup import BackupDamaged, BackupFile
-
-    if check_only == (target is not None):
-        raise click.UsageError("give either --into or --check")
-    source = BackupFile(file)
-    try:
-        head, contents = source.check()
-        if target is None:
-            echo(f"{file}: whole; {_words(contents)}; of {head.created}, log index {head.index}")
-            return
-        if "://" in target:
-            loaded = _load_into_server(source, target, database, contents)
-        elif database is None:
-            loaded = _load_into_directory(source, target, contents)
-        else:
-            raise click.UsageError("--database is for a server: a new directory has one database")
-    except BackupDamaged as error:
-        echo(f"samyama restore: {error}", err=True)
-        sys.exit(Exit.NO)
-    if loaded != contents:
-        echo(f"samyama restore: {loaded} were loaded, not {contents}", err=True)
-        sys.exit(Exit.BUG)
-    echo(f"{target}: {_words(loaded)}")
-
-
-@click.command()
-@_source_argument
-@_path_option
-@_database_option
-@click.option(
-    "--format",
-    "format_",
-    type=click.Choice(["cypher", "jsonl"]),
-    default="cypher",
-    show_default=True,
-    help="A script, or the lines of a backup.",
-)
-@click.option(
-    "--to",
-    "target",
-    type=click.Path(dir_okay=False, path_type=Path),
-    help="The file to write (default: standard output); it must not exist.",
-)
-@ca_option
-def dump(
-    uri: str | None, path: str | None, database: str | None, format_: str, target: Path | None
-) -> None:
-    """Write everything in a database as a Cypher script, or as lines of JSON.
-
-    The script creates the same graph in an empty database, of Samyama or of Neo4j: samyama shell -f
-    FILE. Byte arrays have no literal in Cypher, so a graph that contains any can only be written as
-    JSON.
-
-    \b
-    Examples:
-      samyama dump > graph.cypher
-      samyama dump --path ./graph --format jsonl | head -1
-    """
-    from samyama.backup import export_graph
-    from samyama.backup.file import write_lines
-    from samyama.backup.script import render_script
-
-    with (
-        _session(uri, path, database, read_only=True) as session,
-        _reporting_errors(target),
-        export_graph(session, _program()) as export,
-        _progress(export.contents) as note,
-        _output(target) as write,
-    ):
-        if format_ == "jsonl":
-            write_lines(write, export.head, note(export.records()))
-        else:
-            for statement in render_script(note(export.records())):
-                write(statement.encode())
-
-
-@contextmanager
-def _output(target: Path | None) -> Iterator[Callable[[bytes], object]]:
-    if target is None:
-        yield partial(echo, nl=False) if sys.stdout.isatty() else sys.stdout.buffer.write
-        sys.stdout.flush()
+    if logical or path is not None:
+        if len(databases) > 1 or timeout_s is not None:
+            raise click.UsageError("a logical backup has one database, and no --timeout-s")
+        logical_backup.write_file(uri, path, next(iter(databases), None), target, rescue=rescue)
         return
-    with create_private(target) as out:
-        try:
-            yield out.write
-            out.flush()
-        except BaseException:
-            # A part of a script would load without an error.
-            target.unlink()
-            raise
+    cluster = _cluster(uri or URI_DEFAULT, "backup", timeout_s or BACKUP_TIMEOUT_S)
+    with _reporting_errors("backup"), status_line("asking for the members") as progress:
+        written = create_backup(cluster, target, databases, progress)
+    _list(written, "written")
 
 
-# ------------------------------------------------------------------------------------------------- loading
+@backup.command()
+@_backup_argument
+def verify(source: Path) -> None:
+    """Check that a backup is complete and undamaged. No cluster is needed.
+
+    Each graph of a cluster backup is loaded as a node would load it, so this needs the memory of the
+    largest database. Exit code 1: something is missing or damaged, and each such file is named.
+
+    \b
+    Example: samyama backup verify monday
+    """
+    with _reporting_errors("backup verify"):
+        if not source.is_dir():
+            logical_backup.check_file(source)
+            return
+        saved = BackupDirectory(source)
+        with status_line("reading the manifest") as progress:
+            problems = saved.verify(progress)
+        if problems:
+            raise BackupDamaged("\n".join(problems))
+    _list(saved, "whole")
 
 
-def _load_into_server(
-    source: Any, target: str, database: str | None, contents: Contents
-) -> Contents:
-    with _session(target, None, database, read_only=False) as session:
-        return _load(session, source, contents, target)
+@click.command()
+@_backup_argument
+@credentials_options
+@click.option(
+    "--into", "target", required=True, help="The URI of a cluster, or a directory to be made."
+)
+@click.option(
+    "--database",
+    help="Restore only this database of a cluster backup. For a logical backup: the empty database to fill.",
+)
+@click.option(
+    "--as", "name", help="The name that this database gets, to have it beside the present one."
+)
+@click.option(
+    "--timeout-s",
+    type=click.IntRange(min=1),
+    help=f"How long to wait until all members have a database (default: {RESTORE_TIMEOUT_S}).",
+)
+@ca_option
+def restore(
+    source: Path, target: str, database: str | None, name: str | None, timeout_s: int | None
+) -> None:
+    """Bring back a whole cluster, or one database, from a backup. Nothing is ever replaced.
 
+    A whole cluster needs a new one, of any size, which gets the databases, aliases, users and privileges
+    of the backup. With --database, a cluster that is in use gets one more database. If either is
+    interrupted, the same command goes on. A logical backup needs a database that exists and is empty.
+    Exit code 1: the backup is damaged. 4: nothing was changed. 5: the restore is incomplete.
 
-def _load_into_directory(source: Any, target: str, contents: Contents) -> Contents:
-    directory = Path(target)
-    if directory.exists():
-        echo(f"samyama restore: {directory} exists; give a directory to be made", err=True)
-        sys.exit(Exit.WRONG_USE)
-    directory.parent.mkdir(parents=True, exist_ok=True)
-    # Each restore has its own temporary directory. Of two with the same target, the second fails to rename it.
-    with tempfile.TemporaryDirectory(".part", f"{directory.name}.", directory.parent) as parent:
-        temporary = Path(parent, "data")
-        make_private_directory(temporary)
-        with _session(None, str(temporary), None, read_only=False) as session:
-            loaded = _load(session, source, contents, target)
-        temporary.rename(directory)
-    sync_directory(directory.parent)
-    return loaded
-
-
-def _load(session: Session, source: Any, contents: Contents, target: str) -> Contents:
-    from samyama.backup import NotEmpty, load_graph
-
-    with _progress(contents) as note, _reporting_errors(Path(target)):
-        try:
-            return load_graph(session, note(source.read()))
-        except NotEmpty as error:
-            echo(f"samyama restore: {target} is not empty: {error}", err=True)
-            sys.exit(Exit.REFUSED)
-
-
-# ------------------------------------------------------------------------------------------- both directions
-
-
-def _program() -> str:
-    import samyama
-
-    return f"samyama {samyama.__version__}"
-
-
-@contextmanager
-def _session(
-    uri: str | None,
-    path: str | None,
-    database: str | None,
-    *,
-    read_only: bool,
-    rescue: bool = False,
-) -> Iterator[Session]:
-    """Open a session on a server or on a directory. If that fails, print why and exit."""
-    from samyama._database import open, open_lost_member
-    from samyama._remote import Remote
-    from samyama.errors import SamyamaError
-
-    if path is not None and uri is not None and not is_by_default(uri):
-        raise click.UsageError("give a URI or --path, not both")
-    mode: Any = "READ" if read_only else "WRITE"
-    try:
-        if path is None:
-            source: Any = Remote(uri or URI_DEFAULT, _program())
+    \b
+    Examples:
+      samyama restore monday --into neo4j://127.0.0.1:7687
+      samyama restore monday --into neo4j://127.0.0.1:7687 --database films --as films-monday
+      samyama restore monday --into ./graph --database films
+      samyama restore films.backup --into neo4j://127.0.0.1:7687 --database films
+    """
+    is_online = source.is_dir() and "://" in target
+    if not is_online and (name is not None or timeout_s is not None):
+        raise click.UsageError(
+            "--as and --timeout-s are for a cluster backup that is restored into a URI"
+        )
+    if name is not None and database is None:
+        raise click.UsageError("--as renames one database: give --database")
+    with _reporting_errors("restore"):
+        if not source.is_dir():
+            logical_backup.restore_file(source, target, database)
+            return
+        saved = BackupDirectory(source)
+        if is_online:
+            cluster = _cluster(target, "restore", timeout_s or RESTORE_TIMEOUT_S)
+            _restore_into_cluster(saved, cluster, database, name)
         else:
-            source = open_lost_member(path) if rescue else open(path)
+            _restore_into_directory(saved, Path(target), database)
+
+
+def _restore_into_cluster(
+    saved: BackupDirectory, cluster: RemoteCluster, database: str | None, name: str | None
+) -> None:
+    source = None if database is None else _saved_database(saved, database)
+    with status_line("reading the backup") as progress:
+        restoring = Restore(saved, cluster, progress)
+        if source is None:
+            restoring.whole_cluster()
+        else:
+            name = (source if name is None else name).lower()
+            restoring.database(source, name)
+    if source is None:
+        _list(saved, "restored")
+    else:
+        echo(f"{name}: {_words(saved.graphs[source])}")
+    for note in restoring.notes:
+        echo(note)
+
+
+def _restore_into_directory(saved: BackupDirectory, target: Path, database: str | None) -> None:
+    if database is None:
+        raise click.UsageError(
+            f"a directory gets one database: give --database ({', '.join(saved.databases)}), or a URI"
+        )
+    source, directory = _saved_database(saved, database), NewDirectory(target)
+    with status_line("checking the file") as progress:
+        directory.fill(saved.seed(source), progress)
+    echo(
+        f"{target}: {_words(saved.graphs[source])}, as the database neo4j, without users and privileges"
+    )
+
+
+def _saved_database(saved: BackupDirectory, name: str) -> str:
+    if name.lower() not in saved.databases:
+        raise click.UsageError(f"--database is one of these: {', '.join(saved.databases)}")
+    return name.lower()
+
+
+def _cluster(uri: str, command: str, timeout_s: int) -> RemoteCluster:
+    try:
+        return RemoteCluster(uri, f"samyama {command}", timeout_s)
     except ValueError as error:
         raise click.UsageError(str(error)) from None
-    except OSError as error:
-        echo(f"samyama: {error}", err=True)
-        sys.exit(Exit.REFUSED if path is not None else Exit.UNREACHABLE)
-    except SamyamaError as error:
-        echo(f"samyama: {error}", err=True)
-        sys.exit(Exit.REFUSED)
-    try:
-        yield source.session(database=database, default_access_mode=mode)
-    finally:
-        source.close()
+
+
+def _list(saved: BackupDirectory, verdict: str) -> None:
+    for name in saved.databases:
+        echo(f"{name}: {_words(saved.graphs[name])}")
+    echo(
+        f"{saved.path}: {verdict}, with users and privileges, as of {saved.began:%Y-%m-%d %H:%M:%S} UTC"
+    )
+
+
+def _words(graph: SavedGraph) -> str:
+    nodes, relationships = "s" * (graph.nodes != 1), "s" * (graph.relationships != 1)
+    return (
+        f"{graph.nodes:,} node{nodes}, {graph.relationships:,} relationship{relationships},"
+        f" transaction {graph.transaction_number}"
+    )
 
 
 @contextmanager
-def _reporting_errors(target: Path | None) -> Iterator[None]:
-    """Print errors of the database, the disk or the connection, and exit with the matching exit code."""
-    from samyama.errors import SamyamaError
-
+def _reporting_errors(command: str) -> Iterator[None]:
+    """Print an expected error, and exit with its code."""
+    codes: dict[type[Exception], Exit] = {
+        BackupDamaged: Exit.NO,
+        Unfinished: Exit.UNKNOWN,
+        FileExistsError: Exit.WRONG_USE,
+        NodeUnreachable: Exit.UNREACHABLE,
+        ConnectionError: Exit.UNREACHABLE,
+        Refused: Exit.REFUSED,
+        SamyamaError: Exit.REFUSED,
+        OSError: Exit.REFUSED,
+    }
     try:
         yield
-    except BrokenPipeError:
-        raise  # The reader of standard output has gone away; click ends the program quietly.
-    except FileExistsError as error:
-        echo(f"samyama: {error}", err=True)
-        sys.exit(Exit.WRONG_USE)
-    except (SamyamaError, ValueError, TypeError) as error:
-        echo(f"samyama: {error}", err=True)
-        sys.exit(Exit.REFUSED)
-    except ConnectionError as error:
-        echo(f"samyama: {error}", err=True)
-        sys.exit(Exit.UNKNOWN)
-    except OSError as error:
-        echo(f"samyama: {target or 'standard output'}: {error.strerror or error}", err=True)
-        sys.exit(Exit.REFUSED)
-
-
-@contextmanager
-def _progress(contents: Contents) -> Iterator[Any]:
-    """Show a progress bar on a terminal. Gives a function that passes records through and counts them."""
-    console = Console(stderr=True)
-    total = contents.schema + contents.nodes + contents.relationships
-    with Progress(console=console, disable=not console.is_terminal, transient=True) as bar:
-        task = bar.add_task("records", total=total)
-
-        def note(records: Iterable[dict[str, Any]]) -> Iterator[dict[str, Any]]:
-            for number, record in enumerate(records, 1):
-                yield record
-                if number % 1_000 == 0:
-                    bar.update(task, completed=number)
-
-        yield note
-
-
-def _words(contents: Contents) -> str:
-    nodes = "node" if contents.nodes == 1 else "nodes"
-    relationships = "relationship" if contents.relationships == 1 else "relationships"
-    return (
-        f"{contents.nodes:,} {nodes}, {contents.relationships:,} {relationships},"
-        f" {contents.schema:,} indexes and constraints"
-    )
+    except tuple(codes) as error:
+        echo(f"samyama {command}: {error}", err=True)
+        sys.exit(next(code for kind, code in codes.items() if isinstance(error, kind)))

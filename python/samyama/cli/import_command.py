@@ -7,30 +7,27 @@ import json
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any
 
 import click
-from rich.text import Text
 
 from samyama._remote import Address
-from samyama._terminal import Console
 from samyama.cli.addresses import ca_option
 from samyama.cli.credentials import credentials_options
 from samyama.cli.output import echo
+from samyama.cli.progress import status_line
 from samyama.cluster.client import NodeUnreachable, Refused
+from samyama.cluster.seeding import Unfinished
 from samyama.errors import SamyamaError
 from samyama.exits import Exit
 from samyama.importer.header import BadInput
 from samyama.importer.rejects import Rejects
-from samyama.importer.targets import NewDatabase, NewDirectory, Unfinished
+from samyama.importer.targets import NewDatabase, NewDirectory
 
 __all__ = ["command"]
-
-#: Where there is no terminal, a line of progress is written this often.
-LINE_EVERY_S = 10
 
 
 def _character(_: click.Context, __: click.Parameter, text: str) -> str:
@@ -112,7 +109,7 @@ def command(
     dialect, rejects = Dialect(**csv), Rejects(rejects_file, bad_tolerance)
     with (
         _reporting_errors(),
-        _progress() as progress,
+        status_line("reading the headers") as progress,
         closing(rejects),
         tempfile.TemporaryFile() as records,
     ):
@@ -166,21 +163,3 @@ def _reporting_errors() -> Iterator[None]:
         if isinstance(error, NodeUnreachable | ConnectionError):
             sys.exit(Exit.UNREACHABLE)
         sys.exit(Exit.NO if isinstance(error, BadInput) else Exit.REFUSED)
-
-
-@contextmanager
-def _progress() -> Iterator[Callable[[str], None]]:
-    console = Console(stderr=True)
-    if console.is_terminal:
-        with console.status("reading the headers") as status:
-            yield lambda text: status.update(Text(text))
-        return
-    last = time.monotonic()
-
-    def write(text: str) -> None:
-        nonlocal last
-        if time.monotonic() - last >= LINE_EVERY_S:
-            last = time.monotonic()
-            echo(text, err=True)
-
-    yield write

@@ -28,7 +28,7 @@ COMMANDS = {
     "metrics": "metrics",
     "backup": "backup:backup",
     "restore": "backup:restore",
-    "dump": "backup:dump",
+    "dump": "logical_backup:dump",
     "import": "import_command",
     "log": "log",
     "snapshot": "snapshot",

@@ -13,8 +13,10 @@ other:
 - ``change`` adds, removes and replaces members, in steps that can be repeated safely.
 - ``joining`` is used by a new node before its first start: it asks a member for the cluster's id, and
   checks that the node's own id is new.
+- ``remote`` finds the members through a Bolt URI, and runs commands in ``system``.
+- ``seeding`` lets a new database begin with a graph, for imports and restores.
 
-This package does not run queries, does not take part in Raft, and does not start or stop processes
+This package does not take part in Raft, and does not start or stop processes
 (``samyama.testing`` does). Nodes do not need it: a cluster works without any of this.
 """
 

@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import base64
 import http.client
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import closing, contextmanager
+from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote
 
@@ -20,6 +22,8 @@ from samyama._authority import client_context
 __all__ = [
     "DEFAULT_DATABASE",
     "SYSTEM_DATABASE",
+    "DatabaseCopy",
+    "DatabaseGone",
     "DatabaseStatus",
     "Fingerprints",
     "Follower",
@@ -31,6 +35,7 @@ __all__ = [
     "fetch_fingerprints",
     "fetch_status",
     "fetch_text",
+    "open_copy",
     "rebuild_copy",
     "send_seed",
     "take_step",
@@ -41,6 +46,7 @@ __all__ = [
 DEFAULT_DATABASE = "neo4j"
 #: The database with the users and the list of databases. Its members are the members of the cluster.
 SYSTEM_DATABASE = "system"
+PIECE_BYTES = 1 << 20
 
 
 class NodeUnreachable(Exception):
@@ -60,6 +66,10 @@ class Refused(Exception):
 
 class NotNow(Exception):
     """The request was not carried out, or its outcome is unknown. It can be repeated, and may succeed soon."""
+
+
+class DatabaseGone(Exception):
+    """The database was dropped or replaced."""
 
 
 class Follower(msgspec.Struct, frozen=True, kw_only=True):
@@ -225,15 +235,15 @@ def _connection(address: str, timeout_s: float) -> http.client.HTTPConnection:
     return http.client.HTTPSConnection(host, int(port), timeout=timeout_s, context=context)
 
 
-def _request(
+@contextmanager
+def _response(
     method: str,
     address: str,
     path: str,
     timeout_s: float,
     body: bytes | Iterable[bytes] | None = None,
     size_bytes: int | None = None,
-) -> tuple[int, str]:
-    connection = _connection(address, timeout_s)
+) -> Iterator[http.client.HTTPResponse]:
     # Nodes require this header for changes, because a page in a browser cannot send it to another
     # site.
     headers = {"X-Samyama-Request": "1"} if method == "POST" else {}
@@ -242,19 +252,41 @@ def _request(
     if credentials := _credentials.current():
         pair = base64.b64encode(":".join(credentials).encode()).decode()
         headers["Authorization"] = f"Basic {pair}"
+    with closing(_connection(address, timeout_s)) as connection:
+        with _reporting_failures(address):
+            connection.request(method, path, body=body, headers=headers)
+            response = connection.getresponse()
+        yield response
+
+
+@contextmanager
+def _reporting_failures(address: str) -> Iterator[None]:
     try:
-        connection.request(method, path, body=body, headers=headers)
-        response = connection.getresponse()
-        text = response.read().decode("utf-8", "replace")
-        if response.status == 400 and text.startswith("This port requires TLS"):
-            raise NodeUnreachable(f"{address}: this node requires TLS: write https://{address}")
-        return response.status, text
+        yield
     # A host name with an empty label raises UnicodeError.
     except (OSError, UnicodeError, http.client.HTTPException) as error:
         text = getattr(error, "strerror", None) or str(error) or type(error).__name__
         raise NodeUnreachable(f"{address}: {text}") from None
-    finally:
-        connection.close()
+
+
+def _text(address: str, response: http.client.HTTPResponse) -> str:
+    with _reporting_failures(address):
+        text = response.read().decode("utf-8", "replace")
+    if response.status == 400 and text.startswith("This port requires TLS"):
+        raise NodeUnreachable(f"{address}: this node requires TLS: write https://{address}")
+    return text
+
+
+def _request(
+    method: str,
+    address: str,
+    path: str,
+    timeout_s: float,
+    body: bytes | Iterable[bytes] | None = None,
+    size_bytes: int | None = None,
+) -> tuple[int, str]:
+    with _response(method, address, path, timeout_s, body, size_bytes) as response:
+        return response.status, _text(address, response)
 
 
 def fetch_text(address: str, path: str, timeout_s: float = 2.0) -> tuple[int, str]:
@@ -380,3 +412,51 @@ def send_seed(address: str, pieces: Iterable[bytes], size_bytes: int, timeout_s:
     if code != 200:
         raise Refused(f"{address}: {answer.error}")
     return answer.seed
+
+
+@dataclass(frozen=True)
+class DatabaseCopy:
+    """The copy of a database while a node sends it (``docs/format/cluster_backup.md``)."""
+
+    #: None for a running database. For a stopped one: term, leader and index of its last entry, or ``()``.
+    last_entry: tuple[int, ...] | None
+    #: Raises NodeUnreachable. It may also end early without an error.
+    pieces: Iterator[bytes]
+
+
+@contextmanager
+def open_copy(
+    address: str, database: str, group: int, timeout_s: float
+) -> Iterator[DatabaseCopy | None]:
+    """Ask a node for its copy of a database. Gives None if it has none.
+
+    Raises:
+        Refused: the user lacks the privilege BACKUP.
+        DatabaseGone: the database no longer has this Raft group.
+        NotNow: the node cannot send its copy at present.
+        NodeUnreachable: the node does not answer.
+    """
+
+    def pieces() -> Iterator[bytes]:
+        with _reporting_failures(address):
+            while piece := response.read(PIECE_BYTES):
+                yield piece
+
+    with _response("POST", address, f"/backup/{quote(database)}/{group}", timeout_s) as response:
+        if response.status == 200:
+            last = response.getheader("X-Samyama-Last-Entry")
+            yield DatabaseCopy(
+                None if last is None else tuple(map(int, filter(None, last.split("/")))), pieces()
+            )
+            return
+        why = _text(address, response).strip()
+        try:
+            why, is_of_route = _ANSWER.decode(why).error, True
+        except msgspec.DecodeError:
+            is_of_route = False
+        if response.status == 404 and is_of_route:
+            yield None
+        elif response.status == 410:
+            raise DatabaseGone(database)
+        else:
+            raise (NotNow if response.status >= 500 else Refused)(f"{address}: {why}")

@@ -759,6 +759,8 @@ class DefineDatabase(Administration):
     wait_seconds: Expr | None = None
     #: The id of the seed with which the new database begins.
     seed: Expr | None = None
+    #: The UUID that a database with a seed had before it was restored.
+    uuid: Expr | None = None
 
 
 @dataclass(slots=True)

@@ -85,6 +85,7 @@ DBMS | alter_alias | ALTER ALIAS
 DBMS | show_alias | SHOW ALIAS
 DBMS | alias_management | ALIAS MANAGEMENT
 DBMS | server_management | SERVER MANAGEMENT
+DBMS | backup | BACKUP
 DBMS | show_server | SHOW SERVERS | | SHOW SERVERS?
 DBMS | show_privilege | SHOW PRIVILEGE
 DBMS | assign_privilege | ASSIGN PRIVILEGE

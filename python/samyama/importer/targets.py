@@ -2,30 +2,18 @@
 
 from __future__ import annotations
 
-import re
 import tempfile
-import time
-from collections.abc import Callable, Iterator
-from contextlib import closing, suppress
+from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
 
 from samyama._database import Database
 from samyama._directory import create_private, make_private_directory, sync_directory
-from samyama._remote import Address, Remote
-from samyama.cluster.client import DatabaseStatus, NodeUnreachable, Refused, fetch_status, send_seed
+from samyama.cluster.client import Refused
+from samyama.cluster.remote import RemoteCluster
+from samyama.cluster.seeding import Seed, Seeder, Unfinished, check_database_name
 from samyama.errors import ClientError, SamyamaError
 
-if TYPE_CHECKING:
-    from samyama.importer.seed import Seed
-
-__all__ = ["NewDatabase", "NewDirectory", "Unfinished"]
-
-POLL_INTERVAL_S = 0.1
-
-
-class Unfinished(Exception):
-    """The database may exist, and is not known to be on all members. The message says how to go on."""
+__all__ = ["NewDatabase", "NewDirectory"]
 
 
 class NewDirectory:
@@ -61,100 +49,28 @@ class NewDatabase:
     """A database in a running cluster. The constructor checks what it can, before any time is spent on the files."""
 
     def __init__(self, uri: str, name: str, timeout_s: float) -> None:
-        self._uri, self._name, self._timeout_s = uri, name.lower(), timeout_s
-        if self._run("SHOW DATABASES YIELD name WHERE name = $name RETURN name"):
+        self._name = name.lower()
+        check_database_name(self._name)
+        self._cluster = RemoteCluster(uri, "samyama import", timeout_s)
+        query = "SHOW DATABASES YIELD name WHERE name = $name RETURN name"
+        if self._cluster.run(query, name=self._name):
             raise Refused(f"the database `{name}` exists; an import makes a new one")
-        if not re.fullmatch(r"(?!system)[a-z][a-z0-9.-]{2,62}", self._name):
-            raise Refused(
-                "a database's name has 3 to 63 letters, digits, dots and dashes,"
-                " and begins with a letter but not with `system`"
-            )
-        rows = self._run(
-            "CALL samyama.cluster() YIELD http, voter RETURN http, voter ORDER BY voter DESC"
-        )
-        #: The HTTP address of each member, and whether it votes.
-        self._members = {_reachable(http, Address.parse(uri)): votes for http, votes in rows}
-        for address in self._members:
-            fetch_status(address, 30)
-        self._receiver = next(iter(self._members))
-        send_seed(self._receiver, [], 0, timeout_s)
+        self._seeder = Seeder(self._cluster)
 
     def fill(self, seed: Seed, progress: Callable[[str], None]) -> str:
         """Make the database, wait until every member has it, and return where it is."""
-
-        def pieces() -> Iterator[bytes]:
-            sent = 0
-            for piece in seed.pieces():
-                sent += len(piece)
-                progress(f"{sent / seed.size_bytes:.0%} sent to {self._receiver}")
-                yield piece
-
-        id = send_seed(self._receiver, pieces(), seed.size_bytes, self._timeout_s)
-        is_created = False
+        id, name, is_created = self._seeder.send(seed, progress), self._name, False
         try:
-            self._run("CREATE DATABASE $name OPTIONS {seed: $seed}", seed=id)
+            self._cluster.run("CREATE DATABASE $name OPTIONS {seed: $seed}", name=name, seed=id)
             is_created = True
-            self._wait_for_copies(seed.fingerprint, progress)
-            self._run("ALTER DATABASE $name SET ACCESS READ WRITE WAIT")
+            self._seeder.wait_for_copies(name, seed.fingerprint, progress)
+            self._cluster.run("ALTER DATABASE $name SET ACCESS READ WRITE WAIT", name=name)
         except (SamyamaError, OSError, KeyboardInterrupt) as error:
             if isinstance(error, ClientError) and not is_created:
                 raise
             raise Unfinished(
-                f"{str(error) or 'interrupted'}\nIf `{self._name}` was created, the cluster goes on copying it. When"
-                f" SHOW DATABASES lists it on all members, run: ALTER DATABASE `{self._name}` SET ACCESS READ WRITE"
+                f"{str(error) or 'interrupted'}\nIf `{name}` was created, the cluster goes on copying it. When"
+                f" SHOW DATABASES lists it on all members, run: ALTER DATABASE `{name}` SET ACCESS READ WRITE"
             ) from None
-        count = len(self._members)
-        return f"the database {self._name}" + (f" on all {count} members" if count > 1 else "")
-
-    def _wait_for_copies(self, fingerprint: str, progress: Callable[[str], None]) -> None:
-        deadline = time.monotonic() + self._timeout_s
-        while True:
-            copies = {address: self._copy(address) for address in self._members}
-            if copies[self._receiver] is None and self._has_lost_seed():
-                raise Unfinished(
-                    f"{self._receiver} has lost the graph before it was on disk; its log may say why."
-                    f" Run DROP DATABASE `{self._name}`, and import again"
-                )
-            missing = [
-                address
-                for address, copy in copies.items()
-                if copy is None
-                or copy.fingerprint != fingerprint
-                or copy.leader is None
-                or (self._members[address] and copy.role == "learner")
-            ]
-            if not missing:
-                return
-            progress(f"waiting for {', '.join(missing)}")
-            if time.monotonic() > deadline:
-                raise TimeoutError(f"still waiting for {', '.join(missing)}")
-            time.sleep(POLL_INTERVAL_S)
-
-    def _has_lost_seed(self) -> bool:
-        with suppress(NodeUnreachable):
-            listed = fetch_status(self._receiver).listed
-            return any(one.name == self._name and one.is_empty for one in listed)
-        return False
-
-    def _copy(self, address: str) -> DatabaseStatus | None:
-        with suppress(NodeUnreachable):
-            for database in fetch_status(address).databases:
-                if database.name == self._name:
-                    return database
-        return None
-
-    def _run(self, statement: str, **parameters: str) -> list[list[Any]]:
-        """Run a statement on a new connection, because minutes may have passed since the last one."""
-        with closing(Remote(self._uri, "samyama import")) as remote:
-            return (
-                remote.session(database="system")
-                .run(statement, {"name": self._name, **parameters})
-                .values()
-            )
-
-
-def _reachable(http: str, given: Address) -> str:
-    host, _, port = http.rpartition(":")
-    if host in ("0.0.0.0", "[::]"):
-        host = given.servers[0].rpartition(":")[0]
-    return f"{'' if given.verify is None else 'https://'}{host}:{port}"
+        count = len(self._seeder.members)
+        return f"the database {name}" + (f" on all {count} members" if count > 1 else "")

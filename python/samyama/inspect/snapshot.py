@@ -12,7 +12,7 @@ from array import array
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import BinaryIO
+from typing import BinaryIO, Self
 
 import msgspec
 
@@ -38,6 +38,7 @@ from samyama.inspect.schema import read_constraint, read_index
 
 __all__ = [
     "Content",
+    "GraphFile",
     "GraphHeader",
     "Range",
     "Snapshot",
@@ -142,26 +143,31 @@ def _read_relationship(cursor: Cursor, id: int, nodes: array[int]) -> CreateRela
     return CreateRelationship(id, nodes[start], nodes[end], type, read_properties(cursor))
 
 
-class Snapshot:
-    """An open snapshot. Its graph can be read only once, with :meth:`items`, :meth:`scan` or :meth:`load`."""
+class GraphFile:
+    """An open file with a graph, which can be read only once, with :meth:`items`, :meth:`scan` or :meth:`load`.
+
+    Raises: Damage: the graph's header cannot be read.
+    """
 
     def __init__(self, file: Path) -> None:
         self.file = file
         self.bytes = file.stat().st_size
         self._stream: BinaryIO = file.open("rb")
         try:
-            self.head = self._read_head()
-            self.state = self._read_state()
+            self._read_prefix()
             self.header = self._read_graph_header()
         except BaseException:
             self._stream.close()
             raise
 
-    def __enter__(self) -> Snapshot:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
         self._stream.close()
+
+    def _read_prefix(self) -> None:
+        """Read what stands before the graph. The files of a backup have nothing there."""
 
     def _take(self, count: int, what: str) -> tuple[int, bytes]:
         offset = self._stream.tell()
@@ -173,66 +179,6 @@ class Snapshot:
     def _cursor(self, count: int, what: str) -> Cursor:
         offset, taken = self._take(count, what)
         return Cursor(taken, self.file, offset)
-
-    def _read_block(self, what: str, bytes_max: int) -> Cursor:
-        """Read a length and a checksum, and return a cursor over the bytes that they describe."""
-        start = self._cursor(8, what)
-        length, crc = start.u32(), start.u32()
-        if length > bytes_max:
-            raise Damage(self.file, start.offset - 8, f"{length} bytes are announced for {what}")
-        offset, content = self._take(length, what)
-        if crc32c(content) != crc:
-            raise Damage(self.file, offset, f"the checksum of {what} is wrong")
-        return Cursor(content, self.file, offset)
-
-    def _read_head(self) -> SnapshotHead:
-        if self._cursor(8, "its head").take(8) != b"SAMYSNAP":
-            raise Damage(self.file, 0, "it does not begin with a snapshot's magic")
-        cursor = self._read_block("its head", HEAD_BYTES_MAX)
-        offset = cursor.offset
-        if (version := cursor.u8()) != 2:
-            raise Damage(self.file, offset, f"format version {version}; this program reads 2")
-        cluster, last, membership_id = (
-            cursor.take(16),
-            read_optional_id(cursor),
-            read_optional_id(cursor),
-        )
-        count = cursor.u32()
-        membership_offset = cursor.offset
-        membership = read_membership(cursor.take(count), self.file, membership_offset)
-        ids_max = cursor.u64()
-        index, term = (last.index, last.leader.term) if last else (0, 0)
-        if self.file.name != (name := f"snap-{index:016x}-{term:016x}"):
-            raise Damage(self.file, offset, f"it was renamed: by its head it is {name}")
-        return SnapshotHead(cluster, last, membership_id, membership, ids_max)
-
-    def _read_state(self) -> SnapshotState:
-        offset, fixed = self._take(5, "the state before the graph")
-        if fixed[:4] != b"SMYC":
-            raise Damage(self.file, offset, "the state does not begin with SMYC")
-        if fixed[4] != STATE_VERSION:
-            what = f"state of version {fixed[4]}; this program reads {STATE_VERSION}"
-            raise Damage(self.file, offset + 4, what)
-        cursor = self._read_block("the state before the graph", HEAD_BYTES_MAX)
-        applied = cursor.u64() if cursor.flag() else None
-        leader = Leader(cursor.u64(), cursor.u64()) if cursor.flag() else None
-        if (count := cursor.u32()) > EPOCHS_MAX:
-            raise cursor.damage(f"{count} epochs")
-        ranges = tuple(
-            Range(Leader(cursor.u64(), cursor.u64()), *(cursor.u64() for _ in range(4)))
-            for _ in range(count)
-        )
-        parts = self._read_parts(cursor) if cursor.flag() else None
-        keys = read_key_table(self._read_block("the keys", self.bytes))
-        return SnapshotState(applied, leader, ranges, parts, keys)
-
-    def _read_parts(self, cursor: Cursor) -> Parts:
-        epoch = Epoch(Leader(cursor.u64(), cursor.u64()), cursor.u64())
-        header = Header(epoch, cursor.u64(), cursor.u32(), cursor.flag(), cursor.u32())
-        if not 0 < (count := cursor.u32()) < header.parts:
-            raise cursor.damage(f"{count} of {header.parts} parts of an incomplete entry")
-        blocks = (self._read_block("a part", PART_BYTES_MAX + 4) for _ in range(count))
-        return Parts(header, tuple(block.take(block.u32()) for block in blocks))
 
     def _read_graph_header(self) -> GraphHeader:
         offset, start = self._take(10, "the graph's magic")
@@ -347,3 +293,71 @@ class Snapshot:
                 f"the content has fingerprint {fingerprint:032x}, and the header says "
                 f"{header.fingerprint:032x}",
             )
+
+
+class Snapshot(GraphFile):
+    """An open snapshot, which has a head and a state before its graph."""
+
+    def _read_prefix(self) -> None:
+        self.head = self._read_head()
+        self.state = self._read_state()
+
+    def _read_block(self, what: str, bytes_max: int) -> Cursor:
+        """Read a length and a checksum, and return a cursor over the bytes that they describe."""
+        start = self._cursor(8, what)
+        length, crc = start.u32(), start.u32()
+        if length > bytes_max:
+            raise Damage(self.file, start.offset - 8, f"{length} bytes are announced for {what}")
+        offset, content = self._take(length, what)
+        if crc32c(content) != crc:
+            raise Damage(self.file, offset, f"the checksum of {what} is wrong")
+        return Cursor(content, self.file, offset)
+
+    def _read_head(self) -> SnapshotHead:
+        if self._cursor(8, "its head").take(8) != b"SAMYSNAP":
+            raise Damage(self.file, 0, "it does not begin with a snapshot's magic")
+        cursor = self._read_block("its head", HEAD_BYTES_MAX)
+        offset = cursor.offset
+        if (version := cursor.u8()) != 2:
+            raise Damage(self.file, offset, f"format version {version}; this program reads 2")
+        cluster, last, membership_id = (
+            cursor.take(16),
+            read_optional_id(cursor),
+            read_optional_id(cursor),
+        )
+        count = cursor.u32()
+        membership_offset = cursor.offset
+        membership = read_membership(cursor.take(count), self.file, membership_offset)
+        ids_max = cursor.u64()
+        index, term = (last.index, last.leader.term) if last else (0, 0)
+        if self.file.name != (name := f"snap-{index:016x}-{term:016x}"):
+            raise Damage(self.file, offset, f"it was renamed: by its head it is {name}")
+        return SnapshotHead(cluster, last, membership_id, membership, ids_max)
+
+    def _read_state(self) -> SnapshotState:
+        offset, fixed = self._take(5, "the state before the graph")
+        if fixed[:4] != b"SMYC":
+            raise Damage(self.file, offset, "the state does not begin with SMYC")
+        if fixed[4] != STATE_VERSION:
+            what = f"state of version {fixed[4]}; this program reads {STATE_VERSION}"
+            raise Damage(self.file, offset + 4, what)
+        cursor = self._read_block("the state before the graph", HEAD_BYTES_MAX)
+        applied = cursor.u64() if cursor.flag() else None
+        leader = Leader(cursor.u64(), cursor.u64()) if cursor.flag() else None
+        if (count := cursor.u32()) > EPOCHS_MAX:
+            raise cursor.damage(f"{count} epochs")
+        ranges = tuple(
+            Range(Leader(cursor.u64(), cursor.u64()), *(cursor.u64() for _ in range(4)))
+            for _ in range(count)
+        )
+        parts = self._read_parts(cursor) if cursor.flag() else None
+        keys = read_key_table(self._read_block("the keys", self.bytes))
+        return SnapshotState(applied, leader, ranges, parts, keys)
+
+    def _read_parts(self, cursor: Cursor) -> Parts:
+        epoch = Epoch(Leader(cursor.u64(), cursor.u64()), cursor.u64())
+        header = Header(epoch, cursor.u64(), cursor.u32(), cursor.flag(), cursor.u32())
+        if not 0 < (count := cursor.u32()) < header.parts:
+            raise cursor.damage(f"{count} of {header.parts} parts of an incomplete entry")
+        blocks = (self._read_block("a part", PART_BYTES_MAX + 4) for _ in range(count))
+        return Parts(header, tuple(block.take(block.u32()) for block in blocks))

@@ -50,7 +50,9 @@ def back_up_and_restore(run: Run) -> None:
     uri = run.pick(run.cluster).neo4j_uri
     _copy(
         run,
-        lambda name, file: run.command("backup", uri, "--database", name, "--to", file),
+        lambda name, file: run.command(
+            "backup create", uri, "--logical", "--database", name, "--to", file
+        ),
         lambda name, file: run.command("restore", file, "--into", uri, "--database", name),
     )
 

@@ -15,11 +15,12 @@ from tools.bench_neo4j import network
 
 import samyama
 from samyama.cluster.client import Refused, send_seed
+from samyama.cluster.seeding import Unfinished
 from samyama.importer.files import Dialect
 from samyama.importer.rejects import Rejects
 from samyama.importer.seed import Seed, build_seed
 from samyama.importer.sources import parse_source
-from samyama.importer.targets import NewDatabase, NewDirectory, Unfinished
+from samyama.importer.targets import NewDatabase, NewDirectory
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
@@ -102,12 +103,12 @@ def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
 ) -> None:
     def send_and_restart(*arguments: Any) -> str:
         id = send_seed(*arguments)
-        three.node(1).restart(120)
+        three.node(2).restart(120)
         return id
 
     target = NewDatabase(three.node(2).bolt_uri, "lost", 120)
     with monkeypatch.context() as patch:
-        patch.setattr("samyama.importer.targets.send_seed", send_and_restart)
+        patch.setattr("samyama.cluster.seeding.send_seed", send_and_restart)
         with pytest.raises(Unfinished, match="has lost the graph"):
             target.fill(seed, print)
     listed = [one for node in three for one in node.status().listed if one.name == "lost"]

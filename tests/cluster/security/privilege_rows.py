@@ -220,6 +220,7 @@ POST /leadership/transfer/ | ...?database=missing | SERVER MANAGEMENT
 POST /leadership/transfer/{id} | POST /leadership/transfer/99 | SERVER MANAGEMENT
 POST /members/{step} | POST /members/remove | SERVER MANAGEMENT
 POST /seed | ... | SERVER MANAGEMENT
+POST /backup/{*database} | POST /backup/missing/9 | BACKUP
 POST /rebuild/{database} | POST /rebuild/missing | SERVER MANAGEMENT
 POST /failpoints/{name} | POST /failpoints/missing | SERVER MANAGEMENT
 """

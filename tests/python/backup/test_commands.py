@@ -1,4 +1,4 @@
-"""``samyama backup``, ``restore`` and ``dump``, from and to directories and servers."""
+"""Logical backups and ``samyama dump``, from and to directories and servers."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def test_a_directory_goes_into_a_file_and_back(source: Path, tmp_path: Path) -> 
     file, copy = str(tmp_path / "graph.backup"), tmp_path / "copy"
     said = ok("backup", "--path", str(source), "--to", file)
     assert "55 nodes, 52 relationships, 9 indexes and constraints" in said
-    assert "whole; 55 nodes" in ok("restore", file, "--check")
+    assert "whole; 55 nodes" in ok("backup", "verify", file)
     ok("restore", file, "--into", str(copy))
     assert picture_of(copy) == picture_of(source)
     with samyama.open(copy) as db, pytest.raises(samyama.SamyamaError):
@@ -69,11 +69,11 @@ def test_a_cluster_is_backed_up_while_it_is_written_and_restored_into_another(
         writer = threading.Thread(target=write)
         writer.start()
         try:
-            ok("backup", cluster.followers()[0].bolt_uri, "--to", file)
+            ok("backup", cluster.followers()[0].bolt_uri, "--logical", "--to", file)
         finally:
             stop.set()
             writer.join()
-    with Cluster(3) as cluster, cluster.driver() as driver:
+    with Cluster(1) as cluster, cluster.driver() as driver:
         ok("restore", file, "--into", cluster.uri)
         count = "MATCH (n:N) RETURN count(n) AS n"
         assert driver.execute_query(count).records[0]["n"] == 5000
@@ -86,7 +86,6 @@ def test_a_cluster_is_backed_up_while_it_is_written_and_restored_into_another(
             ).records
         }
         assert sides.get("left") == sides.get("right"), "half a transaction was kept"
-        cluster.wait_equal()
         again = run("restore", file, "--into", cluster.uri)
         assert (again.returncode, "is not empty: there are" in again.stderr) == (4, True)
 
@@ -150,17 +149,17 @@ def test_a_backup_that_would_lack_something_is_refused(tmp_path: Path) -> None:
             driver.execute_query("CREATE (:Open {a: 1})-[:R]->(:Secret)")
             driver.execute_query(f"CREATE USER ada SET PASSWORD '{password}' CHANGE NOT REQUIRED")
             driver.execute_query("GRANT ROLE admin TO ada")
-        refused = as_ada("backup", uri, "--database", "System", "--to", str(file))
+        refused = as_ada("backup", uri, "--logical", "--database", "System", "--to", str(file))
         assert (refused.returncode, "in the database `system`" in refused.stderr) == (4, True)
         with cluster.driver(auth=("ada", password)) as driver:
             for hidden in ("TRAVERSE ON GRAPH * NODES Secret", "READ {a} ON GRAPH *"):
                 driver.execute_query(f"DENY {hidden} TO admin")
-                refused = as_ada("backup", uri, "--to", str(file))
+                refused = as_ada("backup", uri, "--logical", "--to", str(file))
                 assert (refused.returncode, "hide a part" in refused.stderr) == (4, True)
                 driver.execute_query(f"REVOKE DENY {hidden} FROM admin")
             assert list(tmp_path.iterdir()) == []
             driver.execute_query("DENY CREATE ON GRAPH * NODES Other TO admin")
-            done = as_ada("backup", uri, "--to", str(file))
+            done = as_ada("backup", uri, "--logical", "--to", str(file))
             assert ("2 nodes" in done.stdout, "Users" in done.stderr) == (True, True)
             driver.execute_query("DENY TRAVERSE ON GRAPH * TO admin")
             refused = as_ada("restore", str(file), "--into", uri)
@@ -178,7 +177,7 @@ def test_the_first_and_the_last_date_are_backed_up(tmp_path: Path) -> None:
     with Cluster(1) as cluster:
         uri = cluster.nodes[0].bolt_uri
         ok("shell", uri, "-c", create)
-        assert "2 nodes" in ok("backup", uri, "--to", str(tmp_path / "dates"))
+        assert "2 nodes" in ok("backup", uri, "--logical", "--to", str(tmp_path / "dates"))
 
 
 def test_a_script_makes_the_graph_again(tmp_path: Path) -> None:

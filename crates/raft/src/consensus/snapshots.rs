@@ -252,6 +252,11 @@ impl SnapshotFile {
         decoded.map_err(|error| self.refuse(input.offset, error))
     }
 
+    /// Writes the whole file, unchecked.
+    pub(crate) fn copy_to(&self, out: &mut dyn Write) -> io::Result<()> {
+        io::copy(&mut SnapshotInput::of(&self.content)?, out).map(drop)
+    }
+
     /// Removes the file.
     ///
     /// # Errors

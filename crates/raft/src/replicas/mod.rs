@@ -19,6 +19,7 @@
 //! - [`compare`]: the task that compares fingerprints with other members.
 //! - [`announce`]: how a change of the list reaches all nodes before it is acknowledged.
 //! - [`leaving`]: how a node leaves the cluster without taking a group's majority with it.
+//! - [`stopped`]: how a backup gets the files of a stopped replica.
 //!
 //! All of this is generic over the runtime, so the simulation runs it.
 
@@ -28,6 +29,7 @@ mod leaving;
 mod rebalance;
 mod reconcile;
 pub(crate) mod reports;
+mod stopped;
 pub(crate) mod tombstone;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,6 +53,7 @@ use crate::types::InitialMembers;
 use crate::{GroupId, MemberId, RaftStatus, StateMachine};
 
 pub use self::reports::Reports;
+pub use self::stopped::{StoppedCopy, replay};
 pub use crate::messages::reports::{NodeReport, ReplicaReport, ReplicaStatus};
 
 /// The pause between two rounds of each task while nothing changes.
@@ -165,6 +168,7 @@ struct Requests {
     quarantine: BTreeMap<GroupId, String>,
     /// Quarantined replicas that the operator gives up.
     rebuild: BTreeSet<GroupId>,
+    copies: Vec<stopped::CopyRequest>,
 }
 
 impl<T: Runtime> Replicas<T> {

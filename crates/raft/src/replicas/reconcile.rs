@@ -14,6 +14,7 @@ use openraft::AsyncRuntime;
 use tokio::sync::oneshot;
 use tracing::Instrument;
 
+use super::stopped::CopyRequest;
 use super::{BUSY_INTERVAL, IDLE_INTERVAL, ReplicaManager, ReplicaStatus, Wanted, WantedGroup};
 use crate::consensus::apply::not_applied;
 use crate::disk::is_no_room;
@@ -113,6 +114,24 @@ impl<T: Runtime> Reconciler<T> {
         self.node.is_loaded.send_replace(true);
         self.offer_empty_replicas(&wanted).await;
         self.delete_removed(&wanted).await;
+        self.copy_stopped().await;
+    }
+
+    /// Answers the requests for copies of stopped replicas.
+    async fn copy_stopped(&self) {
+        let requests = std::mem::take(&mut self.node.requests.lock().copies);
+        for CopyRequest { group, bytes_max, reply } in requests {
+            let copy = match self.node.state(group) {
+                None => Ok(None),
+                Some(ReplicaStatus::Stopped) => self.node.read_copy(group, bytes_max).await.map(Some),
+                Some(ReplicaStatus::Quarantined(why)) => {
+                    Err(io::Error::other(format!("its copy is quarantined, because {why}")))
+                }
+                Some(_) => Err(io::Error::other("its copy is being opened or closed")),
+            };
+            // The client may have left.
+            drop(reply.send(copy));
+        }
     }
 
     fn phase(&self, group: GroupId) -> Option<&Phase> {

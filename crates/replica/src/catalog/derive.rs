@@ -102,6 +102,7 @@ impl SystemNode {
         Arc::new(DatabaseRecord {
             group: self.get("group", number).map_or(NO_GROUP, |group| GroupId(group as u32)),
             uuid: self.text("uuid"),
+            seed: self.text("seed"),
             is_read_only: self.flag("readOnly"),
             has_topology: self.properties.contains_key("primariesCount"),
             wanted: WantedGroup {

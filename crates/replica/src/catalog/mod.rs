@@ -74,6 +74,8 @@ pub struct DatabaseRecord {
     pub group: GroupId,
     /// The UUID of the database, which is part of every element id.
     pub uuid: Arc<str>,
+    /// The id of the seed with which it began. It is empty if there was none.
+    pub seed: Arc<str>,
     pub is_read_only: bool,
     /// Whether its members were counted with TOPOLOGY. Otherwise it has those of the cluster.
     pub has_topology: bool,

@@ -48,6 +48,8 @@ pub struct Machine {
     /// Set while [`ReplicaState`] is being changed. A panic in that time cannot be undone.
     is_publishing: bool,
     is_seeded: bool,
+    /// Whether the state is only read with [`Machine::view`], so that no vector index is built for it.
+    is_unpublished: bool,
     /// None unless this is the database `system`.
     catalog: Option<Arc<SharedCatalog>>,
 }
@@ -74,6 +76,7 @@ impl Machine {
             verify,
             is_publishing: false,
             is_seeded: false,
+            is_unpublished: false,
             catalog: None,
         }
     }
@@ -94,6 +97,17 @@ impl Machine {
         self
     }
 
+    /// Makes this a state machine that only computes a graph, outside of any node.
+    #[must_use]
+    pub fn unpublished(self) -> Self {
+        Self { is_unpublished: true, ..self }
+    }
+
+    /// Returns the graph after the last entry that was applied.
+    pub fn view(&self) -> &View {
+        &self.state.view
+    }
+
     /// Goes back to the published state after a panic, as if the entry had never been proposed. This is only
     /// for a database without a log; with a log such a panic ends the node.
     pub fn go_back(&mut self, id: PanicId) {
@@ -110,6 +124,9 @@ impl Machine {
 
     /// Makes the state and the new keys visible to the rest of the node.
     fn publish(&mut self) {
+        if self.is_unpublished {
+            return self.keyed.clear();
+        }
         self.is_publishing = true;
         if !self.keyed.is_empty() {
             let mut keys = self.replica.keys.lock();

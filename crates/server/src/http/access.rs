@@ -4,10 +4,12 @@
 //!   stops pages in somebody's browser: those of other sites, and those whose own host name was made to point to
 //!   the address of this node.
 //! - Metrics, health and the console's files are for everybody. If clients have to log on, everything else needs a
-//!   user (HTTP Basic, or Bearer with a token) with the privilege SHOW SERVERS, and changes need SERVER MANAGEMENT.
+//!   user (HTTP Basic, or Bearer with a token) with the privilege SHOW SERVERS, changes need SERVER MANAGEMENT, and copies of
+//!   databases need BACKUP.
 //! - A node whose lease on its copy of `system` has ended shows users only `/status`, which operators need to repair the cluster.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_PAD_INDIFFERENT;
@@ -20,6 +22,7 @@ use samyama_api::{Auth, Failure};
 use samyama_graph::Action;
 use samyama_raft::MembershipState;
 use samyama_session::failures;
+use samyama_session::node::NodeContext;
 use samyama_session::security::{Actor, CATCH_UP_TIMEOUT, Event, Identity, LogonOrigin};
 
 use super::routes::{GetRoute, Route};
@@ -36,6 +39,36 @@ pub struct RequestOrigin {
     origin: Option<String>,
     authorization: Option<String>,
     peer: Option<SocketAddr>,
+}
+
+/// What allows a request. It demands nothing if nobody has to log on.
+pub struct Permission(Option<Demand>);
+
+struct Demand {
+    identity: Identity,
+    action: Action,
+    needs_lease: bool,
+    node_context: Arc<NodeContext>,
+}
+
+impl Permission {
+    /// Returns the name of the user who asks, which is empty if nobody has to log on.
+    pub fn user(&self) -> &str {
+        self.0.as_ref().map_or("", |demand| demand.identity.principal().name())
+    }
+
+    /// Fails unless the user has the privilege now.
+    pub fn check(&self) -> Result<(), Failure> {
+        let Some(Demand { identity, action, needs_lease, node_context }) = &self.0 else { return Ok(()) };
+        if *needs_lease {
+            node_context.security.authority.check_lease()?;
+        }
+        let context = identity.administration_context(&node_context.system().name)?;
+        if context.must_change_password {
+            return Err(failures::credentials_expired());
+        }
+        context.demand(&(*action).into()).map_err(|error| failures::of_execution(&error, false))
+    }
 }
 
 impl RequestOrigin {
@@ -55,9 +88,8 @@ impl RequestOrigin {
         }
     }
 
-    /// Returns the name of the user who asks, which is empty if nobody has to log on. Returns the answer to the
-    /// request if it is refused.
-    pub async fn check(&self, handlers: &Handlers) -> Result<String, Response<Full<Bytes>>> {
+    /// Returns what allows the request, or the answer to it if it is refused.
+    pub async fn check(&self, handlers: &Handlers) -> Result<Permission, Response<Full<Bytes>>> {
         let (system, security) = (handlers.node_context.system(), &handlers.node_context.security);
         let audit = |event, user: &str, why: &str| {
             security.audit.note(event, Actor::new(user, self.peer), &format!("HTTP: {why}"))
@@ -71,7 +103,7 @@ impl RequestOrigin {
         // to read its status.
         let is_waiting = system.raft.status().membership_state == MembershipState::Waiting;
         let Some(action) = self.action.filter(|_| requires_logon && (self.is_change || !is_waiting)) else {
-            return Ok(String::new());
+            return Ok(Permission(None));
         };
         let header = self.authorization.as_deref();
         let Some(auth) = header.and_then(|header| basic(header).or_else(|| bearer(header))) else {
@@ -82,37 +114,23 @@ impl RequestOrigin {
         let client = LogonOrigin { address: self.peer, is_forwarded: false };
         let logged_on = security.log_on(&auth, client).await;
         let principal = logged_on.map_err(|failure| log_on(&failure.message))?;
-        let name = principal.name().to_owned();
         let identity = Identity::new(&security.authority, principal, false);
-        let mut checked = self.check_privilege(action, handlers, &identity);
+        let node_context = Arc::clone(&handlers.node_context);
+        let permission =
+            Permission(Some(Demand { identity, action, needs_lease: self.needs_lease, node_context }));
+        let mut checked = permission.check();
         // The user may have got the privilege on another node a moment ago.
         if checked.is_err() && security.authority.catch_up(CATCH_UP_TIMEOUT).await {
-            checked = self.check_privilege(action, handlers, &identity);
+            checked = permission.check();
         }
-        let Err(Failure { code, message, .. }) = checked else { return Ok(name) };
-        audit(Event::Forbidden, &name, &message);
+        let Err(Failure { code, message, .. }) = checked else { return Ok(permission) };
+        audit(Event::Forbidden, permission.user(), &message);
         let status = if code == failures::UNAVAILABLE {
             StatusCode::SERVICE_UNAVAILABLE
         } else {
             StatusCode::FORBIDDEN
         };
         Err(text(status, format!("{message}\n")))
-    }
-
-    fn check_privilege(
-        &self,
-        action: Action,
-        handlers: &Handlers,
-        identity: &Identity,
-    ) -> Result<(), Failure> {
-        if self.needs_lease {
-            handlers.node_context.security.authority.check_lease()?;
-        }
-        let context = identity.administration_context(&handlers.node_context.system().name)?;
-        if context.must_change_password {
-            return Err(failures::credentials_expired());
-        }
-        context.demand(&action.into()).map_err(|error| failures::of_execution(&error, false))
     }
 
     /// Returns why the request is not trusted, whoever asks. Returns None if it is.

@@ -1,6 +1,6 @@
 //! What operators may do over HTTP: `POST /leadership/transfer` and `POST /leadership/transfer/ID`, and
 //! `POST /members/add`, `/members/promote` and `/members/remove` (`members.rs`), `POST /seed` (`seed.rs`),
-//! and `POST /rebuild/DATABASE`.
+//! `POST /backup/DATABASE/GROUP` (`backup.rs`) and `POST /rebuild/DATABASE`.
 //!
 //! `access.rs` has checked who asks, and does so again after a body has arrived, because the client decides when that is.
 //! In addition, a request needs the header `X-Samyama-Request`. A page of another
@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use http_body_util::Full;
+use http_body_util::{Either, Full};
 use hyper::body::Incoming;
 use hyper::{Request, Response, StatusCode};
 use samyama_base::failpoints;
@@ -18,9 +18,9 @@ use samyama_replica::catalog::SYSTEM;
 use samyama_session::database::Database;
 use serde_json::json;
 
-use super::access::RequestOrigin;
+use super::access::{Permission, RequestOrigin};
 use super::routes::PostRoute;
-use super::{Handlers, NOT_SERVED, json, members, refused, seed, served, text};
+use super::{Answer, Handlers, NOT_SERVED, backup, json, members, refused, seed, served, text};
 use crate::limits::TRANSFER_TIMEOUT;
 
 /// The header that says that the request was made on purpose.
@@ -28,16 +28,20 @@ const PURPOSE: &str = "x-samyama-request";
 
 pub async fn answer(
     handlers: &Handlers,
-    origin: &RequestOrigin,
+    (origin, permission): (&RequestOrigin, Permission),
     route: Option<PostRoute>,
     variable: &str,
     request: Request<Incoming>,
-) -> Response<Full<Bytes>> {
+) -> Answer {
     if !request.headers().contains_key(PURPOSE) {
         let why = "this changes the cluster: send the header X-Samyama-Request: 1 if it is meant\n";
-        return text(StatusCode::FORBIDDEN, why.into());
+        return text(StatusCode::FORBIDDEN, why.into()).map(Either::Left);
     }
-    match route {
+    let response = match route {
+        Some(PostRoute::Backup) => match backup::answer(handlers, permission, variable).await {
+            Ok(download) => return download.map(Either::Right),
+            Err(refusal) => refusal,
+        },
         Some(PostRoute::Seed) => seed::answer(handlers, origin, request.into_body()).await,
         Some(PostRoute::Members) => members::answer(handlers, origin, variable, request.into_body()).await,
         Some(PostRoute::Rebuild) => rebuild(handlers, variable),
@@ -53,10 +57,12 @@ pub async fn answer(
             text(StatusCode::OK, format!("{variable} panics once\n"))
         }
         Some(PostRoute::Failpoint) | None => {
-            let all = "/leadership/transfer, /members/STEP, /rebuild/DATABASE and /seed";
+            let all =
+                "/leadership/transfer, /members/STEP, /rebuild/DATABASE, /backup/DATABASE/GROUP and /seed";
             text(StatusCode::NOT_FOUND, format!("POST has {all}\n"))
         }
-    }
+    };
+    response.map(Either::Left)
 }
 
 /// Gives up this node's quarantined copy of a database. The node then gets a new one, in the background.

@@ -3,6 +3,7 @@
 
 mod access;
 mod admin;
+mod backup;
 mod console;
 mod exposition;
 mod members;
@@ -20,7 +21,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::Full;
+use http_body_util::{Either, Full};
 use hyper::body::Incoming;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use hyper::server::conn::http1;
@@ -42,8 +43,10 @@ use samyama_session::security::{Actor, Event};
 use samyama_session::shares::address_slots::AddressSlots;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Semaphore;
 
 use self::access::RequestOrigin;
+pub use self::backup::DOWNLOADS_MAX;
 use self::exposition::Exposition;
 use self::routes::{GetRoute, Route};
 use crate::encryption::{AcceptedStream, Encryption, Unopened, end_with};
@@ -66,6 +69,9 @@ const TLS_REQUIRED: &str = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain
 
 const NOT_SERVED: &str = "this node does not serve that database\n";
 
+/// An answer whose body is complete, or is the copy of a database.
+type Answer = Response<Either<Full<Bytes>, backup::Download>>;
+
 /// What the pages need.
 pub struct Handlers {
     pub node_context: Arc<NodeContext>,
@@ -73,6 +79,8 @@ pub struct Handlers {
     pub encryption: Arc<Encryption>,
     /// The directory with the files of the console. None if there is none.
     pub console: Option<PathBuf>,
+    /// Has a permit for each further copy of a database that may be sent.
+    pub downloads: Arc<Semaphore>,
 }
 
 /// What HTTP shows: first how the node starts, then its pages.
@@ -174,7 +182,7 @@ async fn serve_requests(
             let answered = panics::contained_future(answering).await;
             Ok::<_, Infallible>(answered.unwrap_or_else(|id| {
                 let what = format!("a bug of Samyama: the node's log says more under {id}\n");
-                text(StatusCode::INTERNAL_SERVER_ERROR, what)
+                text(StatusCode::INTERNAL_SERVER_ERROR, what).map(Either::Left)
             }))
         }
     });
@@ -184,31 +192,17 @@ async fn serve_requests(
     served.err().is_none_or(|error| !error.is_parse())
 }
 
-async fn answer(
-    http_state: &HttpState,
-    request: Request<Incoming>,
-    peer: Option<SocketAddr>,
-) -> Response<Full<Bytes>> {
+async fn answer(http_state: &HttpState, request: Request<Incoming>, peer: Option<SocketAddr>) -> Answer {
     let (route, variable) = Route::of(request.method(), request.uri().path());
     let Some(handlers) = http_state.handlers.get() else {
-        // A node that starts is alive, so that nobody kills it, and it is not ready.
-        return match route {
-            Route::Get(Some(GetRoute::Live)) => text(StatusCode::OK, "live\n".into()),
-            Route::Get(Some(GetRoute::Metrics)) => {
-                metrics_text(metrics::starting_page(&http_state.starting, http_state.exposition()))
-            }
-            _ => {
-                let why = format!("not ready: the node starts: {}\n", http_state.starting.describe());
-                text(StatusCode::SERVICE_UNAVAILABLE, why)
-            }
-        };
+        return while_starting(http_state, route).map(Either::Left);
     };
     let origin = RequestOrigin::of(&request, route, peer);
-    let user = match origin.check(handlers).await {
-        Ok(user) => user,
-        Err(refusal) => return refusal,
+    let permission = match origin.check(handlers).await {
+        Ok(permission) => permission,
+        Err(refusal) => return refusal.map(Either::Left),
     };
-    match route {
+    let response = match route {
         Route::Get(Some(route)) => get(http_state, handlers, route, &variable, &request).await,
         Route::Get(None) => {
             let all =
@@ -216,20 +210,35 @@ async fn answer(
             text(StatusCode::NOT_FOUND, format!("there are {all}\n"))
         }
         Route::Post(route) => {
-            let (audit, what) =
-                (&handlers.node_context.security.audit, format!("POST {}", request.uri().path()));
+            let (user, what) = (permission.user().to_owned(), format!("POST {}", request.uri().path()));
+            let audit = &handlers.node_context.security.audit;
             // A change goes on if its client leaves, and then has no second line.
             audit.note(Event::Administration, Actor::new(&user, peer), &what);
-            let response = admin::answer(handlers, &origin, route, &variable, request).await;
+            let response = admin::answer(handlers, (&origin, permission), route, &variable, request).await;
             audit.note(
                 Event::Administration,
                 Actor::new(&user, peer),
                 &format!("{what}: {}", response.status()),
             );
-            response
+            return response;
         }
         Route::OtherMethod => {
             text(StatusCode::METHOD_NOT_ALLOWED, "GET, HEAD and POST are answered here\n".into())
+        }
+    };
+    response.map(Either::Left)
+}
+
+/// A node that starts is alive, so that nobody kills it, and it is not ready.
+fn while_starting(http_state: &HttpState, route: Route) -> Response<Full<Bytes>> {
+    match route {
+        Route::Get(Some(GetRoute::Live)) => text(StatusCode::OK, "live\n".into()),
+        Route::Get(Some(GetRoute::Metrics)) => {
+            metrics_text(metrics::starting_page(&http_state.starting, http_state.exposition()))
+        }
+        _ => {
+            let why = format!("not ready: the node starts: {}\n", http_state.starting.describe());
+            text(StatusCode::SERVICE_UNAVAILABLE, why)
         }
     }
 }

@@ -26,6 +26,7 @@ pub enum PostRoute {
     TransferLeadership,
     Members,
     Seed,
+    Backup,
     Rebuild,
     Failpoint,
 }
@@ -60,6 +61,7 @@ static POST: LazyLock<Router<PostRoute>> = LazyLock::new(|| {
         ("/leadership/transfer/{id}", PostRoute::TransferLeadership),
         ("/members/{step}", PostRoute::Members),
         ("/seed", PostRoute::Seed),
+        ("/backup/{*database}", PostRoute::Backup),
         ("/rebuild/{database}", PostRoute::Rebuild),
         ("/failpoints/{name}", PostRoute::Failpoint),
     ])
@@ -98,6 +100,7 @@ impl Route {
             Self::Get(Some(Root | ConsoleRedirect | Console | Metrics | Live | Ready))
             | Self::OtherMethod => None,
             Self::Get(_) => Some(Action::ShowServer),
+            Self::Post(Some(PostRoute::Backup)) => Some(Action::Backup),
             Self::Post(_) => Some(Action::ServerManagement),
         }
     }

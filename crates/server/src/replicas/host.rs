@@ -49,7 +49,7 @@ impl ReplicaHost<Tokio> for DatabaseHost {
     fn wanted(&self, _: &RaftStatus) -> Wanted {
         let (catalog, node_context) = (self.catalog.load(), self.node_context.upgrade());
         let wanted = |record: &Arc<DatabaseRecord>| {
-            let has_seed = node_context.as_ref().is_some_and(|node| node.seeds.contains(&record.uuid));
+            let has_seed = node_context.as_ref().is_some_and(|node| node.seeds.contains(&record.seed));
             (record.group, WantedGroup { has_seed, ..record.wanted.clone() })
         };
         Wanted { groups: catalog.standard_databases().map(wanted).collect(), last_group: catalog.last_group }
@@ -69,7 +69,7 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         }
         self.states.lock().insert(group, Arc::clone(&replica));
         let known = self.node_context.upgrade().zip(self.record(group));
-        let seed = known.and_then(|(node_context, record)| node_context.seeds.take(&record.uuid));
+        let seed = known.and_then(|(node_context, record)| node_context.seeds.take(&record.seed));
         Box::new(reconciler::machine(replica).with_seed(seed))
     }
 

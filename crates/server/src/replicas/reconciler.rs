@@ -76,7 +76,7 @@ fn open_new(node_context: &Arc<NodeContext>, config: &Config, catalog: &SystemCa
             continue;
         }
         let replica = ReplicaState::new();
-        let machine = machine(Arc::clone(&replica)).with_seed(node_context.seeds.take(&record.uuid));
+        let machine = machine(Arc::clone(&replica)).with_seed(node_context.seeds.take(&record.seed));
         let in_memory =
             InMemoryLog::new(config.node.id, config.advertised(), record.uuid.to_string(), machine);
         open(node_context, config, record, Consensus::InMemory(in_memory), replica);

@@ -203,7 +203,7 @@ impl MemoryManager {
     }
 
     /// Returns how many more bytes can be used before graphs may not grow, by the last measurement. It can be negative.
-    pub(crate) fn headroom(&self) -> i64 {
+    pub fn headroom(&self) -> i64 {
         self.headroom.load(Ordering::Relaxed)
     }
 

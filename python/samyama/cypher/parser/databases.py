@@ -81,21 +81,24 @@ class Databases(Accounts):
         if is_altered and self.start() == at:
             self.fail("`ALTER DATABASE` requires at least one clause with SET")
         if self.accept_word("OPTIONS"):
-            command.seed = self._seed(command, at)
+            self._seed_options(command, at)
         command.wait_seconds = self._wait()
         command.end = self.end()
         return command
 
-    def _seed(self, command: ast.DefineDatabase, at: int) -> ast.Expr:
-        """Parses ``{seed: $id}``, which ``samyama import`` writes."""
+    def _seed_options(self, command: ast.DefineDatabase, at: int) -> None:
+        """Parses ``{seed: $id, uuid: $uuid}``, which ``samyama import`` and ``samyama restore`` write."""
         options = self.atom()
-        if not isinstance(options, ast.MapLiteral) or options.keys != ["seed"]:
+        if not isinstance(options, ast.MapLiteral) or options.keys not in (
+            ["seed"],
+            ["seed", "uuid"],
+        ):
             self.fail("OPTIONS of a database are not supported, except `seed`", e.NOT_SUPPORTED, at)
-        if command.mode != "create" or command.is_composite or command.primaries is not None:
-            self.fail("Only a plain CREATE DATABASE without a TOPOLOGY can have a seed", at=at)
-        if not isinstance(options.values[0], ast.Literal | ast.Parameter):
-            self.fail("The id of a seed is a string or a parameter", at=at)
-        return options.values[0]
+        if command.mode != "create" or command.is_composite:
+            self.fail("Only a plain CREATE DATABASE can have a seed", at=at)
+        if not all(isinstance(value, ast.Literal | ast.Parameter) for value in options.values):
+            self.fail("The id of a seed or of a database is a string or a parameter", at=at)
+        command.seed, command.uuid = [*options.values, None][:2]
 
     def _topology(self, command: ast.DefineDatabase) -> None:
         """Parses ``3 PRIMARIES 1 SECONDARY``, in any order."""

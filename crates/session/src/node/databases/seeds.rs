@@ -1,7 +1,7 @@
-//! Seeds: graphs that `samyama import` has built, with which new databases begin (decision 0710).
+//! Seeds: graphs from `samyama import` or `samyama restore`, with which new databases begin (decision 0710).
 //!
 //! This node draws the id of a seed, and gives the seed out once. So at most one node ever begins the database that
-//! has this id as its UUID.
+//! names this id.
 
 use std::collections::BTreeMap;
 use std::fs::File;

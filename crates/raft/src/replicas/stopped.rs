@@ -1,0 +1,125 @@
+//! Copies the snapshot and the log of a stopped replica for a backup, without loading its state.
+//!
+//! A stopped group has no leader, so no member knows which of its entries are committed. But the log with the highest last
+//! entry among all members contains every committed one. The backup takes that copy, and replays it outside of the node.
+//! `docs/format/cluster_backup.md` describes the stream.
+
+use std::io::{self, Read, Write};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use samyama_bytes::{FormatError, read_block, write_block};
+use tokio::sync::oneshot;
+
+use super::{ReplicaManager, Replicas};
+use crate::consensus::snapshot_head::read_head;
+use crate::consensus::snapshots::{SnapshotFile, SnapshotStore};
+use crate::log::{EntryKind, Log, LogEntry, LogId};
+use crate::runtime::Runtime;
+use crate::{CommittedEntry, GroupId, StateMachine};
+
+const MAGIC: [u8; 8] = *b"SAMYCOPY";
+const VERSION: u8 = 1;
+const BLOCK_BYTES_MAX: usize = 1 << 30;
+/// This many entries are applied at a time.
+const BATCH_ENTRIES: usize = 1_024;
+
+/// The newest snapshot of a stopped replica, and the entries after it. It stays readable if the replica is started or dropped.
+pub struct StoppedCopy {
+    /// The last entry that the copy covers, or None if the replica is empty.
+    pub last: Option<LogId>,
+    snapshot: Option<SnapshotFile>,
+    entries: Vec<LogEntry>,
+}
+
+/// A request for a copy. The reconciler answers it, because nobody else may open the log of a group.
+pub(super) struct CopyRequest {
+    pub group: GroupId,
+    pub bytes_max: u64,
+    pub reply: oneshot::Sender<io::Result<Option<StoppedCopy>>>,
+}
+
+impl<T: Runtime> Replicas<T> {
+    /// Returns the copy of a stopped group, or None if this node has no replica of it.
+    ///
+    /// # Errors
+    /// When the replica is not stopped, is quarantined or cannot be read, or if its entries have more than `bytes_max` bytes.
+    pub async fn stopped_copy(&self, group: GroupId, bytes_max: u64) -> io::Result<Option<StoppedCopy>> {
+        let (reply, answer) = oneshot::channel();
+        self.0.requests.lock().copies.push(CopyRequest { group, bytes_max, reply });
+        self.0.requested.send_replace(());
+        answer.await.map_err(io::Error::other)?
+    }
+}
+
+impl<T: Runtime> ReplicaManager<T> {
+    /// Reads the copy of a replica that is closed.
+    pub(super) async fn read_copy(&self, group: GroupId, bytes_max: u64) -> io::Result<StoppedCopy> {
+        let (disks, cluster) =
+            (Arc::clone(&self.disks), self.environment.cluster_membership.identity().cluster);
+        let log = self.environment.log.group(group)?;
+        let reading = log.clone();
+        let read = move || {
+            StoppedCopy::read(&SnapshotStore::open(disks.open(group)?, cluster)?, &reading, bytes_max)
+        };
+        let copy = self.on_disk(read).await;
+        log.close().await;
+        copy
+    }
+}
+
+impl StoppedCopy {
+    fn read(store: &SnapshotStore, log: &Log, bytes_max: u64) -> io::Result<Self> {
+        let (snapshot, head) = store.newest()?.unzip();
+        let covered = head.and_then(|head| head.last);
+        let (purged, last) = log.ends();
+        if purged.map(|id| id.index) > covered.map(|id| id.index) {
+            return Err(io::Error::other("no snapshot has the entries before the beginning of the log"));
+        }
+        // A log that does not contain the snapshot's last entry is older, or conflicts with it and can never be committed.
+        let Some(last) = last.filter(|_| covered.is_none_or(|id| log.id_at(id.index) == Some(id))) else {
+            return Ok(Self { last: covered, snapshot, entries: Vec::new() });
+        };
+        if log.bytes_up_to(last.index) - covered.map_or(0, |id| log.bytes_up_to(id.index)) > bytes_max {
+            return Err(io::Error::other("its log does not fit into the free memory of this node"));
+        }
+        let entries = log.read(covered.map_or(0, |id| id.index + 1)..last.index + 1, usize::MAX)?;
+        if entries.last().map(|entry| entry.id).or(covered) != Some(last) {
+            return Err(io::Error::other("its log was not read to the end"));
+        }
+        Ok(Self { last: Some(last), snapshot, entries })
+    }
+
+    /// Writes the stream that [`replay`] reads.
+    pub fn write(&self, out: &mut dyn Write) -> io::Result<()> {
+        write_block(&(MAGIC, VERSION, self.snapshot.is_some(), self.entries.len() as u64), out)?;
+        self.entries.iter().try_for_each(|entry| write_block(entry, out))?;
+        self.snapshot.iter().try_for_each(|snapshot| snapshot.copy_to(out))
+    }
+}
+
+/// Brings an empty state machine to the state at the end of a [`StoppedCopy`].
+///
+/// # Errors
+/// When the stream is damaged or cut short.
+pub fn replay(input: &mut dyn Read, machine: &mut dyn StateMachine) -> io::Result<()> {
+    let (MAGIC, VERSION, has_snapshot, count) =
+        read_block::<([u8; 8], u8, bool, u64)>(input, "its head", 64)?
+    else {
+        return Err(FormatError("it is no copy of a replica in the format of this version".into()).into());
+    };
+    let entries = (0..count).map(|_| read_block(input, "an entry", BLOCK_BYTES_MAX));
+    let entries: Vec<LogEntry> = entries.collect::<io::Result<_>>()?;
+    if has_snapshot {
+        let (_, head) = read_head(input)?;
+        machine.install(machine.decode_snapshot()(input)?, head.last.map(|id| id.index));
+    }
+    let committed = |LogEntry { id, kind, payload }: &LogEntry| {
+        let payload = if *kind == EntryKind::Normal { payload.clone() } else { Bytes::new() };
+        CommittedEntry { index: id.index, leader: id.leader, payload }
+    };
+    for batch in entries.chunks(BATCH_ENTRIES) {
+        machine.apply(batch.iter().map(committed).collect());
+    }
+    Ok(())
+}

@@ -1,0 +1,156 @@
+//! `POST /backup/DATABASE/GROUP` sends this node's copy of a database (`docs/format/cluster_backup.md`).
+//!
+//! The copy of a running database is its graph after a read index, so it contains every write that was acknowledged before the
+//! request. The Raft group in the path tells the database from an earlier or later one with its name.
+
+use std::convert::Infallible;
+use std::io::{self, Write};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use bytes::Bytes;
+use http_body_util::Full;
+use hyper::body::{Body, Frame};
+use hyper::header::HeaderValue;
+use hyper::{Response, StatusCode};
+use samyama_base::panics;
+use samyama_graph::View;
+use samyama_raft::replicas::StoppedCopy;
+use samyama_session::database::{Database, bookmark_prefix};
+use samyama_session::node::NodeContext;
+use samyama_session::security::CATCH_UP_TIMEOUT;
+use tokio::sync::mpsc;
+
+use super::access::Permission;
+use super::{Handlers, refused};
+
+/// The largest number of copies that a node sends at a time. Each keeps a thread, and a view or the end of a log.
+pub const DOWNLOADS_MAX: usize = 4;
+/// A client that takes nothing for this long is given up.
+const SILENCE_MAX: Duration = Duration::from_secs(60);
+const PIECE_BYTES_MAX: usize = 256 * 1024;
+/// The header of the answer for a stopped database. Its value is `term/node/index`, or empty if the copy has no entry.
+const LAST_ENTRY: &str = "x-samyama-last-entry";
+
+type Refusal = Response<Full<Bytes>>;
+
+enum DatabaseCopy {
+    Running(View),
+    Stopped(StoppedCopy),
+}
+
+pub async fn answer(
+    handlers: &Handlers,
+    permission: Permission,
+    named: &str,
+) -> Result<Response<Download>, Refusal> {
+    let busy = |_| not_now("this node sends too many backups already");
+    let slot = Arc::clone(&handlers.downloads).try_acquire_owned().map_err(busy)?;
+    let copy = find(&handlers.node_context, named).await?;
+    let ((encoder, mut encoded), (sender, pieces)) = (mpsc::channel(2), mpsc::channel(2));
+    let mut response = Response::new(Download(pieces));
+    if let DatabaseCopy::Stopped(StoppedCopy { last, .. }) = &copy {
+        let last = last.map(|id| format!("{}/{}/{}", id.leader.term, id.leader.node, id.index));
+        let value =
+            HeaderValue::try_from(last.unwrap_or_default()).map_err(|error| not_now(&error.to_string()))?;
+        response.headers_mut().insert(LAST_ENTRY, value);
+    }
+    let named = named.to_owned();
+    tokio::task::spawn_blocking(move || {
+        // A panic can be contained here, because the copy is only read. The client finds the stream cut short.
+        let written = panics::contained(|| copy.write(PieceWriter(encoder)));
+        if let Ok(Err(error)) = written.as_ref().map(Result::as_ref)
+            && error.kind() != io::ErrorKind::BrokenPipe
+        {
+            tracing::error!(database = named, %error, "the copy for a backup cannot be read");
+        }
+        drop(slot);
+    });
+    tokio::spawn(async move {
+        while let Some(piece) = encoded.recv().await
+            && permission.check().is_ok()
+            && sender.send_timeout(piece, SILENCE_MAX).await.is_ok()
+        {}
+    });
+    Ok(response)
+}
+
+async fn find(node_context: &NodeContext, named: &str) -> Result<DatabaseCopy, Refusal> {
+    if !node_context.system().catch_up(CATCH_UP_TIMEOUT).await {
+        return Err(not_now("this node does not reach the leader of `system`"));
+    }
+    if let Some(database) = node_context.databases().into_iter().find(|one| *one.bookmark_prefix == *named) {
+        return newest_view(node_context, &database).await.map(DatabaseCopy::Running);
+    }
+    let catalog = node_context.catalog();
+    let record =
+        catalog.standard_databases().find(|one| *bookmark_prefix(&one.wanted.name, one.group) == *named);
+    let record = record.ok_or_else(|| refused(StatusCode::GONE, "there is no such database", None))?;
+    let bytes_max = node_context.memory.headroom().max(0).cast_unsigned() / DOWNLOADS_MAX as u64;
+    let copy = match node_context.replicas() {
+        Some(replicas) => replicas.stopped_copy(record.group, bytes_max).await,
+        None => Ok(None),
+    };
+    let copy = copy.map_err(|error| not_now(&error.to_string()))?;
+    copy.map(DatabaseCopy::Stopped)
+        .ok_or_else(|| refused(StatusCode::NOT_FOUND, "this node has no copy", None))
+}
+
+async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<View, Refusal> {
+    let index = database.read_index().await.map_err(|error| not_now(&error.to_string()))?;
+    let published = database.published();
+    if let Some(why) = node_context.replicas().and_then(|replicas| replicas.quarantined(database.group)) {
+        return Err(not_now(&format!("its copy is quarantined, because {why}")));
+    }
+    if published.is_closed || published.index < published.needed_for(index) {
+        return Err(not_now("its copy is being closed, or is catching up"));
+    }
+    Ok(published.view.clone())
+}
+
+fn not_now(why: &str) -> Refusal {
+    refused(StatusCode::SERVICE_UNAVAILABLE, why, None)
+}
+
+impl DatabaseCopy {
+    fn write(&self, out: PieceWriter) -> io::Result<()> {
+        let mut out = io::BufWriter::with_capacity(PIECE_BYTES_MAX, out);
+        match self {
+            Self::Running(view) => samyama_graph::write_snapshot(view, &mut out)?,
+            Self::Stopped(copy) => copy.write(&mut out)?,
+        }
+        out.flush()
+    }
+}
+
+/// Passes bytes on from a thread that may block.
+struct PieceWriter(mpsc::Sender<Bytes>);
+
+impl Write for PieceWriter {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let piece = &bytes[..bytes.len().min(PIECE_BYTES_MAX)];
+        self.0.blocking_send(Bytes::copy_from_slice(piece)).map_err(|_| io::ErrorKind::BrokenPipe)?;
+        Ok(piece.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// The body of the answer. It also ends after an error, so the client has to check that the copy is complete.
+pub struct Download(mpsc::Receiver<Bytes>);
+
+impl Body for Download {
+    type Data = Bytes;
+    type Error = Infallible;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        self.0.poll_recv(context).map(|piece| piece.map(|piece| Ok(Frame::data(piece))))
+    }
+}

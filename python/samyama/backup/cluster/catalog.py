@@ -1,0 +1,44 @@
+"""The content of a snapshot of ``system`` (``docs/format/system.md``)."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from samyama import _core
+from samyama.admin.cluster import DatabaseNode
+
+__all__ = ["Catalog"]
+
+
+@dataclass(frozen=True)
+class Catalog:
+    """The nodes of ``system``. Users and privileges are their properties, with the names of their ``roles``."""
+
+    #: All but ``system``, by name.
+    databases: dict[str, DatabaseNode]
+    aliases: list[dict[str, Any]]
+    users: dict[str, dict[str, Any]]
+    roles: set[str]
+    privileges: list[dict[str, Any]]
+
+    @classmethod
+    def read(cls, file: Path) -> Catalog:
+        """Read a graph in the format of ``docs/format/snapshot_content.md``. Raises: OSError: it is damaged."""
+        nodes = _core.LoadedGraph.read(file).system_nodes
+        databases = msgspec.convert(nodes("Database"), list[DatabaseNode])
+        return cls(
+            {one.name: one for one in sorted(databases, key=lambda one: one.name)},
+            nodes("Alias"),
+            {user["name"]: user for user in nodes("User")},
+            {role["name"] for role in nodes("Role")},
+            nodes("Privilege"),
+        )
+
+    @property
+    def standard(self) -> dict[str, DatabaseNode]:
+        """The databases that have a graph, which composite ones do not."""
+        return {name: one for name, one in self.databases.items() if one.group is not None}

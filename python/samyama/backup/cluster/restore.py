@@ -1,0 +1,233 @@
+"""Brings back a whole cluster, or one database, from a backup.
+
+Each database begins with its file as a seed, and is read-only until the last step. So a restore that was interrupted
+has accepted no writes, and its repetition goes on with the databases that are missing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+
+from samyama.admin.cluster import DatabaseNode
+from samyama.backup.cluster.catalog import Catalog
+from samyama.backup.cluster.commands import (
+    Command,
+    catalog_commands,
+    denials,
+    expected_privileges,
+    has_built_in_roles,
+    without,
+)
+from samyama.backup.cluster.directory import BackupDirectory
+from samyama.backup.cluster.download import download_catalog
+from samyama.backup.load import NotEmpty, require_empty
+from samyama.cluster.client import DEFAULT_DATABASE, NodeUnreachable, Refused
+from samyama.cluster.remote import RemoteCluster
+from samyama.cluster.seeding import Seed, Seeder, Unfinished, check_database_name
+from samyama.errors import SamyamaError
+
+__all__ = ["Restore"]
+
+
+class Restore:
+    """One restore into a running cluster, all of whose members have to answer.
+
+    The constructor and the methods raise BackupDamaged, Refused, NodeUnreachable, SamyamaError or OSError if nothing
+    was changed, and Unfinished otherwise.
+    """
+
+    def __init__(
+        self, backup: BackupDirectory, cluster: RemoteCluster, progress: Callable[[str], None]
+    ) -> None:
+        self._backup, self._cluster, self._progress = backup, cluster, progress
+        self._saved = backup.catalog()
+        self._seeder = Seeder(cluster)
+        self._has_changed = False
+        #: Sentences about what differs from the backup.
+        self.notes: list[str] = []
+
+    def whole_cluster(self) -> None:
+        """Give a new cluster the databases, aliases, users, roles and privileges of the backup."""
+        seeds = {name: self._checked_seed(name) for name in self._backup.databases}
+        absent = self._saved.standard.keys() - seeds.keys()
+        saved, present = without(self._saved, absent), self._present()
+        unfinished = self._check_new(saved, present, seeds)
+        with self._changing():
+            if DEFAULT_DATABASE in present.databases.keys() - unfinished:
+                self._drop_default()
+            for name, seed in seeds.items():
+                if name not in unfinished:
+                    self._create(name, saved.databases[name], seed, keeps_uuid=True)
+                self._wait(name, seed)
+            self._progress("users, roles and privileges")
+            present = self._present()
+            self._check_new(saved, present, seeds)
+            self._commit(catalog_commands(saved, present), expected_privileges(saved, present))
+        for name in sorted(absent):
+            self.notes.append(
+                f"The backup has no graph of `{name}`, so its aliases and privileges are left out."
+            )
+        for name in present.users.keys() - saved.users.keys():
+            self.notes.append(
+                f"The backup has no user `{name}`. The user of the new cluster stays as it is."
+            )
+
+    def database(self, source: str, name: str) -> None:
+        """Create the database ``name`` with the graph that ``source`` has in the backup."""
+        check_database_name(name)
+        seed, saved, present = (
+            self._checked_seed(source),
+            self._saved.databases[source],
+            self._present(),
+        )
+        if any(alias["name"] == name for alias in present.aliases):
+            raise Refused(f"an alias has the name `{name}`: choose another one with --as")
+        if name in present.databases and not self._is_unfinished(present.databases[name], seed):
+            raise Refused(_exists(present.databases[name]))
+        # A GRANT on all databases applies to the copy, so it must have the DENYs of its source.
+        sources = [present] if source in present.databases else []
+        if source not in present.databases or present.databases[source].uuid != saved.uuid:
+            sources.append(self._saved)
+        denied = [
+            one for catalog in sources for one in denials(catalog, source, name, present.roles)
+        ]
+        with self._changing():
+            if name not in present.databases:
+                is_free = all(one.uuid != saved.uuid for one in present.databases.values())
+                self._create(name, saved, seed, denied, keeps_uuid=is_free and name == source)
+            self._wait(name, seed)
+            access = "ONLY" if saved.read_only else "WRITE"
+            self._cluster.run(f"ALTER DATABASE $name SET ACCESS READ {access} WAIT", name=name)
+        if denied:
+            self.notes.append(f"`{name}` has the DENYs of `{source}`, and none of its GRANTs.")
+
+    def _checked_seed(self, name: str) -> Seed:
+        self._progress(f"checking the file of {name}")
+        return self._backup.seed(name)
+
+    def _present(self) -> Catalog:
+        return download_catalog(self._cluster, self._seeder.members)
+
+    def _is_unfinished(self, database: DatabaseNode, seed: Seed) -> bool:
+        """Return whether an earlier restore has created a database from this seed, and nobody has used it since."""
+        return bool(database.seeding) and self._seeder.has_copy(database.name, seed.fingerprint)
+
+    def _check_new(self, saved: Catalog, present: Catalog, seeds: dict[str, Seed]) -> set[str]:
+        """Refuse a cluster that has anything to lose. Returns the databases that this restore has created before."""
+        unfinished = set()
+        for name, one in present.databases.items():
+            if name in seeds and one.uuid == saved.databases[name].uuid and one.seeding:
+                if not self._is_unfinished(one, seeds[name]):
+                    raise Refused(_exists(one))
+                unfinished.add(name)
+            elif name == DEFAULT_DATABASE and one.group == 1 and not one.stopped:
+                self._check_default_is_empty()
+            else:
+                raise _not_new(f"it has the database `{name}`")
+        if len(present.users) > 1 or present.aliases or not has_built_in_roles(present):
+            raise _not_new("it has users, roles, privileges or aliases of its own")
+        for name in present.users:
+            if saved.users.get(name, {}).get("suspended"):
+                raise Refused(
+                    f"the user `{name}` is suspended in the backup, and nobody can suspend themselves:"
+                    " give the user of the new cluster another name with RENAME USER"
+                )
+        return unfinished
+
+    def _check_default_is_empty(self) -> None:
+        try:
+            with self._cluster.session(DEFAULT_DATABASE) as session:
+                require_empty(session)
+        except (NotEmpty, ValueError) as error:
+            raise _not_new(f"`{DEFAULT_DATABASE}` is not empty: {error}") from None
+
+    def _drop_default(self) -> None:
+        """Drop the empty database of a new cluster, unless a client writes to it at the last moment."""
+        self._has_changed = True
+        self._cluster.run("ALTER DATABASE $name SET ACCESS READ ONLY WAIT", name=DEFAULT_DATABASE)
+        try:
+            self._check_default_is_empty()
+        except Refused:
+            self._cluster.run("ALTER DATABASE $name SET ACCESS READ WRITE", name=DEFAULT_DATABASE)
+            self._has_changed = False
+            raise
+        self._cluster.run("DROP DATABASE $name", name=DEFAULT_DATABASE)
+
+    def _create(
+        self,
+        name: str,
+        saved: DatabaseNode,
+        seed: Seed,
+        denied: Iterable[Command] = (),
+        *,
+        keeps_uuid: bool,
+    ) -> None:
+        id = self._seeder.send(seed, lambda text: self._progress(f"{name}: {text}"))
+        options = "seed: $seed, uuid: $uuid" if keeps_uuid else "seed: $seed"
+        statement = f"CREATE DATABASE $name {self._topology(name, saved)} OPTIONS {{{options}}}"
+        self._commit([(statement, {"name": name, "seed": id, "uuid": saved.uuid}), *denied])
+
+    def _topology(self, name: str, saved: DatabaseNode) -> str:
+        """Return the clause for the saved topology, as far as this cluster has the members for it."""
+        if saved.primaries_count is None:
+            return ""
+        members, wanted = (
+            self._seeder.members,
+            (saved.primaries_count, saved.secondaries_count or 0),
+        )
+        primaries = min(wanted[0], sum(member.is_voter for member in members))
+        secondaries = min(wanted[1], len(members) - primaries)
+        clause = f"TOPOLOGY {primaries} PRIMARIES {secondaries} SECONDARIES"
+        if (primaries, secondaries) != wanted:
+            self.notes.append(
+                f"`{name}` has {clause}, because this cluster is too small for its own."
+            )
+        return clause
+
+    def _wait(self, name: str, seed: Seed) -> None:
+        self._has_changed = True
+        self._seeder.wait_for_copies(
+            name, seed.fingerprint, lambda text: self._progress(f"{name}: {text}")
+        )
+
+    def _commit(self, commands: Iterable[Command], privileges: set[str] | None = None) -> None:
+        """Run commands in one transaction. It commits only if the cluster then has exactly these ``privileges``."""
+        with self._cluster.session() as session, session.begin_transaction() as transaction:
+            for statement, parameters in commands:
+                transaction.run(statement, parameters).consume()
+            if privileges is not None:
+                shown = transaction.run("SHOW PRIVILEGES AS COMMANDS YIELD command").value()
+                if different := privileges ^ set(shown):
+                    raise Refused(f"this privilege cannot be brought back: {min(different)}")
+            self._has_changed = True
+            transaction.commit()
+
+    @contextmanager
+    def _changing(self) -> Iterator[None]:
+        """Turn a failure after the first change into Unfinished."""
+        try:
+            yield
+        except (Refused, NodeUnreachable, SamyamaError, OSError, KeyboardInterrupt) as error:
+            if not self._has_changed:
+                raise
+            raise Unfinished(
+                f"{str(error) or 'interrupted'}\nThe restore may be incomplete. Its databases are read-only until"
+                " its last step. The same command goes on where this one has ended."
+            ) from None
+
+
+def _not_new(why: str) -> Refused:
+    return Refused(
+        f"the cluster is not new: {why}. A restore replaces nothing."
+        " Use a new cluster, or restore one database with --database and --as"
+    )
+
+
+def _exists(database: DatabaseNode) -> str:
+    if database.seeding:
+        return (
+            f"the database `{database.name}` is being filled, and no member has the graph of this backup yet. If it is"
+            f" left from an interrupted restore, wait a moment, or run DROP DATABASE `{database.name}`"
+        )
+    return f"the database `{database.name}` exists, and a restore replaces nothing: choose another name with --as"
