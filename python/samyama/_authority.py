@@ -19,8 +19,12 @@ def authority_file() -> str | None:
     return os.environ.get(CA_VARIABLE) or None
 
 
-def client_context() -> ssl.SSLContext:
+def client_context(*, verifies: bool = True) -> ssl.SSLContext:
     """Return the settings for HTTPS requests. Raises: ValueError: the file cannot be used; the message names it."""
+    if not verifies:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        return context
     file = authority_file()
     try:
         return ssl.create_default_context(cafile=file)

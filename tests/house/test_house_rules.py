@@ -94,6 +94,7 @@ def test_the_engine_is_imported_where_it_may_be() -> None:
         "bench/load.py",
         "_remote.py",
         "importer/seed.py",
+        "backup/cluster/graphs.py",
         "shell/connection.py",
         "cluster/creation.py",
     }

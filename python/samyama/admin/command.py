@@ -28,12 +28,13 @@ class Change(Row):
 
 
 def command(
-    name: str, *, can_lock_out: bool = False
+    name: str, *, can_lock_out: bool | Callable[[Map], bool] = False
 ) -> Callable[[Callable[..., int]], PythonProcedure]:
     """Declares the function behind the class ``name`` of :mod:`samyama.cypher.ast`.
 
     The function gets the fields of that class that are not None as keyword arguments, checked against its type hints,
     and returns the number of its changes. With ``can_lock_out``, it fails if it removes the last administrator.
+    That check reads all of ``system``, so a function of the fields can say whether it is needed.
     """
 
     def declare(function: Callable[..., int]) -> PythonProcedure:
@@ -41,7 +42,8 @@ def command(
             arguments = {
                 key: _checked(key, value, _hints(function)[key]) for key, value in fields.items()
             }
-            had_manager = can_lock_out and _has_manager(context)
+            is_checked = can_lock_out(fields) if callable(can_lock_out) else can_lock_out
+            had_manager = is_checked and _has_manager(context)
             changes = function(context, **arguments)
             if had_manager and not _has_manager(context):
                 raise StatusError(

@@ -22,7 +22,7 @@ _ASSIGN = """
     CREATE (user)-[:HAS_ROLE]->(role) RETURN 1"""
 _UNASSIGN = "MATCH (:User {name: $user})-[has:HAS_ROLE]->(:Role {name: $role}) DELETE has RETURN 1"
 _GRANT = """
-    MERGE (role:Role {name: $role}) WITH role
+    MERGE (role:Role {name: $role}) ON CREATE SET role.id = randomUUID() WITH role
     UNWIND $privileges AS one WITH DISTINCT role, one
     CREATE (privilege:Privilege)-[:OF_ROLE]->(role) SET privilege = one RETURN 1"""
 _REVOKE = """
@@ -113,7 +113,13 @@ def assign_roles(context: Context, *, roles: list[str], users: list[str], revoke
     return changes
 
 
-@command("ChangePrivileges", can_lock_out=True)
+def _may_take_management(fields: Map) -> bool:
+    """Neither a GRANT nor a privilege on nodes or relationships can take the management of users away."""
+    segments = {row["segment"] for row in fields["rows"]}
+    return fields["change"] != "grant" and not segments <= {"NODE", "RELATIONSHIP"}
+
+
+@command("ChangePrivileges", can_lock_out=_may_take_management)
 def change_privileges(
     context: Context, *, change: str, rows: list[dict[str, str]], roles: list[str]
 ) -> int:
@@ -160,10 +166,10 @@ def _stored(row: dict[str, str], change: str, cluster: Cluster) -> dict[str, str
         raise StatusError(
             INVALID, "A parameter must name one user. Write (*) into the command for all."
         )
-    graph = row["graph"]
+    # The audit log gets the row after this, so the row itself is changed.
     if "database" in row:
-        graph = cluster.resolve(row.pop("database").lower())
+        row["graph"] = cluster.resolve(row.pop("database").lower())
         if not change.startswith("revoke"):
-            _check_database(graph, row, change, cluster)
-    pattern = row.pop("user", row["pattern"])
-    return row | {"graph": graph, "pattern": pattern}
+            _check_database(row["graph"], row, change, cluster)
+    row["pattern"] = row.pop("user", row["pattern"])
+    return row

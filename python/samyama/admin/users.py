@@ -58,11 +58,15 @@ def _is_hash(text: str) -> bool:
     return found is not None and int(found[1]) <= 65_536 and int(found[2]) <= 10
 
 
+def is_plain_name(name: str) -> bool:
+    """Returns whether clients can log on with a name, and GRANT can name it."""
+    return name not in ("", "*") and not re.search("[^!-~]|[,:]", name)
+
+
 def _check_name(name: str) -> None:
-    """Refuses names that clients could not log on with, or that GRANT could not name."""
     if not name:
         raise StatusError(INVALID, "The provided username is empty.")
-    if name == "*" or re.search("[^!-~]|[,:]", name):
+    if not is_plain_name(name):
         advice = "Use ascii characters that are not ',', ':' or whitespaces."
         raise StatusError(INVALID, f"Username '{name}' contains illegal characters. {advice}")
 

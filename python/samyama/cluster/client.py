@@ -47,6 +47,8 @@ DEFAULT_DATABASE = "neo4j"
 #: The database with the users and the list of databases. Its members are the members of the cluster.
 SYSTEM_DATABASE = "system"
 PIECE_BYTES = 1 << 20
+#: TLS with any certificate, as for a Bolt URI with ``+ssc``.
+UNVERIFIED_SCHEME = "https+ssc://"
 
 
 class NodeUnreachable(Exception):
@@ -220,8 +222,8 @@ _ANSWER = msgspec.json.Decoder(_Answer)
 
 
 def _connection(address: str, timeout_s: float) -> http.client.HTTPConnection:
-    is_encrypted = address.startswith("https://")
-    name = address.removeprefix("https://" if is_encrypted else "http://")
+    is_encrypted = address.startswith(("https://", UNVERIFIED_SCHEME))
+    name = address.partition("://")[2] if is_encrypted else address.removeprefix("http://")
     host, _, port = name.rstrip("/").rpartition(":")
     if not host or not port.isdigit() or "/" in host:
         raise NodeUnreachable(f"{address}: an address is HOST:PORT or https://HOST:PORT")
@@ -229,7 +231,7 @@ def _connection(address: str, timeout_s: float) -> http.client.HTTPConnection:
     if not is_encrypted:
         return http.client.HTTPConnection(host, int(port), timeout=timeout_s)
     try:
-        context = client_context()
+        context = client_context(verifies=not address.startswith(UNVERIFIED_SCHEME))
     except ValueError as error:
         raise NodeUnreachable(str(error)) from None
     return http.client.HTTPSConnection(host, int(port), timeout=timeout_s, context=context)

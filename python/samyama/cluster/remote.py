@@ -9,7 +9,7 @@ from typing import Any
 
 from samyama._remote import Address, Remote
 from samyama._session import Session
-from samyama.cluster.client import SYSTEM_DATABASE
+from samyama.cluster.client import SYSTEM_DATABASE, UNVERIFIED_SCHEME
 
 __all__ = ["Member", "RemoteCluster"]
 
@@ -48,7 +48,7 @@ class RemoteCluster:
             "CALL samyama.cluster() YIELD id, bolt, http, voter RETURN id, bolt, http, voter"
         )
         rows.sort(key=lambda row: self._reachable(row[1]) not in self._address.servers)
-        scheme = "" if self._address.verify is None else "https://"
+        scheme = {None: "", True: "https://", False: UNVERIFIED_SCHEME}[self._address.verify]
         return [Member(id, scheme + self._reachable(http), voter) for id, _, http, voter in rows]
 
     def _reachable(self, address: str) -> str:

@@ -14,6 +14,7 @@ import pytest
 from tests.cluster.security.tenants import (
     PASSWORD,
     administer,
+    audit,
     connect,
     create_user,
     logon,
@@ -23,9 +24,10 @@ from tests.command import samyama_command
 from tests.python.backup.graphs import fill
 
 import samyama
-from samyama import _core, _credentials
+from samyama import _credentials
 from samyama.backup import BackupDamaged
 from samyama.backup.cluster import BackupDirectory, Restore, create_backup
+from samyama.backup.cluster.graphs import check_checksums
 from samyama.cluster.client import Refused, open_copy
 from samyama.cluster.remote import RemoteCluster
 from samyama.cluster.seeding import Unfinished
@@ -53,6 +55,8 @@ DROP ROLE architect
 RENAME ROLE admin TO root
 CREATE USER ada SET PASSWORD '{PASSWORD}' CHANGE NOT REQUIRED SET HOME DATABASE films
 CREATE USER `Bob Smith` SET PASSWORD '{PASSWORD}' SET STATUS SUSPENDED
+CREATE USER `oidc:eve` SET PASSWORD '{PASSWORD}' SET STATUS SUSPENDED
+ALTER USER `oidc:eve` SET STATUS ACTIVE
 GRANT ROLE TO, editor TO ada
 ALTER DATABASE `old.books` SET ACCESS READ ONLY WAIT
 STOP DATABASE `old.books` WAIT
@@ -210,8 +214,11 @@ def test_a_database_is_restored_beside_the_present_one_and_hides_what_that_hides
     assert ask(node, query, "monday", "ada") == [[["Film"], None]]
     assert ask(node, "CREATE (n) RETURN id(n)", "monday") == [[2]]
     assert ask(node, query, "films") == [[["Secret"], None]]
-    # The DENYs of a database are dropped with it, and come back with it.
+    changes = [str(line.get("change")) for member in source for line in audit(member)]
+    assert any("deny" in change and "monday" in change for change in changes)
+    # The DENYs of a database are dropped with it, and come back with it, also to a role that has another name now.
     ask(node, "DROP DATABASE films CASCADE ALIASES WAIT")
+    ask(node, "RENAME ROLE TO TO renamed")
     Restore(BackupDirectory(backup.path), remote(source), print).database("films", "films")
     assert ask(node, query, "films", "ada") == [[["Film"], "Alien"]]
 
@@ -274,7 +281,7 @@ def test_a_download_ends_when_its_user_loses_the_privilege(
         administer(node, "REVOKE BACKUP ON DBMS FROM saver")
         (tmp_path / "part").write_bytes(b"".join(copy.pieces))
     with pytest.raises(OSError, match="snapshot"):
-        _core.LoadedGraph.check(tmp_path / "part")
+        check_checksums(tmp_path / "part")
     with pytest.raises((Refused, samyama.SamyamaError)):
         create_backup(remote(source), tmp_path / "c", [], print)
     ask(node, "DROP DATABASE large")
@@ -301,3 +308,17 @@ def test_each_missing_or_damaged_file_is_named(
     manifest.write_text(manifest.read_text().replace('"nodes": 3', '"nodes": 4'))
     with pytest.raises(BackupDamaged, match="checksum is wrong"):
         BackupDirectory(copy)
+
+
+def test_a_restore_that_would_leave_no_administrator_changes_nothing(tmp_path: Path) -> None:
+    with Cluster(1) as without_logon:
+        ask(
+            without_logon.node(1),
+            f"CREATE USER neo4j SET PASSWORD '{PASSWORD}' CHANGE NOT REQUIRED",
+        )
+        saved = create_backup(remote(without_logon), tmp_path / "b", [], print)
+    with secured(1, None) as cluster:
+        before = ask(cluster.node(1), "SHOW DATABASES YIELD name, databaseID, access")
+        with pytest.raises(samyama.SamyamaError, match="no active user who may manage"):
+            Restore(saved, remote(cluster), print).whole_cluster()
+        assert ask(cluster.node(1), "SHOW DATABASES YIELD name, databaseID, access") == before

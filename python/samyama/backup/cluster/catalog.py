@@ -8,8 +8,8 @@ from typing import Any
 
 import msgspec
 
-from samyama import _core
 from samyama.admin.cluster import DatabaseNode
+from samyama.backup.cluster.graphs import load_graph
 
 __all__ = ["Catalog"]
 
@@ -22,19 +22,20 @@ class Catalog:
     databases: dict[str, DatabaseNode]
     aliases: list[dict[str, Any]]
     users: dict[str, dict[str, Any]]
-    roles: set[str]
+    #: The id of each role, by its name. Roles of earlier versions have none.
+    roles: dict[str, str | None]
     privileges: list[dict[str, Any]]
 
     @classmethod
     def read(cls, file: Path) -> Catalog:
         """Read a graph in the format of ``docs/format/snapshot_content.md``. Raises: OSError: it is damaged."""
-        nodes = _core.LoadedGraph.read(file).system_nodes
+        nodes = load_graph(file).system_nodes
         databases = msgspec.convert(nodes("Database"), list[DatabaseNode])
         return cls(
             {one.name: one for one in sorted(databases, key=lambda one: one.name)},
             nodes("Alias"),
             {user["name"]: user for user in nodes("User")},
-            {role["name"] for role in nodes("Role")},
+            {role["name"]: role.get("id") for role in nodes("Role")},
             nodes("Privilege"),
         )
 

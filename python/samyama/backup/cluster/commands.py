@@ -13,6 +13,7 @@ from samyama._escaping import quoted_name
 from samyama.admin.bootstrap import BUILT_IN_ROLES
 from samyama.admin.databases import ALIAS_PROPERTY
 from samyama.admin.show_accounts import privilege_command
+from samyama.admin.users import is_plain_name
 from samyama.backup.cluster.catalog import Catalog
 
 __all__ = [
@@ -21,6 +22,7 @@ __all__ = [
     "denials",
     "expected_privileges",
     "has_built_in_roles",
+    "nested_composites",
     "without",
 ]
 
@@ -52,23 +54,54 @@ def has_built_in_roles(catalog: Catalog) -> bool:
     built_in = {
         (privilege_command(one), role) for role, own in BUILT_IN_ROLES.items() for one in own
     }
-    return catalog.roles == BUILT_IN_ROLES.keys() and _held(catalog.privileges) == built_in
+    return catalog.roles.keys() == BUILT_IN_ROLES.keys() and _held(catalog.privileges) == built_in
 
 
-def denials(catalog: Catalog, source: str, copy: str, roles: set[str]) -> list[Command]:
-    """Return the commands that deny on ``copy`` what the catalog denies to these roles on ``source``."""
-    denied = [
-        one | {"graph": copy}
-        for one in catalog.privileges
-        if one["denied"] and one["graph"] == source and one["roles"][0] in roles
+def denials(
+    saved: Catalog, present: Catalog, source: str, copy: str
+) -> tuple[list[str], list[str]]:
+    """Return the statements that deny on ``copy`` what is denied on ``source``, today or in the backup.
+
+    A DENY of the backup goes to the role that has its name today, and to its role after a RENAME. The second list has
+    the statements for which there is no such role.
+    """
+    applied, left_out = set(), set()
+    for catalog in (present, saved):
+        denied = [
+            one | {"graph": copy}
+            for one in catalog.privileges
+            if one["denied"] and one["graph"] == source
+        ]
+        for command, role in _held(denied):
+            id = catalog.roles[role]
+            names = [
+                name
+                for name, other in present.roles.items()
+                if name == role or (id and id == other)
+            ]
+            applied |= {(command, name) for name in names}
+            if not names:
+                left_out.add((command, role))
+    return _grants(applied), _grants(left_out)
+
+
+def nested_composites(catalog: Catalog) -> list[dict[str, Any]]:
+    """Return the aliases that make a composite database a part of another one.
+
+    No query can use them, and CREATE ALIAS refuses them. They arise when a composite database is created later.
+    """
+    composites = catalog.databases.keys() - catalog.standard.keys()
+    return [
+        one
+        for one in catalog.aliases
+        if {one["database"], one["name"].partition(".")[0]} <= composites
     ]
-    return [(grant, {}) for grant in _grants(_held(denied))]
 
 
 def _kept_roles(saved: Catalog, present: Catalog) -> set[str]:
     """Return the roles that the backup lacks, and that a user who stays in the new cluster needs."""
     staying = (user for name, user in present.users.items() if name not in saved.users)
-    return {role for user in staying for role in user["roles"]} - saved.roles
+    return {role for user in staying for role in user["roles"]} - saved.roles.keys()
 
 
 def _wanted(saved: Catalog, present: Catalog) -> set[tuple[str, str]]:
@@ -88,7 +121,7 @@ def catalog_commands(saved: Catalog, present: Catalog) -> Iterator[Command]:
     remove the last administrator.
     """
     yield from _composites_and_aliases(saved)
-    for role in sorted(saved.roles - present.roles):
+    for role in sorted(saved.roles.keys() - present.roles.keys()):
         yield "CREATE ROLE $role", {"role": role}
     for name, user in saved.users.items():
         yield from _user(user, present.users.get(name))
@@ -101,7 +134,7 @@ def catalog_commands(saved: Catalog, present: Catalog) -> Iterator[Command]:
     for name in present.users.keys() & saved.users.keys():
         for role in set(present.users[name]["roles"]) - set(saved.users[name]["roles"]):
             yield "REVOKE ROLE $role FROM $user", {"role": role, "user": name}
-    for role in sorted(present.roles - saved.roles - _kept_roles(saved, present)):
+    for role in sorted(present.roles.keys() - saved.roles.keys() - _kept_roles(saved, present)):
         yield "DROP ROLE $role", {"role": role}
     for name, database in saved.databases.items():
         if database.group is not None or database.read_only:
@@ -116,7 +149,8 @@ def catalog_commands(saved: Catalog, present: Catalog) -> Iterator[Command]:
 def _composites_and_aliases(saved: Catalog) -> Iterator[Command]:
     for name in sorted(saved.databases.keys() - saved.standard.keys()):
         yield "CREATE COMPOSITE DATABASE $name", {"name": name}
-    for alias in saved.aliases:
+    nested = nested_composites(saved)
+    for alias in (one for one in saved.aliases if one not in nested):
         properties = {
             key.removeprefix(ALIAS_PROPERTY): value
             for key, value in alias.items()
@@ -127,15 +161,21 @@ def _composites_and_aliases(saved: Catalog) -> Iterator[Command]:
 
 
 def _user(user: dict[str, Any], present: dict[str, Any] | None) -> Iterator[Command]:
+    # Only a suspended user can be created with any name.
+    is_activated_later = (
+        present is None and not user.get("suspended") and not is_plain_name(user["name"])
+    )
     clauses = [
         "CREATE USER $name" if present is None else "ALTER USER $name REMOVE HOME DATABASE",
         f"SET ENCRYPTED PASSWORD $password CHANGE {'' if user['passwordChangeRequired'] else 'NOT '}REQUIRED",
-        "SET STATUS SUSPENDED" if user.get("suspended") else "",
+        "SET STATUS SUSPENDED" if user.get("suspended") or is_activated_later else "",
         "SET HOME DATABASE $home" if "home" in user else "",
     ]
     yield (
         " ".join(filter(None, clauses)),
         {key: user[key] for key in ("name", "password", "home") if key in user},
     )
+    if is_activated_later:
+        yield "ALTER USER $name SET STATUS ACTIVE", {"name": user["name"]}
     for role in user["roles"]:
         yield "GRANT ROLE $role TO $user", {"role": role, "user": user["name"]}

@@ -8,7 +8,7 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 
-from samyama import _core
+from samyama import __version__
 from samyama._directory import make_private_directory, sync_directory
 from samyama.admin.cluster import DatabaseNode
 from samyama.backup.cluster.catalog import Catalog
@@ -40,9 +40,7 @@ def create_backup(
         make_private_directory(directory)
         databases = _copy_all(cluster, directory, names, progress)
         progress("syncing the files")
-        write_manifest(
-            directory, [SYSTEM_DATABASE, *databases], f"samyama {_core.version()}", began
-        )
+        write_manifest(directory, [SYSTEM_DATABASE, *databases], f"samyama {__version__}", began)
         directory.rename(target)
     sync_directory(target.parent)
     return BackupDirectory(target)

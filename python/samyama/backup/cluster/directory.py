@@ -12,9 +12,9 @@ from typing import Annotated
 
 import msgspec
 
-from samyama import _core
 from samyama._directory import create_private, sync_directory
 from samyama.backup.cluster.catalog import Catalog
+from samyama.backup.cluster.graphs import load_graph
 from samyama.backup.file import BackupDamaged
 from samyama.cluster.client import PIECE_BYTES, SYSTEM_DATABASE
 from samyama.inspect import Damage
@@ -174,7 +174,7 @@ class BackupDirectory:
                 if name == SYSTEM_DATABASE:
                     self.catalog()
                 else:
-                    _core.LoadedGraph.read(self.seed(name).path)
+                    load_graph(self.seed(name).path)
             except BackupDamaged as damage:
                 problems.append(str(damage))
             except OSError as error:

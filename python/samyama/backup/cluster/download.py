@@ -8,9 +8,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from samyama import _core
 from samyama._directory import create_private
 from samyama.backup.cluster.catalog import Catalog
+from samyama.backup.cluster.graphs import check_checksums, replay_in_place
 from samyama.cluster.client import (
     SYSTEM_DATABASE,
     DatabaseCopy,
@@ -89,12 +89,12 @@ class Download:
                 self.progress(f"{self.database}: {file.tell() / 1e6:,.0f} MB from {member.http}")
         try:
             if copy.last_entry is None:
-                return _core.LoadedGraph.check(self.path)
-            self.progress(f"{self.database}: replaying its log")
-            graph = _core.LoadedGraph.replay(self.path)
+                check_checksums(self.path)
+            else:
+                self.progress(f"{self.database}: replaying its log")
+                replay_in_place(self.path)
         except OSError as error:
-            raise NotNow(f"{member.http}: its copy is incomplete or damaged: {error}") from None
-        return graph.write(self.path)
+            raise NotNow(f"{member.http}: its copy cannot be used: {error}") from None
 
 
 def download_catalog(cluster: RemoteCluster, members: list[Member]) -> Catalog:

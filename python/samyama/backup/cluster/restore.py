@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 
+from samyama._session import Transaction
 from samyama.admin.cluster import DatabaseNode
 from samyama.backup.cluster.catalog import Catalog
 from samyama.backup.cluster.commands import (
@@ -17,6 +18,7 @@ from samyama.backup.cluster.commands import (
     denials,
     expected_privileges,
     has_built_in_roles,
+    nested_composites,
     without,
 )
 from samyama.backup.cluster.directory import BackupDirectory
@@ -53,6 +55,7 @@ class Restore:
         absent = self._saved.standard.keys() - seeds.keys()
         saved, present = without(self._saved, absent), self._present()
         unfinished = self._check_new(saved, present, seeds)
+        self._try_last_step(saved, present, unfinished)
         with self._changing():
             if DEFAULT_DATABASE in present.databases.keys() - unfinished:
                 self._drop_default()
@@ -67,6 +70,10 @@ class Restore:
         for name in sorted(absent):
             self.notes.append(
                 f"The backup has no graph of `{name}`, so its aliases and privileges are left out."
+            )
+        for alias in nested_composites(saved):
+            self.notes.append(
+                f"The alias `{alias['name']}` is left out, because it nests composite databases."
             )
         for name in present.users.keys() - saved.users.keys():
             self.notes.append(
@@ -86,21 +93,27 @@ class Restore:
         if name in present.databases and not self._is_unfinished(present.databases[name], seed):
             raise Refused(_exists(present.databases[name]))
         # A GRANT on all databases applies to the copy, so it must have the DENYs of its source.
-        sources = [present] if source in present.databases else []
-        if source not in present.databases or present.databases[source].uuid != saved.uuid:
-            sources.append(self._saved)
-        denied = [
-            one for catalog in sources for one in denials(catalog, source, name, present.roles)
-        ]
+        denied, left_out = denials(self._saved, present, source, name)
         with self._changing():
             if name not in present.databases:
                 is_free = all(one.uuid != saved.uuid for one in present.databases.values())
-                self._create(name, saved, seed, denied, keeps_uuid=is_free and name == source)
+                self._create(
+                    name,
+                    saved,
+                    seed,
+                    [(one, {}) for one in denied],
+                    keeps_uuid=is_free and name == source,
+                )
             self._wait(name, seed)
             access = "ONLY" if saved.read_only else "WRITE"
             self._cluster.run(f"ALTER DATABASE $name SET ACCESS READ {access} WAIT", name=name)
         if denied:
             self.notes.append(f"`{name}` has the DENYs of `{source}`, and none of its GRANTs.")
+        if name != source and any(
+            one["denied"] and one["graph"] == "HOME" for one in present.privileges
+        ):
+            self.notes.append(f"The DENYs on the home database do not apply to `{name}`.")
+        self.notes += [f"Left out, because there is no such role: {one}" for one in left_out]
 
     def _checked_seed(self, name: str) -> Seed:
         self._progress(f"checking the file of {name}")
@@ -134,6 +147,27 @@ class Restore:
                     " give the user of the new cluster another name with RENAME USER"
                 )
         return unfinished
+
+    def _try_last_step(self, saved: Catalog, present: Catalog, unfinished: set[str]) -> None:
+        """Run the last transaction with empty databases and roll it back, so that it cannot fail hours later."""
+        self._progress("trying users, roles and privileges")
+        first: list[Command] = [
+            *(
+                ("DROP DATABASE $name", {"name": name})
+                for name in present.databases.keys() - unfinished
+            ),
+            *(
+                ("CREATE DATABASE $name", {"name": name})
+                for name in saved.standard.keys() - unfinished
+            ),
+        ]
+        with self._cluster.session() as session, session.begin_transaction() as transaction:
+            _run(
+                transaction,
+                [*first, *catalog_commands(saved, present)],
+                expected_privileges(saved, present),
+            )
+            transaction.rollback()
 
     def _check_default_is_empty(self) -> None:
         try:
@@ -192,14 +226,8 @@ class Restore:
         )
 
     def _commit(self, commands: Iterable[Command], privileges: set[str] | None = None) -> None:
-        """Run commands in one transaction. It commits only if the cluster then has exactly these ``privileges``."""
         with self._cluster.session() as session, session.begin_transaction() as transaction:
-            for statement, parameters in commands:
-                transaction.run(statement, parameters).consume()
-            if privileges is not None:
-                shown = transaction.run("SHOW PRIVILEGES AS COMMANDS YIELD command").value()
-                if different := privileges ^ set(shown):
-                    raise Refused(f"this privilege cannot be brought back: {min(different)}")
+            _run(transaction, commands, privileges)
             self._has_changed = True
             transaction.commit()
 
@@ -217,6 +245,18 @@ class Restore:
             ) from None
 
 
+def _run(
+    transaction: Transaction, commands: Iterable[Command], privileges: set[str] | None
+) -> None:
+    """Run commands. If ``privileges`` are given, raise Refused unless the cluster then has exactly these."""
+    for statement, parameters in commands:
+        transaction.run(statement, parameters).consume()
+    if privileges is not None:
+        shown = transaction.run("SHOW PRIVILEGES AS COMMANDS YIELD command").value()
+        if different := privileges ^ set(shown):
+            raise Refused(f"this privilege cannot be brought back: {min(different)}")
+
+
 def _not_new(why: str) -> Refused:
     return Refused(
         f"the cluster is not new: {why}. A restore replaces nothing."
@@ -227,7 +267,8 @@ def _not_new(why: str) -> Refused:
 def _exists(database: DatabaseNode) -> str:
     if database.seeding:
         return (
-            f"the database `{database.name}` is being filled, and no member has the graph of this backup yet. If it is"
-            f" left from an interrupted restore, wait a moment, or run DROP DATABASE `{database.name}`"
+            f"the database `{database.name}` is left from an unfinished restore or import, and no member has the"
+            " graph of this backup in it. It may come from another backup, be stopped, or still be opening."
+            f" To begin again, run DROP DATABASE `{database.name}`"
         )
     return f"the database `{database.name}` exists, and a restore replaces nothing: choose another name with --as"

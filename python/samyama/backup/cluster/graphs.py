@@ -1,0 +1,27 @@
+"""What the engine does with the graph files of a backup (``docs/format/snapshot_content.md``).
+
+All functions raise OSError for a file that is damaged or cannot be read.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from samyama import _core
+
+__all__ = ["check_checksums", "load_graph", "replay_in_place"]
+
+
+def check_checksums(path: Path) -> None:
+    """Check that a file is complete and has the right checksums, in constant memory."""
+    _core.LoadedGraph.check(path)
+
+
+def load_graph(path: Path) -> _core.LoadedGraph:
+    """Load a graph as a node would, which computes its fingerprint again."""
+    return _core.LoadedGraph.read(path)
+
+
+def replay_in_place(path: Path) -> None:
+    """Replace the snapshot and the log of a stopped database by the graph that they amount to."""
+    _core.LoadedGraph.replay(path).write(path)
