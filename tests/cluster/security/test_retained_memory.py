@@ -182,6 +182,26 @@ def test_one_old_state_of_a_large_graph_does_not_stop_other_tenants() -> None:
                     reader.commit()
 
 
+def test_overwriting_a_string_that_many_nodes_share_does_not_fill_the_node() -> None:
+    create = "UNWIND range(1, 20000) AS i CREATE (:Large {text: $text})"
+    overwrite = (
+        "UNWIND range($first, $first + 199) AS i MATCH (n) WHERE id(n) = i"
+        " SET n.text = left(toString(i) + $text, 128)"
+    )
+    with secured(1, None, limits={"memory_bytes_max": 160 << 20}) as cluster:
+        create_user(node := cluster.nodes[0], "rewriter", "publisher")
+        administer(node, "CREATE DATABASE theirs WAIT")
+        with connect(node, "rewriter") as writer:
+            with pytest.raises(BoltFailure, match="OutOfMemory"):
+                for _ in range(100):
+                    writer.run(create, {"text": "x" * 128})
+            count = writer.run("MATCH (n) RETURN count(n)").value
+            with pytest.raises(BoltFailure, match="graph may not grow"):
+                for first in range(0, count, 200):
+                    writer.run(overwrite, {"first": first, "text": "y" * 128})
+        administer(node, "UNWIND range(1, 1000) AS i CREATE (:Small)", db="theirs")
+
+
 def test_a_small_node_has_no_huge_pages(node: Node) -> None:
     assert "THP_enabled:\t1" not in Path(f"/proc/{node.pid}/status").read_text()
 

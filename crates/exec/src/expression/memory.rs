@@ -108,8 +108,8 @@ impl<'a> Memory<'a> {
     }
 
     /// See [`SharedMemory::may_overwrite`](crate::SharedMemory::may_overwrite).
-    pub(crate) fn may_overwrite(&self) -> bool {
-        self.share.as_ref().is_none_or(|share| share.may_overwrite())
+    pub(crate) fn may_overwrite(&self, graph: &Graph) -> bool {
+        self.share.as_ref().is_none_or(|share| share.may_overwrite(graph))
     }
 
     /// Takes back `bytes` of the growth that [`Memory::ensure_growth`] has counted.

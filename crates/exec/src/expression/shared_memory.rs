@@ -104,8 +104,8 @@ impl<'a> Share<'a> {
         Ok(())
     }
 
-    pub(crate) fn may_overwrite(&self) -> bool {
-        self.memory.may_overwrite()
+    pub(crate) fn may_overwrite(&self, graph: &Graph) -> bool {
+        self.memory.may_overwrite(graph)
     }
 
     pub(crate) fn shrink(&self, bytes: usize) {

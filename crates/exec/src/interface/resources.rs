@@ -204,8 +204,9 @@ pub trait SharedMemory: Send + Sync {
     /// # Errors
     /// The graph may not grow by that much.
     fn check_growth(&self, growth: Growth<'_>) -> Result<(), ExecError>;
-    /// Returns whether a large value may be overwritten although the graph may not grow. Older views may keep the old value.
-    fn may_overwrite(&self) -> bool;
+    /// Returns whether a value may be replaced by one that is not larger, although the graph may not grow. That can still take
+    /// memory, because other entities or older views may share the old value.
+    fn may_overwrite(&self, graph: &Graph) -> bool;
     /// Counts a statement that fails because `take` gave it nothing, and returns its error.
     fn refusal(&self) -> ExecError;
     /// Returns the number of statements that wait for memory. The statements count themselves.

@@ -2,7 +2,7 @@
 //!
 //! An open transaction keeps the pages that later writes have replaced. So a tenant who rewrites a small graph, and opens a
 //! transaction after each round, needs memory without a bound, although no statement holds any. Nothing is done while memory is
-//! plentiful, and a single old view of a database is allowed until the node is full.
+//! plentiful, and a single old view of a database is allowed until the node is nearly full.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -17,6 +17,8 @@ const FOLLOWED_BELOW_PERCENT: u64 = 40;
 /// They are ended while less than this part is left, if the old views of their database may take at least `KEPT_PERCENT_MIN`.
 const ENDED_BELOW_PERCENT: u64 = 10;
 const KEPT_PERCENT_MIN: u64 = 5;
+/// Below this part, that also holds for a single view. Otherwise a reader could get the overwrites of its database refused.
+const SINGLE_ENDED_BELOW_PERCENT: u64 = 5;
 
 /// For each transaction by its number, what the writes of its database had allocated when it was first seen.
 type FirstSeen = HashMap<u64, u64>;
@@ -56,7 +58,9 @@ fn largest_holders(node_context: &NodeContext, first_seen: &mut FirstSeen) -> Op
             by_database.entry(Arc::clone(&holder.database)).or_default().push(holder);
         }
     }
-    let views_allowed = u64::from(!node_context.memory.is_full());
+    let memory = &node_context.memory;
+    let views_allowed =
+        u64::from(memory.headroom() >= (memory.bytes_max / 100 * SINGLE_ENDED_BELOW_PERCENT).cast_signed());
     let estimates = node_context.databases().into_iter().filter_map(|database| {
         let (mut holders, allocated) =
             (by_database.remove(&database.name)?, database.replica.allocated_bytes());

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use samyama_exec::{ExecError, Growth, Reservation, SharedMemory};
+use samyama_graph::Graph;
 
 use super::Shares;
 use super::quota::Permit;
@@ -26,7 +27,7 @@ const COMPILE_GROWTH_BYTES_FREE: i64 = 16 << 20;
 const SNAPSHOT_MARGIN_BYTES: u64 = 32 << 20;
 /// The part of the limit by which small graphs may pass the threshold for growth.
 const SMALL_GRAPHS_PERCENT: u64 = 6;
-/// The part by which overwrites may pass it. It is smaller, so that small graphs keep some room.
+/// The part by which the overwrites of a database without a share may pass it.
 const OVERWRITES_PERCENT: u64 = 2;
 /// Shares are taken of at least this part of the limit, so that a tenant can still read and delete when the graphs are full.
 const AVAILABLE_PERCENT_MIN: u64 = 5;
@@ -239,9 +240,16 @@ impl SharedMemory for TenantMemory {
         Err(ExecError { message, ..refusal() })
     }
 
-    fn may_overwrite(&self) -> bool {
+    fn may_overwrite(&self, graph: &Graph) -> bool {
+        // The commands that repair a full node overwrite values in `system`.
+        let Some(database) = &self.tenant.database else { return true };
         let memory = &self.shares.memory;
-        memory.measure_headroom() > -(memory.bytes_max / 100 * OVERWRITES_PERCENT).cast_signed()
+        let least = match database.percent.max(1) {
+            100.. => -(memory.bytes_max / 100 * OVERWRITES_PERCENT).cast_signed(),
+            // The other databases keep half of what the share leaves them.
+            percent => (graph.size_bytes() * (100 - percent) / percent / 2).cast_signed(),
+        };
+        memory.measure_headroom() > least
     }
 
     fn refusal(&self) -> ExecError {

@@ -40,6 +40,12 @@ fn owned_bytes(effect: &Effect) -> usize {
     }
 }
 
+/// Returns whether a column stores the new value in the very bytes of the old one.
+fn is_replaced_in_place(before: &Value, after: &Value) -> bool {
+    use Value::{Boolean, Float, Integer};
+    matches!((before, after), (Integer(_), Integer(_)) | (Float(_), Float(_)) | (Boolean(_), Boolean(_)))
+}
+
 impl Context<'_> {
     /// Returns an error if the effect makes the graph grow while it may not. Values that count as growth no longer count as
     /// memory of the statement.
@@ -57,7 +63,7 @@ impl Context<'_> {
             add_to_balance(-owned_bytes(effect).cast_signed());
             return Ok(());
         };
-        // A value that takes the place of one of the same size does not make the graph grow.
+        // A value that takes the place of one of the same size does not count as growth.
         let (before, value, undo) = match *effect {
             Effect::SetNodeProperty { id, key, ref value } => {
                 let before = self.graph().node_property(id, key);
@@ -72,7 +78,7 @@ impl Context<'_> {
         let fits = !before.is_null()
             && value_bytes(value) <= value_bytes(&before)
             && index_growth <= self.graph().index_growth_bytes(&undo)
-            && (growth < LARGE_VALUE_BYTES || self.memory.may_overwrite());
+            && (is_replaced_in_place(&before, value) || self.memory.may_overwrite(self.graph()));
         if fits { Ok(()) } else { Err(refusal) }
     }
 
