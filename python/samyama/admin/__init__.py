@@ -4,7 +4,7 @@ The planner turns each such command into one call of an internal procedure. A co
 transaction of the database ``system``, whose graph has these nodes::
 
     (:Cluster {lastGroup, voters, learners})
-    (:User {id, sessionEpoch, name, password, passwordChangeRequired, suspended, home})-[:HAS_ROLE]->(:Role {id, name})
+    (:User {id, sessionEpoch, name, password, passwordChangeRequired, suspended, home})-[:HAS_ROLE]->(:Role {name})
     (:Privilege {denied, action, graph, segment, pattern, resource, part})-[:OF_ROLE]->(:Role)
     (:Database {name, uuid, group, primaries, secondaries, leader, ...})
     (:Alias {name, database})

@@ -40,7 +40,7 @@ def reconcile(context: Context, seed: str | None) -> None:
     cluster = Cluster(context)
     if cluster.last_group == 0:
         query = """
-            UNWIND keys($roles) AS name CREATE (role:Role {name: name, id: randomUUID()})
+            UNWIND keys($roles) AS name CREATE (role:Role {name: name})
             FOREACH (one IN $roles[name] | CREATE (privilege:Privilege)-[:OF_ROLE]->(role) SET privilege = one)"""
         context.run(query, roles=BUILT_IN_ROLES)
         cluster.create(DEFAULT_DATABASE, seed=seed)

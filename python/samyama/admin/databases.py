@@ -111,7 +111,10 @@ def define_database(
         _check_new_name(operation)
         if name in cluster.aliases:
             raise operation.failed("An alias has this name.", ALIAS_EXISTS)
-        seed = None if seed is None else _unused_id(operation, cluster, "seed", seed)
+        if seed is not None:
+            # With an unknown seed the database never opens, and no node is ready until it is dropped.
+            context.call("engine.demand", "server_management")
+            seed = _unused_id(operation, cluster, "seed", seed)
         if exists:
             _drop(context, cluster, name, [])
         cluster.create(name, is_composite=is_composite, seed=seed)

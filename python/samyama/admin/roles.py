@@ -22,12 +22,16 @@ _ASSIGN = """
     CREATE (user)-[:HAS_ROLE]->(role) RETURN 1"""
 _UNASSIGN = "MATCH (:User {name: $user})-[has:HAS_ROLE]->(:Role {name: $role}) DELETE has RETURN 1"
 _GRANT = """
-    MERGE (role:Role {name: $role}) ON CREATE SET role.id = randomUUID() WITH role
+    MERGE (role:Role {name: $role}) WITH role
     UNWIND $privileges AS one WITH DISTINCT role, one
     CREATE (privilege:Privilege)-[:OF_ROLE]->(role) SET privilege = one RETURN 1"""
 _REVOKE = """
     MATCH (privilege)-[:OF_ROLE]->(:Role {name: $role}) WHERE properties(privilege) IN $privileges
     DETACH DELETE privilege RETURN 1"""
+#: A restore needs the former names, to give the DENYs of an old backup to the right roles.
+_RENAME = """
+    MATCH (role:Role {name: $name})
+    SET role.name = $to, role.formerNames = [one IN coalesce(role.formerNames, []) WHERE one <> $name] + $name"""
 _DROP = "MATCH (role:Role {name: $role}) OPTIONAL MATCH (own)-[:OF_ROLE]->(role) DETACH DELETE own, role"
 
 
@@ -94,7 +98,7 @@ def rename_role(context: Context, *, name: str, to: str, if_exists: bool) -> int
         raise operation.failed(f"The role '{name}' does not exist.", NO_SUCH_ROLE)
     if exists and _exists(context, to):
         raise operation.failed(f"Role '{to}' already exists.", ROLE_EXISTS)
-    context.run("MATCH (role:Role {name: $name}) SET role.name = $to", name=name, to=to)
+    context.run(_RENAME, name=name, to=to)
     return exists
 
 

@@ -193,12 +193,10 @@ def test_overwriting_a_string_that_many_nodes_share_does_not_fill_the_node() -> 
         administer(node, "CREATE DATABASE theirs WAIT")
         with connect(node, "rewriter") as writer:
             with pytest.raises(BoltFailure, match="OutOfMemory"):
-                for _ in range(100):
-                    writer.run(create, {"text": "x" * 128})
-            count = writer.run("MATCH (n) RETURN count(n)").value
+                [writer.run(create, {"text": "x" * 128}) for _ in range(100)]
+            firsts = range(0, writer.run("MATCH (n) RETURN count(n)").value, 200)
             with pytest.raises(BoltFailure, match="graph may not grow"):
-                for first in range(0, count, 200):
-                    writer.run(overwrite, {"first": first, "text": "y" * 128})
+                [writer.run(overwrite, {"first": one, "text": "y" * 128}) for one in firsts]
         administer(node, "UNWIND range(1, 1000) AS i CREATE (:Small)", db="theirs")
 
 

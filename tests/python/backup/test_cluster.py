@@ -192,6 +192,8 @@ def test_a_restore_goes_on_after_an_interruption_and_replaces_nothing(
             with pytest.raises(BoltFailure, match="ReadOnly"):
                 ask(node, "CREATE ()", "films")
             assert [row[0] for row in ask(node, "SHOW USERS")] == ["neo4j"]
+            with_access = "SHOW PRIVILEGES YIELD action, role WHERE action = 'access' RETURN role"
+            assert ask(node, with_access) == [["admin"]], "a token could read what is denied later"
         Restore(saved, remote(cluster), print).whole_cluster()
         assert [ask(node, query) for query in LISTS] == backup.lists
 
@@ -275,6 +277,9 @@ def test_a_download_ends_when_its_user_loses_the_privilege(
     administer(node, "CREATE ROLE saver", "GRANT BACKUP ON DBMS TO saver")
     create_user(node, "sam", "saver")
     monkeypatch.setenv(_credentials.USER_VARIABLE, "sam")
+    administer(node, "GRANT CREATE DATABASE ON DBMS TO saver")
+    with pytest.raises(BoltFailure, match="Forbidden"):
+        ask(node, f"CREATE DATABASE never OPTIONS {{seed: '{'0' * 32}'}}", user="sam")
     assert create_backup(remote(source), tmp_path / "b", ["films"], print).graphs["films"].nodes > 0
     with open_copy(keeper.http, "large", listed.group, 120) as copy:
         assert copy is not None

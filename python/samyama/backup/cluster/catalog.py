@@ -22,8 +22,8 @@ class Catalog:
     databases: dict[str, DatabaseNode]
     aliases: list[dict[str, Any]]
     users: dict[str, dict[str, Any]]
-    #: The id of each role, by its name. Roles of earlier versions have none.
-    roles: dict[str, str | None]
+    #: The former names of each role, by its present name.
+    roles: dict[str, list[str]]
     privileges: list[dict[str, Any]]
 
     @classmethod
@@ -35,7 +35,7 @@ class Catalog:
             {one.name: one for one in sorted(databases, key=lambda one: one.name)},
             nodes("Alias"),
             {user["name"]: user for user in nodes("User")},
-            {role["name"]: role.get("id") for role in nodes("Role")},
+            {role["name"]: role.get("formerNames", []) for role in nodes("Role")},
             nodes("Privilege"),
         )
 

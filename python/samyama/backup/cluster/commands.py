@@ -18,6 +18,7 @@ from samyama.backup.cluster.catalog import Catalog
 
 __all__ = [
     "Command",
+    "access_revocations",
     "catalog_commands",
     "denials",
     "expected_privileges",
@@ -49,12 +50,33 @@ def _grants(held: set[tuple[str, str]]) -> list[str]:
     return [f"{command} TO {quoted_name(role)}" for command, role in sorted(held)]
 
 
+def _built_in() -> list[dict[str, Any]]:
+    return [one | {"roles": [role]} for role, own in BUILT_IN_ROLES.items() for one in own]
+
+
+def _built_in_access() -> set[tuple[str, str]]:
+    """Return the privileges with which others than administrators get into the databases of a new cluster."""
+    return _held(
+        one for one in _built_in() if one["action"] == "access" and one["roles"] != ["admin"]
+    )
+
+
 def has_built_in_roles(catalog: Catalog) -> bool:
-    """Return whether the roles and their privileges are those of a new cluster."""
-    built_in = {
-        (privilege_command(one), role) for role, own in BUILT_IN_ROLES.items() for one in own
-    }
-    return catalog.roles.keys() == BUILT_IN_ROLES.keys() and _held(catalog.privileges) == built_in
+    """Return whether the roles are those of a new cluster, before or after :func:`access_revocations`."""
+    is_unchanged = _held(catalog.privileges) | _built_in_access() == _held(_built_in())
+    return is_unchanged and catalog.roles.keys() == BUILT_IN_ROLES.keys()
+
+
+def access_revocations() -> list[Command]:
+    """Return the commands that keep all but administrators out of a new cluster, until it has the DENYs of the backup.
+
+    A client with an OIDC token needs no user, so it can have a built-in role from the start.
+    """
+    return _revocations(_built_in_access())
+
+
+def _revocations(held: set[tuple[str, str]]) -> list[Command]:
+    return [(f"REVOKE {command} FROM {quoted_name(role)}", {}) for command, role in sorted(held)]
 
 
 def denials(
@@ -62,7 +84,7 @@ def denials(
 ) -> tuple[list[str], list[str]]:
     """Return the statements that deny on ``copy`` what is denied on ``source``, today or in the backup.
 
-    A DENY of the backup goes to the role that has its name today, and to its role after a RENAME. The second list has
+    A DENY of the backup goes to every role that has its name, or had it before a RENAME. The second list has
     the statements for which there is no such role.
     """
     applied, left_out = set(), set()
@@ -73,11 +95,10 @@ def denials(
             if one["denied"] and one["graph"] == source
         ]
         for command, role in _held(denied):
-            id = catalog.roles[role]
             names = [
                 name
-                for name, other in present.roles.items()
-                if name == role or (id and id == other)
+                for name, former in present.roles.items()
+                if name == role or (catalog is saved and role in former)
             ]
             applied |= {(command, name) for name in names}
             if not names:
@@ -129,8 +150,7 @@ def catalog_commands(saved: Catalog, present: Catalog) -> Iterator[Command]:
     # A DENY to a role of the first user is only safe once the other administrators have their privileges.
     for grant in sorted(_grants(wanted - held), key=lambda grant: grant.startswith("DENY")):
         yield grant, {}
-    for command, role in sorted(held - wanted):
-        yield f"REVOKE {command} FROM {quoted_name(role)}", {}
+    yield from _revocations(held - wanted)
     for name in present.users.keys() & saved.users.keys():
         for role in set(present.users[name]["roles"]) - set(saved.users[name]["roles"]):
             yield "REVOKE ROLE $role FROM $user", {"role": role, "user": name}

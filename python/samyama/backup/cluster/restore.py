@@ -14,6 +14,7 @@ from samyama.admin.cluster import DatabaseNode
 from samyama.backup.cluster.catalog import Catalog
 from samyama.backup.cluster.commands import (
     Command,
+    access_revocations,
     catalog_commands,
     denials,
     expected_privileges,
@@ -59,6 +60,7 @@ class Restore:
         with self._changing():
             if DEFAULT_DATABASE in present.databases.keys() - unfinished:
                 self._drop_default()
+            self._commit(access_revocations())
             for name, seed in seeds.items():
                 if name not in unfinished:
                     self._create(name, saved.databases[name], seed, keeps_uuid=True)
@@ -77,7 +79,7 @@ class Restore:
             )
         for name in present.users.keys() - saved.users.keys():
             self.notes.append(
-                f"The backup has no user `{name}`. The user of the new cluster stays as it is."
+                f"The backup has no user `{name}`. The user of the new cluster stays, with its roles."
             )
 
     def database(self, source: str, name: str) -> None:
@@ -269,6 +271,6 @@ def _exists(database: DatabaseNode) -> str:
         return (
             f"the database `{database.name}` is left from an unfinished restore or import, and no member has the"
             " graph of this backup in it. It may come from another backup, be stopped, or still be opening."
-            f" To begin again, run DROP DATABASE `{database.name}`"
+            f" If no other restore is running, run DROP DATABASE `{database.name}`"
         )
     return f"the database `{database.name}` exists, and a restore replaces nothing: choose another name with --as"
