@@ -50,6 +50,10 @@ class DatabaseNode(msgspec.Struct, rename="camel"):
     initial_bolt: list[str] = []
     initial_http: list[str] = []
 
+    def demand(self) -> Demand:
+        placement = Placement(self.primaries, self.secondaries, self.leader)
+        return Demand(self.primaries_count, self.secondaries_count, placement)
+
 
 # This is made while the module is imported. If two threads decode a type for the first time at once, msgspec crashes.
 _DECODER = msgspec.json.Decoder(DatabaseNode)
@@ -109,14 +113,7 @@ class Cluster:
 
     def _place(self) -> None:
         by_age = sorted((one.group, one) for one in self.databases.values() if one.group)
-        demands = [
-            Demand(
-                one.primaries_count,
-                one.secondaries_count,
-                Placement(one.primaries, one.secondaries, one.leader),
-            )
-            for _, one in by_age
-        ]
+        demands = [one.demand() for _, one in by_age]
         votes = {id: member["voter"] for id, member in self.members.items()}
         placed = place(demands, votes, set(self.voters) - self._placed_voters)
         for (_, one), new in zip(by_age, placed, strict=True):

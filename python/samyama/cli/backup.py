@@ -108,6 +108,12 @@ def create(
     with _reporting_errors("backup"), status_line("asking for the members") as progress:
         written = create_backup(cluster, target, databases, progress)
     _list(written, "written")
+    for name, database in written.catalog().databases.items():
+        if database.seeding:
+            echo(
+                f"Warning: an import or a restore of `{name}` has not ended, so the cluster may lack something.",
+                err=True,
+            )
 
 
 @backup.command()

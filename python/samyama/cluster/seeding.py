@@ -54,8 +54,9 @@ class Seeder:
         self._receiver = next(member for member in self.members if member.is_voter)
         send_seed(self._receiver.http, [], 0, self._timeout_s)
 
-    def send(self, seed: Seed, progress: Callable[[str], None]) -> str:
-        """Send a seed, and return its id for CREATE DATABASE."""
+    def send(self, seed: Seed, progress: Callable[[str], None], to: int | None = None) -> str:
+        """Send a seed, if possible to the member with the id ``to``, and return its id for CREATE DATABASE."""
+        self._receiver = next((one for one in self.members if one.id == to), self._receiver)
 
         def pieces() -> Iterator[bytes]:
             sent = 0
@@ -70,6 +71,10 @@ class Seeder:
         """Return whether any member has a database with this content."""
         statuses = (fetch_status(member.http, STATUS_TIMEOUT_S) for member in self.members)
         return any(status.about(name).fingerprint == fingerprint for status in statuses)
+
+    def full_members(self) -> list[int]:
+        """Return the ids of the members whose memory is so full that no graph may grow."""
+        return [one.id for one in map(_status, self.members) if one and one.memory_is_full]
 
     def wait_for_copies(self, name: str, fingerprint: str, progress: Callable[[str], None]) -> None:
         """Wait until every member that should keep a new database has it. Raises: Unfinished, TimeoutError."""

@@ -186,11 +186,11 @@ def test_a_restore_goes_on_after_an_interruption_and_replaces_nothing(
             with pytest.raises(Refused, match="the cluster is not new"):
                 Restore(saved, remote(cluster), print).whole_cluster()
             ask(node, undo)
-        for step in ("neo4j: ", "users"):
+        for step in ("films: ", "users"):
             with pytest.raises(Unfinished, match="The same command goes on"):
                 Restore(saved, remote(cluster), interrupt_at(step)).whole_cluster()
             with pytest.raises(BoltFailure, match="ReadOnly"):
-                ask(node, "CREATE ()", "films")
+                ask(node, "CREATE ()", "neo4j")
             assert [row[0] for row in ask(node, "SHOW USERS")] == ["neo4j"]
             with_access = "SHOW PRIVILEGES YIELD action, role WHERE action = 'access' RETURN role"
             assert ask(node, with_access) == [["admin"]], "a token could read what is denied later"
@@ -223,6 +223,18 @@ def test_a_database_is_restored_beside_the_present_one_and_hides_what_that_hides
     ask(node, "RENAME ROLE TO TO renamed")
     Restore(BackupDirectory(backup.path), remote(source), print).database("films", "films")
     assert ask(node, query, "films", "ada") == [[["Film"], "Alien"]]
+
+
+def test_a_graph_is_sent_to_the_member_that_will_keep_it(
+    source: Cluster, backup: SimpleNamespace
+) -> None:
+    for name in ("first", "second"):
+        said: list[str] = []
+        Restore(BackupDirectory(backup.path), remote(source), said.append).database(
+            "old.books", name
+        )
+        [[keeper]] = [one.primaries for one in source.node(1).status().listed if one.name == name]
+        assert f"{name}: 100% sent to {source.node(keeper).http}" in said
 
 
 def test_a_stopped_database_has_the_writes_that_one_member_missed(

@@ -11,6 +11,7 @@ from contextlib import contextmanager
 
 from samyama._session import Transaction
 from samyama.admin.cluster import DatabaseNode
+from samyama.admin.placement import place
 from samyama.backup.cluster.catalog import Catalog
 from samyama.backup.cluster.commands import (
     Command,
@@ -61,7 +62,8 @@ class Restore:
             if DEFAULT_DATABASE in present.databases.keys() - unfinished:
                 self._drop_default()
             self._commit(access_revocations())
-            for name, seed in seeds.items():
+            # The cluster spreads databases by their number, so the large ones only avoid each other if they come first.
+            for name, seed in sorted(seeds.items(), key=lambda item: -item[1].size_bytes):
                 if name not in unfinished:
                     self._create(name, saved.databases[name], seed, keeps_uuid=True)
                 self._wait(name, seed)
@@ -69,6 +71,7 @@ class Restore:
             present = self._present()
             self._check_new(saved, present, seeds)
             self._commit(catalog_commands(saved, present), expected_privileges(saved, present))
+        self._note_full_members()
         for name in sorted(absent):
             self.notes.append(
                 f"The backup has no graph of `{name}`, so its aliases and privileges are left out."
@@ -85,11 +88,8 @@ class Restore:
     def database(self, source: str, name: str) -> None:
         """Create the database ``name`` with the graph that ``source`` has in the backup."""
         check_database_name(name)
-        seed, saved, present = (
-            self._checked_seed(source),
-            self._saved.databases[source],
-            self._present(),
-        )
+        seed, saved = self._checked_seed(source), self._saved.databases[source]
+        present = self._present()
         if any(alias["name"] == name for alias in present.aliases):
             raise Refused(f"an alias has the name `{name}`: choose another one with --as")
         if name in present.databases and not self._is_unfinished(present.databases[name], seed):
@@ -99,21 +99,15 @@ class Restore:
         with self._changing():
             if name not in present.databases:
                 is_free = all(one.uuid != saved.uuid for one in present.databases.values())
-                self._create(
-                    name,
-                    saved,
-                    seed,
-                    [(one, {}) for one in denied],
-                    keeps_uuid=is_free and name == source,
-                )
+                self._create(name, saved, seed, denied, keeps_uuid=is_free and name == source)
             self._wait(name, seed)
             access = "ONLY" if saved.read_only else "WRITE"
             self._cluster.run(f"ALTER DATABASE $name SET ACCESS READ {access} WAIT", name=name)
+        self._note_full_members()
         if denied:
             self.notes.append(f"`{name}` has the DENYs of `{source}`, and none of its GRANTs.")
-        if name != source and any(
-            one["denied"] and one["graph"] == "HOME" for one in present.privileges
-        ):
+        denies_home = any(one["denied"] and one["graph"] == "HOME" for one in present.privileges)
+        if denies_home and name != source:
             self.notes.append(f"The DENYs on the home database do not apply to `{name}`.")
         self.notes += [f"Left out, because there is no such role: {one}" for one in left_out]
 
@@ -153,22 +147,12 @@ class Restore:
     def _try_last_step(self, saved: Catalog, present: Catalog, unfinished: set[str]) -> None:
         """Run the last transaction with empty databases and roll it back, so that it cannot fail hours later."""
         self._progress("trying users, roles and privileges")
-        first: list[Command] = [
-            *(
-                ("DROP DATABASE $name", {"name": name})
-                for name in present.databases.keys() - unfinished
-            ),
-            *(
-                ("CREATE DATABASE $name", {"name": name})
-                for name in saved.standard.keys() - unfinished
-            ),
-        ]
+        dropped, created = present.databases.keys() - unfinished, saved.standard.keys() - unfinished
+        commands: list[Command] = [("DROP DATABASE $name", {"name": name}) for name in dropped]
+        commands += [("CREATE DATABASE $name", {"name": name}) for name in created]
+        commands += catalog_commands(saved, present)
         with self._cluster.session() as session, session.begin_transaction() as transaction:
-            _run(
-                transaction,
-                [*first, *catalog_commands(saved, present)],
-                expected_privileges(saved, present),
-            )
+            _run(transaction, commands, expected_privileges(saved, present))
             transaction.rollback()
 
     def _check_default_is_empty(self) -> None:
@@ -195,31 +179,49 @@ class Restore:
         name: str,
         saved: DatabaseNode,
         seed: Seed,
-        denied: Iterable[Command] = (),
+        denied: Iterable[str] = (),
         *,
         keeps_uuid: bool,
     ) -> None:
-        id = self._seeder.send(seed, lambda text: self._progress(f"{name}: {text}"))
-        options = "seed: $seed, uuid: $uuid" if keeps_uuid else "seed: $seed"
-        statement = f"CREATE DATABASE $name {self._topology(name, saved)} OPTIONS {{{options}}}"
-        self._commit([(statement, {"name": name, "seed": id, "uuid": saved.uuid}), *denied])
-
-    def _topology(self, name: str, saved: DatabaseNode) -> str:
-        """Return the clause for the saved topology, as far as this cluster has the members for it."""
-        if saved.primaries_count is None:
-            return ""
-        members, wanted = (
-            self._seeder.members,
-            (saved.primaries_count, saved.secondaries_count or 0),
-        )
-        primaries = min(wanted[0], sum(member.is_voter for member in members))
-        secondaries = min(wanted[1], len(members) - primaries)
-        clause = f"TOPOLOGY {primaries} PRIMARIES {secondaries} SECONDARIES"
-        if (primaries, secondaries) != wanted:
+        new, clause = self._fitted(name, saved), ""
+        if new.primaries_count is not None:
+            clause = f"TOPOLOGY {new.primaries_count} PRIMARIES {new.secondaries_count} SECONDARIES"
+        if (new.primaries_count, new.secondaries_count) != (
+            saved.primaries_count,
+            saved.secondaries_count,
+        ):
             self.notes.append(
                 f"`{name}` has {clause}, because this cluster is too small for its own."
             )
-        return clause
+        id = self._seeder.send(
+            seed, lambda text: self._progress(f"{name}: {text}"), self._keeper(new)
+        )
+        options = "seed: $seed, uuid: $uuid" if keeps_uuid else "seed: $seed"
+        statement = f"CREATE DATABASE $name {clause} OPTIONS {{{options}}}"
+        parameters = {"name": name, "seed": id, "uuid": saved.uuid}
+        self._commit([(statement, parameters), *((one, {}) for one in denied)])
+
+    def _fitted(self, name: str, saved: DatabaseNode) -> DatabaseNode:
+        """Return a new database with the saved topology, as far as this cluster has the members for it."""
+        if saved.primaries_count is None:
+            return DatabaseNode(name)
+        members = self._seeder.members
+        primaries = min(saved.primaries_count, sum(member.is_voter for member in members))
+        secondaries = min(saved.secondaries_count or 0, len(members) - primaries)
+        return DatabaseNode(name, primaries_count=primaries, secondaries_count=secondaries)
+
+    def _keeper(self, new: DatabaseNode) -> int | None:
+        """Return a member on which the cluster will place a new database, so that no other one needs room for it."""
+        by_age = sorted(self._present().standard.values(), key=lambda one: one.group or 0)
+        votes = {member.id: member.is_voter for member in self._seeder.members}
+        placed = place([one.demand() for one in (*by_age, new)], votes, set())[-1]
+        return next(iter(placed.primaries), None)
+
+    def _note_full_members(self) -> None:
+        self.notes += [
+            f"The memory of node {id} is full, so its databases refuse writes. Raise limits.memory_bytes_max."
+            for id in self._seeder.full_members()
+        ]
 
     def _wait(self, name: str, seed: Seed) -> None:
         self._has_changed = True
