@@ -51,7 +51,7 @@ def _grants(held: set[tuple[str, str]]) -> list[str]:
 
 
 def _built_in() -> list[dict[str, Any]]:
-    return [one | {"roles": [role]} for role, own in BUILT_IN_ROLES.items() for one in own]
+    return [{**one, "roles": [role]} for role, own in BUILT_IN_ROLES.items() for one in own]
 
 
 def _built_in_access() -> set[tuple[str, str]]:

@@ -78,7 +78,7 @@ impl Context<'_> {
         let fits = !before.is_null()
             && value_bytes(value) <= value_bytes(&before)
             && index_growth <= self.graph().index_growth_bytes(&undo)
-            && (is_replaced_in_place(&before, value) || self.memory.may_overwrite(self.graph()));
+            && (index_growth == 0 && is_replaced_in_place(&before, value) || self.memory.may_overwrite(self.graph()));
         if fits { Ok(()) } else { Err(refusal) }
     }
 
