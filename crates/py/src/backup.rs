@@ -36,7 +36,7 @@ impl LoadedGraph {
     #[staticmethod]
     fn replay(py: Python<'_>, path: PathBuf) -> PyResult<Self> {
         let replay = || -> io::Result<View> {
-            let mut machine = Machine::new(ReplicaState::new(), false).unpublished();
+            let mut machine = Machine::new(ReplicaState::new(), false);
             samyama_raft::replicas::replay(&mut BufReader::new(File::open(path)?), &mut machine)?;
             Ok(machine.view().clone())
         };

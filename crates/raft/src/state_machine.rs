@@ -53,6 +53,10 @@ pub trait StateMachine: Send + 'static {
     /// last entry.
     fn apply(&mut self, entries: Vec<CommittedEntry>) -> Vec<Applied>;
 
+    /// Says whether the state is being rebuilt from the disk. Nobody reads it meanwhile, so it can be changed in place, and has to
+    /// be published only afterwards.
+    fn set_recovering(&mut self, _is_recovering: bool) {}
+
     /// Returns whether applying these entries, and freeing what they replace, takes no more than a few milliseconds, however
     /// large the state is. Only then does it run on the thread that sends the heartbeats of all groups.
     fn is_quick(&self, _entries: &[CommittedEntry]) -> bool {

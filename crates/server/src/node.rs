@@ -112,6 +112,7 @@ impl Node {
         if !config.listen.bolt.is_empty() {
             memory.limit_huge_pages();
         }
+        let _purging = memory.purge_while_starting();
         let encryption = Encryption::new(&config.tls).map_err(io::Error::other)?;
         let seed = seeds::in_directory(&config.node.data_directory, &memory)?;
         let starting = Starting::new(memory, Arc::clone(&lifecycle));

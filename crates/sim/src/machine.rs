@@ -24,6 +24,8 @@ pub struct Observed {
     /// If set, one in this many entries is lost before it is applied. This is a planted defect that the
     /// checks must find.
     loses: Option<u64>,
+    /// Nothing is published while this is true.
+    is_recovering: bool,
 }
 
 impl Observed {
@@ -35,11 +37,14 @@ impl Observed {
         loses: Option<u64>,
     ) -> Self {
         oracle.see(&Event::Installed { node: life.node, last: None });
-        Observed { inner, replica, life, oracle, loses }
+        Observed { inner, replica, life, oracle, loses, is_recovering: false }
     }
 
     /// Reports the current state.
     fn state(&self) {
+        if self.is_recovering {
+            return;
+        }
         let published = self.replica.published();
         let (fingerprint, number) = (published.view.fingerprint(), published.view.transaction_number());
         let (node, index) = (self.life.node, published.index);
@@ -98,6 +103,12 @@ impl StateMachine for Observed {
         }
         self.life.world.count_many("entries applied", outcomes.len() as u64);
         outcomes
+    }
+
+    fn set_recovering(&mut self, is_recovering: bool) {
+        self.inner.set_recovering(is_recovering);
+        self.is_recovering = is_recovering;
+        self.state();
     }
 
     /// Some small batches go to another thread too, because the simulation has few large ones.

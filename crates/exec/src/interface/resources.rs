@@ -205,7 +205,7 @@ pub trait SharedMemory: Send + Sync {
     /// The graph may not grow by that much.
     fn check_growth(&self, growth: Growth<'_>) -> Result<(), ExecError>;
     /// Returns whether a value may be replaced by one that is not larger, although the graph may not grow. That can still take
-    /// memory, because other entities or older views may share the old value.
+    /// memory, because other entities or older views may share the old value, and pages of indexes split.
     fn may_overwrite(&self, graph: &Graph) -> bool;
     /// Counts a statement that fails because `take` gave it nothing, and returns its error.
     fn refusal(&self) -> ExecError;

@@ -48,7 +48,7 @@ const PANICKED_RETRY: Duration = Duration::from_secs(60);
 pub(crate) struct SharedMachine(Arc<Mutex<Option<Box<dyn StateMachine>>>>);
 
 impl SharedMachine {
-    fn with<R>(&self, work: impl FnOnce(&mut dyn StateMachine) -> R) -> io::Result<R> {
+    pub(crate) fn with<R>(&self, work: impl FnOnce(&mut dyn StateMachine) -> R) -> io::Result<R> {
         let mut machine = self.0.lock();
         Ok(work(&mut **machine.as_mut().ok_or_else(|| io::Error::other("the database was closed"))?))
     }

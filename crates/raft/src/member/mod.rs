@@ -109,7 +109,7 @@ impl<T: Runtime> Member<T> {
         log: Log,
         config: NodeConfig,
         group: GroupId,
-        machine: Box<dyn StateMachine>,
+        mut machine: Box<dyn StateMachine>,
         environment: MemberEnvironment,
     ) -> io::Result<Self> {
         let cluster = environment.cluster_membership.identity().cluster;
@@ -119,6 +119,7 @@ impl<T: Runtime> Member<T> {
         };
         let starting = Arc::clone(&environment.starting);
         starting.begin(StartStep::ReadsSnapshot, snapshots.as_ref().map_or(0, SnapshotStore::newest_bytes));
+        machine.set_recovering(true);
         let machine = first_state::<T>(machine, snapshots.as_ref(), &log, &config, group).await?;
         let mut settings = crate::consensus::config::build(&config).map_err(io::Error::other)?;
         // The watcher allows elections when the log has passed the tombstone.
@@ -171,6 +172,8 @@ impl<T: Runtime> Member<T> {
         let raft = openraft::Raft::new(config.node_id, Arc::new(settings), network, store, machine)
             .await
             .map_err(io::Error::other)?;
+        // openraft has now applied all entries that the log knows to be committed.
+        shared_machine.with(|machine| machine.set_recovering(false))?;
         // Before openraft's core has answered, its metrics are empty. Afterwards they show what is in the
         // log, including the members.
         raft.with_raft_state(|_| ()).await.map_err(io::Error::other)?;

@@ -98,7 +98,7 @@ impl StoppedCopy {
     }
 }
 
-/// Brings an empty state machine to the state at the end of a [`StoppedCopy`].
+/// Brings an empty state machine to the state at the end of a [`StoppedCopy`], and leaves it recovering.
 ///
 /// # Errors
 /// When the stream is damaged or cut short.
@@ -110,6 +110,7 @@ pub fn replay(input: &mut dyn Read, machine: &mut dyn StateMachine) -> io::Resul
     };
     let entries = (0..count).map(|_| read_block(input, "an entry", BLOCK_BYTES_MAX));
     let entries: Vec<LogEntry> = entries.collect::<io::Result<_>>()?;
+    machine.set_recovering(true);
     if has_snapshot {
         let (_, head) = read_head(input)?;
         machine.install(machine.decode_snapshot()(input)?, head.last.map(|id| id.index));

@@ -48,8 +48,9 @@ pub struct Machine {
     /// Set while [`ReplicaState`] is being changed. A panic in that time cannot be undone.
     is_publishing: bool,
     is_seeded: bool,
-    /// Whether the state is only read with [`Machine::view`], so that no vector index is built for it.
-    is_unpublished: bool,
+    /// See [`StateMachine::set_recovering`]. A published view would make each batch copy the pages that it changes, which can double
+    /// the memory of a graph.
+    is_recovering: bool,
     /// None unless this is the database `system`.
     catalog: Option<Arc<SharedCatalog>>,
 }
@@ -76,7 +77,7 @@ impl Machine {
             verify,
             is_publishing: false,
             is_seeded: false,
-            is_unpublished: false,
+            is_recovering: false,
             catalog: None,
         }
     }
@@ -95,12 +96,6 @@ impl Machine {
             self.publish();
         }
         self
-    }
-
-    /// Makes this a state machine that only computes a graph, outside of any node.
-    #[must_use]
-    pub fn unpublished(self) -> Self {
-        Self { is_unpublished: true, ..self }
     }
 
     /// Returns the graph after the last entry that was applied.
@@ -124,9 +119,6 @@ impl Machine {
 
     /// Makes the state and the new keys visible to the rest of the node.
     fn publish(&mut self) {
-        if self.is_unpublished {
-            return self.keyed.clear();
-        }
         self.is_publishing = true;
         if !self.keyed.is_empty() {
             let mut keys = self.replica.keys.lock();
@@ -134,9 +126,11 @@ impl Machine {
                 keys.note(keyed, index, number);
             }
         }
-        let SnapshotState { view, applied, outcomes, .. } = &self.state;
-        self.catalog.iter().for_each(|catalog| catalog.update(view));
-        self.replica.publish(view.clone(), applied.unwrap_or(0), outcomes);
+        if !self.is_recovering {
+            let SnapshotState { view, applied, outcomes, .. } = &self.state;
+            self.catalog.iter().for_each(|catalog| catalog.update(view));
+            self.replica.publish(view.clone(), applied.unwrap_or(0), outcomes);
+        }
         self.is_publishing = false;
     }
 
@@ -383,7 +377,9 @@ impl ApplyWork {
 
 impl StateMachine for Machine {
     fn apply(&mut self, entries: Vec<CommittedEntry>) -> Vec<Applied> {
-        let mut work = ApplyWork::View(self.state.view.clone());
+        let view =
+            if self.is_recovering { std::mem::take(&mut self.state.view) } else { self.state.view.clone() };
+        let mut work = ApplyWork::View(view);
         let mut results = Vec::with_capacity(entries.len());
         let mut fingerprints = Vec::with_capacity(entries.len());
         for entry in &entries {
@@ -405,6 +401,11 @@ impl StateMachine for Machine {
         results
     }
 
+    fn set_recovering(&mut self, is_recovering: bool) {
+        self.is_recovering = is_recovering;
+        self.publish();
+    }
+
     fn is_quick(&self, entries: &[CommittedEntry]) -> bool {
         // Any entry may discard the parts of a large one, and the catalog is derived from a whole graph.
         (self.catalog.is_none() || entries.iter().all(|entry| entry.payload.is_empty()))
@@ -417,7 +418,7 @@ impl StateMachine for Machine {
     }
 
     fn keep_state(&self) -> Option<Box<dyn Send>> {
-        Some(Box::new(self.state.view.clone()))
+        (!self.is_recovering).then(|| Box::new(self.state.view.clone()) as _)
     }
 
     fn fingerprints(&self) -> Option<Fingerprints> {

@@ -10,7 +10,7 @@
 pub mod meter;
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, Weak, mpsc};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -37,10 +37,11 @@ const RETURN_EVERY: u64 = 12;
 /// Above this share of the limit, freed memory is returned before a measurement, but at most once in `PURGE_INTERVAL`.
 const PURGE_PERCENT: u64 = 70;
 const PURGE_INTERVAL: Duration = Duration::from_millis(10);
+/// The same while a small node starts.
+const START_PURGE_INTERVAL: Duration = Duration::from_millis(1);
 
-/// A server with a lower limit than this uses no huge pages.
-#[cfg(target_os = "linux")]
-const HUGE_PAGES_BYTES_MIN: u64 = 4 << 30;
+/// A node with a lower limit than this gives up some speed to waste less memory.
+const LARGE_NODE_BYTES_MIN: u64 = 4 << 30;
 
 /// The figures from which the memory manager decides.
 #[derive(Clone, Copy, Debug, Default)]
@@ -140,11 +141,27 @@ impl MemoryManager {
     /// the memory that its statement is charged for, so a few dozen statements fill a small node.
     pub fn limit_huge_pages(&self) {
         #[cfg(target_os = "linux")]
-        if self.bytes_max < HUGE_PAGES_BYTES_MIN
+        if self.bytes_max < LARGE_NODE_BYTES_MIN
             && let Err(error) = rustix::thread::disable_transparent_huge_pages(true)
         {
             tracing::warn!(%error, "huge pages stay on, so many statements at once can pass the limit of memory");
         }
+    }
+
+    /// Returns freed memory to the system at once on a small node, until the result is dropped. A start frees large buffers. If the
+    /// allocator made new pages of those, their unused parts would count as used for ever, which took 40 MB after a start.
+    pub fn purge_while_starting(&self) -> mpsc::Sender<()> {
+        let (guard, dropped) = mpsc::channel();
+        let purge = move || {
+            while dropped.recv_timeout(START_PURGE_INTERVAL) == Err(mpsc::RecvTimeoutError::Timeout) {
+                samyama_base::allocator::purge();
+            }
+        };
+        if self.bytes_max < LARGE_NODE_BYTES_MIN {
+            // Without the thread, the start only needs more memory.
+            drop(samyama_base::panics::spawn_thread("samyama-purge", purge));
+        }
+        guard
     }
 
     /// Measures, and then looks at the figures or changes them.

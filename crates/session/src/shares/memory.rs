@@ -247,7 +247,9 @@ impl SharedMemory for TenantMemory {
         let least = match database.percent.max(1) {
             100.. => -(memory.bytes_max / 100 * OVERWRITES_PERCENT).cast_signed(),
             // The other databases keep half of what the share leaves them.
-            percent => (graph.size_bytes() * (100 - percent) / percent / 2).cast_signed(),
+            percent => {
+                ((graph.size_bytes() + graph.index_bytes()) * (100 - percent) / percent / 2).cast_signed()
+            }
         };
         memory.measure_headroom() > least
     }

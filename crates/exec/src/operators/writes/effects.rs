@@ -40,12 +40,6 @@ fn owned_bytes(effect: &Effect) -> usize {
     }
 }
 
-/// Returns whether a column stores the new value in the very bytes of the old one.
-fn is_replaced_in_place(before: &Value, after: &Value) -> bool {
-    use Value::{Boolean, Float, Integer};
-    matches!((before, after), (Integer(_), Integer(_)) | (Float(_), Float(_)) | (Boolean(_), Boolean(_)))
-}
-
 impl Context<'_> {
     /// Returns an error if the effect makes the graph grow while it may not. Values that count as growth no longer count as
     /// memory of the statement.
@@ -78,7 +72,7 @@ impl Context<'_> {
         let fits = !before.is_null()
             && value_bytes(value) <= value_bytes(&before)
             && index_growth <= self.graph().index_growth_bytes(&undo)
-            && (index_growth == 0 && is_replaced_in_place(&before, value) || self.memory.may_overwrite(self.graph()));
+            && self.memory.may_overwrite(self.graph());
         if fits { Ok(()) } else { Err(refusal) }
     }
 
