@@ -200,6 +200,19 @@ def test_overwriting_a_string_that_many_nodes_share_does_not_fill_the_node() -> 
         administer(node, "UNWIND range(1, 1000) AS i CREATE (:Small)", db="theirs")
 
 
+def test_the_leader_needs_as_much_for_a_repeated_value_as_a_follower() -> None:
+    statement = "UNWIND range(1, 100) AS i CREATE (:Copy {value: $value})"
+    with secured(1, None, limits={"memory_bytes_max": 160 << 20}) as cluster:
+        node = cluster.nodes[0]
+        for number, value in enumerate(["x" * 20_000, ["x"] * 400]):
+            administer(node, f"CREATE DATABASE db{number} WAIT")
+            with connect(node) as writer, pytest.raises(BoltFailure, match="OutOfMemory"):
+                # A follower would need 160 MB for this.
+                [writer.run(statement, {"value": value}, db=f"db{number}") for _ in range(80)]
+            administer(node, f"DROP DATABASE db{number} WAIT")
+            wait_until("room", lambda: memory_bytes(node.pid, "VmRSS") < 140 << 20, 120)
+
+
 def test_a_small_node_has_no_huge_pages(node: Node) -> None:
     assert "THP_enabled:\t1" not in Path(f"/proc/{node.pid}/status").read_text()
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use samyama_base::allocator::{add_to_balance, measured, untracked};
 use samyama_graph::{Effect, KeyId, LabelId, TokenKind, TypeId, Value};
 
+use super::unshare::unshare_values;
 use crate::expression::shared_memory::{BYTES_FREE, growth_of};
 use crate::expression::statement::{Entity, is_simple};
 use crate::expression::{Context, value_bytes};
@@ -77,10 +78,11 @@ impl Context<'_> {
     }
 
     /// Changes the graph and keeps the effect.
-    pub(crate) fn apply(&mut self, effect: Effect) -> Result<(), ExecError> {
+    pub(crate) fn apply(&mut self, mut effect: Effect) -> Result<(), ExecError> {
         check_name(&effect)?;
         let (growth, size_before) = (growth_of(&effect), self.graph().size_bytes());
         self.check_growth(&effect, growth)?;
+        unshare_values(&mut effect);
         let builds_index = matches!(effect, Effect::CreateIndex(_) | Effect::CreateConstraint { .. });
         let (applied, bytes) = measured(|| self.apply_to_draft(effect));
         applied?;

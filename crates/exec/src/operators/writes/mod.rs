@@ -7,3 +7,4 @@ pub(crate) mod foreach;
 pub(crate) mod merge;
 pub(crate) mod names;
 pub(crate) mod set;
+mod unshare;

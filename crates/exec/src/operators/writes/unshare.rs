@@ -1,0 +1,37 @@
+//! Gives each value that is written its own memory.
+//!
+//! A statement can store one list in a million nodes without copying it. But a follower, or this node after a restart, decodes
+//! a million lists. Only the leader refuses writes, and it does so by the memory that it measures, so it must need as much as they do.
+
+use std::sync::Arc;
+
+use samyama_graph::{Effect, Value, Zone};
+
+/// Copies what the values of an effect share with other values.
+pub(super) fn unshare_values(effect: &mut Effect) {
+    match effect {
+        Effect::CreateNode { properties, .. } | Effect::CreateRelationship { properties, .. } => {
+            properties.iter_mut().for_each(|(_, value)| unshare(value));
+        }
+        Effect::SetNodeProperty { value, .. } | Effect::SetRelationshipProperty { value, .. } => {
+            unshare(value)
+        }
+        _ => {}
+    }
+}
+
+fn unshare(value: &mut Value) {
+    match value {
+        Value::String(text) => _ = Arc::make_mut(text),
+        Value::Bytes(bytes) => _ = Arc::make_mut(bytes),
+        Value::Duration(duration) => _ = Arc::make_mut(duration),
+        Value::Point(point) => _ = Arc::make_mut(point),
+        Value::List(items) => Arc::make_mut(items).iter_mut().for_each(unshare),
+        Value::DateTime(time) => {
+            if let Zone::Named { name, .. } = &mut Arc::make_mut(time).zone {
+                Arc::make_mut(name);
+            }
+        }
+        _ => {}
+    }
+}
