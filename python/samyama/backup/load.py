@@ -71,7 +71,9 @@ def require_empty(session: Session) -> None:
         *session.run("SHOW INDEXES YIELD name, type WHERE type <> 'LOOKUP' RETURN name").value(),
     ]
     if rules:
-        raise NotEmpty(f"it has indexes or constraints: {', '.join(map(str, rules))}")
+        raise NotEmpty(
+            f"it has indexes or constraints: {', '.join(dict.fromkeys(map(str, rules)))}"
+        )
 
 
 def _database_id(runner: Session | Transaction) -> str:

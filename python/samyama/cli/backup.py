@@ -108,12 +108,6 @@ def create(
     with _reporting_errors("backup"), status_line("asking for the members") as progress:
         written = create_backup(cluster, target, databases, progress)
     _list(written, "written")
-    for name, database in written.catalog().databases.items():
-        if database.seeding:
-            echo(
-                f"Warning: an import or a restore of `{name}` has not ended, so the cluster may lack something.",
-                err=True,
-            )
 
 
 @backup.command()
@@ -245,6 +239,10 @@ def _list(saved: BackupDirectory, verdict: str) -> None:
     echo(
         f"{saved.path}: {verdict}, with users and privileges, as of {saved.began:%Y-%m-%d %H:%M:%S} UTC"
     )
+    for name, database in saved.catalog().databases.items():
+        if database.seeding:
+            what = f"an import or a restore of `{name}` had not ended"
+            echo(f"Warning: {what}, so the cluster may have lacked something.", err=True)
 
 
 def _words(graph: SavedGraph) -> str:

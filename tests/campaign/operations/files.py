@@ -76,8 +76,9 @@ def import_files(run: Run) -> None:
     batch = draw_batch(run, database, is_large=run.pick([False, True]))
     database.batches[number] = {batch}
     text, ids = "x" * batch.characters, range(batch.nodes)
-    rows = "".join(f"{i},{number},{i},0,batch{number},{text}\n" for i in ids)
-    (run.directory / "n.csv").write_text(f":ID,batch:int,number:int,version:int,title,text\n{rows}")
+    header = ":ID,batch:int,number:int,version:int,title,at:point,text"
+    rows = "".join(f'{i},{number},{i},0,batch{number},"{{x:{number},y:{i}}}",{text}\n' for i in ids)
+    (run.directory / "n.csv").write_text(f"{header}\n{rows}")
     (run.directory / "r.csv").write_text(":START_ID,:END_ID\n" + "".join(f"{i},{i}\n" for i in ids))
     files = ["--nodes", "Item=n.csv", "--relationships", "OF=r.csv"]
     # A row of CSV may have 4 MiB.

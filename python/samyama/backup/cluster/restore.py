@@ -70,8 +70,9 @@ class Restore:
             self._progress("users, roles and privileges")
             present = self._present()
             self._check_new(saved, present, seeds)
+            # Afterwards the password of this user may be another one.
+            self._note_shortcomings(present, saved.databases)
             self._commit(catalog_commands(saved, present), expected_privileges(saved, present))
-        self._note_full_members()
         for name in sorted(absent):
             self.notes.append(
                 f"The backup has no graph of `{name}`, so its aliases and privileges are left out."
@@ -101,9 +102,9 @@ class Restore:
                 is_free = all(one.uuid != saved.uuid for one in present.databases.values())
                 self._create(name, saved, seed, denied, keeps_uuid=is_free and name == source)
             self._wait(name, seed)
+            self._note_shortcomings(self._present(), {name: saved})
             access = "ONLY" if saved.read_only else "WRITE"
             self._cluster.run(f"ALTER DATABASE $name SET ACCESS READ {access} WAIT", name=name)
-        self._note_full_members()
         if denied:
             self.notes.append(f"`{name}` has the DENYs of `{source}`, and none of its GRANTs.")
         denies_home = any(one["denied"] and one["graph"] == "HOME" for one in present.privileges)
@@ -183,21 +184,12 @@ class Restore:
         *,
         keeps_uuid: bool,
     ) -> None:
-        new, clause = self._fitted(name, saved), ""
-        if new.primaries_count is not None:
-            clause = f"TOPOLOGY {new.primaries_count} PRIMARIES {new.secondaries_count} SECONDARIES"
-        if (new.primaries_count, new.secondaries_count) != (
-            saved.primaries_count,
-            saved.secondaries_count,
-        ):
-            self.notes.append(
-                f"`{name}` has {clause}, because this cluster is too small for its own."
-            )
+        new = self._fitted(name, saved)
         id = self._seeder.send(
             seed, lambda text: self._progress(f"{name}: {text}"), self._keeper(new)
         )
         options = "seed: $seed, uuid: $uuid" if keeps_uuid else "seed: $seed"
-        statement = f"CREATE DATABASE $name {clause} OPTIONS {{{options}}}"
+        statement = f"CREATE DATABASE $name {_topology(new)} OPTIONS {{{options}}}"
         parameters = {"name": name, "seed": id, "uuid": saved.uuid}
         self._commit([(statement, parameters), *((one, {}) for one in denied)])
 
@@ -217,7 +209,13 @@ class Restore:
         placed = place([one.demand() for one in (*by_age, new)], votes, set())[-1]
         return next(iter(placed.primaries), None)
 
-    def _note_full_members(self) -> None:
+    def _note_shortcomings(self, present: Catalog, saved: dict[str, DatabaseNode]) -> None:
+        """Note what the cluster lacks for the restored databases, which are given by their new names."""
+        for name, created in present.databases.items():
+            if name in saved and _topology(created) != _topology(saved[name]):
+                self.notes.append(
+                    f"`{name}` has {_topology(created)}, because this cluster was too small for its own."
+                )
         self.notes += [
             f"The memory of node {id} is full, so its databases refuse writes. Raise limits.memory_bytes_max."
             for id in self._seeder.full_members()
@@ -247,6 +245,12 @@ class Restore:
                 f"{str(error) or 'interrupted'}\nThe restore may be incomplete. Its databases are read-only until"
                 " its last step. The same command goes on where this one has ended."
             ) from None
+
+
+def _topology(database: DatabaseNode) -> str:
+    """Return the clause of CREATE DATABASE, which is empty if all members keep the database."""
+    primaries, secondaries = database.primaries_count, database.secondaries_count
+    return "" if primaries is None else f"TOPOLOGY {primaries} PRIMARIES {secondaries} SECONDARIES"
 
 
 def _run(
