@@ -6,11 +6,11 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
 from samyama.backup import BackupDamaged
-from samyama.backup.cluster import BackupDirectory, Restore, SavedGraph, create_backup
 from samyama.cli import logical_backup
 from samyama.cli.addresses import URI_DEFAULT, ca_option
 from samyama.cli.credentials import credentials_options
@@ -21,7 +21,10 @@ from samyama.cluster.remote import RemoteCluster
 from samyama.cluster.seeding import Unfinished
 from samyama.errors import SamyamaError
 from samyama.exits import Exit
-from samyama.importer.targets import NewDirectory
+
+# The package for cluster backups is imported where it is used, because that takes as long as a small logical backup.
+if TYPE_CHECKING:
+    from samyama.backup.cluster import BackupDirectory, SavedGraph
 
 __all__ = ["backup", "restore"]
 
@@ -104,6 +107,8 @@ def create(
             raise click.UsageError("a logical backup has one database, and no --timeout-s")
         logical_backup.write_file(uri, path, next(iter(databases), None), target, rescue=rescue)
         return
+    from samyama.backup.cluster import create_backup
+
     cluster = _cluster(uri or URI_DEFAULT, "backup", timeout_s or BACKUP_TIMEOUT_S)
     with _reporting_errors("backup"), status_line("asking for the members") as progress:
         written = create_backup(cluster, target, databases, progress)
@@ -125,7 +130,7 @@ def verify(source: Path) -> None:
         if not source.is_dir():
             logical_backup.check_file(source)
             return
-        saved = BackupDirectory(source)
+        saved = _directory(source)
         with status_line("reading the manifest") as progress:
             problems = saved.verify(progress)
         if problems:
@@ -180,7 +185,7 @@ def restore(
         if not source.is_dir():
             logical_backup.restore_file(source, target, database)
             return
-        saved = BackupDirectory(source)
+        saved = _directory(source)
         if is_online:
             cluster = _cluster(target, "restore", timeout_s or RESTORE_TIMEOUT_S)
             _restore_into_cluster(saved, cluster, database, name)
@@ -191,6 +196,8 @@ def restore(
 def _restore_into_cluster(
     saved: BackupDirectory, cluster: RemoteCluster, database: str | None, name: str | None
 ) -> None:
+    from samyama.backup.cluster import Restore
+
     source = None if database is None else _saved_database(saved, database)
     with status_line("reading the backup") as progress:
         restoring = Restore(saved, cluster, progress)
@@ -208,6 +215,8 @@ def _restore_into_cluster(
 
 
 def _restore_into_directory(saved: BackupDirectory, target: Path, database: str | None) -> None:
+    from samyama.importer.targets import NewDirectory
+
     if database is None:
         raise click.UsageError(
             f"a directory gets one database: give --database ({', '.join(saved.databases)}), or a URI"
@@ -218,6 +227,12 @@ def _restore_into_directory(saved: BackupDirectory, target: Path, database: str 
     echo(
         f"{target}: {_words(saved.graphs[source])}, as the database neo4j, without users and privileges"
     )
+
+
+def _directory(path: Path) -> BackupDirectory:
+    from samyama.backup.cluster import BackupDirectory
+
+    return BackupDirectory(path)
 
 
 def _saved_database(saved: BackupDirectory, name: str) -> str:

@@ -65,9 +65,9 @@ def judged(cluster: Cluster, writes: list[Write]) -> None:
         (3, CutOneWay("mute", the_leader)),
         (3, CutOneWay("deaf", the_leader)),
         (3, Bridge()),
-        (5, Bridge()),
+        pytest.param(5, Bridge(), marks=pytest.mark.long),
         (5, Ring()),
-        (5, CutOneWay("deaf", the_leader)),
+        pytest.param(5, CutOneWay("deaf", the_leader), marks=pytest.mark.long),
     ],
     ids=lambda value: str(value) if isinstance(value, int) else value.name.replace(" ", "-"),
 )

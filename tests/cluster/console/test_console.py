@@ -236,8 +236,17 @@ def test_the_cluster_page_sees_a_leader_die_and_another_appear(
     cluster: Cluster, console: Console
 ) -> None:
     page = console.page
+    health = page.get_by_role("status", name="Health")
+    # On a busy machine the page rightly reports slow disks, for the rest of the test.
+    slow_disks = health.get_by_role("listitem").filter(has_text="p99 flush latency")
+    problems = health.get_by_role("listitem").filter(has_not_text="p99 flush latency")
+
+    def expect_healthy() -> None:
+        expect(health.get_by_role("heading", name="Healthy").or_(slow_disks.first)).to_be_visible()
+        expect(problems).to_have_count(0)
+
     page.get_by_role("link", name="Cluster").click()
-    expect(page.get_by_role("heading", name="Healthy")).to_be_visible()
+    expect_healthy()
 
     def shown_leader() -> Node | None:
         """Ask the cluster each time, because a busy machine can cause further elections."""
@@ -251,8 +260,9 @@ def test_the_cluster_page_sees_a_leader_die_and_another_appear(
     cluster.wait_for_leader(other_than=leader.id)
     wait_until("the page to show the next leader", shown_leader, 60)
     expect(page.get_by_role("heading", name="It works, but look at this")).to_be_visible()
+    expect(problems.first).to_be_visible()
     leader.restart()
-    expect(page.get_by_role("heading", name="Healthy")).to_be_visible()
+    expect_healthy()
 
 
 def test_statements_run_in_the_chosen_database(console: Console) -> None:

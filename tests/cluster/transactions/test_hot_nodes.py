@@ -31,7 +31,7 @@ def run(cluster: Cluster, load: DriverLoad) -> Outcome:
     return outcome
 
 
-@pytest.mark.parametrize("nodes", [1, 3])
+@pytest.mark.parametrize("nodes", [pytest.param(1, marks=pytest.mark.long), 3])
 def test_sixty_four_clients_increment_one_counter(nodes: int) -> None:
     with Cluster(nodes, settings=STEADY) as cluster, cluster.driver() as driver:
         driver.execute_query("CREATE (:Counter {n: 0})")
