@@ -108,6 +108,9 @@ bench-import: shipped ## long: 10 M relationships are imported into three nodes:
 bench-restore: shipped ## long: 10 M relationships are backed up and restored, as a cluster backup and as a logical one
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m tools.bench_neo4j.restoring
 
+bench-history: shipped ## long: the rate of writes without a history, with an archive and with the full change feed; the lag of the archive
+	@PYTHONPATH=$(SHIPPED) $(BIN)/python tools/bench_history.py
+
 bench-tenants: shipped ## long: the rate that one tenant keeps while another one, or a stranger, abuses the node
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m tests.cluster.security.abuses
 
@@ -187,6 +190,9 @@ log: build ## long: every crash state, flipped bits, torn tails; 200 kills of a 
 
 churn: build ## long: memory, snapshot, start and scans after 50 million entities were created and deleted, against a new database
 	@$(BIN)/python -m tests.cluster.log.churn
+
+changes: build ## long: the archive in a real S3, the change feed into Kafka and @neo4j/graphql (needs micromamba or weed, mvn, Java 17, npm)
+	@$(BIN)/python -m pytest tests/python/history -m long
 
 rebuild: build ## long: a wiped follower of a million nodes and three million relationships is rebuilt under a new id, under writes
 	@$(BIN)/python -m tests.cluster.members.rebuild --json $(CHAOS)/rebuild.json

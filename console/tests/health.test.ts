@@ -30,6 +30,7 @@ function member(id: number, change: Partial<Member> = {}): Member {
     voter: true,
     node,
     replication: [],
+    archive: [],
     elections: [],
     flushes: [],
     slow: [],
@@ -75,6 +76,12 @@ test("a database without a leader is bad, one that is stopped is not", () => {
 test("memory and disk are warned of before they are full", () => {
   assert.deepEqual(levels([member(1, { node: { ...node, memoryUsed: 80n } })]), ["warning"]);
   assert.deepEqual(levels([member(1, { node: { ...node, diskFree: 5n } })]), ["warning"]);
+});
+
+test("an archive is behind only if no member has newer word of it", () => {
+  const heard = (lagMillis: bigint) => ({ archive: [{ database: "neo4j", archivedTxId: 7n, lagMillis }] });
+  assert.deepEqual(levels([member(1, heard(90_000n)), member(2)]), ["warning"]);
+  assert.deepEqual(levels([member(1, heard(90_000n)), member(2, heard(0n))]), []);
 });
 
 const election = (term: number, leader: number | null, reason: string | null): ElectionRow => ({

@@ -342,6 +342,29 @@ groups:
       description: 'The process ends and is started again, over and over: a failed
         disk, a damaged log, a lack of memory.'
       runbook: docs/operations/alerts/restart_loop.md
+  - alert: SamyamaArchiveBehind
+    expr: min by (job, database) (samyama_archive_lag_ms) > 60000
+    for: 60s
+    labels:
+      severity: warning
+    annotations:
+      summary: The archive of {{ $labels.database }} in {{ $labels.job }} is more
+        than a minute behind.
+      description: Transactions were committed that `samyama archive` has not stored.
+        They would be lost with all disks. If they leave the history first, their
+        moments cannot be restored.
+      runbook: docs/operations/alerts/archive_behind.md
+  - alert: SamyamaArchiveMissing
+    expr: count by (job) (max_over_time(samyama_archive_lag_ms[24h])) unless count
+      by (job) (samyama_archive_lag_ms)
+    for: 300s
+    labels:
+      severity: warning
+    annotations:
+      summary: No archiver reports to {{ $labels.job }} any more.
+      description: The cluster had an archive within the last day, and no archiver
+        has reported since the nodes were started.
+      runbook: docs/operations/alerts/archive_missing.md
   - alert: SamyamaVersionsDiffer
     expr: count by (job) (count by (job, version) (samyama_build_info)) > 1
     for: 3600s

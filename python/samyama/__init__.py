@@ -14,6 +14,7 @@ from samyama._record import Record
 from samyama._results import EagerResult, Result
 from samyama._session import Query, Session, Transaction
 from samyama._summary import Counters, Summary
+from samyama.changes import Change, ChangeFeed
 from samyama.config.schema import Settings
 from samyama.errors import SamyamaError
 from samyama.types import Duration, Node, Path, Point, Relationship, Temporal
@@ -38,6 +39,8 @@ __all__ = [
     "AsyncResult",
     "AsyncSession",
     "AsyncTransaction",
+    "Change",
+    "ChangeFeed",
     "Counters",
     "Database",
     "Duration",

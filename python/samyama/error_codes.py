@@ -308,6 +308,30 @@ ERROR_CODES = (
         "Drivers run it again. Touch things in the same order in all transactions.",
     ),
     ErrorCode(
+        "ClientError.Transaction.HistoryNotKept",
+        "22N52",
+        "The moment that `samyama.as_of` names has left the history, or a later transaction was too large for it.",
+        "Restore that moment from the archive, or raise `history.bytes_max` and `history.retention_ms`.",
+    ),
+    ErrorCode(
+        "ClientError.ChangeDataCapture.InvalidIdentifier",
+        "52N26",
+        "The change identifier is malformed, of another database, or from before a restore.",
+        "Take a new first copy, or begin with `db.cdc.earliest()`.",
+    ),
+    ErrorCode(
+        "DatabaseError.ChangeDataCapture.Disabled",
+        "52N28",
+        "The change feed of the database is off.",
+        "`ALTER DATABASE name SET OPTION txLogEnrichment 'FULL'`.",
+    ),
+    ErrorCode(
+        "DatabaseError.ChangeDataCapture.ScanFailure",
+        "52N29",
+        "Changes after the identifier are not kept: they are too old or too large, or the feed was off.",
+        "Take a new first copy. Raise `history.bytes_max` and `history.retention_ms`.",
+    ),
+    ErrorCode(
         "TransientError.Transaction.MaximumTransactionLimitReached",
         "51N73",
         "`limits.transactions_max` explicit transactions are open on this node, or the user or the database has its share of them.",

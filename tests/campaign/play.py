@@ -98,6 +98,9 @@ def _take_steps(run: Run, result: Result, trace: Callable[[str], None]) -> None:
         run.administer("START DATABASE $name", name=database.name)
         database.is_stopped = False
         check_everything(run)
+    for check in run.last_checks:
+        with suppress(Skip):
+            check()
 
 
 @contextmanager

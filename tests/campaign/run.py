@@ -72,6 +72,10 @@ class Run:
     unconfirmed: set[int] = field(default_factory=set)
     #: Undoes what must not outlast the run, such as a thread or a mount, also after a finding.
     cleanup: ExitStack = field(default_factory=ExitStack)
+    #: What operations keep from one step to the next, by the names of their kinds.
+    kept: dict[str, Any] = field(default_factory=dict)
+    #: Called after the last step, when all databases are started.
+    last_checks: list[Callable[[], None]] = field(default_factory=list)
     #: Called with each statement and command, and what became of it.
     trace: Callable[[str], None] = lambda _: None
 
@@ -141,7 +145,7 @@ class Run:
         self.check_processes()
         told, code = told_by(error)
         word = code.rpartition(".")[2]
-        if word == expected or word in self._refusals():
+        if word == expected or word in self.refusals():
             return Outcome(told, error=word)
         if is_disturbed:
             return Outcome(told, error=word) if told == "unknown" else None
@@ -153,7 +157,8 @@ class Run:
             return None
         raise Finding(f"unexpected {word}", str(error))
 
-    def _refusals(self) -> set[str]:
+    def refusals(self) -> set[str]:
+        """Return the last words of the error codes that the drawn limits allow."""
         return {word for name in self.settings for word in REFUSALS.get(name, ())}
 
     def statement(
@@ -246,7 +251,7 @@ class Run:
         said += f"\n{done.stdout[-1_500:]}{done.stderr[-1_500:]}" if done.returncode else ""
         self.trace(said)
         self.check_processes()
-        is_passing = any(w in said for w in ("TransientError", "NotALeader", *self._refusals()))
+        is_passing = any(w in said for w in ("TransientError", "NotALeader", *self.refusals()))
         is_allowed = may_refuse or is_passing or self.has_fault or done.returncode == Exit.UNKNOWN
         if done.returncode in (Exit.BUG, Exit.WRONG_USE) or (done.returncode and not is_allowed):
             raise Finding(f"{name} has failed", said)

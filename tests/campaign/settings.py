@@ -34,6 +34,8 @@ DRAWN: dict[str, tuple[int, int] | list[Any] | None] = {
     "storage.segment_bytes": WHOLE,
     # The ids of a run pass these powers of two.
     "storage.entity_id_min": [(1 << 32) - 50, (1 << 40) - 50, (1 << 51) - 50],
+    "history.bytes_max": WHOLE,
+    "history.retention_ms": WHOLE,
     "reads.level": WHOLE,
     "reads.leases_allowed": WHOLE,
     "limits.spill_bytes_max": WHOLE,

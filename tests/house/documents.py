@@ -15,6 +15,7 @@ A fenced block is run by its language:
 A page says what it needs in a comment, ``<!-- needs: node -->`` or ``<!-- needs: cluster -->``: a real one, whose
 addresses take the place of those that the page shows (ports 7687 and 7474; 7697 and 7484, 7707 and 7494 for the nodes
 two and three).
+``<!-- run by: PATH -->`` leaves a page to that test, which provides more than a cluster.
 ``<!-- not run: REASON -->`` in front of a block spares it.
 """
 
@@ -33,6 +34,7 @@ PORTS = (("7687", "7474"), ("7697", "7484"), ("7707", "7494"))
 
 _FILE = re.compile(r" file=(\S+)")
 _NEEDS = re.compile(r"<!-- needs: (node|cluster) -->")
+_RUN_BY = re.compile(r"<!-- run by: (\S+) -->")
 _NOT_RUN = re.compile(r"<!-- not run: (.+) -->")
 
 
@@ -54,6 +56,7 @@ class Page:
     path: Path
     blocks: list[Block] = field(default_factory=list)
     needs: str | None = None
+    run_by: str | None = None
 
     @classmethod
     def read(cls, path: Path) -> Page:
@@ -65,6 +68,8 @@ class Page:
                 prose = piece
                 if needs := _NEEDS.search(prose):
                     page.needs = needs[1]
+                if run_by := _RUN_BY.search(prose):
+                    page.run_by = run_by[1]
                 continue
             spared, file = _NOT_RUN.search(prose), _FILE.match(piece.options)
             page.blocks.append(

@@ -202,6 +202,9 @@ def reader(page: Page, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Itera
 def test_what_the_page_says_is_so(page: Page, reader: Reader) -> None:
     if page.path.parent == ROOT / "examples/retrieval" and sys.version_info >= (3, 15):
         pytest.skip("onnxruntime has no wheel for this version of Python")
+    if page.run_by is not None:
+        assert page.path.name in (ROOT / page.run_by).read_text("utf-8")
+        return
     for block in page.blocks:
         assert block.language in LANGUAGES, f"{reader.place(block.line)}: {block.language}"
         if block.spared is None:

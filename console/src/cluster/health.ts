@@ -16,6 +16,7 @@ const MEMORY_END = 0.9;
 const MEMORY_WARNING = 0.75;
 const DISK_WARNING = 0.1;
 const LAG_WARNING_MS = 10_000;
+const ARCHIVE_WARNING_MS = 60_000;
 const FLUSH_WARNING_MICROS = 100_000;
 const ELECTIONS_WARNING = 3;
 const HOUR_MS = 3_600_000;
@@ -25,6 +26,7 @@ export function examine({ members, databases }: ClusterView, now: number): Findi
     ...examineMajority(members),
     ...examineDatabases(databases),
     ...examineCopies(databases),
+    ...examineArchive(members),
     ...members.flatMap(examineMember),
   ];
   const changes = electionsOf(members).filter(
@@ -104,6 +106,25 @@ function examineCopies(databases: DatabaseOnNode[]): Finding[] {
     remedy: "It goes on by itself. Do not stop another node meanwhile: `samyama cluster can-stop` tells when you may.",
   }));
   return [...quarantined, ...starting.slice(0, 3)];
+}
+
+/** The lag of the archive in milliseconds for each database of which a member has heard from the archiver. */
+export function archiveLags(members: Member[]): Map<string, number> {
+  const lags = new Map<string, number>();
+  for (const { database, lagMillis } of members.flatMap((member) => member.archive)) {
+    // A member that the archiver cannot reach has older word than the others.
+    lags.set(database, Math.min(Number(lagMillis), lags.get(database) ?? Infinity));
+  }
+  return lags;
+}
+
+function examineArchive(members: Member[]): Finding[] {
+  const behind = [...archiveLags(members)].filter(([, lagMs]) => lagMs > ARCHIVE_WARNING_MS);
+  return behind.slice(0, 3).map(([name, lagMs]) => ({
+    level: "warning",
+    what: `The archive of ${name} is ${Math.round(lagMs / 1000)} s behind.`,
+    remedy: "See whether `samyama archive` runs and reaches its store: docs/howto/go_back_to_a_moment.md.",
+  }));
 }
 
 function examineMember(member: Member): Finding[] {

@@ -1,7 +1,6 @@
 /** The cluster at one look: whether it is healthy and what to do, then the facts behind the verdict. */
 import { useEffect } from "preact/hooks";
-import { database } from "../server/connection.ts";
-import { boltAddress } from "../server/settings.ts";
+import { Backups } from "./backups.tsx";
 import "./cluster.css";
 import { Databases, Elections } from "./databases.tsx";
 import { examine } from "./health.ts";
@@ -47,8 +46,6 @@ export default function ClusterPage() {
         </p>
       </main>
     );
-  const answering = view.members.find((member) => !member.silence)?.bolt ?? "HOST:PORT";
-  const name = database.value ?? "neo4j";
   return (
     <main class="cluster">
       <Verdict view={view} />
@@ -61,19 +58,7 @@ export default function ClusterPage() {
       <Elections view={view} />
       <Transactions view={view} />
       <SlowStatements view={view} />
-      <section>
-        <h2>Backups</h2>
-        <p>
-          A backup is a file that you keep elsewhere, so the nodes do not know of it. This command makes one while the
-          cluster runs:
-        </p>
-        <p>
-          <code class="command">
-            <span>samyama backup</span> <span>{boltAddress(answering)}</span> <span>--database {name}</span>{" "}
-            <span>--to {name}.backup</span>
-          </code>
-        </p>
-      </section>
+      <Backups view={view} />
     </main>
   );
 }

@@ -25,6 +25,12 @@ export interface ReplicationRow {
   answeredMillis: bigint | null;
 }
 
+export interface ArchiveRow {
+  database: string;
+  archivedTxId: bigint;
+  lagMillis: bigint;
+}
+
 export interface ElectionRow {
   database: string;
   term: bigint;
@@ -82,6 +88,7 @@ export interface Member {
   silentSince?: number;
   node?: NodeRow;
   replication: ReplicationRow[];
+  archive: ArchiveRow[];
   elections: ElectionRow[];
   flushes: FlushRow[];
   slow: SlowRow[];

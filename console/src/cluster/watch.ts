@@ -10,6 +10,7 @@ import { connection, openDriver } from "../server/connection.ts";
 import { type DatabaseOnNode, databases } from "../server/databases.ts";
 import { asProblem } from "../server/errors.ts";
 import type {
+  ArchiveRow,
   ElectionRow,
   FlushRow,
   Member,
@@ -72,13 +73,14 @@ function withTimeout<T>(answer: Promise<T>): Promise<T> {
 }
 
 async function readMember(member: Known): Promise<Member> {
-  const nothing = { replication: [], elections: [], flushes: [], slow: [], transactions: [] };
+  const nothing = { replication: [], archive: [], elections: [], flushes: [], slow: [], transactions: [] };
   try {
-    const [[node], replication, elections, flushes, slow, transactions] = await withTimeout(
-      askNode<[NodeRow[], ReplicationRow[], ElectionRow[], FlushRow[], SlowRow[], TransactionRow[]]>(
+    const [[node], replication, archive, elections, flushes, slow, transactions] = await withTimeout(
+      askNode<[NodeRow[], ReplicationRow[], ArchiveRow[], ElectionRow[], FlushRow[], SlowRow[], TransactionRow[]]>(
         member.bolt,
         "CALL samyama.node()",
         "CALL samyama.replication()",
+        "CALL samyama.archive()",
         "CALL samyama.elections()",
         "CALL samyama.flushTimes()",
         "CALL samyama.slowStatements()",
@@ -86,7 +88,7 @@ async function readMember(member: Known): Promise<Member> {
       ),
     );
     const others = transactions.filter((row) => row.metaData.console !== "watch");
-    return { ...member, ...(node && { node }), replication, elections, flushes, slow, transactions: others };
+    return { ...member, ...(node && { node }), replication, archive, elections, flushes, slow, transactions: others };
   } catch (error) {
     const problem = asProblem(error);
     if (problem.code.startsWith("Neo.")) return { ...member, ...nothing, refusal: problem.message };

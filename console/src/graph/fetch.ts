@@ -1,5 +1,5 @@
 /** Asks the database for more of the graph than an answer contains. */
-import { ask } from "../server/connection.ts";
+import { ask, database, moment } from "../server/connection.ts";
 import { collectGraph } from "./collect.ts";
 import type { GraphData } from "./model.ts";
 
@@ -7,9 +7,14 @@ import type { GraphData } from "./model.ts";
 export const NEIGHBOURS_MAX = 100;
 const RELATIONSHIPS_MAX = 10_000;
 
+/** Reads the same moment as the answer that is drawn. */
+function read<Row extends object>(statement: string, parameters: Record<string, unknown>): Promise<Row[]> {
+  return ask<Row>(statement, parameters, database.value, moment.value);
+}
+
 /** The neighbours of a node, with their relationships to it. */
 export async function fetchNeighbours(id: string): Promise<GraphData> {
-  const rows = await ask<{ r: unknown; other: unknown }>(
+  const rows = await read<{ r: unknown; other: unknown }>(
     `MATCH (n)-[r]-(other) WHERE elementId(n) = $id RETURN r, other LIMIT ${NEIGHBOURS_MAX}`,
     { id },
   );
@@ -18,7 +23,7 @@ export async function fetchNeighbours(id: string): Promise<GraphData> {
 
 /** All relationships whose two ends are among the given nodes, and the ends that relationships lack. */
 export async function fetchBetween(ids: string[]): Promise<GraphData> {
-  const rows = await ask<{ r: unknown }>(
+  const rows = await read<{ r: unknown }>(
     `MATCH (n) WHERE elementId(n) IN $ids MATCH (n)-[r]->(m) WHERE elementId(m) IN $ids
      RETURN r LIMIT ${RELATIONSHIPS_MAX}`,
     { ids },
@@ -27,6 +32,6 @@ export async function fetchBetween(ids: string[]): Promise<GraphData> {
 }
 
 export async function fetchNodes(ids: string[]): Promise<GraphData> {
-  const rows = await ask<{ n: unknown }>("MATCH (n) WHERE elementId(n) IN $ids RETURN n", { ids });
+  const rows = await read<{ n: unknown }>("MATCH (n) WHERE elementId(n) IN $ids RETURN n", { ids });
   return collectGraph(rows.map((row) => [row.n]));
 }

@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import type { ResultSummary } from "neo4j-driver-lite";
 import { splitStatements } from "../cypher/statements.ts";
 import { forgetVocabulary } from "../cypher/vocabulary.ts";
-import { ask, database, openSession } from "../server/connection.ts";
+import { ask, database, metadataFor, moment, openSession } from "../server/connection.ts";
 import { asProblem, type Problem } from "../server/errors.ts";
 import { remember } from "./history.ts";
 import { parameters } from "./parameters.ts";
@@ -17,6 +17,8 @@ export interface Answer {
   statement: string;
   /** Where the statement stands in the editor. */
   from: number;
+  /** The moment of the past that the statement reads, if any. */
+  asOf: string | undefined;
   state: "running" | "done" | "failed";
   columns: string[];
   rows: unknown[][];
@@ -35,7 +37,16 @@ export function isRunning(): boolean {
 
 function begin(statement: string, from: number): Answer {
   const key = `${Date.now()}-${Math.random()}`;
-  return { key, statement, from, state: "running", columns: [], rows: [], isCut: false, elapsedMs: 0 };
+  const asOf = moment.value;
+  return { key, statement, from, asOf, state: "running", columns: [], rows: [], isCut: false, elapsedMs: 0 };
+}
+
+/** Chooses the moment that statements read. The answers go, because they show another one. */
+export function readAsOf(asOf: string | undefined): void {
+  if (isRunning() || asOf === moment.value) return;
+  moment.value = asOf;
+  answers.value = [];
+  chosen.value = 0;
 }
 
 /** Shows why a text was not run. */
@@ -61,11 +72,12 @@ export async function run(text: string): Promise<void> {
 }
 
 async function fetchAnswer(answer: Answer): Promise<Answer> {
-  const session = openSession();
+  const session = openSession(database.value, answer.asOf);
   const start = performance.now();
   const ended = { ...answer, rows: [] as unknown[][] };
   try {
-    const result = session.run(answer.statement, parameters.value, { metadata: { console: answer.key } });
+    const metadata = { console: answer.key, ...metadataFor(answer.asOf) };
+    const result = session.run(answer.statement, parameters.value, { metadata });
     ended.columns = await result.keys();
     for await (const record of result) {
       ended.rows.push([...record.values()]);

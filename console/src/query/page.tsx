@@ -7,6 +7,7 @@ import { place } from "../ui/place.ts";
 import { answers, chosen, isRunning, stop } from "./answers.ts";
 import { Editor, setText, text } from "./editor.tsx";
 import { mayBeSecret, save } from "./history.ts";
+import { MomentNotice } from "./past.tsx";
 import "./query.css";
 import { Sidebar } from "./sidebar.tsx";
 import { runText } from "./start.ts";
@@ -70,6 +71,7 @@ export default function QueryPage() {
             Save
           </button>
           <span class="quiet hint">{COMMAND_KEY}+Enter runs, Ctrl+Space completes</span>
+          <MomentNotice />
         </div>
         <Statements />
         {answer ? <AnswerView key={answer.key} answer={answer} /> : <OwnGraph />}

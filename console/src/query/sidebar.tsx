@@ -1,10 +1,11 @@
-/** What stands beside the editor: the first steps, saved queries, the history and the parameters. */
+/** What stands beside the editor: the first steps, saved queries, the history, the past and the parameters. */
 import type { ComponentChildren } from "preact";
 import { Lessons } from "../lessons/lessons.tsx";
 import { kept } from "../ui/kept.ts";
 import { setText } from "./editor.tsx";
 import { history, saved } from "./history.ts";
 import { parametersProblem, parametersText, readParameters } from "./parameters.ts";
+import { Past } from "./past.tsx";
 
 /** Which sections are open. */
 const open = kept<Record<string, boolean>>("sections", { "First steps": true });
@@ -99,6 +100,7 @@ export function Sidebar() {
       <Section title="History">
         <History />
       </Section>
+      <Section title="The past">{open.value["The past"] && <Past />}</Section>
       <Section title="Parameters">
         <Parameters />
       </Section>

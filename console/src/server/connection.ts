@@ -23,6 +23,11 @@ export const connection = signal<Connection | undefined>(undefined);
 /** The database in which statements run. Undefined until the server has said which is the user's home. */
 export const database = signal<string | undefined>(undefined);
 
+/** The transaction number or the time as of which statements read. Undefined for the present. */
+export const moment = signal<string | undefined>(undefined);
+// A transaction number means something else in each database.
+database.subscribe(() => (moment.value = undefined));
+
 export function openDriver(hostAndPort: string, login: Login | undefined): Driver {
   const token: AuthToken = login
     ? { scheme: "basic", principal: login.user, credentials: login.password }
@@ -54,10 +59,17 @@ export async function signOut(): Promise<void> {
   location.reload();
 }
 
-export function openSession(where = database.value): Session {
+/** Opens a session. One for a moment of the past can only read. */
+export function openSession(where = database.value, asOf?: string): Session {
   const open = connection.value;
   if (!open) throw new Error("Nobody is signed in.");
-  return open.driver.session(where === undefined ? {} : { database: where });
+  const defaultAccessMode = asOf === undefined ? neo4j.session.WRITE : neo4j.session.READ;
+  return open.driver.session({ ...(where !== undefined && { database: where }), defaultAccessMode });
+}
+
+/** The transaction metadata that asks for a moment of the past. */
+export function metadataFor(asOf: string | undefined): Record<string, string> {
+  return asOf === undefined ? {} : { "samyama.as_of": asOf };
 }
 
 /** Runs a statement whose answer is small, and returns its rows as objects. */
@@ -65,10 +77,11 @@ export async function ask<Row extends object>(
   statement: string,
   parameters: Record<string, unknown> = {},
   where = database.value,
+  asOf?: string,
 ): Promise<Row[]> {
-  const session = openSession(where);
+  const session = openSession(where, asOf);
   try {
-    const answer = await session.run(statement, parameters);
+    const answer = await session.run(statement, parameters, { metadata: metadataFor(asOf) });
     return answer.records.map((record) => record.toObject() as Row);
   } finally {
     await session.close();

@@ -21,6 +21,7 @@ pub struct Config {
     pub cluster: Cluster,
     pub raft: Raft,
     pub storage: Storage,
+    pub history: HistorySection,
     pub reads: Reads,
     pub limits: LimitsSection,
     pub shares: SharesSection,
@@ -144,6 +145,13 @@ pub struct Storage {
     pub fsync: bool,
     pub segment_bytes: u64,
     pub entity_id_min: u64,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct HistorySection {
+    pub bytes_max: u64,
+    pub retention_ms: u64,
 }
 
 #[derive(Clone, Debug, Deserialize)]

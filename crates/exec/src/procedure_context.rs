@@ -135,6 +135,11 @@ impl ProcedureContext for CallContext<'_, '_> {
         set::add_labels(node, labels, context)
     }
 
+    fn add_metadata(&mut self, more: &Map) {
+        more.iter()
+            .for_each(|(key, value)| self.context.statement.metadata.insert(Arc::clone(key), value.clone()));
+    }
+
     fn call_function(&mut self, name: &str, arguments: &[Value]) -> Result<Value, ExecError> {
         let function = functions::lookup(name).filter(|function| function.arity.contains(&arguments.len()));
         function

@@ -63,11 +63,20 @@ impl Tokens {
     }
 
     pub(crate) fn push(&mut self, kind: TokenKind, name: &Arc<str>) {
-        let names = match kind {
+        self.of_mut(kind).push(name);
+    }
+
+    /// Removes the newest name of a kind.
+    pub(crate) fn pop(&mut self, kind: TokenKind) {
+        let Names { names, by_name } = self.of_mut(kind);
+        names.pop().and_then(|name| by_name.remove(&name));
+    }
+
+    fn of_mut(&mut self, kind: TokenKind) -> &mut Names {
+        Arc::make_mut(match kind {
             TokenKind::Label => &mut self.labels,
             TokenKind::RelationshipType => &mut self.types,
             TokenKind::PropertyKey => &mut self.keys,
-        };
-        Arc::make_mut(names).push(name);
+        })
     }
 }

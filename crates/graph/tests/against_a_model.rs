@@ -205,6 +205,7 @@ proptest! {
     ) {
         let mut draft = prepared();
         draft.reserve_ids(NodeId(first_id), RelationshipId(first_id));
+        draft.keep_undo_log(usize::MAX, samyama_graph::encode_effect);
         let empty = draft.clone();
         let (mut model, mut log) = (Model::default(), Vec::new());
         let mut older = Vec::new();
@@ -231,6 +232,7 @@ proptest! {
             prop_assert_eq!(view.fingerprint(), fingerprint);
         }
         let view = draft.view();
+        the_undo_log_leads_back(draft, &empty)?;
         replayed_effects_give_the_same_graph(empty, &log, &view)?;
         snapshots_give_the_same_graph(&view)?;
     }
@@ -240,6 +242,30 @@ proptest! {
         let _ = decode_effect(&mut &bytes[..]);
         let _ = read_snapshot(&mut &bytes[..]);
     }
+}
+
+fn the_undo_log_leads_back(mut draft: Draft, before: &Draft) -> Result<(), TestCaseError> {
+    let name = Arc::from("D");
+    for effect in [
+        Effect::CreateToken { kind: TokenKind::Label, id: 3, name },
+        Effect::DropIndex { name: "pair".into() },
+        Effect::DropIndex { name: "words".into() },
+        Effect::DropConstraint { name: "one".into() },
+    ] {
+        draft.apply(&effect).expect("it fits");
+    }
+    let (mut rest, mut inverses) = (draft.undo_log().expect("it is kept"), Vec::new());
+    while !rest.is_empty() {
+        inverses.push(decode_effect(&mut rest).expect("it is whole"));
+    }
+    inverses.iter().rev().try_for_each(|inverse| draft.undo(inverse)).expect("each of them fits");
+    draft.verify().map_err(TestCaseError::fail)?;
+    let figures = |graph: &Graph| {
+        (graph.fingerprint(), graph.size_bytes(), graph.schema_epoch(), graph.next_index_id())
+    };
+    prop_assert_eq!(figures(&draft), figures(before));
+    prop_assert_eq!(draft.indexes().collect::<Vec<_>>(), before.indexes().collect::<Vec<_>>());
+    Ok(())
 }
 
 fn replayed_effects_give_the_same_graph(

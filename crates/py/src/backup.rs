@@ -1,4 +1,4 @@
-//! The Python class with which `samyama backup` and `samyama restore` read the graphs in a backup.
+//! The Python classes that read the graphs and the transactions in a backup or an archive.
 
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter};
@@ -6,8 +6,11 @@ use std::path::PathBuf;
 
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
-use samyama_graph::{Value, View};
+use samyama_graph::{Draft, Value, View};
 use samyama_replica::catalog;
+use samyama_replica::history::record::{COUNTED, Record};
+use samyama_replica::history::run;
+use samyama_replica::history::segment::{HistorySegment, Position};
 use samyama_replica::state::ReplicaState;
 use samyama_replica::state_machine::Machine;
 
@@ -43,6 +46,28 @@ impl LoadedGraph {
         Ok(Self(detached(py, replay)??))
     }
 
+    /// Returns the graph after the next transactions of a run, up to the number `last`. Checks the fingerprint after each.
+    fn after(&self, py: Python<'_>, run: &HistoryRun, last: u64) -> PyResult<Self> {
+        let apply = || -> io::Result<View> {
+            let (mut draft, first) = (Draft::new(&self.0), self.0.transaction_number() + 1);
+            for record in run.records().filter(|record| (first..=last).contains(&record.position.number)) {
+                run::apply(&record, &mut draft)?;
+            }
+            Ok(draft.freeze())
+        };
+        Ok(Self(detached(py, apply)??))
+    }
+
+    #[getter]
+    fn transaction_number(&self) -> u64 {
+        self.0.transaction_number()
+    }
+
+    #[getter]
+    fn fingerprint(&self) -> u128 {
+        self.0.fingerprint()
+    }
+
     /// Replaces the content of an existing file by the graph.
     fn write(&self, py: Python<'_>, path: PathBuf) -> PyResult<()> {
         let open = || File::options().write(true).truncate(true).open(path);
@@ -60,5 +85,76 @@ impl LoadedGraph {
             Ok(properties)
         };
         catalog::nodes(&graph, label).map(convert).collect()
+    }
+}
+
+/// Consecutive transactions, at least one. A position is a transaction number, its commit time in microseconds, and the fingerprint
+/// after it.
+#[pyclass(frozen, module = "samyama._core")]
+pub struct HistoryRun(Vec<HistorySegment>);
+
+impl HistoryRun {
+    fn records(&self) -> impl Iterator<Item = Record<'_>> {
+        self.0.iter().flat_map(HistorySegment::records)
+    }
+}
+
+fn position(Position { number, commit_us, fingerprint }: Position) -> (u64, u64, u128) {
+    (number, commit_us, fingerprint)
+}
+
+#[pymethods]
+impl HistoryRun {
+    /// Raises `OSError` if the bytes are damaged.
+    #[new]
+    fn new(py: Python<'_>, bytes: &[u8]) -> PyResult<Self> {
+        let segments = detached(py, || run::read(bytes))??;
+        if segments.is_empty() {
+            Err(io::Error::other("it has no transactions").into())
+        } else {
+            Ok(Self(segments))
+        }
+    }
+
+    /// The position before the first transaction.
+    #[getter]
+    fn base(&self) -> (u64, u64, u128) {
+        position(self.0[0].base)
+    }
+
+    #[getter]
+    fn last(&self) -> (u64, u64, u128) {
+        position(self.0[self.0.len() - 1].last)
+    }
+
+    /// The transactions that were too large for the history, and have no effects here.
+    #[getter]
+    fn without_effects(&self) -> Vec<u64> {
+        self.records()
+            .filter(|record| record.effects.is_none())
+            .map(|record| record.position.number)
+            .collect()
+    }
+
+    /// Returns the position after each transaction.
+    fn positions(&self) -> Vec<(u64, u64, u128)> {
+        self.records().map(|record| position(record.position)).collect()
+    }
+
+    /// Returns the transactions as the rows of `samyama.history.transactions`, but with `commitTime` in microseconds.
+    fn transactions<'py>(&self, py: Python<'py>) -> PyResult<Vec<Bound<'py, PyDict>>> {
+        let describe = |record: Record<'_>| {
+            let (row, origin) = (PyDict::new(py), record.origin().map_err(io::Error::from)?);
+            row.set_item("txId", record.position.number)?;
+            row.set_item("commitTime", record.position.commit_us)?;
+            for (name, value) in
+                ["executingUser", "authenticatedUser", "txMetadata"].iter().zip(origin.users_and_metadata())
+            {
+                row.set_item(name, plain_to_python(py, &value)?)?;
+            }
+            COUNTED.iter().zip(record.counts).try_for_each(|(name, count)| row.set_item(name, count))?;
+            Ok(row)
+        };
+        self.records().map(describe).collect()
     }
 }

@@ -72,7 +72,7 @@ fn move_log(py: Python<'_>, directory: PathBuf, to: &str) -> PyResult<Option<u64
 #[pymodule]
 mod _core {
     #[pymodule_export]
-    use super::backup::LoadedGraph;
+    use super::backup::{HistoryRun, LoadedGraph};
     #[pymodule_export]
     use super::built_in_procedures;
     #[pymodule_export]

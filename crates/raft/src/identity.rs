@@ -31,7 +31,7 @@ use crate::{ClusterId, MemberId, NodeConfig};
 
 const IDENTITY_MAGIC: &[u8; 8] = b"SAMYNODE";
 const PEERS_MAGIC: &[u8; 8] = b"SAMYKNWN";
-const VERSION: u16 = 5;
+const VERSION: u16 = 6;
 const REFUSED: &str = "REFUSED";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -381,7 +381,7 @@ mod tests {
         let mut earlier = IDENTITY.encode()[..42].to_vec();
         earlier[8] = 1;
         let why = Identity::decode(&with_checksum(earlier)).unwrap_err();
-        assert!(why.contains("of format version 1, and this program reads 5"), "{why}");
+        assert!(why.contains("of format version 1, and this program reads 6"), "{why}");
         assert!(why.contains("samyama backup"), "{why}");
     }
 }

@@ -11,15 +11,17 @@ use samyama_bytes::{FormatError, ReadBytes, WriteBytes, checked, put_checksum};
 use samyama_graph::{Effect, Value};
 use samyama_raft::{Leadership, LogIndex};
 
+use crate::history::record::{Description, Record, put_optional_length};
+use crate::history::segment::Position;
 use crate::keys::Keyed;
 use crate::limits::{PART_BYTES_MAX, TRANSACTION_BYTES_MAX};
 
 const MAGIC: &[u8; 4] = b"SMYE";
-const VERSION: u8 = 4;
+const VERSION: u8 = 5;
 const HEADER_BYTES: usize = 56;
 const CRC_BYTES: usize = 4;
-/// The number of effects, the length of the effects, and the length of the keys.
-const TRANSACTION_HEAD_BYTES: usize = 12;
+/// The number of effects, and the lengths of the effects, the keys and the description.
+const TRANSACTION_HEAD_BYTES: usize = 16;
 const HAS_KEYS: u8 = 1;
 
 /// Identifies one epoch of a writer. Together with a transaction number it identifies one transaction in the
@@ -129,7 +131,12 @@ impl EntryBuilder {
 
     /// Appends the next transaction. If its effects are larger than `TRANSACTION_BYTES_MAX`, the entry stays
     /// unchanged and the error is their size.
-    pub fn push(&mut self, effects: &[Effect], keyed: Option<&Keyed>) -> Result<(), usize> {
+    pub fn push(
+        &mut self,
+        effects: &[Effect],
+        keyed: Option<&Keyed>,
+        description: &Description<'_>,
+    ) -> Result<(), usize> {
         let head = self.bytes.len();
         self.bytes.resize(head + TRANSACTION_HEAD_BYTES, 0);
         if let Some(keyed) = keyed {
@@ -144,8 +151,11 @@ impl EntryBuilder {
             self.bytes.truncate(head);
             return Err(length);
         }
+        let end = self.bytes.len();
+        description.write(effects, &mut self.bytes);
+        let numbers = [effects.len(), length, keys, self.bytes.len() - end];
         let mut head = &mut self.bytes[head..];
-        for number in [effects.len(), length, keys] {
+        for number in numbers {
             head.put_u32(number as u32);
         }
         self.header.count += 1;
@@ -253,6 +263,8 @@ pub struct BodyReader {
 struct TransactionFrame {
     effects_left: usize,
     bytes_left: usize,
+    /// The bytes of the description, which follows the effects and is skipped.
+    description_left: usize,
     keyed: Option<Keyed>,
 }
 
@@ -293,6 +305,12 @@ impl BodyReader {
         if open.bytes_left == 0 {
             if open.effects_left != 0 && !self.skips_effects {
                 return Err(damaged("a transaction has fewer effects than it says"));
+            }
+            let skipped = open.description_left.min(bytes.len());
+            *bytes = &bytes[skipped..];
+            open.description_left -= skipped;
+            if open.description_left > 0 {
+                return Ok(false);
             }
             let keyed = open.keyed.take();
             self.open = None;
@@ -337,9 +355,7 @@ impl BodyReader {
         let Some((head, rest)) = bytes.split_first_chunk::<TRANSACTION_HEAD_BYTES>() else {
             return Ok(false);
         };
-        let mut head = &head[..];
-        let mut number = || head.take_u32().map(|number| number as usize);
-        let (effects_left, bytes_left, keys) = (number()?, number()?, number()?);
+        let [effects_left, bytes_left, keys, description_left] = transaction_head(head)?;
         if effects_left > bytes_left || bytes_left > TRANSACTION_BYTES_MAX {
             return Err(damaged("a transaction's length does not fit"));
         }
@@ -351,7 +367,65 @@ impl BodyReader {
             Some(Keyed::decode(keys).map_err(unreadable)?)
         };
         *bytes = rest;
-        self.open = Some(TransactionFrame { effects_left, bytes_left, keyed });
+        self.open = Some(TransactionFrame { effects_left, bytes_left, description_left, keyed });
         Ok(true)
+    }
+}
+
+fn transaction_head(mut head: &[u8]) -> Result<[usize; 4], FormatError> {
+    Ok(head.take_borsh::<[u32; 4]>()?.map(|number| number as usize))
+}
+
+/// The transactions of one entry, as the history keeps them.
+pub struct EntryRecords {
+    pub bytes: Vec<u8>,
+    pub last: Position,
+    /// The last of them that has no changes for the feed.
+    pub last_uncaptured: Option<u64>,
+}
+
+impl EntryRecords {
+    /// Copies the transactions from the bodies of all parts. Effects that are longer than `effects_bytes_max` are left out.
+    pub fn of(header: &EntryHeader, bodies: &[Bytes], effects_bytes_max: usize) -> Result<Self, EntryError> {
+        let mut body = JoinedBodies { current: &[], others: bodies.iter() };
+        let mut records = Self { bytes: Vec::new(), last: Position::default(), last_uncaptured: None };
+        let (out, mut head) = (&mut records.bytes, Vec::with_capacity(TRANSACTION_HEAD_BYTES));
+        for number in header.first..=header.last() {
+            head.clear();
+            body.take(TRANSACTION_HEAD_BYTES, Some(&mut head))?;
+            let [_, effects, keys, description] = transaction_head(&head)?;
+            body.take(keys, None)?;
+            let is_kept = effects <= effects_bytes_max;
+            put_optional_length(is_kept.then_some(effects), out);
+            body.take(effects, is_kept.then_some(out))?;
+            out.put_uint(description as u64);
+            body.take(description, Some(out))?;
+            let record = Record::parse(number, None, &out[out.len() - description..])?;
+            records.last = record.position;
+            if record.changes.is_none() {
+                records.last_uncaptured = Some(number);
+            }
+        }
+        Ok(records)
+    }
+}
+
+struct JoinedBodies<'a> {
+    current: &'a [u8],
+    others: std::slice::Iter<'a, Bytes>,
+}
+
+impl JoinedBodies<'_> {
+    /// Appends the next bytes to `out`, or skips them.
+    fn take(&mut self, mut count: usize, mut out: Option<&mut Vec<u8>>) -> Result<(), EntryError> {
+        while count > 0 {
+            if self.current.is_empty() {
+                self.current = self.others.next().ok_or_else(|| damaged("a transaction is cut off"))?;
+            }
+            let piece = self.current.take_slice(count.min(self.current.len()))?;
+            out.iter_mut().for_each(|out| out.extend_from_slice(piece));
+            count -= piece.len();
+        }
+        Ok(())
     }
 }

@@ -9,7 +9,11 @@ use samyama_raft::Leadership;
 
 use crate::answer;
 use crate::engine::WriteResult;
-use crate::entry::{BodyReader, Entry, EntryBuilder, EntryPiece, WriterEpoch};
+use crate::entry::{BodyReader, Entry, EntryBuilder, EntryPiece, EntryRecords, WriterEpoch};
+use crate::history::History;
+use crate::history::changes::{self, CaptureMode};
+use crate::history::record::{Description, Origin};
+use crate::history::segment::{HistorySegment, Position};
 use crate::keys::{ForwardKey, KeyTable, Keyed, TransactionKeys};
 use crate::state_machine::snapshot::{self, Content, SnapshotState};
 
@@ -22,6 +26,14 @@ pub fn entry(bytes: &[u8]) {
         EntryPiece::End(_, keyed) => drop(keyed.map(|keyed| answer::read(&keyed.answers))),
     });
     drop(fed.and_then(|()| reader.finish()));
+    let Ok(records) = EntryRecords::of(&entry.header, &[entry.body], usize::MAX) else { return };
+    let mut history =
+        History::after(Position { number: entry.header.first.saturating_sub(1), ..Position::default() });
+    history.set_bytes_max(usize::MAX);
+    history.append(records.bytes, records.last, None);
+    for record in history.segment_with(entry.header.first).iter().flat_map(HistorySegment::records) {
+        drop((record.origin(), changes::take(&mut record.changes.unwrap_or_default())));
+    }
 }
 
 /// Reads the content of a snapshot.
@@ -41,7 +53,13 @@ fn keyed() -> Keyed {
 pub fn sample_entry(effects: &[Effect]) -> Option<Vec<u8>> {
     let mut builder =
         EntryBuilder::new(WriterEpoch { leader: Leadership { term: 1, node: 1 }, opened_at: 0 }, 1);
-    builder.push(effects, Some(&keyed())).ok()?;
+    let mut draft = Draft::default();
+    draft.keep_undo_log(usize::MAX, samyama_graph::encode_effect);
+    effects.iter().for_each(|effect| drop(draft.apply(effect)));
+    let (origin, mode) = (&Origin::default(), CaptureMode::Full);
+    let description =
+        Description { draft: &draft, commit_us: 1, origin, mode, changes_bytes_max: usize::MAX };
+    builder.push(effects, Some(&keyed()), &description).ok()?;
     builder.finish().1.first().map(|payload| payload.to_vec())
 }
 
@@ -49,7 +67,8 @@ pub fn sample_entry(effects: &[Effect]) -> Option<Vec<u8>> {
 pub fn sample_snapshot(view: View) -> Option<Vec<u8>> {
     let (mut keys, mut bytes) = (KeyTable::default(), Vec::new());
     keys.note(keyed(), 1, 1);
-    snapshot::write(&Content { state: SnapshotState { view, ..SnapshotState::default() }, keys }, &mut bytes)
-        .ok()?;
+    let (history, state) =
+        (History::after(Position::first(&view)), SnapshotState { view, ..SnapshotState::default() });
+    snapshot::write(&Content { state, keys, history }, &mut bytes).ok()?;
     Some(bytes)
 }

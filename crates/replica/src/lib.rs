@@ -6,6 +6,7 @@
 //! 3. [`submit`] decides what follows if a leader is lost. [`keys`] lets a write that is sent again take effect only once, and
 //!    [`answer`] keeps its result.
 //! 4. A linearizable read gets a [`read_index`], waits until that is applied, and runs with [`engine`] on the published view.
+//! 5. The newest transactions stay in the [`history`], for the archive, the change feed and reads of the past.
 //!
 //! Only the writer computes changes, so their order is that of the log. The state machine depends on nothing but the log, so all
 //! nodes reach the same state. Time, tasks and random numbers come from a [`host`], so that `crates/sim` can run whole clusters in
@@ -19,6 +20,7 @@ pub mod entities;
 mod entry;
 #[doc(hidden)]
 pub mod fuzz;
+pub mod history;
 pub mod host;
 pub mod keys;
 pub mod limits;

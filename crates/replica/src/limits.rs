@@ -130,3 +130,6 @@ pub const TRANSACTION_EFFECTS_MAX: usize = 4_000_000;
 
 /// A write reserves no memory for rows up to this size, so that short ones write no shared counter.
 pub const WRITE_ROWS_BYTES_FREE: usize = 8 * 1024;
+
+/// The newest records of the history become a segment when they have this size. Each reader of them makes a copy until then.
+pub const HISTORY_SEGMENT_BYTES_TARGET: usize = 16 * 1024;

@@ -27,12 +27,12 @@ use samyama_raft::network::PeerStream;
 use samyama_raft::{GroupId, Member, NodeConfig, RaftProcess, StreamHandler, Tokio};
 use samyama_replica::catalog::{SYSTEM, SharedCatalog};
 use samyama_replica::consensus::{Consensus, InMemoryLog, random_uuid};
-use samyama_replica::state::ReplicaState;
 use samyama_replica::state_machine::Machine;
 use samyama_session::compile::frontend::Frontend;
 use samyama_session::compile::planner::Planner;
 use samyama_session::database::{Database, DatabaseId};
 use samyama_session::forward::Forwarder;
+use samyama_session::history::retention::limit_histories;
 use samyama_session::limits::{COMPOSITES_MAX, POOL_THREADS_MAX, STREAMS_WAITING_MAX};
 use samyama_session::memory::{MemoryManager, keep_counting, keep_measuring};
 use samyama_session::node::NodeContext;
@@ -117,7 +117,7 @@ impl Node {
         let seed = seeds::in_directory(&config.node.data_directory, &memory)?;
         let starting = Starting::new(memory, Arc::clone(&lifecycle));
         let http_state = Arc::new(HttpState::new(config, starting, Arc::new(encryption)));
-        let replica = ReplicaState::new();
+        let replica = reconciler::replica(config, &http_state.starting.memory);
         let catalog = SharedCatalog::new();
         let machine = reconciler::machine(Arc::clone(&replica)).with_catalog(Arc::clone(&catalog));
         let inbound = Arc::new(Inbound::default());
@@ -319,6 +319,10 @@ async fn serve(
     tokio::spawn(Arc::clone(&encryption).follow());
     tokio::spawn(Arc::clone(&node_context).maintain_security());
     tokio::spawn(limit_old_views(Arc::clone(&node_context)));
+    tokio::spawn(limit_histories(
+        Arc::clone(&node_context),
+        Duration::from_millis(config.history.retention_ms),
+    ));
     if let Some(tokens) = &node_context.security.tokens {
         tokio::spawn(Arc::clone(tokens).follow());
     }
@@ -338,6 +342,7 @@ async fn serve(
         encryption,
         console,
         downloads,
+        repeated: http::RepeatedRequests::default(),
     });
     if address.is_some() && node_context.security.needs_first_user() {
         let file = config.security.initial_password_file.clone();

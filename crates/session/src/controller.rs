@@ -89,6 +89,7 @@ pub async fn run_command(
         takes_key: false,
         digest: 0,
         waits: CompletedWaits::default(),
+        origin: None,
     });
     match system.writer.run(JobKind::Write { statement }).await {
         Reply::Answer(answer) => answer.outcome.map(drop).map_err(|error| error.message),

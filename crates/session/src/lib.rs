@@ -7,6 +7,7 @@
 //!
 //! [`node`] has what all sessions share: the open databases, the limits and the list of sessions. `resources` gives statements
 //! their [`memory`], the `sources` of LOAD CSV and the files to `spill` to. [`procedures`] has the procedures that describe the node.
+//! [`history`] lets clients read the past and the change feed.
 
 pub mod admit;
 pub mod compile;
@@ -14,6 +15,7 @@ pub mod controller;
 pub mod database;
 pub mod failures;
 pub mod forward;
+pub mod history;
 pub mod limits;
 pub mod memory;
 pub mod node;

@@ -116,3 +116,15 @@ pub const PLAN_BYTES_FREE: usize = 32 * 1024;
 
 /// Rows that are ready are only charged up to this size. The memory of larger ones is reserved.
 pub const READY_ROWS_BYTES_FREE: usize = 64 * 1024;
+
+/// The histories of all databases together may take one part in this many of the limit on memory.
+pub const HISTORY_PARTS: u64 = 16;
+
+/// The same while graphs may hardly grow any more, so that deleting data makes room.
+pub const HISTORY_PARTS_WHEN_FULL: u64 = 64;
+
+/// The longest time for which a read may wait for changes.
+pub const CHANGES_WAIT_MAX: Duration = Duration::from_secs(60);
+
+/// A graph of the past stays in memory this long after its last use began, for the next statement that names it.
+pub const PAST_GRAPH_KEPT: Duration = Duration::from_secs(10);

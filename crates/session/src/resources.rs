@@ -26,6 +26,12 @@ pub struct SessionState {
 }
 
 impl SessionState {
+    /// Returns the state from which resources were made.
+    pub fn of(resources: &Resources) -> Result<&Self, ExecError> {
+        let state = resources.session.as_deref().and_then(|state| state.downcast_ref());
+        state.ok_or_else(|| ExecError::internal("the statement has no session"))
+    }
+
     pub fn into_resources(self) -> Resources {
         let state = Arc::new(self);
         Resources {

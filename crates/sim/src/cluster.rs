@@ -16,6 +16,7 @@ use samyama_raft::{
     Applied, ClusterId, Disks, GroupId, Groups, Leadership, LogIndex, Member, MemberEnvironment, MemberId,
     NodeAddress, NodeConfig, ProposeError, parse_cluster_id,
 };
+use samyama_replica::history::changes::CaptureMode;
 use samyama_replica::host::Boxed;
 use samyama_replica::read_index::ReadIndexBatcher;
 use samyama_replica::state::ReplicaState;
@@ -245,6 +246,9 @@ impl Cluster {
         life.drive.wait().await;
         let host = Arc::new(SimHost { life: Arc::clone(life), overruns: self.setup.overruns });
         let replica = ReplicaState::on(Arc::clone(&host) as Arc<dyn samyama_replica::host::Host>);
+        // A snapshot with its history must not take too many chunks.
+        replica.history.lock().set_bytes_max((64 * self.setup.snapshot_chunk_bytes).min(16 << 20));
+        replica.follow_capture_mode(|| CaptureMode::Full);
         let machine = Machine::new(Arc::clone(&replica), self.setup.verifies);
         let loses = match self.setup.defect {
             Some(Defect::LostEntry(one_in)) => Some(one_in),

@@ -41,7 +41,7 @@ impl Observed {
     }
 
     /// Reports the current state.
-    fn state(&self) {
+    fn state(&self, is_installed: bool) {
         if self.is_recovering {
             return;
         }
@@ -57,6 +57,8 @@ impl Observed {
             format!("apply {node}: {number} transactions at {index}, {fingerprint:032x} {keys:08x}")
         });
         self.oracle.see(&Event::State { node, index, fingerprint, number, keys });
+        let (view, history) = (&published.view, &*self.replica.history.lock());
+        self.oracle.see(&Event::History { node, view, history, is_installed });
     }
 
     fn lose_some(&self, batch: &mut [CommittedEntry]) {
@@ -83,7 +85,7 @@ impl Observed {
             });
             self.oracle.see(&Event::Applied { node: self.life.node, entry, outcome: outcome.clone() });
         }
-        self.state();
+        self.state(false);
         outcomes
     }
 }
@@ -108,7 +110,7 @@ impl StateMachine for Observed {
     fn set_recovering(&mut self, is_recovering: bool) {
         self.inner.set_recovering(is_recovering);
         self.is_recovering = is_recovering;
-        self.state();
+        self.state(true);
     }
 
     /// Some small batches go to another thread too, because the simulation has few large ones.
@@ -138,6 +140,6 @@ impl StateMachine for Observed {
         self.life.world.count("snapshots installed");
         self.life.world.note(|| format!("apply {}: a snapshot up to {last:?}", self.life.node));
         self.oracle.see(&Event::Installed { node: self.life.node, last });
-        self.state();
+        self.state(true);
     }
 }

@@ -84,6 +84,7 @@ pub fn keyed_statement(
         takes_key,
         digest: 0,
         waits: CompletedWaits::default(),
+        origin: None,
     };
     (Arc::new(statement), cancel)
 }

@@ -34,6 +34,8 @@ class DatabaseNode(msgspec.Struct, rename="camel"):
     seeding: bool | None = None
     stopped: bool = False
     read_only: bool = False
+    #: ``DIFF`` or ``FULL`` if its change feed is on.
+    tx_log_enrichment: str | None = None
     created_millis: int = msgspec.field(default_factory=now_ms)
     #: When it was last started or stopped.
     changed_millis: int = msgspec.field(default_factory=now_ms)

@@ -4,8 +4,16 @@ import re
 from typing import Any, Literal
 from uuid import UUID
 
-from samyama.admin.cluster import SYSTEM, Cluster, now_ms
-from samyama.admin.command import ARGUMENT_ERROR, Mode, Operation, command, is_skipped, verb_of
+from samyama.admin.cluster import DEFAULT_DATABASE, SYSTEM, Cluster, now_ms
+from samyama.admin.command import (
+    ARGUMENT_ERROR,
+    Mode,
+    Operation,
+    command,
+    is_skipped,
+    nodes,
+    verb_of,
+)
 from samyama.procedures import Context
 
 NOT_FOUND = ("Neo.ClientError.Database.DatabaseNotFound", "22N51")
@@ -15,6 +23,10 @@ ALIAS_EXISTS = ("Neo.ClientError.Database.ExistingAliasFound", "42N11")
 ALIAS_PROPERTY = "property."
 
 _DROP_ALIASES = "MATCH (alias:Alias) WHERE alias.name IN $names DELETE alias RETURN 1"
+_COPY_DENIALS = """
+    MATCH (denial:Privilege {denied: true})-[:OF_ROLE]->(role:Role) WHERE denial.graph IN $graphs
+    WITH DISTINCT role, denial {.*, graph: $name} AS copied
+    CREATE (copy:Privilege)-[:OF_ROLE]->(role) SET copy = copied"""
 
 
 def _check_new_name(operation: Operation) -> None:
@@ -71,6 +83,28 @@ def _unused_id(
     return id
 
 
+def _capture_mode(operation: Operation, cluster: Cluster, mode: str) -> str | None:
+    if cluster.is_composite(operation.name):
+        raise operation.failed("It is a composite database, which has no data.")
+    if mode not in ("OFF", "DIFF", "FULL"):
+        raise operation.failed("The option txLogEnrichment is 'OFF', 'DIFF' or 'FULL'.")
+    return None if mode == "OFF" else mode
+
+
+def _copy(
+    context: Context, operation: Operation, cluster: Cluster, source: str, as_of: object
+) -> str:
+    """Returns the id of a seed with the graph of ``source``. The copy gets its DENYs, since GRANTs on ``*`` apply."""
+    for action in ("server_management", "backup"):
+        context.call("engine.demand", action)
+    if source not in cluster.databases or cluster.is_composite(source):
+        raise operation.failed(f"There is no standard database '{source}'.", NOT_FOUND)
+    homes = [DEFAULT_DATABASE, *(user.get("home", "") for user in nodes(context, "User"))]
+    is_home = source in (cluster.resolve(home.lower()) for home in homes)
+    context.run(_COPY_DENIALS, graphs=[source] + ["HOME"] * is_home, name=operation.name)
+    return str(context.call("engine.seedFrom", source, as_of)[0]["seed"])
+
+
 def _drop(context: Context, cluster: Cluster, name: str, aliases: list[str]) -> None:
     """Drops a database with its privileges, its constituents and these aliases.
 
@@ -97,6 +131,9 @@ def define_database(
     is_read_only: bool | None = None,
     seed: str | None = None,
     uuid: str | None = None,
+    capture_mode: str | None = None,
+    copy_of: str | None = None,
+    as_of: object = None,
 ) -> int:
     name, cluster = name.lower(), Cluster(context)
     operation = Operation(verb_of(mode), "composite " * is_composite + "database", name)
@@ -115,6 +152,8 @@ def define_database(
             # With an unknown seed the database never opens, and no node is ready until it is dropped.
             context.call("engine.demand", "server_management")
             seed = _unused_id(operation, cluster, "seed", seed)
+        if copy_of is not None:
+            seed = _copy(context, operation, cluster, cluster.resolve(copy_of.lower()), as_of)
         if exists:
             _drop(context, cluster, name, [])
         cluster.create(name, is_composite=is_composite, seed=seed)
@@ -122,6 +161,8 @@ def define_database(
     if primaries is not None:
         _check_topology(operation, cluster, primaries, secondaries)
         database.primaries_count, database.secondaries_count = primaries, secondaries
+    if capture_mode is not None:
+        database.tx_log_enrichment = _capture_mode(operation, cluster, capture_mode.upper())
     if uuid is not None:
         database.uuid = _unused_id(operation, cluster, "uuid", uuid)
     if seed is not None:

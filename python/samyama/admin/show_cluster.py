@@ -104,7 +104,9 @@ def databases(context: Context, names: list[str], kinds: list[str]) -> Iterator[
                 creation_time=_time(one.created_millis),
                 last_start_time=None if one.stopped else _time(one.changed_millis),
                 last_stop_time=_time(one.changed_millis) if one.stopped else None,
+                last_committed_txn=replica.get("lastTransaction"),
                 replication_lag=replica.get("lag"),
+                options={"txLogEnrichment": one.tx_log_enrichment} if one.tx_log_enrichment else {},
             )
 
 

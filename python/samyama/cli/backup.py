@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import sys
+import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -16,7 +17,7 @@ from samyama.cli.addresses import URI_DEFAULT, ca_option
 from samyama.cli.credentials import credentials_options
 from samyama.cli.output import echo
 from samyama.cli.progress import status_line
-from samyama.cluster.client import NodeUnreachable, Refused
+from samyama.cluster.client import NodeUnreachable, NotNow, Refused
 from samyama.cluster.remote import RemoteCluster
 from samyama.cluster.seeding import Unfinished
 from samyama.errors import SamyamaError
@@ -24,15 +25,57 @@ from samyama.exits import Exit
 
 # The package for cluster backups is imported where it is used, because that takes as long as a small logical backup.
 if TYPE_CHECKING:
+    from samyama.archive import Until
+    from samyama.archive.store import Store
     from samyama.backup.cluster import BackupDirectory, SavedGraph
 
-__all__ = ["backup", "restore"]
+__all__ = [
+    "BACKUP_TIMEOUT_S",
+    "backup",
+    "cluster_at",
+    "moment",
+    "reporting_errors",
+    "restore",
+    "store_at",
+]
 
 BACKUP_TIMEOUT_S, RESTORE_TIMEOUT_S = 30, 3_600
 
-_backup_argument = click.argument(
-    "source", metavar="BACKUP", type=click.Path(exists=True, path_type=Path)
-)
+
+def _existing(context: click.Context, parameter: click.Parameter, text: str) -> str:
+    return text if "://" in text else str(click.Path(exists=True).convert(text, parameter, context))
+
+
+_backup_argument = click.argument("location", metavar="BACKUP", callback=_existing)
+
+
+def _is_archive(location: str) -> bool:
+    if "://" not in location and not Path(location).is_dir():
+        return False
+    from samyama.archive import is_archive
+
+    return is_archive(location)
+
+
+def moment(_: click.Context, __: click.Parameter, text: str | None) -> Until | None:
+    """Read an option that is a transaction or a time."""
+    if text is None:
+        return None
+    from samyama.archive import Until
+
+    try:
+        return Until.parse(text)
+    except ValueError as error:
+        raise click.BadParameter(str(error)) from None
+
+
+def store_at(location: str) -> Store:
+    from samyama.archive import open_store
+
+    try:
+        return open_store(location)
+    except ValueError as error:
+        raise click.UsageError(str(error)) from None
 
 
 class _CreatesByDefault(click.Group):
@@ -109,24 +152,31 @@ def create(
         return
     from samyama.backup.cluster import create_backup
 
-    cluster = _cluster(uri or URI_DEFAULT, "backup", timeout_s or BACKUP_TIMEOUT_S)
-    with _reporting_errors("backup"), status_line("asking for the members") as progress:
+    cluster = cluster_at(uri or URI_DEFAULT, "backup", timeout_s or BACKUP_TIMEOUT_S)
+    with reporting_errors("backup"), status_line("asking for the members") as progress:
         written = create_backup(cluster, target, databases, progress)
     _list(written, "written")
 
 
 @backup.command()
 @_backup_argument
-def verify(source: Path) -> None:
-    """Check that a backup is complete and undamaged. No cluster is needed.
+def verify(location: str) -> None:
+    """Check that a backup or an archive is complete and undamaged. No cluster is needed.
 
-    Each graph of a cluster backup is loaded as a node would load it, so this needs the memory of the
-    largest database. Exit code 1: something is missing or damaged, and each such file is named.
+    Each graph is loaded as a node would load it, so this needs the memory of the largest database, and
+    twice that for an archive, whose transactions are all applied. Exit code 1: something is missing or
+    damaged, and each such file is named, with the last point that can be reached.
 
     \b
-    Example: samyama backup verify monday
+    Examples:
+      samyama backup verify monday
+      samyama backup verify s3://backups/graph
     """
-    with _reporting_errors("backup verify"):
+    source = Path(location)
+    with reporting_errors("backup verify"):
+        if _is_archive(location):
+            _verify_archive(location)
+            return
         if not source.is_dir():
             logical_backup.check_file(source)
             return
@@ -136,6 +186,18 @@ def verify(source: Path) -> None:
         if problems:
             raise BackupDamaged("\n".join(problems))
     _list(saved, "whole")
+
+
+def _verify_archive(location: str) -> None:
+    from samyama.archive import Archive
+
+    with status_line("listing the archive") as progress:
+        verdict = Archive(store_at(location), progress).verify()
+    for line in verdict.ranges:
+        echo(line)
+    if verdict.problems:
+        raise BackupDamaged("\n".join(verdict.problems))
+    echo(f"{location}: whole")
 
 
 @click.command()
@@ -152,15 +214,25 @@ def verify(source: Path) -> None:
     "--as", "name", help="The name that this database gets, to have it beside the present one."
 )
 @click.option(
+    "--until",
+    callback=moment,
+    help="For an archive: the moment just before this time, or before this transaction of --database.",
+)
+@click.option(
     "--timeout-s",
     type=click.IntRange(min=1),
     help=f"How long to wait until all members have a database (default: {RESTORE_TIMEOUT_S}).",
 )
 @ca_option
 def restore(
-    source: Path, target: str, database: str | None, name: str | None, timeout_s: int | None
+    location: str,
+    target: str,
+    database: str | None,
+    name: str | None,
+    until: Until | None,
+    timeout_s: int | None,
 ) -> None:
-    """Bring back a whole cluster, or one database, from a backup. Nothing is ever replaced.
+    """Bring back a whole cluster, or one database, from a backup or an archive. Nothing is ever replaced.
 
     A whole cluster needs a new one, of any size, which gets the databases, aliases, users and privileges
     of the backup. With --database, a cluster that is in use gets one more database. If either is
@@ -171,26 +243,56 @@ def restore(
     Examples:
       samyama restore monday --into neo4j://127.0.0.1:7687
       samyama restore monday --into neo4j://127.0.0.1:7687 --database films --as films-monday
+      samyama restore /mnt/archive --into neo4j://127.0.0.1:7687 --until 2026-12-29T14:02:00Z
+      samyama restore /mnt/archive --into neo4j://127.0.0.1:7687 --database films --until 4711 --as films-before
       samyama restore monday --into ./graph --database films
       samyama restore films.backup --into neo4j://127.0.0.1:7687 --database films
     """
-    is_online = source.is_dir() and "://" in target
+    source, is_archive = Path(location), _is_archive(location)
+    is_online = (is_archive or source.is_dir()) and "://" in target
+    if until is not None and not is_archive:
+        raise click.UsageError("--until is for an archive; a backup has only one moment")
+    if until is not None and until.number is not None and database is None:
+        raise click.UsageError(
+            "each database numbers its own transactions: give --database, or --until a time"
+        )
     if not is_online and (name is not None or timeout_s is not None):
         raise click.UsageError(
             "--as and --timeout-s are for a cluster backup that is restored into a URI"
         )
     if name is not None and database is None:
         raise click.UsageError("--as renames one database: give --database")
-    with _reporting_errors("restore"):
-        if not source.is_dir():
+    with reporting_errors("restore"), ExitStack() as stack:
+        if is_archive:
+            directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="samyama-restore-"))
+            saved = _moment_of_archive(location, Path(directory), until, database)
+        elif source.is_dir():
+            saved = _directory(source)
+        else:
             logical_backup.restore_file(source, target, database)
             return
-        saved = _directory(source)
         if is_online:
-            cluster = _cluster(target, "restore", timeout_s or RESTORE_TIMEOUT_S)
+            cluster = cluster_at(target, "restore", timeout_s or RESTORE_TIMEOUT_S)
             _restore_into_cluster(saved, cluster, database, name)
         else:
             _restore_into_directory(saved, Path(target), database)
+
+
+def _moment_of_archive(
+    location: str, directory: Path, until: Until | None, database: str | None
+) -> BackupDirectory:
+    from samyama.archive import Archive, Until
+
+    notes: list[str] = []
+    try:
+        with status_line("listing the archive") as progress:
+            notes = (archive := Archive(store_at(location), progress)).notes
+            saved = archive.as_backup(directory, until or Until(), database and database.lower())
+    finally:
+        for note in dict.fromkeys(notes):
+            echo(f"Warning: {note}", err=True)
+    saved.location = location
+    return saved
 
 
 def _restore_into_cluster(
@@ -241,7 +343,7 @@ def _saved_database(saved: BackupDirectory, name: str) -> str:
     return name.lower()
 
 
-def _cluster(uri: str, command: str, timeout_s: int) -> RemoteCluster:
+def cluster_at(uri: str, command: str, timeout_s: int) -> RemoteCluster:
     try:
         return RemoteCluster(uri, f"samyama {command}", timeout_s)
     except ValueError as error:
@@ -252,12 +354,12 @@ def _list(saved: BackupDirectory, verdict: str) -> None:
     for name in saved.databases:
         echo(f"{name}: {_words(saved.graphs[name])}")
     echo(
-        f"{saved.path}: {verdict}, with users and privileges, as of {saved.began:%Y-%m-%d %H:%M:%S} UTC"
+        f"{saved.location}: {verdict}, with users and privileges, as of {saved.began:%Y-%m-%d %H:%M:%S} UTC"
     )
     for name, database in saved.catalog().databases.items():
         if database.seeding:
-            what = f"an import or a restore of `{name}` had not ended"
-            echo(f"Warning: {what}, so the cluster may have lacked something.", err=True)
+            what = f"`{name}` is a read-only copy, or an import or a restore of it had not ended"
+            echo(f"Warning: {what}. Then the cluster may have lacked something.", err=True)
 
 
 def _words(graph: SavedGraph) -> str:
@@ -269,7 +371,7 @@ def _words(graph: SavedGraph) -> str:
 
 
 @contextmanager
-def _reporting_errors(command: str) -> Iterator[None]:
+def reporting_errors(command: str) -> Iterator[None]:
     """Print an expected error, and exit with its code."""
     codes: dict[type[Exception], Exit] = {
         BackupDamaged: Exit.NO,
@@ -278,6 +380,7 @@ def _reporting_errors(command: str) -> Iterator[None]:
         NodeUnreachable: Exit.UNREACHABLE,
         ConnectionError: Exit.UNREACHABLE,
         Refused: Exit.REFUSED,
+        NotNow: Exit.REFUSED,
         SamyamaError: Exit.REFUSED,
         OSError: Exit.REFUSED,
     }

@@ -37,6 +37,7 @@ __all__ = [
     "fetch_text",
     "open_copy",
     "rebuild_copy",
+    "report_archived",
     "send_seed",
     "take_step",
     "transfer_leadership",
@@ -387,6 +388,16 @@ def rebuild_copy(address: str, database: str, timeout_s: float = 30.0) -> None:
     _check_done(address, *_request("POST", address, f"/rebuild/{quote(database)}", timeout_s))
 
 
+def report_archived(address: str, archived: dict[str, int], timeout_s: float) -> str:
+    """Tell a node how far the archive has come. Returns its answer as JSON (``docs/format/archive.md``).
+
+    Raises: Refused, NotNow, NodeUnreachable.
+    """
+    code, text = _request("POST", address, "/archive", timeout_s, msgspec.json.encode(archived))
+    _check_done(address, code, text)
+    return text
+
+
 def _check_done(address: str, code: int, text: str) -> None:
     if code == 200:
         return
@@ -424,13 +435,15 @@ class DatabaseCopy:
     last_entry: tuple[int, ...] | None
     #: Raises NodeUnreachable. It may also end early without an error.
     pieces: Iterator[bytes]
+    #: For a running database: when its last transaction was committed, in microseconds since 1970.
+    commit_us: int | None = None
 
 
 @contextmanager
 def open_copy(
-    address: str, database: str, group: int, timeout_s: float
+    address: str, database: str, group: int, timeout_s: float, after: int | None = None
 ) -> Iterator[DatabaseCopy | None]:
-    """Ask a node for its copy of a database. Gives None if it has none.
+    """Ask a node for its copy of a database, or for the transactions ``after`` a number. Gives None if it has none.
 
     Raises:
         Refused: the user lacks the privilege BACKUP.
@@ -444,11 +457,16 @@ def open_copy(
             while piece := response.read(PIECE_BYTES):
                 yield piece
 
-    with _response("POST", address, f"/backup/{quote(database)}/{group}", timeout_s) as response:
+    named = f"{quote(database)}/{group}"
+    path = f"/backup/{named}" if after is None else f"/history/{named}/{after}"
+    with _response("POST", address, path, timeout_s) as response:
         if response.status == 200:
             last = response.getheader("X-Samyama-Last-Entry")
+            commit_us = response.getheader("X-Samyama-Commit-Time")
             yield DatabaseCopy(
-                None if last is None else tuple(map(int, filter(None, last.split("/")))), pieces()
+                None if last is None else tuple(map(int, filter(None, last.split("/")))),
+                pieces(),
+                None if commit_us is None else int(commit_us),
             )
             return
         why = _text(address, response).strip()

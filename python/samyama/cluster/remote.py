@@ -20,6 +20,8 @@ class Member:
     #: An address for :mod:`samyama.cluster.client`.
     http: str
     is_voter: bool
+    #: ``host:port`` of its Bolt port.
+    bolt: str = ""
 
 
 class RemoteCluster:
@@ -49,7 +51,16 @@ class RemoteCluster:
         )
         rows.sort(key=lambda row: self._reachable(row[1]) not in self._address.servers)
         scheme = {None: "", True: "https://", False: UNVERIFIED_SCHEME}[self._address.verify]
-        return [Member(id, scheme + self._reachable(http), voter) for id, _, http, voter in rows]
+        return [
+            Member(id, scheme + self._reachable(http), voter, self._reachable(bolt))
+            for id, bolt, http, voter in rows
+        ]
+
+    def widen_to(self, members: list[Member]) -> None:
+        """Connect to any of these members from now on, if those of the URI do not answer."""
+        servers = dict.fromkeys([*self._address.servers, *(one.bolt for one in members)])
+        encryption = {None: "", True: "+s", False: "+ssc"}[self._address.verify]
+        self._uri = f"neo4j{encryption}://{','.join(servers)}"
 
     def _reachable(self, address: str) -> str:
         """A node that listens everywhere, and advertises nothing else, is where the URI leads."""

@@ -267,6 +267,27 @@ class Storage(_Section, frozen=True):
     ] = 0
 
 
+class History(_Section, frozen=True):
+    bytes_max: Annotated[
+        int,
+        Meta(
+            ge=0,
+            le=1 << 50,
+            description="The newest transactions of one database, in memory and in its snapshots, for the archive, the"
+            " change feed and reads of the past. Those of all databases together take at most a sixteenth of"
+            " limits.memory_bytes_max. 0: none are kept.",
+        ),
+    ] = 256 * 1024 * 1024
+    retention_ms: Annotated[
+        int,
+        Meta(
+            ge=1,
+            le=1 << 40,
+            description="How long a transaction stays in that history, with the values that it has deleted.",
+        ),
+    ] = 24 * 3_600_000
+
+
 class Reads(_Section, frozen=True):
     level: Annotated[
         str,
@@ -555,6 +576,9 @@ class Settings(_Section, frozen=True):
     cluster: Annotated[Cluster, Meta(description="Whom it forms a cluster with.")] = Cluster()
     raft: Annotated[Raft, Meta(description="Elections and snapshots.")] = Raft()
     storage: Annotated[Storage, Meta(description="The log on disk.")] = Storage()
+    history: Annotated[History, Meta(description="The newest transactions of each database.")] = (
+        History()
+    )
     reads: Annotated[Reads, Meta(description="What reads promise.")] = Reads()
     limits: Annotated[Limits, Meta(description="Bounds; reaching one is a named error.")] = Limits()
     shares: Annotated[

@@ -761,6 +761,11 @@ class DefineDatabase(Administration):
     seed: Expr | None = None
     #: The UUID that a database with a seed had before it was restored.
     uuid: Expr | None = None
+    #: The option ``txLogEnrichment``, which switches the change feed.
+    capture_mode: Expr | None = None
+    #: The database with whose graph the new one begins, and the moment of that graph.
+    copy_of: Expr | None = None
+    as_of: Expr | None = None
 
 
 @dataclass(slots=True)

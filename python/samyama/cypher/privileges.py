@@ -172,6 +172,7 @@ COMMANDS: Mapping[str, tuple[str, ...]] = {
     ),
     "SET ACCESS": ("set_database_access",),
     "SET TOPOLOGY": ("alter_database",),
+    "SET OPTION": ("alter_database",),
     "DROP DATABASE": ("drop_database",),
     "DROP COMPOSITE DATABASE": ("drop_composite_database",),
     "START DATABASE": ("start_database",),

@@ -28,7 +28,7 @@ __all__ = [
     "read_proposal",
 ]
 
-HEADER_BYTES, CRC_BYTES, VERSION = 56, 4, 4
+HEADER_BYTES, CRC_BYTES, VERSION = 56, 4, 5
 
 
 class Epoch(msgspec.Struct, frozen=True):
@@ -60,6 +60,9 @@ class Transaction(msgspec.Struct, frozen=True):
     number: int
     effects: tuple[Effect, ...]
     keyed: Keyed | None = None
+    #: Microseconds since 1970, and the fingerprint after it, as the leader has recorded them.
+    commit_us: int = 0
+    fingerprint: int = 0
 
 
 class Proposal(msgspec.Struct, frozen=True):
@@ -135,14 +138,17 @@ def read_body(
 
 
 def _read_transaction(cursor: Cursor, number: int) -> Transaction:
-    count, length, keys = cursor.u32(), cursor.u32(), cursor.u32()
+    count, length, keys, described = (cursor.u32() for _ in range(4))
     offset = cursor.offset
     keyed = read_keyed(Cursor(cursor.take(keys), cursor.file, offset)) if keys else None
     offset = cursor.offset
     inner = Cursor(cursor.take(length), cursor.file, offset)
     effects = tuple(read_effect(inner) for _ in range(count))
     inner.expect_end(f"the effects of transaction {number}")
-    return Transaction(number, effects, keyed)
+    offset = cursor.offset
+    description = Cursor(cursor.take(described), cursor.file, offset)
+    commit_us, fingerprint = description.uint(), int.from_bytes(description.take(16), "little")
+    return Transaction(number, effects, keyed, commit_us, fingerprint)
 
 
 def read_membership(payload: bytes, file: Path | str = "", offset: int = 0) -> Membership:

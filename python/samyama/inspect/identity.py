@@ -15,7 +15,7 @@ from samyama.inspect.damage import Damage
 
 __all__ = ["Identity", "read_identity", "read_peers", "read_replicas"]
 
-IDENTITY_VERSION = 5
+IDENTITY_VERSION = 6
 _TOMBSTONE_BYTES = 40
 _PHASES = ("initial_member", "member", "removed", "quarantined")
 

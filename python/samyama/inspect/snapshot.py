@@ -50,7 +50,7 @@ __all__ = [
 
 _NAME = re.compile(r"snap-[0-9a-f]{16}-[0-9a-f]{16}")
 HEAD_BYTES_MAX, EPOCHS_MAX, SECTION_BYTES_MAX = 1 << 20, 64, 1 << 30
-STATE_VERSION, PART_BYTES_MAX = 3, 768 * 1024
+STATE_VERSION, PART_BYTES_MAX = 4, 768 * 1024
 IDS_MAX = 1 << 52
 HEADER, TOKENS, NODES, RELATIONSHIPS, SCHEMA, END = range(1, 7)
 
@@ -87,6 +87,8 @@ class SnapshotState(msgspec.Struct, frozen=True):
     ranges: tuple[Range, ...]
     parts: Parts | None
     keys: KeyTable
+    #: The numbers of the transactions in its history.
+    history: range
 
 
 class GraphHeader(msgspec.Struct, frozen=True):
@@ -352,7 +354,19 @@ class Snapshot(GraphFile):
         )
         parts = self._read_parts(cursor) if cursor.flag() else None
         keys = read_key_table(self._read_block("the keys", self.bytes))
-        return SnapshotState(applied, leader, ranges, parts, keys)
+        return SnapshotState(applied, leader, ranges, parts, keys, self._read_history())
+
+    def _read_history(self) -> range:
+        head = self._read_block("the head of the history", HEAD_BYTES_MAX)
+        base = last = head.u64()
+        head.take(8 + 16 + 8)
+        for _ in range(head.u64()):
+            segment = self._read_block("a segment of the history", self.bytes)
+            if segment.u64() != last:
+                raise segment.damage("the history has a gap")
+            segment.take(8 + 16)
+            last = segment.u64()
+        return range(base + 1, last + 1)
 
     def _read_parts(self, cursor: Cursor) -> Parts:
         epoch = Epoch(Leader(cursor.u64(), cursor.u64()), cursor.u64())

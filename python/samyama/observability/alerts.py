@@ -490,6 +490,33 @@ ALERTS = (
         ),
     ),
     Alert(
+        "SamyamaArchiveBehind",
+        "warning",
+        60,
+        "min by (job, database) (samyama_archive_lag_ms) > 60000",
+        "The archive of {{ $labels.database }} in {{ $labels.job }} is more than a minute behind.",
+        "Transactions were committed that `samyama archive` has not stored. They would be lost with all disks. If they leave"
+        " the history first, their moments cannot be restored.",
+        (
+            "Does `samyama archive` run? Its log names the member or the store that fails.",
+            "`samyama_history_bytes`: near its limit, old transactions are being dropped.",
+        ),
+        (
+            "Start the archiver again, or mend the store. It goes on by itself:"
+            " [go back to a moment](../../howto/go_back_to_a_moment.md).",
+        ),
+    ),
+    Alert(
+        "SamyamaArchiveMissing",
+        "warning",
+        300,
+        "count by (job) (max_over_time(samyama_archive_lag_ms[24h])) unless count by (job) (samyama_archive_lag_ms)",
+        "No archiver reports to {{ $labels.job }} any more.",
+        "The cluster had an archive within the last day, and no archiver has reported since the nodes were started.",
+        ("Does `samyama archive` run, and can it reach the HTTP ports of the members?",),
+        ("Start it again: [go back to a moment](../../howto/go_back_to_a_moment.md).",),
+    ),
+    Alert(
         "SamyamaVersionsDiffer",
         "info",
         3600,

@@ -10,6 +10,7 @@ PREFIX = "samyama_"
 #: How the names of the metrics with the label ``database`` begin.
 _PER_DATABASE = (
     *("raft_", "database_", "writer_", "commit_", "keys_", "graph_", "plan_"),
+    *("history_", "archive_"),
     *("log_fsyncs_", "log_bytes", "log_has_room"),
 )
 
@@ -166,6 +167,18 @@ METRICS = (
         "keys",
         "Keys of applied transactions that are remembered.",
         of="`members` (that forward), `clients`",
+    ),
+    _gauge(
+        "Writes",
+        "history_bytes",
+        "bytes",
+        "The newest transactions, in memory (`history.bytes_max`).",
+    ),
+    _gauge(
+        "Writes",
+        "archive_lag_ms",
+        "ms",
+        "Age of the oldest transaction that the archive lacks. Only after `samyama archive` has reported to this node.",
     ),
     _gauge("Graph", "graph_nodes", "nodes", "Nodes."),
     _gauge(

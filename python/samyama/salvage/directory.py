@@ -37,7 +37,7 @@ from samyama.inspect.log import segment_files
 from samyama.inspect.records import SYSTEM
 from samyama.salvage import write
 from samyama.salvage.scan import GroupRecords, scan_log
-from samyama.salvage.system import initial_entries, listing_effects
+from samyama.salvage.system import description, initial_entries, listing_effects
 
 __all__ = ["Refused", "Salvage", "SalvagedDatabase", "salvage"]
 
@@ -226,7 +226,7 @@ def _repair(
     last_group = max(cluster["lastGroup"], *kept)
     names = {one.group: one.name for one in databases if one.name and one.is_renamed}
     id, effects = system.next_id(node), listing_effects(graph, names, last_group, node)
-    payload = write.proposal(id, graph.transaction_number + 1, effects)
+    payload = write.proposal(id, graph.transaction_number + 1, effects, description(graph, effects))
     system.entries.append(Entry(id, EntryKind.proposal, payload))
     return databases, last_group
 

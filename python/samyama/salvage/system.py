@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import tempfile
+import time
 from pathlib import Path
 from typing import Any
 
@@ -11,9 +12,11 @@ import msgspec
 from samyama._database import Database
 from samyama.admin.cluster import DatabaseNode
 from samyama.inspect import Entry, Graph, read_log
+from samyama.inspect.cursor import Cursor
+from samyama.inspect.effects import read_effect
 from samyama.inspect.records import SYSTEM
 
-__all__ = ["initial_entries", "listing_effects"]
+__all__ = ["description", "initial_entries", "listing_effects"]
 
 _CREATE_NODE, _SET_NODE_PROPERTY = 2, 6
 
@@ -43,6 +46,13 @@ def listing_effects(
         head = _uints(_CREATE_NODE, id, 1, labels.index("Database"), len(pairs))
         effects.append(head + b"".join(_uints(key) + value for key, value in pairs))
     return effects
+
+
+def description(system: Graph, effects: list[bytes]) -> bytes:
+    """Apply the effects, and describe them (``docs/format/history.md``) without counts, old values or user."""
+    for effect in effects:
+        system.apply(read_effect(Cursor(effect, "")))
+    return _uints(time.time_ns() // 1_000) + system.fingerprint.to_bytes(16, "little") + bytes(13)
 
 
 def _uints(*numbers: int) -> bytes:

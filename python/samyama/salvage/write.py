@@ -87,9 +87,10 @@ def sole_voter(member: Member) -> bytes:
     return voters + members + b"".join(struct.pack("<I", len(one)) + one for one in addresses)
 
 
-def proposal(id: LogId, number: int, effects: list[bytes]) -> bytes:
+def proposal(id: LogId, number: int, effects: list[bytes], description: bytes) -> bytes:
     """Return the payload of the entry ``id``, with one transaction."""
-    body = struct.pack("<3I", len(effects), sum(map(len, effects)), 0) + b"".join(effects)
+    lengths = struct.pack("<4I", len(effects), sum(map(len, effects)), 0, len(description))
+    body = lengths + b"".join(effects) + description
     fields = (
         ENTRY_VERSION,
         id.leader.term,

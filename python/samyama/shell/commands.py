@@ -22,6 +22,17 @@ if TYPE_CHECKING:
 __all__ = ["COMMANDS", "CommandError", "Leave", "run_command"]
 
 
+_TRANSACTIONS = """CALL samyama.history.range() YIELD latest
+    CALL samyama.history.transactions(CASE WHEN latest > 20 THEN latest - 20 ELSE 0 END)
+    YIELD txId, commitTime, executingUser, nodesCreated, nodesDeleted,
+        relationshipsCreated, relationshipsDeleted, propertiesSet
+    RETURN txId, commitTime, executingUser AS user, [nodesCreated, -nodesDeleted] AS nodes,
+        [relationshipsCreated, -relationshipsDeleted] AS relationships, propertiesSet AS properties"""
+_CHANGES = """CALL samyama.history.changes($number) YIELD event
+    RETURN event.operation AS operation, coalesce(event.labels, event.type) AS entity, event.elementId AS elementId,
+        event.state.before AS before, event.state.after AS after"""
+
+
 class CommandError(Exception):
     """A command cannot be carried out; the message says what would be right."""
 
@@ -76,6 +87,8 @@ def _auto(shell: Shell, text: str) -> None:
 def _begin(shell: Shell, _: str) -> None:
     if shell.transaction is not None:
         raise CommandError("a transaction is open already; :commit or :rollback ends it")
+    if shell.moment is not None:
+        raise CommandError("the past does not change, so it needs no transaction; :at now returns")
     shell.begin()
 
 
@@ -127,6 +140,24 @@ def _use(shell: Shell, text: str) -> None:
     shell.use(text.strip("`"))
 
 
+def _at(shell: Shell, text: str) -> None:
+    if shell.transaction is not None:
+        raise CommandError("a transaction is open; :commit or :rollback ends it")
+    if not text:
+        raise CommandError(
+            "write :at and a transaction, a time such as 2026-12-29T14:02:00Z, or now"
+        )
+    shell.go_to(None if text == "now" else text)
+    if shell.moment is not None:
+        shell.say(f"Statements read the graph as of {text}, and cannot write. :at now returns.")
+
+
+def _changes(shell: Shell, text: str) -> None:
+    if text and not (text.isascii() and text.isdigit()):
+        raise CommandError("write :changes, or :changes and the number of a transaction")
+    shell.print_query(_CHANGES if text else _TRANSACTIONS, {"number": int(text or 0)})
+
+
 def _source(shell: Shell, text: str) -> None:
     words = shlex.split(text)
     if len(words) != 1:
@@ -160,6 +191,9 @@ def _history(shell: Shell, text: str) -> None:
 def _status(shell: Shell, _: str) -> None:
     shell.print_line(f"connected to {shell.connection.where()}")
     shell.print_line(f"database {shell.database_name()}, parameters {len(shell.parameters)}")
+    if shell.moment is not None:
+        shell.print_line(f"as of {shell.moment}")
+        return
     is_open = shell.transaction is not None
     shell.print_line(f"transaction {'open' if is_open else 'none'}")
     if not is_open and shell.connection.leader is not None:
@@ -209,6 +243,10 @@ COMMANDS = {
     ":param": Command(_param, "name => expression", "set a parameter, used as $name"),
     ":params": Command(_params, "[clear]", "list the parameters, or forget them"),
     ":use": Command(_use, "DATABASE", "go to a database"),
+    ":at": Command(_at, "TRANSACTION|TIME|now", "read the graph as it was then"),
+    ":changes": Command(
+        _changes, "[TRANSACTION]", "the last transactions, or what one has changed"
+    ),
     ":source": Command(_source, "FILE", "run the statements in a file"),
     ":format": Command(_format, "|".join(FORMATS), "how results are printed"),
     ":schema": Command(_schema, "", "indexes and constraints"),

@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import csv
-import datetime as dt
 import io
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Any
 
-import msgspec
 from rich.table import Table
 from rich.text import Text
 
@@ -18,8 +16,8 @@ from samyama._record import Record
 from samyama._results import Result
 from samyama._summary import Counters, Summary
 from samyama._terminal import Console
-from samyama.export.literals import display, iso
-from samyama.types import Duration, Node, Path, Point, Relationship, Temporal
+from samyama.export.json_values import encode_json
+from samyama.export.literals import display
 
 __all__ = ["FORMATS", "describe", "print_result"]
 
@@ -98,48 +96,6 @@ def _lines(
         _write(console, render(record) + "\n")
         count += 1
     return count
-
-
-def encode_json(record: Record) -> bytes:
-    """Return a row as a JSON object: times in ISO 8601, entities with labels or type and properties, bytes as hex."""
-    return msgspec.json.encode({key: _json_value(value) for key, value in record.items()})
-
-
-def _json_value(value: Any) -> Any:
-    match value:
-        case Node():
-            properties = _json_value(dict(value))
-            labels = sorted(value.labels)
-            return {"elementId": value.element_id, "labels": labels, "properties": properties}
-        case Relationship():
-            start, end = value.start_node, value.end_node
-            return {
-                "elementId": value.element_id,
-                "startNodeElementId": start.element_id if start is not None else None,
-                "endNodeElementId": end.element_id if end is not None else None,
-                "type": value.type,
-                "properties": _json_value(dict(value)),
-            }
-        case Path():
-            return {
-                "nodes": [_json_value(node) for node in value.nodes],
-                "relationships": [_json_value(one) for one in value.relationships],
-            }
-        case Point():
-            z = {} if value.z is None else {"z": value.z}
-            return {"srid": value.srid, "x": value.x, "y": value.y, **z}
-        case dt.date() | dt.time() | Temporal() | Duration():
-            return iso(value)
-        case bytes():
-            return value.hex()
-        case float() if value != value or value in (float("inf"), float("-inf")):
-            return display(value)
-        case list():
-            return [_json_value(item) for item in value]
-        case Mapping():
-            return {key: _json_value(item) for key, item in value.items()}
-        case _:
-            return value
 
 
 FORMATS: dict[str, Callable[[Console, Result], int]] = {

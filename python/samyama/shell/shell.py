@@ -86,6 +86,8 @@ class Shell:
         #: The history of typed lines; set by the terminal if it can edit lines.
         self.history: History | None = None
         self.parameters: dict[str, Any] = {}
+        #: The transaction or the time whose graph statements read. None is the present.
+        self.moment: str | None = None
         #: The last statement that only read.
         self.last_read = ""
         self.transaction: Transaction | None = None
@@ -158,7 +160,19 @@ class Shell:
     def _start(self, text: str, parameters: dict[str, Any]) -> Result:
         if self.transaction is not None:
             return self.transaction.run(text, parameters)
-        return self.session().run(text, parameters)
+        return self.session().run(Query(text, self._metadata()), parameters)
+
+    def _metadata(self) -> dict[str, str]:
+        return {} if self.moment is None else {"samyama.as_of": self.moment}
+
+    def go_to(self, moment: str | None) -> None:
+        """Read the graph of a moment from now on, if the database keeps it."""
+        before, self.moment = self.moment, moment
+        try:
+            self._start("RETURN 1", {}).consume()
+        except SamyamaError:
+            self.moment = before
+            raise
 
     def evaluate(self, expression: str) -> Any:
         """Return the value of a Cypher expression, for a parameter.
@@ -229,6 +243,7 @@ class Shell:
         except SamyamaError:
             self.database, self._session = before, None
             raise
+        self.moment = None
 
     def database_name(self) -> str:
         """Return the name of the current database. Only the server knows that of the home database."""

@@ -73,7 +73,8 @@ def run_terminal(shell: Shell) -> None:
 
 def _prompt(shell: Shell, splitter: Splitter) -> str:
     sign = "#" if shell.transaction is not None else ">"
-    prompt = f"{printable(shell.database or '')}{sign} "
+    moment = "" if shell.moment is None else f"@{shell.moment}"
+    prompt = f"{printable((shell.database or '') + moment)}{sign} "
     return prompt if not splitter.pending else " " * (len(prompt) - 2) + "| "
 
 

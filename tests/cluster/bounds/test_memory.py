@@ -199,7 +199,8 @@ def first_word(node: Node) -> str:
 
 def test_an_idle_node_returns_the_memory_that_its_start_has_freed() -> None:
     """The start reads a log that creates 120 MB of texts and deletes them again."""
-    with Cluster(1, settings={"raft": {"snapshot_log_bytes": 1_024 * MIB}}) as cluster:
+    settings = {"raft": {"snapshot_log_bytes": 1_024 * MIB}, "history": {"bytes_max": 4 * MIB}}
+    with Cluster(1, settings=settings) as cluster:
         node = cluster.leader()
 
         def resident_bytes() -> int:

@@ -207,6 +207,23 @@ def test_several_statements_use_parameters(console: Console) -> None:
     expect(page.get_by_role("cell")).to_have_text(["1816"])
 
 
+def test_the_past_shows_what_was_deleted_and_the_graph_before(console: Console) -> None:
+    page = console.page
+    page.get_by_text("The past", exact=True).click()
+    console.run("CREATE (:Lost {name: 'left'})-[:WITH]->(:Other); MATCH (n:Lost) DETACH DELETE n")
+    deletion = page.get_by_role("listitem").filter(has_text="2 deleted")
+    deletion.get_by_role("button", name="Show changes").click()
+    expect(page.get_by_role("cell", name='{name: "left"}')).to_be_visible()
+    deletion.get_by_role("button", name="Read before it").click()
+    console.run("MATCH (n:Lost) RETURN n")
+    page.get_by_role("application").dblclick()
+    expect(page.get_by_text("1 neighbour added.")).to_be_visible()
+    page.get_by_role("button", name="Back to the present").click()
+    console.run("MATCH (n:Lost) RETURN count(n)")
+    expect(page.get_by_role("cell")).to_have_text(["0"])
+    page.get_by_text("The past", exact=True).click()
+
+
 def test_a_statement_that_runs_for_long_can_be_ended(console: Console) -> None:
     page = console.page
     console.run("UNWIND range(1, 1000000) AS a UNWIND range(1, 1000000) AS b RETURN count(a + b)")

@@ -90,7 +90,12 @@ def _memory_mb(node: Node) -> float:
 @click.option("--nodes", default=1_000_000, help="How many stay.")
 @click.option("--parts", default=1_000, help="The content is written in so many parts.")
 def main(entities: int, nodes: int, parts: int) -> None:
-    with Cluster(1) as new, Cluster(1, settings={"storage": {"entity_id_min": FIRST_ID}}) as old:
+    # The history is bounded by its own setting, and would hide what else the past costs.
+    settings = {"history": {"bytes_max": 0}}
+    with (
+        Cluster(1, settings=settings) as new,
+        Cluster(1, settings=settings | {"storage": {"entity_id_min": FIRST_ID}}) as old,
+    ):
         both = [*new, *old]
 
         def compare(

@@ -271,7 +271,7 @@ def test_a_directory_of_an_earlier_format_is_refused_untouched(tmp_path: Path) -
             return {one: one.read_bytes() if one.is_file() else None for one in data.rglob("*")}
 
         before = content()
-        way_out = r"format version 2.* this program reads 5.*take a backup.*restore"
+        way_out = r"format version 2.* this program reads 6.*take a backup.*restore"
         assert re.search(way_out, refusal(node))
         with pytest.raises(OSError, match=way_out):
             samyama.open(data)

@@ -229,7 +229,7 @@ def test_a_damaged_list_of_replicas_costs_nothing(source: Path) -> None:
 
 @pytest.mark.parametrize("name", ["IDENTITY", "PEERS", "REPLICAS"])
 def test_trailing_bytes_are_damage_for_the_node_and_for_verify(source: Path, name: str) -> None:
-    no_peers = b"SAMYKNWN\x05\x00" + bytes(4)
+    no_peers = b"SAMYKNWN\x06\x00" + bytes(4)
     content = (no_peers if name == "PEERS" else (source / name).read_bytes()[:-4]) + b"\0"
     (source / name).write_bytes(content + crc32c(content).to_bytes(4, "little"))
     with pytest.raises(OSError, match=name):

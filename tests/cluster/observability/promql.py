@@ -43,7 +43,7 @@ _AGGREGATES: dict[str, Callable[[list[float]], float]] = {
     "avg": lambda values: sum(values) / len(values),
     "count": lambda values: float(len(values)),
 }
-_OVER_A_RANGE = ("increase", "rate", "changes", "predict_linear")
+_OVER_A_RANGE = ("increase", "rate", "changes", "max_over_time", "predict_linear")
 _COMPARE = {
     "==": operator.eq,
     "!=": operator.ne,
@@ -119,9 +119,9 @@ class _Parser:
 
     def conjunction(self) -> Node:
         left = self.comparison()
-        while self.peek() == "and":
-            self._take("and")
-            left = _both(left, self.comparison())
+        while self.peek() in ("and", "unless"):
+            combine = _both if self._take() == "and" else _unless
+            left = combine(left, self.comparison())
         return left
 
     def comparison(self) -> Node:
@@ -276,6 +276,8 @@ def _matching(
 
 
 def _over(function: str, values: Sequence[float], window_s: float) -> float:
+    if function == "max_over_time":
+        return max(values)
     pairs = list(pairwise(values))
     if function == "changes":
         return float(sum(a != b for a, b in pairs))
@@ -288,6 +290,16 @@ def _predict(samples: Sequence[tuple[float, float]], at: float) -> float:
     """The value at a moment of the straight line that fits the samples best."""
     line = statistics.linear_regression(*zip(*samples, strict=True))
     return line.slope * at + line.intercept
+
+
+def _unless(left: Node, right: Node) -> Node:
+    def run(series: Sequence[Series], at: float) -> Vector:
+        excluded = right(series, at)
+        return {
+            labels: value for labels, value in left(series, at).items() if labels not in excluded
+        }
+
+    return run
 
 
 def _both(left: Node, right: Node) -> Node:

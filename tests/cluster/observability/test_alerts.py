@@ -297,6 +297,17 @@ CASES = [
         False,
         series("samyama_process_start_time_seconds", from_moment(3900, 3900)),
     ),
+    AlertCase("SamyamaArchiveBehind", True, series("samyama_archive_lag_ms", growing(1_000))),
+    # A member that the archiver cannot reach has older word than the others.
+    AlertCase(
+        "SamyamaArchiveBehind", False, series("samyama_archive_lag_ms", growing(1_000), always(900))
+    ),
+    AlertCase(
+        "SamyamaArchiveMissing",
+        True,
+        [Series("samyama_archive_lag_ms", {"job": "samyama"}, [(0, 0), (5, 0)])],
+    ),
+    AlertCase("SamyamaArchiveMissing", False, series("samyama_archive_lag_ms", always(0))),
     AlertCase(
         "SamyamaVersionsDiffer",
         True,

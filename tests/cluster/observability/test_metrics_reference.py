@@ -8,7 +8,7 @@ from collections import defaultdict
 import neo4j
 import pytest
 
-from samyama.cluster.client import fetch_text
+from samyama.cluster.client import fetch_text, report_archived
 from samyama.observability import METRICS
 from samyama.testing import Cluster, wait_until
 
@@ -29,6 +29,8 @@ def families(text: str) -> dict[str, tuple[str, str, set[str]]]:
 
 def test_the_table_and_a_live_node_agree() -> None:
     with Cluster(3) as cluster:
+        for node in cluster:
+            report_archived(node.http, {"system/0": 0}, 60)
         _, of_leader = fetch_text(cluster.leader().http, "/metrics")
         _, of_follower = fetch_text(cluster.followers()[0].http, "/metrics")
     exposed, elsewhere = families(of_leader), families(of_follower)

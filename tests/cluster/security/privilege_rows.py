@@ -59,6 +59,7 @@ CREATE COMPOSITE DATABASE | ... made | CREATE COMPOSITE DATABASE | DROP DATABASE
 CREATE OR REPLACE COMPOSITE DATABASE | ... empty | CREATE COMPOSITE DATABASE; DROP COMPOSITE DATABASE
 SET ACCESS | ALTER DATABASE spare ... READ WRITE | SET DATABASE ACCESS
 SET TOPOLOGY | ALTER DATABASE spare ... 3 PRIMARIES | ALTER DATABASE
+SET OPTION | ALTER DATABASE spare ... txLogEnrichment 'OFF' | ALTER DATABASE
 DROP DATABASE | ... spare | DROP DATABASE | CREATE DATABASE spare
 DROP COMPOSITE DATABASE | ... empty | DROP COMPOSITE DATABASE | CREATE COMPOSITE DATABASE empty
 START DATABASE | ... theirs | START ON DATABASE <theirs|mine>
@@ -87,6 +88,7 @@ SETUP = (
     "CREATE DATABASE spare",
     "CREATE COMPOSITE DATABASE empty",
     "CREATE ALIAS link FOR DATABASE mine",
+    "ALTER DATABASE mine SET OPTION txLogEnrichment 'DIFF'",
     "CREATE (n:N {k: 1, v: [1.0, 0.0]})-[:R]->(n)",
     _INDEX,
     _CONSTRAINT,
@@ -163,6 +165,9 @@ apoc.util.sleep | (0)
 apoc.util.validate | (false, '', [])
 db.awaitIndex | ('spare_index')
 db.awaitIndexes | ()
+db.cdc.current | ()
+db.cdc.earliest | ()
+db.cdc.query | () | EXECUTE ADMIN PROCEDURES
 db.create.setNodeVectorProperty | ($node, 'v', [1.0, 0.0])
 db.create.setRelationshipVectorProperty | ($relationship, 'v', [1.0, 0.0])
 db.index.fulltext.awaitEventuallyConsistentIndexRefresh | ()
@@ -189,10 +194,14 @@ dbms.listConfig | () {_SETTING}
 dbms.listConnections | () {_IS_VICTIM} | {_CONNECTIONS}
 dbms.queryJmx | ('*')
 dbms.showCurrentUser | ()
+samyama.archive | () | SHOW SERVERS
 samyama.cluster | ()
 samyama.connections | () {_IS_VICTIM} | {_CONNECTIONS}
 samyama.elections | () | SHOW SERVERS
 samyama.flushTimes | () | SHOW SERVERS
+samyama.history.changes | (1) | EXECUTE ADMIN PROCEDURES
+samyama.history.range | ()
+samyama.history.transactions | () | EXECUTE ADMIN PROCEDURES
 samyama.node | () | SHOW SERVERS
 samyama.replication | () | SHOW SERVERS
 samyama.seesEverything | ()
@@ -221,6 +230,8 @@ POST /leadership/transfer/{id} | POST /leadership/transfer/99 | SERVER MANAGEMEN
 POST /members/{step} | POST /members/remove | SERVER MANAGEMENT
 POST /seed | ... | SERVER MANAGEMENT
 POST /backup/{*database} | POST /backup/missing/9 | BACKUP
+POST /archive | ... | BACKUP
+POST /history/{*database} | POST /history/missing/9/0 | BACKUP
 POST /rebuild/{database} | POST /rebuild/missing | SERVER MANAGEMENT
 POST /failpoints/{name} | POST /failpoints/missing | SERVER MANAGEMENT
 """

@@ -29,7 +29,9 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
             "bytes_by_database": {"trial": 500_000},
         },
     )
-    with secured(1, tmp_path_factory.mktemp("retained"), limits=limits, shares=shares) as cluster:
+    # What one test has written must not take memory from the next.
+    directory, history = tmp_path_factory.mktemp("retained"), {"bytes_max": 1 << 20}
+    with secured(1, directory, limits=limits, shares=shares, history=history) as cluster:
         create_user(node := cluster.nodes[0], "small", "reader")
         create_user(node, "writer", "editor")
         create_user(node, "rewriter", "editor")
@@ -163,7 +165,9 @@ def test_one_old_state_of_a_large_graph_does_not_stop_other_tenants() -> None:
                 )
         other.run("CREATE (:Small)", db="theirs")
 
-    with secured(1, None, limits={"memory_bytes_max": LIMIT_BYTES}) as cluster:
+    # The history takes a sixteenth of the limit, and the allocator keeps almost as much between its segments.
+    limit_bytes = LIMIT_BYTES * 8 // 7
+    with secured(1, None, limits={"memory_bytes_max": limit_bytes}) as cluster:
         create_user(node := cluster.nodes[0], "rewriter", "publisher")
         create_user(node, "other", "publisher")
         administer(node, "CREATE DATABASE theirs WAIT")
@@ -174,7 +178,7 @@ def test_one_old_state_of_a_large_graph_does_not_stop_other_tenants() -> None:
             with connect(node) as administrator:
                 rewrite_beside(administrator, 2)
                 administrator.commit()
-            wait_until("room", lambda: memory_bytes(node.pid, "VmRSS") < LIMIT_BYTES * 0.8, 120)
+            wait_until("room", lambda: memory_bytes(node.pid, "VmRSS") < limit_bytes * 0.8, 120)
             with connect(node, "rewriter") as reader:
                 rewrite_beside(reader, 3)
                 wait_until("the termination", lambda: "are terminated" in node.log_text(), 120)

@@ -82,6 +82,8 @@ def test_every_procedure_answers() -> None:
                     procedure.name.split("query")[1].lower(),
                 )
                 given = given.replace("'x'", f"'{kind}_{what}'", 1)
+            if procedure.name.startswith("db.cdc."):
+                db.execute("ALTER DATABASE neo4j SET OPTION txLogEnrichment 'FULL'")
             if procedure.name == "apoc.load.json":
                 given = "'file:///shops.json'"
             if procedure.name == "db.index.vector.createNodeIndex":

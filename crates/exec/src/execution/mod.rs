@@ -5,7 +5,7 @@ pub(crate) mod row_size;
 pub(crate) mod runner;
 
 use samyama_base::allocator::untracked;
-use samyama_graph::{Effect, Value};
+use samyama_graph::{Effect, Map, Value};
 
 use self::runner::Runner;
 use crate::expression::{Context, transfer};
@@ -40,6 +40,8 @@ pub struct Finished {
     /// The value of `Plan::describe` with `rows`, `dbHits` and other measurements per operator.
     /// Only for a PROFILE plan.
     pub profile: Option<Value>,
+    /// See [`ProcedureContext::add_metadata`](crate::procedure::ProcedureContext::add_metadata).
+    pub metadata: Map,
 }
 
 /// One run of one plan.
@@ -202,6 +204,7 @@ impl<'a> Execution<'a> {
             draft_bytes: statement.draft_bytes,
             reads: statement.reads.unwrap_or_default(),
             counters: statement.counters,
+            metadata: statement.metadata,
             profile,
         }
     }

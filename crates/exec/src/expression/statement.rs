@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rustc_hash::FxHashMap;
 use samyama_base::allocator::untracked;
-use samyama_graph::{Effect, KeyId, NodeId, RelationshipEnds, RelationshipId, Value};
+use samyama_graph::{Effect, KeyId, Map, NodeId, RelationshipEnds, RelationshipId, Value};
 
 use super::Context;
 use crate::{Counters, ExecError, Plan, Read, ReadSet};
@@ -24,6 +24,8 @@ pub struct Statement<'a> {
     /// What applying them has allocated, minus what it has freed.
     pub(crate) draft_bytes: isize,
     pub counters: Counters,
+    /// What its procedures have added to the metadata of the transaction.
+    pub(crate) metadata: Map,
     /// End nodes and types of the relationships that this statement deleted. `type(r)` still works for them.
     pub deleted_relationships: FxHashMap<RelationshipId, RelationshipEnds>,
     /// The plan that runs. An UNWIND looks up in it what its elements are used for.

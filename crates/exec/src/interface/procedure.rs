@@ -155,6 +155,9 @@ pub trait ProcedureContext {
 
     fn add_labels(&mut self, node: NodeId, labels: &[Arc<str>]) -> Result<(), ExecError>;
 
+    /// Adds to the metadata that the history records for the transaction.
+    fn add_metadata(&mut self, more: &Map);
+
     /// Calls a function of Cypher by its name in lower case.
     fn call_function(&mut self, name: &str, arguments: &[Value]) -> Result<Value, ExecError>;
 

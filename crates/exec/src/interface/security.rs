@@ -121,4 +121,10 @@ impl SecurityContext {
             _ => Ok(()),
         }
     }
+
+    /// Like [`Self::demand`], where either of two privileges is enough, and a denial of either refuses.
+    pub fn demand_either(&self, both: [&Requirement; 2]) -> Result<(), ExecError> {
+        let denied = both.into_iter().find(|one| self.rights.as_ref().is_some_and(|rights| rights.deny(one)));
+        denied.map_or_else(|| self.demand(both[0]).or_else(|_| self.demand(both[1])), |one| self.demand(one))
+    }
 }

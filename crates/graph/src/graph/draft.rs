@@ -1,5 +1,5 @@
 //! Views and drafts. `Draft::apply` is the only function in the whole program that changes the content of a
-//! graph.
+//! graph, and `Draft::undo` takes such a change back.
 //!
 //! Each effect is checked completely before anything is changed, so a refused effect leaves the draft as it
 //! was. Every change updates the records and everything that is derived from them: the adjacency of both
@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use super::access_filter::AccessFilter;
 use super::size::ENTITY_BYTES;
+use super::undo::{EncodeEffect, UndoLog, removal_of};
 use super::write_guard::WriteGuard;
 use crate::fingerprint::{Fact, FactHasher};
 use crate::limits::{KEYS_MAX, LABELS_MAX, TYPES_MAX};
@@ -78,6 +79,8 @@ pub struct Draft {
     graph: Graph,
     /// The user for whom the draft is changed. The graph then has the access filter of this user.
     actor: Option<WriteGuard>,
+    /// None unless [`Draft::keep_undo_log`] was called.
+    undo_log: Option<UndoLog>,
 }
 
 impl Deref for Draft {
@@ -89,7 +92,7 @@ impl Deref for Draft {
 
 impl Draft {
     pub fn new(view: &View) -> Self {
-        Draft { graph: view.unrestricted(), actor: None }
+        Draft { graph: view.unrestricted(), actor: None, undo_log: None }
     }
 
     /// Applies one effect. No other function changes the content of a graph.
@@ -98,6 +101,15 @@ impl Draft {
     /// If the effect does not fit the graph, violates a constraint, or is forbidden for the user of
     /// [`Draft::act_for`]. The draft is then as it was before the call.
     pub fn apply(&mut self, effect: &Effect) -> Result<(), ApplyError> {
+        let inverse = self.undo_log().and_then(|_| self.graph.inverse_of(effect));
+        self.apply_for_actor(effect)?;
+        if let (Some(log), Some(inverse)) = (&mut self.undo_log, inverse) {
+            log.push(&inverse);
+        }
+        Ok(())
+    }
+
+    fn apply_for_actor(&mut self, effect: &Effect) -> Result<(), ApplyError> {
         let Some(actor) = &mut self.actor else { return self.graph.change(effect) };
         actor.check(&self.graph, effect)?;
         // The code that changes the graph must find everything, also what is hidden from the user.
@@ -139,6 +151,39 @@ impl Draft {
             "transaction {number} applied after {last}: the log has a hole or was applied twice"
         );
         self.graph.transaction_number = number;
+        self.undo_log.iter_mut().for_each(UndoLog::clear);
+    }
+
+    /// Keeps an undo log for each transaction from now on, unless it gets longer than `bytes_max`.
+    pub fn keep_undo_log(&mut self, bytes_max: usize, encode: EncodeEffect) {
+        self.undo_log = Some(UndoLog::new(bytes_max, encode));
+    }
+
+    /// Returns the encoded effects that take back those since the end of the last transaction, if they are given to [`Draft::undo`]
+    /// in reverse order. Returns None if they are not kept.
+    pub fn undo_log(&self) -> Option<&[u8]> {
+        self.undo_log.as_ref()?.bytes()
+    }
+
+    /// Drops the value that `last`, the newest effect, has overwritten from the undo log. It must be one that the same transaction
+    /// has written.
+    pub fn forget_overwritten_value(&mut self, last: &Effect) {
+        if let (Some(log), Some(removal)) = (&mut self.undo_log, removal_of(last)) {
+            log.replace_last(&removal);
+        }
+    }
+
+    /// Applies one effect of an undo log.
+    ///
+    /// # Errors
+    /// If it does not fit the graph.
+    pub fn undo(&mut self, inverse: &Effect) -> Result<(), ApplyError> {
+        self.graph.undo(inverse)
+    }
+
+    /// Lowers the transaction number, after the whole undo log of the last transaction was applied.
+    pub fn finish_undo(&mut self) {
+        self.graph.transaction_number -= 1;
     }
 
     /// Returns the draft as a view that hides nothing.
@@ -218,10 +263,15 @@ impl Graph {
             TokenKind::RelationshipType => self.by_type.push_back(IdSet::default()),
             TokenKind::PropertyKey => {}
         }
-        self.schema_epoch += 1;
-        self.note(token_fact(kind, id, name), true);
-        self.content_bytes += ENTITY_BYTES + name.len() as u64;
+        self.note_token(kind, id, name, true);
         Ok(())
+    }
+
+    pub(super) fn note_token(&mut self, kind: TokenKind, id: u32, name: &str, is_there: bool) {
+        self.schema_epoch += 1;
+        self.note(token_fact(kind, id, name), is_there);
+        let change = if is_there { u64::saturating_add } else { u64::saturating_sub };
+        self.content_bytes = change(self.content_bytes, ENTITY_BYTES + name.len() as u64);
     }
 }
 

@@ -18,6 +18,7 @@ pub(crate) mod indexing;
 pub(crate) mod prefetch;
 pub(crate) mod readers;
 pub(crate) mod size;
+mod undo;
 pub mod vector;
 pub(crate) mod verify;
 pub(crate) mod write_guard;

@@ -39,6 +39,10 @@ impl Rights {
         about.peek().is_some() && about.all(|privilege| !privilege.is_denied)
     }
 
+    pub fn deny(&self, requirement: &Requirement) -> bool {
+        self.privileges.iter().any(|privilege| privilege.is_denied && is_about(privilege, requirement))
+    }
+
     /// Returns whether any privilege grants a change of the data, the names or the schema.
     pub fn may_change(&self) -> bool {
         use crate::Action::*;

@@ -7,6 +7,7 @@ use samyama_raft::replicas::WantedGroup;
 use samyama_raft::{GroupId, NodeAddress};
 
 use super::{Alias, DatabaseRecord, DatabaseScope, NO_GROUP, PUBLIC, SYSTEM, SystemCatalog, User};
+use crate::history::changes::CaptureMode;
 
 /// A node of that graph.
 pub struct SystemNode {
@@ -104,6 +105,11 @@ impl SystemNode {
             uuid: self.text("uuid"),
             seed: self.text("seed"),
             is_read_only: self.flag("readOnly"),
+            capture_mode: CaptureMode::ALL
+                .into_iter()
+                .find(|mode| mode.name() == &*self.text("txLogEnrichment"))
+                .unwrap_or_default(),
+            created_ms: self.get("createdMillis", number).unwrap_or(0),
             has_topology: self.properties.contains_key("primariesCount"),
             wanted: WantedGroup {
                 name: self.text("name"),

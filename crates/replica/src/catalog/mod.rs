@@ -16,6 +16,7 @@ use samyama_raft::replicas::WantedGroup;
 use samyama_raft::{GroupId, MemberId, MemberStatus};
 
 pub use self::derive::{SystemNode, nodes};
+use crate::history::changes::CaptureMode;
 
 /// The database whose graph has the catalog.
 pub const SYSTEM: &str = "system";
@@ -77,6 +78,9 @@ pub struct DatabaseRecord {
     /// The id of the seed with which it began. It is empty if there was none.
     pub seed: Arc<str>,
     pub is_read_only: bool,
+    pub capture_mode: CaptureMode,
+    /// When it was created, in milliseconds since 1970.
+    pub created_ms: u64,
     /// Whether its members were counted with TOPOLOGY. Otherwise it has those of the cluster.
     pub has_topology: bool,
     /// Whether it should run, and where.

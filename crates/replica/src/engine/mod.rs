@@ -4,6 +4,7 @@
 pub mod contained;
 pub mod cores;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -14,11 +15,12 @@ use samyama_exec::{
     Access, Batch, Caller, CancelFlag, ClockAndSeed, CompletedWaits, Counters, ErrorKind, ExecError,
     Execution, Limits, Parameters, Plan, PlanMode, ReadSet, Reservation, Resources, SecurityContext,
 };
-use samyama_graph::{Draft, Effect, Graph, Value, View};
+use samyama_graph::{Draft, Effect, Graph, Map, Value, View};
 
 use self::contained::error_unchanged;
 use self::cores::CORES;
 use crate::entry::encoding_bytes;
+use crate::history::record::Origin;
 use crate::host::{self, Host};
 use crate::keys::TransactionKeys;
 use crate::limits::{ENTRY_BYTES_TARGET, INLINE_READ_BUDGET, WRITE_ROWS_BYTES_FREE};
@@ -77,6 +79,8 @@ pub struct Statement {
     /// A hash of the text and the parameters. It is only set with an idempotency key.
     pub digest: u128,
     pub waits: CompletedWaits,
+    /// Who runs it, for the history. None for a read, and for what the database runs by itself.
+    pub origin: Option<Box<Origin>>,
 }
 
 impl Statement {
@@ -91,6 +95,15 @@ impl Statement {
         self.program
             .plan()
             .is_none_or(|plan| plan.administration().is_none() || !plan.requirements().is_empty())
+    }
+
+    /// Returns who runs it, with the metadata that a run has added.
+    pub(crate) fn origin_with(&self, metadata: &Map) -> Cow<'_, Origin> {
+        let mut origin = self.origin.as_deref().map(Cow::Borrowed).unwrap_or_default();
+        if !metadata.is_empty() {
+            origin.to_mut().add_metadata(metadata);
+        }
+        origin
     }
 
     /// Returns the flag that says whether the last run was long, if the plan is one that may read much.
@@ -162,6 +175,8 @@ pub struct WriteResult {
     pub reads: ReadSet,
     pub counters: Counters,
     pub profile: Option<Value>,
+    /// What it has added to the metadata of its transaction.
+    pub metadata: Map,
 }
 
 /// A write that failed.
@@ -250,6 +265,7 @@ fn execute_write(
         result.effects = finished.effects;
         result.draft_bytes = finished.draft_bytes;
         result.reads = finished.reads;
+        result.metadata = finished.metadata;
         result.counters = finished.counters;
         result.profile = finished.profile;
     }

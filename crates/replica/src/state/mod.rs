@@ -22,6 +22,8 @@ use samyama_raft::{Leadership, LogIndex};
 
 use self::vector_files::VectorFiles;
 use crate::entry::{EntryHeader, WriterEpoch};
+use crate::history::History;
+use crate::history::changes::CaptureMode;
 use crate::host::{Host, Tokio, within};
 use crate::keys::{ForwardKey, ForwardKeyStatus, KeyTable};
 use crate::limits::{EPOCHS_MAX, FINGERPRINTS_MAX, PREPARED_MAX};
@@ -159,6 +161,9 @@ pub struct ReplicaState {
     /// Replicated state. Only the state machine changes it, immediately before it publishes the view that
     /// belongs to it.
     pub keys: Mutex<KeyTable>,
+    /// It has every transaction of a view before that is published. Its limit is 0 until somebody sets one.
+    pub history: Arc<Mutex<History>>,
+    capture_mode: OnceLock<Box<dyn Fn() -> CaptureMode + Send + Sync>>,
     /// Views of entries that are on their way through the log, oldest first.
     prepared: Mutex<VecDeque<PreparedView>>,
     /// The graph's fingerprint after each of the newest entries, oldest first.
@@ -190,6 +195,8 @@ impl ReplicaState {
             }),
             outcomes: Mutex::default(),
             keys: Mutex::default(),
+            history: Arc::default(),
+            capture_mode: OnceLock::new(),
             prepared: Mutex::default(),
             fingerprints: Mutex::default(),
             changed: watch::Sender::new(0),
@@ -210,6 +217,16 @@ impl ReplicaState {
 
     pub fn set_read_only(&self, is_read_only: bool) {
         self.is_read_only.store(is_read_only, Ordering::Relaxed);
+    }
+
+    /// Returns what the change feed should get to know. The writer asks before each commit.
+    pub fn capture_mode(&self) -> CaptureMode {
+        self.capture_mode.get().map_or(CaptureMode::Off, |mode| mode())
+    }
+
+    /// Says where the capture mode comes from. It is off without that.
+    pub fn follow_capture_mode(&self, mode: impl Fn() -> CaptureMode + Send + Sync + 'static) {
+        self.capture_mode.get_or_init(|| Box::new(mode));
     }
 
     /// Returns what all changes of the graph have allocated on this node so far. An old view keeps no more memory than this number has
@@ -293,6 +310,14 @@ impl ReplicaState {
         let mut changed = self.changed.subscribe();
         let ended = within(&*self.host, timeout, changed.wait_for(|now| *now >= index || self.is_closed()));
         matches!(ended.await, Some(Ok(now)) if now >= index)
+    }
+
+    /// Waits until a view with transaction `number` is published, the database is closed, or `timeout` is over.
+    pub async fn wait_for_transaction(&self, number: u64, timeout: Duration) {
+        let is_over =
+            |published: &Published| published.view.transaction_number() >= number || published.is_closed;
+        let mut changed = self.changed.subscribe();
+        within(&*self.host, timeout, changed.wait_for(|_| self.with_published(is_over))).await;
     }
 
     /// Waits until it is certain what became of a transaction. Returns `Open` if that is not known within

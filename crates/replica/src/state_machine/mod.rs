@@ -21,7 +21,8 @@ mod tests;
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use samyama_base::allocator::measured;
+use bytes::Bytes;
+use samyama_base::allocator::{measured, untracked};
 use samyama_base::panics::{self, Fatal, PanicId};
 use samyama_graph::{Draft, View};
 use samyama_raft::{
@@ -31,7 +32,9 @@ use samyama_raft::{
 
 use self::snapshot::{Content, PartialEntry, SnapshotState};
 use crate::catalog::SharedCatalog;
-use crate::entry::{BodyReader, Entry, EntryError, EntryHeader, EntryPiece, checksum_of};
+use crate::entry::{BodyReader, Entry, EntryError, EntryHeader, EntryPiece, EntryRecords, checksum_of};
+use crate::history::History;
+use crate::history::segment::Position;
 use crate::keys::Keyed;
 use crate::state::ReplicaState;
 
@@ -43,6 +46,8 @@ pub struct Machine {
     gathering: Option<Gathering>,
     /// The keys in the batch that is being applied, each with its log index and transaction number.
     keyed: Vec<(Keyed, LogIndex, u64)>,
+    /// The transactions in that batch, for the history.
+    records: Vec<EntryRecords>,
     /// Whether the leader applies its own entries as well and compares the result.
     verify: bool,
     /// Set while [`ReplicaState`] is being changed. A panic in that time cannot be undone.
@@ -74,6 +79,7 @@ impl Machine {
             state,
             gathering: None,
             keyed,
+            records: Vec::new(),
             verify,
             is_publishing: false,
             is_seeded: false,
@@ -92,6 +98,7 @@ impl Machine {
     #[must_use]
     pub fn with_seed(mut self, seed: Option<View>) -> Self {
         if let Some(view) = seed {
+            self.replica.history.lock().replace(History::after(Position::first(&view)));
             (self.state.view, self.is_seeded) = (view, true);
             self.publish();
         }
@@ -115,9 +122,10 @@ impl Machine {
         self.state = SnapshotState { view: published.view.clone(), applied, outcomes, parts: None };
         self.gathering = None;
         self.keyed.clear();
+        self.records.clear();
     }
 
-    /// Makes the state and the new keys visible to the rest of the node.
+    /// Makes the state, the new keys and the new records visible to the rest of the node.
     fn publish(&mut self) {
         self.is_publishing = true;
         if !self.keyed.is_empty() {
@@ -125,6 +133,9 @@ impl Machine {
             for (keyed, index, number) in self.keyed.drain(..) {
                 keys.note(keyed, index, number);
             }
+        }
+        for EntryRecords { bytes, last, last_uncaptured } in self.records.drain(..) {
+            self.replica.history.lock().append(bytes, last, last_uncaptured);
         }
         if !self.is_recovering {
             let SnapshotState { view, applied, outcomes, .. } = &self.state;
@@ -186,7 +197,15 @@ impl Machine {
             }
             self.keyed.extend(keyed.into_iter().map(|(keyed, number)| (keyed, index, number)));
         }
+        self.record(index, &header, std::slice::from_ref(&entry.body));
         self.take_over(work, index, &header, prepared);
+    }
+
+    fn record(&mut self, index: LogIndex, header: &EntryHeader, bodies: &[Bytes]) {
+        let bytes_max = self.replica.history.lock().part_bytes_max();
+        // The history has a limit of its own, so its memory is not among what old views may keep.
+        let records = untracked(|| EntryRecords::of(header, bodies, bytes_max));
+        self.records.push(records.unwrap_or_else(|error| unreadable(index, &error)));
     }
 
     /// Replaces `work` by the view that the writer has built, if there is one, and notes that the entry was
@@ -289,6 +308,7 @@ impl Machine {
             unreadable(index, &error);
         }
         self.keyed.extend(keyed.into_iter().map(|(keyed, number)| (keyed, index, number)));
+        self.record(index, &parts.header, &parts.bodies);
         self.take_over(work, index, &parts.header, prepared);
     }
 }
@@ -431,7 +451,8 @@ impl StateMachine for Machine {
     }
 
     fn snapshot_source(&self) -> Box<dyn SnapshotSource> {
-        Box::new(ContentSource(Content { state: self.state.clone(), keys: self.replica.keys.lock().clone() }))
+        let (keys, history) = (self.replica.keys.lock().clone(), self.replica.history.lock().clone());
+        Box::new(ContentSource(Content { state: self.state.clone(), keys, history }))
     }
 
     fn decode_snapshot(&self) -> Decode {
@@ -445,6 +466,7 @@ impl StateMachine for Machine {
     fn release(&mut self) {
         self.drop_parts();
         self.replica.clear_prepared();
+        self.replica.history.lock().shrink_to(0);
         self.state.view = self.state.view.outline();
         self.publish();
     }
@@ -453,7 +475,7 @@ impl StateMachine for Machine {
         let Ok(content) = staged.downcast::<Content>() else {
             panic!("a snapshot was staged that this state machine did not decode");
         };
-        let Content { state, keys } = *content;
+        let Content { state, keys, history } = *content;
         assert!(
             state.applied <= last,
             "the snapshot's content ends at {:?} and its header says {last:?}",
@@ -464,6 +486,8 @@ impl StateMachine for Machine {
         self.replica.note_fingerprints(&[(last.unwrap_or(0), self.state.view.fingerprint())]);
         self.gathering = None;
         *self.replica.keys.lock() = keys;
+        // The old one is freed without the lock.
+        let _replaced = self.replica.history.lock().replace(history);
         self.replica.clear_prepared();
         self.publish();
     }

@@ -10,16 +10,17 @@ use samyama_graph::View;
 use samyama_raft::LogIndex;
 
 use crate::entry::EntryHeader;
+use crate::history::History;
 use crate::keys::KeyTable;
 use crate::limits::{EPOCHS_MAX, PART_BYTES_MAX};
 use crate::state::Outcomes;
 
 const MAGIC: &[u8; 4] = b"SMYC";
-const VERSION: u8 = 3;
+const VERSION: u8 = 4;
 /// A part of an entry, with its length, is the largest block before the keys.
 const BLOCK_BYTES_MAX: usize = PART_BYTES_MAX + 4;
 
-/// Everything that the log determines, except for the keys, which live in [`crate::state::ReplicaState`].
+/// Everything that the log determines, except for the keys and the history, which live in [`crate::state::ReplicaState`].
 #[derive(Clone, Default)]
 pub struct SnapshotState {
     pub view: View,
@@ -41,30 +42,36 @@ pub struct PartialEntry {
 pub struct Content {
     pub state: SnapshotState,
     pub keys: KeyTable,
+    pub history: History,
 }
 
 /// Writes the content of a snapshot.
 pub fn write(content: &Content, out: &mut dyn Write) -> io::Result<()> {
-    let Content { state, keys } = content;
+    let Content { state, keys, history } = content;
     out.write_all(&to_borsh(&(MAGIC, VERSION)))?;
     let partial = state.parts.as_ref().map(|parts| (parts.header, parts.bodies.len() as u32));
     write_block(&(state.applied, &state.outcomes, partial), out)?;
     state.parts.iter().flat_map(|parts| &parts.bodies).try_for_each(|body| write_block(body, out))?;
     keys.write(out)?;
+    history.write(out)?;
     samyama_graph::write_snapshot(&state.view, out)
 }
 
 /// Reads what [`write`] has written, and checks its CRCs.
 pub fn read(input: &mut dyn Read) -> io::Result<Content> {
-    read_with(input, samyama_graph::read_snapshot)
+    read_with(input, usize::MAX, samyama_graph::read_snapshot)
 }
 
 /// Checks the CRCs of what [`write`] has written, without building the graph.
 pub fn check(input: &mut dyn Read) -> io::Result<()> {
-    read_with(input, |graph| samyama_graph::check_snapshot(graph).map(|()| View::default())).map(drop)
+    read_with(input, 0, |graph| samyama_graph::check_snapshot(graph).map(|()| View::default())).map(drop)
 }
 
-fn read_with(input: &mut dyn Read, read_graph: fn(&mut dyn Read) -> io::Result<View>) -> io::Result<Content> {
+fn read_with(
+    input: &mut dyn Read,
+    history_bytes_max: usize,
+    read_graph: fn(&mut dyn Read) -> io::Result<View>,
+) -> io::Result<Content> {
     let mut head = [0; 5];
     input.read_exact(&mut head)?;
     if &head[..4] != MAGIC {
@@ -80,9 +87,10 @@ fn read_with(input: &mut dyn Read, read_graph: fn(&mut dyn Read) -> io::Result<V
     }
     let parts = partial.map(|(header, count)| read_parts(header, count, input)).transpose()?;
     let keys = KeyTable::read(input)?;
+    let history = History::read(input, history_bytes_max)?;
     let view = read_graph(input)?;
     let state = SnapshotState { view, applied, outcomes, parts };
-    Ok(Content { state, keys })
+    Ok(Content { state, keys, history })
 }
 
 fn read_parts(header: EntryHeader, count: u32, input: &mut dyn Read) -> io::Result<PartialEntry> {

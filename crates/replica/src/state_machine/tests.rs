@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use samyama_graph::{Effect, KeyId, LabelId, NodeId, TokenKind, Value};
+use samyama_graph::{Draft, Effect, KeyId, LabelId, NodeId, TokenKind, Value};
 use samyama_raft::{Applied, CommittedEntry, Leadership, LogIndex, StateMachine};
 
 use super::Machine;
 use crate::entry::{BodyReader, Entry, EntryBuilder, EntryPiece, WriterEpoch};
+use crate::history::changes::CaptureMode;
+use crate::history::record::{Description, Origin};
 use crate::keys::{ForwardKey, ForwardKeyStatus, Keyed, TransactionKeys};
 use crate::limits::PART_BYTES_MAX;
 use crate::state::{ReplicaState, TransactionOutcome};
@@ -23,10 +25,21 @@ fn label() -> Vec<Effect> {
     vec![Effect::CreateToken { kind: TokenKind::Label, id: 0, name: Arc::from("L") }]
 }
 
+/// Describes a transaction with a long user name, so that a description is cut too.
+fn push(builder: &mut EntryBuilder, effects: &[Effect], keyed: Option<&Keyed>) -> Result<(), usize> {
+    let (draft, origin) =
+        (&Draft::default(), &Origin { user: Some("u".repeat(40).into()), ..Origin::default() });
+    builder.push(
+        effects,
+        keyed,
+        &Description { draft, commit_us: 1, origin, mode: CaptureMode::Off, changes_bytes_max: 0 },
+    )
+}
+
 fn entry(epoch: WriterEpoch, first: u64, transactions: &[Vec<Effect>]) -> Bytes {
     let mut builder = EntryBuilder::new(epoch, first);
     for effects in transactions {
-        builder.push(effects, None).expect("it is small");
+        push(&mut builder, effects, None).expect("it is small");
     }
     let (_, payloads) = builder.finish();
     let [payload] = payloads.as_slice() else { panic!("it fits into one log entry") };
@@ -175,8 +188,7 @@ fn parts(epoch: WriterEpoch, first: u64, nodes: std::ops::Range<u64>) -> Vec<Byt
         table_bytes_max: 1 << 20,
         answers: Arc::from([]),
     };
-    builder
-        .push(&nodes.map(create).collect::<Vec<_>>(), Some(&keyed))
+    push(&mut builder, &nodes.map(create).collect::<Vec<_>>(), Some(&keyed))
         .expect("it is no larger than it may be");
     let (header, payloads) = builder.finish();
     assert_eq!(payloads.len(), header.parts as usize);

@@ -17,6 +17,7 @@ use super::history::added_bytes;
 use super::job::{Job, JobKind, Refusal, Transaction, refuse};
 use crate::engine::{self, Failed, RunOn, Statement, WriteResult};
 use crate::entry::WriterEpoch;
+use crate::history::record::Origin;
 use crate::host::Host;
 use crate::keys::{ForwardKey, Keyed, TransactionKeys};
 use crate::limits::{
@@ -60,7 +61,7 @@ impl Core {
     /// Opens the writer on the published graph.
     pub fn open(&mut self, epoch: WriterEpoch, published: &Published, bounds: Bounds) {
         assert!(self.open.is_none(), "the writer opens once at a time");
-        let mut head = Head::new(epoch, &published.view);
+        let mut head = Head::new(epoch, &published.view, Arc::clone(&self.replica));
         head.reserve(NodeId(bounds.entity_id_min), RelationshipId(bounds.entity_id_min));
         self.open = Some(OpenEpoch::new(head, self.next_generation, bounds.retained_bytes_max));
         self.next_generation += 1;
@@ -236,7 +237,8 @@ impl Core {
                 self.replica.note_allocated(added_bytes(result.draft_bytes, &result.effects));
                 let effects: Arc<[Effect]> = std::mem::take(&mut result.effects).into();
                 let keyed = keyed(&open.keys, &statement, &result, &*self.host);
-                open.commit_on_head(job, mark, result, effects, keyed)
+                let origin = statement.origin_with(&result.metadata);
+                open.commit_on_head(job, mark, result, effects, keyed, &origin)
             }
             Err(failed) => {
                 if failed.dirty {
@@ -262,7 +264,7 @@ impl Core {
         let Some(job) = open.admit(job, &keys, &self.replica) else { return };
         let keyed = Keyed { is_abandoned: true, ..open.keys.keyed(keys, Arc::from([]), &*self.host) };
         let effects: Arc<[Effect]> = Arc::from([]);
-        match open.head.apply(Arc::clone(&effects), Some(&keyed)) {
+        match open.head.apply(Arc::clone(&effects), Some(&keyed), &Origin::default()) {
             Ok(number) => open.committed(job, WriteResult::default(), number, &effects, Some(keyed)),
             Err(error) => refuse(job, Refusal::from_head(&error)),
         }

@@ -14,6 +14,7 @@ use super::keys::{KeyStatus, KeysOnHead};
 use super::locks::Locks;
 use crate::answer;
 use crate::engine::{Statement, WriteResult};
+use crate::history::record::Origin;
 use crate::host::Host;
 use crate::keys::{Keyed, TransactionKeys};
 use crate::state::ReplicaState;
@@ -212,8 +213,9 @@ impl OpenEpoch {
         result: WriteResult,
         effects: Arc<[Effect]>,
         keyed: Option<Keyed>,
+        origin: &Origin,
     ) -> bool {
-        match self.head.commit(mark, Arc::clone(&effects), keyed.as_ref()) {
+        match self.head.commit(mark, Arc::clone(&effects), keyed.as_ref(), origin) {
             Ok(number) => {
                 self.committed(job, result, number, &effects, keyed);
                 true
@@ -245,9 +247,9 @@ impl OpenEpoch {
     }
 
     /// Puts new tokens on the head, as a transaction of their own.
-    pub(super) fn commit_tokens(&mut self, tokens: Vec<Effect>) -> Result<(), HeadError> {
+    pub(super) fn commit_tokens(&mut self, tokens: Vec<Effect>, origin: &Origin) -> Result<(), HeadError> {
         let effects: Arc<[Effect]> = tokens.into();
-        let number = self.head.apply(Arc::clone(&effects), None)?;
+        let number = self.head.apply(Arc::clone(&effects), None, origin)?;
         self.history.push(number, &effects);
         Ok(())
     }

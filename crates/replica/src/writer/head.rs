@@ -12,15 +12,23 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use samyama_base::clock::microseconds;
 use samyama_graph::{ApplyError, Draft, Effect, NodeId, RelationshipId, View};
 
 use crate::entry::{EntryBuilder, EntryHeader, WriterEpoch, checksum_of};
+use crate::history::record::{Description, Origin};
 use crate::keys::Keyed;
 use crate::state::{PreparedView, ReplicaState};
 
 /// The head of one epoch.
 pub struct Head {
     epoch: WriterEpoch,
+    replica: Arc<ReplicaState>,
+    /// The commit time of the last transaction, in microseconds since 1970.
+    last_commit_us: u64,
+    /// See [`History::part_bytes_max`](crate::history::History::part_bytes_max).
+    part_bytes_max: usize,
+    /// It keeps an undo log, and so do its clones.
     draft: Draft,
     /// The graph as of the last sealed entry.
     sealed: View,
@@ -47,10 +55,17 @@ pub enum HeadError {
 pub struct Mark(Option<Draft>);
 
 impl Head {
-    pub fn new(epoch: WriterEpoch, view: &View) -> Self {
-        let draft = Draft::new(view);
+    pub fn new(epoch: WriterEpoch, view: &View, replica: Arc<ReplicaState>) -> Self {
+        let history = replica.history.lock();
+        let (last_commit_us, part_bytes_max) = (history.last().commit_us, history.part_bytes_max());
+        drop(history);
+        let mut draft = Draft::new(view);
+        draft.keep_undo_log(part_bytes_max, samyama_graph::encode_effect);
         Self {
             epoch,
+            replica,
+            last_commit_us,
+            part_bytes_max,
             sealed: view.clone(),
             batch: Vec::new(),
             builder: EntryBuilder::new(epoch, draft.transaction_number() + 1),
@@ -117,6 +132,7 @@ impl Head {
             }
             draft.finish_transaction(number);
         }
+        draft.keep_undo_log(self.part_bytes_max, samyama_graph::encode_effect);
         draft
     }
 
@@ -127,12 +143,18 @@ impl Head {
         mark: Mark,
         effects: Arc<[Effect]>,
         keyed: Option<&Keyed>,
+        origin: &Origin,
     ) -> Result<u64, HeadError> {
         let number = self.number() + 1;
-        if let Err(bytes) = self.builder.push(&effects, keyed) {
+        // The clock may have been set back, or be behind that of the previous leader.
+        let commit_us = microseconds(self.replica.host().now_ns()).max(self.last_commit_us + 1);
+        let (mode, changes_bytes_max) = (self.replica.capture_mode(), self.part_bytes_max);
+        let description = Description { draft: &self.draft, commit_us, origin, mode, changes_bytes_max };
+        if let Err(bytes) = self.builder.push(&effects, keyed, &description) {
             self.rollback(mark);
             return Err(HeadError::TooLarge(bytes));
         }
+        self.last_commit_us = commit_us;
         self.draft.finish_transaction(number);
         self.batch.push(effects);
         let (node, relationship) = (self.draft.next_node_id(), self.draft.next_relationship_id());
@@ -141,7 +163,12 @@ impl Head {
     }
 
     /// Applies a transaction that was computed on another draft. After a failure the head is unchanged.
-    pub fn apply(&mut self, effects: Arc<[Effect]>, keyed: Option<&Keyed>) -> Result<u64, HeadError> {
+    pub fn apply(
+        &mut self,
+        effects: Arc<[Effect]>,
+        keyed: Option<&Keyed>,
+        origin: &Origin,
+    ) -> Result<u64, HeadError> {
         let mark = self.mark(true);
         for effect in effects.iter() {
             if let Err(error) = self.draft.apply(effect) {
@@ -149,7 +176,7 @@ impl Head {
                 return Err(HeadError::Apply(error));
             }
         }
-        self.commit(mark, effects, keyed)
+        self.commit(mark, effects, keyed, origin)
     }
 
     /// Does the same as `apply` for effects that `draft` contains already. If the draft rests on the head as it is
@@ -159,13 +186,14 @@ impl Head {
         mut draft: Draft,
         effects: Arc<[Effect]>,
         keyed: Option<&Keyed>,
+        origin: &Origin,
     ) -> Result<u64, HeadError> {
         if draft.transaction_number() != self.number() {
-            return self.apply(effects, keyed);
+            return self.apply(effects, keyed, origin);
         }
         draft.reserve_ids(self.reserved.0, self.reserved.1);
         let mark = Mark(Some(std::mem::replace(&mut self.draft, draft)));
-        self.commit(mark, effects, keyed)
+        self.commit(mark, effects, keyed, origin)
     }
 
     /// Reserves all ids below these, because an open transaction uses some of them. The head skips them from
@@ -178,7 +206,7 @@ impl Head {
     /// Seals the entry that is being filled. Returns its payloads, which are ready to be proposed, and
     /// prepares its view, which is published when the last payload is applied. Returns None if the entry is
     /// empty.
-    pub fn seal(&mut self, replica: &ReplicaState) -> Option<(EntryHeader, Vec<Bytes>)> {
+    pub fn seal(&mut self) -> Option<(EntryHeader, Vec<Bytes>)> {
         if self.builder.is_empty() {
             return None;
         }
@@ -195,7 +223,7 @@ impl Head {
         self.batch.clear();
         self.failed_in_batch = false;
         self.sealed = self.draft.view();
-        replica.prepare(PreparedView { header, crc, view: self.sealed.clone() });
+        self.replica.prepare(PreparedView { header, crc, view: self.sealed.clone() });
         Some((header, payloads))
     }
 }

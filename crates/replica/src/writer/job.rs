@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 
 use super::head::HeadError;
 use crate::engine::{Statement, WriteResult};
+use crate::history::record::Origin;
 use crate::keys::{AppliedTransaction, ForwardKey};
 
 /// An open explicit transaction. Between statements its session keeps it; during a statement the writer has it.
@@ -45,6 +46,8 @@ pub struct Transaction {
     pub(super) last_view: Option<View>,
     /// Whether its idempotency key is recorded even if it changes nothing.
     pub(super) takes_key: bool,
+    /// Who runs it, as its first write has said, with the metadata that its statements have added.
+    pub(super) origin: Origin,
 }
 
 impl Transaction {

@@ -114,7 +114,8 @@ impl Core {
         }
         let effects: Arc<[Effect]> = transaction.effects.into();
         let keyed = statement.and_then(|statement| keyed(&open.keys, &statement, &result, &*self.host));
-        let applied = open.head.adopt(transaction.draft, Arc::clone(&effects), keyed.as_ref());
+        let applied =
+            open.head.adopt(transaction.draft, Arc::clone(&effects), keyed.as_ref(), &transaction.origin);
         match applied {
             Ok(number) => {
                 open.committed(job, result, number, &effects, keyed);

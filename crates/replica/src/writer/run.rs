@@ -349,7 +349,7 @@ impl Writer {
         if !open.head.batch_is_empty() {
             failpoints::pass(Place::Writer);
         }
-        let Some((header, payloads)) = open.head.seal(&self.replica) else { return };
+        let Some((header, payloads)) = open.head.seal() else { return };
         let mut waiters = std::mem::take(&mut open.waiters);
         if self.in_flight.is_empty() {
             waiters.extend(std::mem::take(&mut open.dependents));

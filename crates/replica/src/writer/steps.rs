@@ -14,6 +14,7 @@ use super::job::{Job, JobKind, Refusal, Reply, Transaction, refuse, send};
 use super::keys::KeyStatus;
 use crate::answer;
 use crate::engine::{self, WriteResult};
+use crate::history::record::Origin;
 use crate::keys::TransactionKeys;
 use crate::limits::{POOL_CONFLICTS_MAX, TRANSACTION_EFFECTS_MAX};
 
@@ -42,6 +43,7 @@ impl Core {
             changes_bytes: 0,
             draft_bytes: 0,
             last_view: None,
+            origin: Origin::default(),
         })
     }
 
@@ -151,10 +153,15 @@ impl Core {
         // From here on the history keeps all later effects for this transaction, including those of its own
         // new tokens.
         open.history.set_base(transaction.id, transaction.base());
+        if let Some(statement) = job.statement().filter(|_| transaction.effects.is_empty()) {
+            let added = transaction.origin.metadata.take().unwrap_or_default();
+            transaction.origin = statement.origin_with(&added).into_owned();
+        }
+        transaction.origin.add_metadata(&result.metadata);
         let tokens: Vec<_> =
             effects.extract_if(.., |effect| matches!(effect, Effect::CreateToken { .. })).collect();
         if !tokens.is_empty()
-            && let Err(error) = open.commit_tokens(tokens)
+            && let Err(error) = open.commit_tokens(tokens, &transaction.origin)
         {
             self.end(transaction.id);
             return refuse(job, Refusal::Outdated(format!("its new names could not be given: {error}")));
@@ -235,7 +242,7 @@ impl Core {
         let effects: Arc<[Effect]> = transaction.effects.clone().into();
         let answers = transaction.answers.as_slice().into();
         let draft = (!transaction.spoilt).then(|| transaction.draft.clone());
-        let takes_key = transaction.takes_key;
+        let (takes_key, origin) = (transaction.takes_key, transaction.origin.clone());
         let job = Job::committing(transaction, forward, reply);
         if effects.is_empty() && !takes_key {
             open.answer(Waiter::new(job, Ok(WriteResult::default())));
@@ -243,8 +250,8 @@ impl Core {
         }
         let keyed = (!keys.is_empty()).then(|| open.keys.keyed(keys, answers, &*self.host));
         let applied = match draft {
-            Some(draft) => open.head.adopt(draft, Arc::clone(&effects), keyed.as_ref()),
-            None => open.head.apply(Arc::clone(&effects), keyed.as_ref()),
+            Some(draft) => open.head.adopt(draft, Arc::clone(&effects), keyed.as_ref(), &origin),
+            None => open.head.apply(Arc::clone(&effects), keyed.as_ref(), &origin),
         };
         match applied {
             Ok(number) => open.committed(job, WriteResult::default(), number, &effects, keyed),

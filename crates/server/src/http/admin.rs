@@ -1,6 +1,7 @@
 //! What operators may do over HTTP: `POST /leadership/transfer` and `POST /leadership/transfer/ID`, and
 //! `POST /members/add`, `/members/promote` and `/members/remove` (`members.rs`), `POST /seed` (`seed.rs`),
-//! `POST /backup/DATABASE/GROUP` (`backup.rs`) and `POST /rebuild/DATABASE`.
+//! `POST /backup/DATABASE/GROUP` (`backup.rs`), `POST /archive` and `/history/DATABASE/GROUP/AFTER` (`archive.rs`), and
+//! `POST /rebuild/DATABASE`.
 //!
 //! `access.rs` has checked who asks, and does so again after a body has arrived, because the client decides when that is.
 //! In addition, a request needs the header `X-Samyama-Request`. A page of another
@@ -20,7 +21,7 @@ use serde_json::json;
 
 use super::access::{Permission, RequestOrigin};
 use super::routes::PostRoute;
-use super::{Answer, Handlers, NOT_SERVED, backup, json, members, refused, seed, served, text};
+use super::{Answer, Handlers, NOT_SERVED, archive, backup, json, members, refused, seed, served, text};
 use crate::limits::TRANSFER_TIMEOUT;
 
 /// The header that says that the request was made on purpose.
@@ -42,6 +43,11 @@ pub async fn answer(
             Ok(download) => return download.map(Either::Right),
             Err(refusal) => refusal,
         },
+        Some(PostRoute::History) => match archive::history(handlers, permission, variable) {
+            Ok(download) => return download.map(Either::Right),
+            Err(refusal) => refusal,
+        },
+        Some(PostRoute::Archive) => archive::exchange(handlers, origin, request.into_body()).await,
         Some(PostRoute::Seed) => seed::answer(handlers, origin, request.into_body()).await,
         Some(PostRoute::Members) => members::answer(handlers, origin, variable, request.into_body()).await,
         Some(PostRoute::Rebuild) => rebuild(handlers, variable),
@@ -57,8 +63,7 @@ pub async fn answer(
             text(StatusCode::OK, format!("{variable} panics once\n"))
         }
         Some(PostRoute::Failpoint) | None => {
-            let all =
-                "/leadership/transfer, /members/STEP, /rebuild/DATABASE, /backup/DATABASE/GROUP and /seed";
+            let all = "/leadership/transfer, /members/STEP, /rebuild/DATABASE, /backup/DATABASE/GROUP, /archive, /history/DATABASE/GROUP/AFTER and /seed";
             text(StatusCode::NOT_FOUND, format!("POST has {all}\n"))
         }
     };

@@ -15,13 +15,16 @@ use http_body_util::Full;
 use hyper::body::{Body, Frame};
 use hyper::header::HeaderValue;
 use hyper::{Response, StatusCode};
+use samyama_base::clock::{microseconds, now_ns};
 use samyama_base::panics;
 use samyama_graph::View;
 use samyama_raft::replicas::StoppedCopy;
+use samyama_replica::history::run;
+use samyama_replica::history::segment::HistorySegment;
 use samyama_session::database::{Database, bookmark_prefix};
 use samyama_session::node::NodeContext;
 use samyama_session::security::CATCH_UP_TIMEOUT;
-use tokio::sync::mpsc;
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
 use super::access::Permission;
 use super::{Handlers, refused};
@@ -33,12 +36,16 @@ const SILENCE_MAX: Duration = Duration::from_secs(60);
 const PIECE_BYTES_MAX: usize = 256 * 1024;
 /// The header of the answer for a stopped database. Its value is `term/node/index`, or empty if the copy has no entry.
 const LAST_ENTRY: &str = "x-samyama-last-entry";
+/// The header of the answer for a running database. Its value is in microseconds since 1970.
+const COMMIT_TIME: &str = "x-samyama-commit-time";
 
 type Refusal = Response<Full<Bytes>>;
 
-enum DatabaseCopy {
-    Running(View),
+pub(super) enum DatabaseCopy {
+    /// With the commit time of its last transaction, in microseconds since 1970.
+    Running(View, u64),
     Stopped(StoppedCopy),
+    History(Vec<HistorySegment>),
 }
 
 pub async fn answer(
@@ -46,17 +53,36 @@ pub async fn answer(
     permission: Permission,
     named: &str,
 ) -> Result<Response<Download>, Refusal> {
-    let busy = |_| not_now("this node sends too many backups already");
-    let slot = Arc::clone(&handlers.downloads).try_acquire_owned().map_err(busy)?;
+    let slot = slot(handlers)?;
     let copy = find(&handlers.node_context, named).await?;
+    let header = match &copy {
+        DatabaseCopy::Stopped(StoppedCopy { last, .. }) => {
+            (LAST_ENTRY, last.map(|id| format!("{}/{}/{}", id.leader.term, id.leader.node, id.index)))
+        }
+        DatabaseCopy::Running(_, commit_us) => (COMMIT_TIME, Some(commit_us.to_string())),
+        DatabaseCopy::History(_) => (COMMIT_TIME, None),
+    };
+    let value =
+        HeaderValue::try_from(header.1.unwrap_or_default()).map_err(|error| not_now(&error.to_string()))?;
+    let mut response = send(copy, slot, permission, named);
+    response.headers_mut().insert(header.0, value);
+    Ok(response)
+}
+
+pub(super) fn slot(handlers: &Handlers) -> Result<OwnedSemaphorePermit, Refusal> {
+    Arc::clone(&handlers.downloads)
+        .try_acquire_owned()
+        .map_err(|_| not_now("this node sends too many backups already"))
+}
+
+/// Sends a copy in the background, as long as its user has the permission.
+pub(super) fn send(
+    copy: DatabaseCopy,
+    slot: OwnedSemaphorePermit,
+    permission: Permission,
+    named: &str,
+) -> Response<Download> {
     let ((encoder, mut encoded), (sender, pieces)) = (mpsc::channel(2), mpsc::channel(2));
-    let mut response = Response::new(Download(pieces));
-    if let DatabaseCopy::Stopped(StoppedCopy { last, .. }) = &copy {
-        let last = last.map(|id| format!("{}/{}/{}", id.leader.term, id.leader.node, id.index));
-        let value =
-            HeaderValue::try_from(last.unwrap_or_default()).map_err(|error| not_now(&error.to_string()))?;
-        response.headers_mut().insert(LAST_ENTRY, value);
-    }
     let named = named.to_owned();
     tokio::task::spawn_blocking(move || {
         // A panic can be contained here, because the copy is only read. The client finds the stream cut short.
@@ -74,7 +100,7 @@ pub async fn answer(
             && sender.send_timeout(piece, SILENCE_MAX).await.is_ok()
         {}
     });
-    Ok(response)
+    Response::new(Download(pieces))
 }
 
 async fn find(node_context: &NodeContext, named: &str) -> Result<DatabaseCopy, Refusal> {
@@ -82,7 +108,7 @@ async fn find(node_context: &NodeContext, named: &str) -> Result<DatabaseCopy, R
         return Err(not_now("this node does not reach the leader of `system`"));
     }
     if let Some(database) = node_context.databases().into_iter().find(|one| *one.bookmark_prefix == *named) {
-        return newest_view(node_context, &database).await.map(DatabaseCopy::Running);
+        return newest_view(node_context, &database).await;
     }
     let catalog = node_context.catalog();
     let record =
@@ -98,7 +124,7 @@ async fn find(node_context: &NodeContext, named: &str) -> Result<DatabaseCopy, R
         .ok_or_else(|| refused(StatusCode::NOT_FOUND, "this node has no copy", None))
 }
 
-async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<View, Refusal> {
+async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<DatabaseCopy, Refusal> {
     let index = database.read_index().await.map_err(|error| not_now(&error.to_string()))?;
     let published = database.published();
     if let Some(why) = node_context.replicas().and_then(|replicas| replicas.quarantined(database.group)) {
@@ -107,7 +133,12 @@ async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<
     if published.is_closed || published.index < published.needed_for(index) {
         return Err(not_now("its copy is being closed, or is catching up"));
     }
-    Ok(published.view.clone())
+    let position = database.replica.history.lock().position(published.view.transaction_number());
+    // If the history has moved on already, the present is the only time by which that transaction was certainly committed.
+    Ok(DatabaseCopy::Running(
+        published.view.clone(),
+        position.map_or_else(|| microseconds(now_ns()), |last| last.commit_us),
+    ))
 }
 
 fn not_now(why: &str) -> Refusal {
@@ -118,8 +149,9 @@ impl DatabaseCopy {
     fn write(&self, out: PieceWriter) -> io::Result<()> {
         let mut out = io::BufWriter::with_capacity(PIECE_BYTES_MAX, out);
         match self {
-            Self::Running(view) => samyama_graph::write_snapshot(view, &mut out)?,
+            Self::Running(view, _) => samyama_graph::write_snapshot(view, &mut out)?,
             Self::Stopped(copy) => copy.write(&mut out)?,
+            Self::History(segments) => run::write(segments, &mut out)?,
         }
         out.flush()
     }

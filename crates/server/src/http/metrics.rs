@@ -170,6 +170,10 @@ fn writer(page: &mut MetricsPage<'_>) {
     page.each("writer_entries_in_flight", |of| read(&of.database.commits.entries_in_flight));
     page.each("writer_bytes_in_flight", |of| read(&of.database.commits.bytes_in_flight));
     page.each_histogram("commit_seconds", |of| &of.database.commits.seconds);
+    page.each("history_bytes", |of| of.database.replica.history.lock().bytes() as u64);
+    page.each_labelled("archive_lag_ms", |of| {
+        of.database.archived.lag(&of.database.replica).map(|(_, ms)| (None, ms))
+    });
     page.each_labelled("keys_kept", |of| {
         let (members, clients) = of.database.replica.keys.lock().counts();
         [("members", members), ("clients", clients)]

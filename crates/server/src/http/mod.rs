@@ -3,6 +3,7 @@
 
 mod access;
 mod admin;
+mod archive;
 mod backup;
 mod console;
 mod exposition;
@@ -46,9 +47,10 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 
 use self::access::RequestOrigin;
+pub use self::archive::RepeatedRequests;
 pub use self::backup::DOWNLOADS_MAX;
 use self::exposition::Exposition;
-use self::routes::{GetRoute, Route};
+use self::routes::{GetRoute, PostRoute, Route};
 use crate::encryption::{AcceptedStream, Encryption, Unopened, end_with};
 use crate::starting::Starting;
 use crate::statements::StatementMetrics;
@@ -81,6 +83,7 @@ pub struct Handlers {
     pub console: Option<PathBuf>,
     /// Has a permit for each further copy of a database that may be sent.
     pub downloads: Arc<Semaphore>,
+    pub repeated: RepeatedRequests,
 }
 
 /// What HTTP shows: first how the node starts, then its pages.
@@ -208,6 +211,11 @@ async fn answer(http_state: &HttpState, request: Request<Incoming>, peer: Option
             let all =
                 "/console/, /status, /metrics, /health/live, /health/ready, /fingerprints and /log/INDEX";
             text(StatusCode::NOT_FOUND, format!("there are {all}\n"))
+        }
+        Route::Post(route @ Some(PostRoute::Archive | PostRoute::History))
+            if handlers.repeated.was_audited(permission.user(), peer, (route, &variable)) =>
+        {
+            return admin::answer(handlers, (&origin, permission), route, &variable, request).await;
         }
         Route::Post(route) => {
             let (user, what) = (permission.user().to_owned(), format!("POST {}", request.uri().path()));

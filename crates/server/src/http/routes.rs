@@ -27,6 +27,8 @@ pub enum PostRoute {
     Members,
     Seed,
     Backup,
+    Archive,
+    History,
     Rebuild,
     Failpoint,
 }
@@ -62,6 +64,8 @@ static POST: LazyLock<Router<PostRoute>> = LazyLock::new(|| {
         ("/members/{step}", PostRoute::Members),
         ("/seed", PostRoute::Seed),
         ("/backup/{*database}", PostRoute::Backup),
+        ("/archive", PostRoute::Archive),
+        ("/history/{*database}", PostRoute::History),
         ("/rebuild/{database}", PostRoute::Rebuild),
         ("/failpoints/{name}", PostRoute::Failpoint),
     ])
@@ -100,7 +104,9 @@ impl Route {
             Self::Get(Some(Root | ConsoleRedirect | Console | Metrics | Live | Ready))
             | Self::OtherMethod => None,
             Self::Get(_) => Some(Action::ShowServer),
-            Self::Post(Some(PostRoute::Backup)) => Some(Action::Backup),
+            Self::Post(Some(PostRoute::Backup | PostRoute::Archive | PostRoute::History)) => {
+                Some(Action::Backup)
+            }
             Self::Post(_) => Some(Action::ServerManagement),
         }
     }

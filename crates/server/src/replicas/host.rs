@@ -12,6 +12,7 @@ use samyama_raft::{GroupId, Member, RaftStatus, StateMachine, Tokio};
 use samyama_replica::catalog::{DatabaseRecord, SharedCatalog};
 use samyama_replica::consensus::Consensus;
 use samyama_replica::state::ReplicaState;
+use samyama_session::memory::MemoryManager;
 use samyama_session::node::NodeContext;
 use tokio::runtime::Handle;
 
@@ -23,6 +24,7 @@ pub struct DatabaseHost {
     node_context: Weak<NodeContext>,
     catalog: Arc<SharedCatalog>,
     config: Arc<Config>,
+    memory: Arc<MemoryManager>,
     serving: Handle,
     /// The state of each open replica, whether clients can use it or not.
     states: Mutex<BTreeMap<GroupId, Arc<ReplicaState>>>,
@@ -39,6 +41,7 @@ impl DatabaseHost {
             node_context: Arc::downgrade(node_context),
             catalog: Arc::clone(node_context.shared_catalog()),
             config,
+            memory: Arc::clone(&node_context.memory),
             serving: Handle::current(),
             states: Mutex::default(),
         }
@@ -61,7 +64,7 @@ impl ReplicaHost<Tokio> for DatabaseHost {
 
     fn create(&self, group: GroupId) -> Box<dyn StateMachine> {
         let _serving = self.serving.enter();
-        let replica = ReplicaState::new();
+        let replica = reconciler::replica(&self.config, &self.memory);
         if !self.config.node.data_directory.is_empty() {
             replica.keep_vector_indexes_in(
                 [&self.config.node.data_directory, "groups", &group.to_string(), "vectors"].iter().collect(),

@@ -10,6 +10,8 @@ use samyama_replica::consensus::{Consensus, InMemoryLog};
 use samyama_replica::state::ReplicaState;
 use samyama_replica::state_machine::Machine;
 use samyama_session::database::{Database, DatabaseId};
+use samyama_session::history::retention;
+use samyama_session::memory::MemoryManager;
 use samyama_session::node::NodeContext;
 
 /// Lets clients use a database of the list.
@@ -21,6 +23,11 @@ pub(super) fn open(
     consensus: Consensus,
     replica: Arc<ReplicaState>,
 ) {
+    // The writer reads the catalog itself, so that no write after an acknowledged ALTER DATABASE has the old mode.
+    let (catalog, name) = (Arc::clone(node_context.shared_catalog()), Arc::clone(&record.wanted.name));
+    replica.follow_capture_mode(move || {
+        catalog.load().databases.get(&name).map(|now| now.capture_mode).unwrap_or_default()
+    });
     let id = DatabaseId { name: &record.wanted.name, group: record.group, uuid: Arc::clone(&record.uuid) };
     let database =
         Database::new(id, consensus, replica, node_context.planner.clone(), config, &node_context.memory);
@@ -50,6 +57,13 @@ pub fn reconcile(node_context: &Arc<NodeContext>, config: &Config) {
     note_access(node_context, &catalog);
 }
 
+/// Returns the empty state of a replica, with the limit of its history.
+pub fn replica(config: &Config, memory: &MemoryManager) -> Arc<ReplicaState> {
+    let replica = ReplicaState::new();
+    replica.history.lock().set_bytes_max(retention::bytes_max(config, memory));
+    replica
+}
+
 /// Returns an empty state machine. With `SAMYAMA_VERIFY=all` it checks the views that the writer has built.
 pub fn machine(replica: Arc<ReplicaState>) -> Machine {
     Machine::new(replica, std::env::var("SAMYAMA_VERIFY").is_ok_and(|level| level == "all"))
@@ -75,7 +89,7 @@ fn open_new(node_context: &Arc<NodeContext>, config: &Config, catalog: &SystemCa
         if record.wanted.is_stopped || served.iter().any(|database| database.is(record)) {
             continue;
         }
-        let replica = ReplicaState::new();
+        let replica = replica(config, &node_context.memory);
         let machine = machine(Arc::clone(&replica)).with_seed(node_context.seeds.take(&record.seed));
         let in_memory =
             InMemoryLog::new(config.node.id, config.advertised(), record.uuid.to_string(), machine);

@@ -20,6 +20,7 @@ use samyama_exec::expression::map_bytes;
 use samyama_exec::plan::Administration;
 use samyama_exec::{Parameters, Plan, PlanKind, PlanMode, SecurityContext};
 use samyama_graph::Map;
+use samyama_replica::catalog::SYSTEM;
 use samyama_replica::keys::owned_key;
 
 use self::client::ClientContext;
@@ -196,6 +197,7 @@ impl ClientContext {
         let charge = Arc::new(charge);
         let (query, parameters) = (Arc::clone(query), Arc::clone(parameters));
         let mut admitted = Admitted { prepared, query, parameters, settings, security, charge, _private: () };
+        admitted.check_history_request(open.is_some())?;
         if changes_system(&admitted.prepared.plan) && !self.identity.is_forwarded() {
             admitted = self.interrupt.guard(Box::pin(self.hash_passwords(admitted))).await??;
         }
@@ -275,6 +277,23 @@ impl Admitted {
             PlanKind::Read => Execution::Read,
             PlanKind::Write | PlanKind::ReadWrite => Execution::Write,
             PlanKind::Schema => Execution::Command,
+        }
+    }
+
+    /// Only a read of one standard database can ask for another graph than the present one.
+    fn check_history_request(&self, is_in_transaction: bool) -> Result<(), Failure> {
+        let TransactionSettings { history: Some(request), database, read_only, .. } = &*self.settings else {
+            return Ok(());
+        };
+        if database.is_composite() || *database.name == *SYSTEM || self.prepared.plan.reads_system() {
+            Err(request.refusal("a statement about one standard database"))
+        } else if !matches!(self.execution(), Execution::Read | Execution::Explain)
+            || (is_in_transaction && !read_only)
+        {
+            Err(request
+                .refusal("a transaction with the access mode READ, or a single statement that only reads"))
+        } else {
+            Ok(())
         }
     }
 

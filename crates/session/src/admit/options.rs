@@ -17,13 +17,15 @@ use crate::database::bookmark::{
     is_bookmark, merge_bookmarks, names_successor, parse_bookmark, write_bookmark,
 };
 use crate::failures::{DATABASE_UNAVAILABLE, invalid};
+use crate::history::request::{AS_OF_KEY, CHANGES_AFTER_KEY, HistoryRequest, WAIT_KEY};
 use crate::node::Settings;
 use crate::node::sessions::check_metadata;
 
 const READ_KEY: &str = "samyama.read";
 const IDEMPOTENCY_KEY: &str = "samyama.idempotency_key";
 const STALENESS_KEY: &str = "samyama.max_staleness_ms";
-const KNOWN_KEYS: [&str; 3] = [READ_KEY, STALENESS_KEY, IDEMPOTENCY_KEY];
+const KNOWN_KEYS: [&str; 6] =
+    [READ_KEY, STALENESS_KEY, IDEMPOTENCY_KEY, AS_OF_KEY, CHANGES_AFTER_KEY, WAIT_KEY];
 
 /// The checked options of one transaction.
 #[derive(Clone)]
@@ -60,6 +62,10 @@ pub struct TransactionSettings {
     pub client_key: Option<Arc<str>>,
     /// What the forwarding member has added, if one forwards the transaction.
     pub forward: Option<ForwardNote>,
+    /// The metadata that the client has sent, unless they are empty.
+    pub metadata: Option<Arc<Map>>,
+    /// None if the transaction wants the present graph.
+    pub(crate) history: Option<Arc<HistoryRequest>>,
 }
 
 impl TransactionSettings {
@@ -145,6 +151,8 @@ pub fn check(
         impersonated: options.impersonated_user.clone(),
         client_key,
         forward: forward_note(&options.forward)?,
+        metadata: (!options.metadata.is_empty()).then(|| Arc::clone(&options.metadata)),
+        history: HistoryRequest::of(&options.metadata)?,
         database,
     })
 }

@@ -1,7 +1,9 @@
 //! One database on one node: the log with the graph as its state machine, the writer, the plan cache and the
 //! read indexes. What the databases of a node share is in `node/mod.rs`.
 
+pub mod archived;
 pub(crate) mod bookmark;
+pub mod past_graphs;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,8 +18,10 @@ use samyama_replica::host::Boxed;
 use samyama_replica::read_index::ReadIndexBatcher;
 use samyama_replica::state::{Published, ReplicaState};
 use samyama_replica::submit::key_allocator::KeyAllocator;
-use samyama_replica::writer::{Bounds, WriterHandle};
+use samyama_replica::writer::{Bounds, ProposalLog, WriterHandle};
 
+use self::archived::Archived;
+use self::past_graphs::PastGraphs;
 use crate::compile::plan_cache::PlanCache;
 use crate::compile::planner::Planner;
 use crate::limits::{RETAINED_BYTES_MAX, RETAINED_PARTS};
@@ -47,6 +51,8 @@ pub struct Database {
     pub commits: Arc<CommitMetrics>,
     /// Draws the keys of writes that this node forwards to the leader.
     pub forward_keys: Arc<KeyAllocator>,
+    pub archived: Archived,
+    pub(crate) past: PastGraphs,
     gate: ReadIndexBatcher,
     /// The last read index, and when it was asked for.
     last_read_index: Mutex<Option<(LogIndex, Instant)>>,
@@ -93,6 +99,8 @@ impl Database {
             plans,
             commits,
             forward_keys: KeyAllocator::new(config.node.id, Arc::clone(&replica)),
+            archived: Archived::default(),
+            past: PastGraphs::default(),
             last_read_index: Mutex::default(),
             gate: ReadIndexBatcher::start(
                 Arc::clone(replica.host()),
@@ -112,6 +120,14 @@ impl Database {
     /// Returns whether this is the database that the list describes, and not an earlier one with its name.
     pub fn is(&self, record: &DatabaseRecord) -> bool {
         if record.is_composite() { *self.uuid == *record.uuid } else { self.group == record.group }
+    }
+
+    /// Returns whether this node leads, as far as it knows, and has applied what earlier leaders have committed.
+    pub fn has_applied_all_as_leader(&self) -> bool {
+        self.raft
+            .ready()
+            .borrow()
+            .is_some_and(|(leadership, _)| self.raft.leader_now() == Some(leadership.node))
     }
 
     /// Returns what [`Database::read_index`] would, if no other member has to be asked for it. Otherwise

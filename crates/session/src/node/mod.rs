@@ -3,6 +3,7 @@
 pub mod databases;
 pub(crate) mod interrupt;
 pub mod lifecycle;
+pub mod offers;
 pub mod old_views;
 pub(crate) mod own_address;
 pub(crate) mod sessions;
@@ -30,6 +31,7 @@ use tokio::sync::futures::Notified;
 use self::databases::seeds::Seeds;
 use self::databases::{DatabaseLookup, OpenDatabases, placement};
 use self::lifecycle::Lifecycle;
+use self::offers::ClosedHistories;
 use self::own_address::OwnAddress;
 use self::sessions::SessionRegistry;
 use self::slow_statements::SlowStatements;
@@ -55,6 +57,7 @@ pub struct NodeContext {
     pub resources: Resources,
     pub connections: Arc<ConnectionMetrics>,
     pub seeds: Seeds,
+    pub closed_histories: ClosedHistories,
     pub slow: SlowStatements,
     /// The threads that compile queries.
     pub planner: Planner,
@@ -135,6 +138,7 @@ impl NodeContext {
             resources,
             connections: Arc::default(),
             seeds: Seeds::default(),
+            closed_histories: ClosedHistories::default(),
             slow: SlowStatements::default(),
             planner,
             security: Security::start(config, Arc::clone(&databases.system), Arc::clone(&databases.catalog))?,
@@ -247,6 +251,10 @@ impl NodeContext {
 
     /// Removes a database that is about to be closed.
     pub fn remove(&self, database: &Arc<Database>) {
+        // An archiver reports on `system` also before it has seen this database open.
+        if !database.is_composite() && self.system().archived.has_reported() {
+            self.closed_histories.keep(database);
+        }
         self.databases.remove(database);
     }
 

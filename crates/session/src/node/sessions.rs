@@ -73,6 +73,8 @@ struct Current {
     is_terminated: bool,
     /// What its commands have changed, for the audit log.
     changes: Vec<AuditedChange>,
+    /// The arguments of the first call of [`OwnTransaction::fix_history_end`].
+    history_end: Option<(u64, u64)>,
 }
 
 /// A transaction that may keep views of its database.
@@ -135,6 +137,15 @@ impl OwnTransaction {
 
     pub fn take_changes(&self) -> Vec<AuditedChange> {
         self.0.lock().as_mut().map(|current| std::mem::take(&mut current.changes)).unwrap_or_default()
+    }
+
+    /// Returns `end` as it was at the first call of this transaction. `seen` is the transaction number of its graph. An auto-commit
+    /// statement that runs again on another graph begins anew.
+    pub fn fix_history_end(&self, seen: u64, end: u64) -> u64 {
+        let mut current = self.0.lock();
+        let Some(Current { history_end, is_explicit, .. }) = current.as_mut() else { return end };
+        history_end.take_if(|(before, _)| !*is_explicit && *before != seen);
+        history_end.get_or_insert((seen, end)).1
     }
 
     pub fn metadata(&self) -> Arc<Map> {
@@ -295,6 +306,7 @@ impl SessionRegistry {
             is_explicit,
             is_terminated: false,
             changes: Vec::new(),
+            history_end: None,
         }
     }
 

@@ -1,7 +1,9 @@
-//! The procedures that read the memory of this node: its sessions, its databases, its users and its state.
+//! The procedures that read the memory of this node: its sessions, its databases, their histories, its users and its state.
 //!
 //! They are written in Rust, so that an operator gets an answer while all threads for long statements are busy.
 
+mod feed;
+mod history;
 mod node;
 mod privileges;
 mod sessions;
@@ -20,13 +22,13 @@ use crate::resources::SessionState;
 
 /// Returns all procedures that are written in Rust.
 pub fn native() -> Vec<Arc<dyn Procedure>> {
-    let own = [system::PROCEDURES, node::PROCEDURES, sessions::PROCEDURES];
+    let own =
+        [system::PROCEDURES, node::PROCEDURES, sessions::PROCEDURES, history::PROCEDURES, feed::PROCEDURES];
     LIBRARY.iter().copied().chain(own).flatten().map(Native::to_procedure).collect()
 }
 
 fn session(context: &dyn ProcedureContext) -> Result<&SessionState, ExecError> {
-    let state = context.caller().resources.session.as_deref().and_then(|state| state.downcast_ref());
-    state.ok_or_else(|| ExecError::internal("the statement has no session"))
+    SessionState::of(context.caller().resources)
 }
 
 /// Returns the rows that `list` makes, with their values in the order of the declared columns.

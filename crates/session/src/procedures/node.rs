@@ -54,6 +54,13 @@ pub const PROCEDURES: &[Native] = &[
         ..Native::dbms(|_, context| listed(context, |session| of_each_database(session, replication)))
     },
     Native {
+        signature: "samyama.archive() :: (database :: STRING, archivedTxId :: INTEGER, lagMillis :: INTEGER)",
+        description: "How far `samyama archive` has come with each database of this node, and the age of the oldest \
+            transaction that it lacks.",
+        privileges: &[Action::ShowServer],
+        ..Native::dbms(|_, context| listed(context, |session| of_each_database(session, archive)))
+    },
+    Native {
         signature: "samyama.flushTimes() :: (upToMicros :: INTEGER, count :: INTEGER)",
         description: "How long this node's disk took to flush the log in the last five minutes. In the last row are \
             all that took longer.",
@@ -198,6 +205,13 @@ fn replication(database: &Arc<Database>) -> Vec<Row> {
         ]
     });
     members.collect()
+}
+
+fn archive(database: &Arc<Database>) -> Vec<Row> {
+    let name = ("database", Value::String(Arc::clone(&database.name)));
+    let row =
+        |(archived, lag_ms)| vec![name, ("archivedTxId", number(archived)), ("lagMillis", number(lag_ms))];
+    database.archived.lag(&database.replica).map(row).into_iter().collect()
 }
 
 fn elections(database: &Arc<Database>) -> Vec<Row> {

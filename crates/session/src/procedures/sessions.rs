@@ -107,5 +107,6 @@ fn set_metadata(arguments: &[Value], context: &mut dyn ProcedureContext) -> Open
         ));
     }
     session(context)?.transaction.add_metadata(more).map_err(as_error)?;
+    context.add_metadata(more);
     rows(Vec::new())
 }

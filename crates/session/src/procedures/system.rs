@@ -45,7 +45,8 @@ pub const PROCEDURES: &[Native] = &[
     },
     Native {
         signature: "engine.replicas() :: (id :: INTEGER, voter :: BOOLEAN, leader :: BOOLEAN, peer :: STRING, bolt :: STRING, \
-                    http :: STRING, lag :: INTEGER, database :: STRING, uuid :: STRING, state :: STRING, problem :: STRING)",
+                    http :: STRING, lag :: INTEGER, database :: STRING, uuid :: STRING, state :: STRING, problem :: STRING, \
+                    lastTransaction :: INTEGER)",
         ..Native::internal(replicas)
     },
 ];
@@ -136,7 +137,10 @@ fn replicas(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     for (name, uuid, group, status) in
         others.chain([(&system.name, &system.uuid, system.group, system.raft.status())])
     {
+        let here = node_context.databases().into_iter().find(|open| open.group == group);
+        let last = here.map(|open| open.published().view.transaction_number());
         for member in &status.members {
+            let last = number(last.filter(|_| member.id == node_context.settings.node));
             let state = reports.as_ref().and_then(|reports| reports.state(member.id, group));
             let word = match &reports {
                 Some(reports) if reports.0.contains_key(&member.id) => {
@@ -147,7 +151,12 @@ fn replicas(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
             };
             let problem = if let Some(ReplicaStatus::Quarantined(why)) = state { why } else { "" };
             found.push(
-                [member_row(member, &status), [name, uuid, word, problem].map(Value::from).into()].concat(),
+                [
+                    member_row(member, &status),
+                    [name, uuid, word, problem].map(Value::from).into(),
+                    vec![last],
+                ]
+                .concat(),
             );
         }
     }

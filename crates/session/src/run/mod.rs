@@ -7,7 +7,8 @@
 //! 2. RUN has `crate::admit` resolve and admit the statement. The result is a *pending* statement (`statement.rs`).
 //!    Nothing has run yet.
 //! 3. The first PULL or DISCARD starts the statement:
-//!    - An auto-commit read gets a view that is fresh enough, and runs on it (`read.rs`).
+//!    - An auto-commit read gets a view that is fresh enough, and runs on it (`read.rs`). Its metadata can ask for
+//!      another view (`past.rs`).
 //!    - An auto-commit write goes to the writer if this node leads, and is forwarded to the leader if not
 //!      (`write.rs`, `forwarded.rs`). Writes that have already arrived behind it go to the writer together with
 //!      it (`pipeline.rs`).
@@ -47,6 +48,7 @@ mod contained;
 mod forwarded;
 mod idle;
 mod leader;
+mod past;
 mod pipeline;
 mod read;
 mod remote;

@@ -8,6 +8,7 @@ use samyama_api::Failure;
 use samyama_base::clock::now_ns;
 use samyama_config::ReadLevel;
 use samyama_exec::ExecError;
+use samyama_raft::LogIndex;
 use samyama_replica::engine::Statement;
 use samyama_replica::state::{Published, ReadPosition};
 
@@ -20,16 +21,29 @@ use crate::admit::options::TransactionSettings;
 use crate::failures::{of_execution, of_read};
 
 impl ClientSession {
-    /// Returns a view at the consistency level of the transaction, and what is known about it. Waits until this node has
-    /// applied the log far enough. [`TransactionSettings::known_read_index`] explains `since`.
+    /// Returns the view that a transaction reads, and what is known about it. [`TransactionSettings::known_read_index`] explains
+    /// `since`.
     pub(super) async fn read_view(
         &self,
         settings: &TransactionSettings,
         since: Instant,
     ) -> Result<(Arc<Published>, ReadPosition), Failure> {
+        match &settings.history {
+            None => self.present_view(settings, settings.known_read_index(since)).await,
+            Some(request) => {
+                self.client.interrupt.guard(Box::pin(self.requested_view(settings, request))).await?
+            }
+        }
+    }
+
+    /// Waits until this node has applied the log up to a read index, and returns its view. Without a `known` one, it asks the leader.
+    pub(super) async fn present_view(
+        &self,
+        settings: &TransactionSettings,
+        known: Option<(LogIndex, Option<Duration>)>,
+    ) -> Result<(Arc<Published>, ReadPosition), Failure> {
         let (database, timeout) = (&settings.database, self.client.node_context.settings.read_timeout);
         let begun = Instant::now();
-        let known = settings.known_read_index(since);
         let is_confirmed = known.is_none();
         let (asked, age) = match known {
             Some(known) => known,
@@ -88,6 +102,10 @@ impl ClientSession {
         };
         let (published, position) = self.read_view(&pending.admitted.settings, since).await?;
         statement.security = self.client.security_now(&pending.admitted)?;
+        if pending.admitted.settings.history.is_some() {
+            // Building the view may have taken the place of this statement's flag.
+            statement.cancel = self.new_cancel_flag();
+        }
         let (statement, view) = (Arc::new(statement), published.view.clone());
         let (node_context, database) = (&self.client.node_context, &pending.admitted.settings.database);
         let rows = if is_long {
@@ -133,7 +151,8 @@ impl ClientSession {
         since: Instant,
     ) -> Option<Result<(Option<Rows>, ReadPosition), ExecError>> {
         let database = &admitted.settings.database;
-        let (asked, staleness) = admitted.settings.known_read_index(since)?;
+        let (asked, staleness) =
+            admitted.settings.known_read_index(since).filter(|_| admitted.settings.history.is_none())?;
         database.replica.with_published(|published| {
             if published.index < published.needed_for(asked) || published.is_closed {
                 return None;

@@ -5,13 +5,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use samyama_api::{Failure, TransactionOptions};
+use samyama_base::clock::microseconds;
 use samyama_exec::{
-    CancelFlag, CompletedWaits, Counters, ExecError, Notification, Resources, SecurityContext,
+    CancelFlag, CompletedWaits, Counters, ExecError, Notification, PlanKind, Resources, SecurityContext,
 };
 use samyama_graph::{Digest, Map, Value};
 use samyama_raft::{Leadership, LogIndex};
 use samyama_replica::answer::StoredResult;
 use samyama_replica::engine::{Program, Statement, WriteResult};
+use samyama_replica::history::record::{Origin, OriginConnection};
 use samyama_replica::keys::TransactionKeys;
 use samyama_replica::state::ReadPosition;
 use samyama_replica::submit::Submission;
@@ -30,6 +32,7 @@ use crate::compile::plan_cache::Prepared;
 use crate::failures::of_execution;
 use crate::forward::Seen;
 use crate::limits::READY_ROWS_BYTES_FREE;
+use crate::security::principal::Principal;
 use crate::shares::memory::Charge;
 
 /// A statement between RUN and its first PULL.
@@ -268,6 +271,25 @@ impl ClientSession {
             },
             security: security.clone(),
             waits: CompletedWaits::default(),
+            origin: (prepared.plan.kind() != PlanKind::Read)
+                .then(|| Box::new(self.origin_of(admitted, transaction_ns))),
+        }
+    }
+
+    fn origin_of(&self, Admitted { settings, security, .. }: &Admitted, transaction_ns: i128) -> Origin {
+        let (client, logged_on) = (&self.client, self.client.identity.principal().user());
+        Origin {
+            user: security.user.clone(),
+            impersonator: logged_on
+                .filter(|_| settings.impersonated.is_some())
+                .map(|user| Arc::clone(&user.name)),
+            metadata: settings.metadata.clone(),
+            connection: OriginConnection {
+                node: client.node_context.settings.node,
+                start_us: microseconds(transaction_ns),
+                is_bolt: !matches!(client.identity.principal(), Principal::Program),
+                client: client.info.peer.filter(|_| client.info.forwarded_by.is_none()),
+            },
         }
     }
 

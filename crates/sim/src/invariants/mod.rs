@@ -7,11 +7,14 @@ mod committed_stable;
 mod equal_states;
 mod leader_completeness;
 mod log_matching;
+mod one_history;
 mod order_of_marks;
 mod votes_forward;
 
+use samyama_graph::View;
 use samyama_raft::log::{Log, LogId, Vote};
 use samyama_raft::{Applied, Leadership, LogIndex, MemberId, RaftStatus};
+use samyama_replica::history::History;
 
 /// Returns all invariants, for a cluster with this number of voters.
 pub fn all(nodes: usize) -> Vec<Box<dyn Invariant>> {
@@ -22,6 +25,7 @@ pub fn all(nodes: usize) -> Vec<Box<dyn Invariant>> {
         Box::new(equal_states::EqualStates::default()),
         Box::new(leader_completeness::LeaderCompleteness::default()),
         Box::new(log_matching::LogMatching::default()),
+        Box::new(one_history::OneHistory::default()),
         Box::new(order_of_marks::OrderOfMarks::default()),
         Box::new(votes_forward::VotesForward::default()),
     ]
@@ -57,6 +61,13 @@ pub enum Event<'a> {
         number: u64,
         /// CRC32C of the table of keys.
         keys: u32,
+    },
+    /// The graph and the history of a node after it has applied entries, or installed a snapshot.
+    History {
+        node: MemberId,
+        view: &'a View,
+        history: &'a History,
+        is_installed: bool,
     },
     /// A look at a running node.
     Looked {

@@ -12,6 +12,8 @@ use super::runtime::{now, sleep, sleep_until};
 
 /// 1 January 2026.
 const EPOCH_NS: i128 = 1_767_225_600_000_000_000;
+/// The clock of each node is this much behind that of the node before it.
+const CLOCK_SKEW_NS: i128 = 400_000_000;
 const NEVER: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
 pub struct SimHost {
@@ -27,7 +29,7 @@ impl Host for SimHost {
 
     fn now_ns(&self) -> i128 {
         let elapsed = SimInstant::try_now().map(SimInstant::elapsed_since_start).unwrap_or_default();
-        EPOCH_NS + elapsed.as_nanos() as i128
+        EPOCH_NS + elapsed.as_nanos() as i128 - i128::from(self.life.node) * CLOCK_SKEW_NS
     }
 
     fn random(&self) -> u64 {

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, TypeVar
 
 import msgspec
 
@@ -20,10 +20,12 @@ from samyama.cluster.client import PIECE_BYTES, SYSTEM_DATABASE
 from samyama.inspect import Damage
 from samyama.inspect.snapshot import GraphFile
 
-__all__ = ["BackupDirectory", "SavedGraph", "graph_path", "write_manifest"]
+__all__ = ["BackupDirectory", "SavedGraph", "graph_path", "open_sealed", "sealed", "write_manifest"]
 
 MANIFEST = "MANIFEST"
 FORMAT, VERSION = "samyama-cluster-backup", 1
+
+T = TypeVar("T")
 
 
 class SavedGraph(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -73,6 +75,27 @@ def _with_checksum(text: bytes) -> bytes:
     return text + f"\nsha256 {hashlib.sha256(text).hexdigest()}\n".encode()
 
 
+def sealed(content: msgspec.Struct) -> bytes:
+    """Return a struct with ``format`` and ``version`` as JSON, followed by a line with its checksum."""
+    return _with_checksum(msgspec.json.format(msgspec.json.encode(content)))
+
+
+def open_sealed(content: bytes, type: type[T], expected: tuple[str, int], name: object) -> T:
+    """Read what :func:`sealed` has made, if it has this format and version. Raises: BackupDamaged."""
+    text = content.rpartition(b"\nsha256 ")[0]
+    if _with_checksum(text) != content:
+        raise BackupDamaged(f"{name}: its checksum is wrong")
+    try:
+        head = msgspec.json.decode(text, type=_Head)
+        if (head.format, head.version) != expected:
+            raise BackupDamaged(
+                f"{name}: {head.format} {head.version}; this program reads {expected[0]} {expected[1]}"
+            )
+        return msgspec.json.decode(text, type=type)
+    except msgspec.DecodeError as error:
+        raise BackupDamaged(f"{name}: {error}") from None
+
+
 def write_manifest(directory: Path, databases: list[str], program: str, began: datetime) -> None:
     """List the files of these databases, and make all of them durable."""
     graphs = [SavedGraph.of(name, graph_path(directory, name)) for name in databases]
@@ -81,7 +104,7 @@ def write_manifest(directory: Path, databases: list[str], program: str, began: d
         format=FORMAT, version=VERSION, program=program, began=began, graphs=graphs
     )
     with create_private(directory / MANIFEST) as file:
-        file.write(_with_checksum(msgspec.json.format(msgspec.json.encode(manifest))))
+        file.write(sealed(manifest))
     for path in directory.iterdir():
         with path.open("r+b") as written:
             os.fsync(written.fileno())
@@ -90,21 +113,9 @@ def write_manifest(directory: Path, databases: list[str], program: str, began: d
 
 def _read_manifest(path: Path) -> _Manifest:
     try:
-        content = path.read_bytes()
+        return open_sealed(path.read_bytes(), _Manifest, (FORMAT, VERSION), path)
     except FileNotFoundError:
         raise BackupDamaged(f"{path} is missing, so this is no complete backup") from None
-    text = content.rpartition(b"\nsha256 ")[0]
-    if _with_checksum(text) != content:
-        raise BackupDamaged(f"{path}: its checksum is wrong")
-    try:
-        head = msgspec.json.decode(text, type=_Head)
-        if (head.format, head.version) != (FORMAT, VERSION):
-            raise BackupDamaged(
-                f"{path}: {head.format} {head.version}; this program reads {FORMAT} {VERSION}"
-            )
-        return msgspec.json.decode(text, type=_Manifest)
-    except msgspec.DecodeError as error:
-        raise BackupDamaged(f"{path}: {error}") from None
 
 
 @dataclass(frozen=True)
@@ -127,6 +138,8 @@ class BackupDirectory:
     def __init__(self, path: Path) -> None:
         manifest = _read_manifest(path / MANIFEST)
         self.path, self.began = path, manifest.began
+        #: Where it comes from, for messages.
+        self.location = str(path)
         #: By the names of their databases. ``system`` is among them.
         self.graphs = {graph.database: graph for graph in manifest.graphs}
         if SYSTEM_DATABASE not in self.graphs:

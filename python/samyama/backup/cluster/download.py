@@ -26,7 +26,7 @@ __all__ = ["Download", "download_catalog"]
 RETRY_PAUSE_S = 0.2
 
 
-@dataclass(frozen=True)
+@dataclass
 class Download:
     """Writes the graph of ``database``, whose Raft group is ``group``, to ``path``."""
 
@@ -35,8 +35,10 @@ class Download:
     path: Path
     timeout_s: float
     progress: Callable[[str], None]
+    #: Afterwards: when its last transaction was committed, in microseconds. None if the database is stopped.
+    commit_us: int | None = None
 
-    def run(self, members: list[Member]) -> None:
+    def run(self, members: list[Member], *, retries: bool = True) -> None:
         """Ask the members in turns, until one has sent the graph, or ``timeout_s`` have passed after the first turn.
 
         Raises: Refused: it says what each member has answered. DatabaseGone. OSError: the file cannot be written.
@@ -44,7 +46,7 @@ class Download:
         deadline = None
         while problems := self._ask_all(members):
             deadline = deadline or time.monotonic() + self.timeout_s
-            if time.monotonic() > deadline:
+            if not retries or time.monotonic() > deadline:
                 raise Refused("\n  ".join([f"no member can send `{self.database}`:", *problems]))
             self.progress(f"{self.database}: {problems[0]}")
             time.sleep(RETRY_PAUSE_S)
@@ -83,6 +85,7 @@ class Download:
         return problems or ["none of them has a copy"]
 
     def _save(self, member: Member, copy: DatabaseCopy) -> None:
+        self.commit_us = copy.commit_us
         with create_private(self.path, may_exist=True) as file:
             for piece in copy.pieces:
                 file.write(piece)

@@ -9,7 +9,11 @@ from pathlib import Path
 
 from samyama import _core
 
-__all__ = ["check_checksums", "load_graph", "replay_in_place"]
+__all__ = ["HistoryRun", "LoadedGraph", "check_checksums", "load_graph", "replay_in_place"]
+
+LoadedGraph = _core.LoadedGraph
+#: Consecutive transactions (``docs/format/history.md``).
+HistoryRun = _core.HistoryRun
 
 
 def check_checksums(path: Path) -> None:
@@ -17,7 +21,7 @@ def check_checksums(path: Path) -> None:
     _core.LoadedGraph.check(path)
 
 
-def load_graph(path: Path) -> _core.LoadedGraph:
+def load_graph(path: Path) -> LoadedGraph:
     """Load a graph as a node would, which computes its fingerprint again."""
     return _core.LoadedGraph.read(path)
 

@@ -188,9 +188,14 @@ class Restore:
         id = self._seeder.send(
             seed, lambda text: self._progress(f"{name}: {text}"), self._keeper(new)
         )
-        options = "seed: $seed, uuid: $uuid" if keeps_uuid else "seed: $seed"
+        options = "seed: $seed, txLogEnrichment: $mode" + ", uuid: $uuid" * keeps_uuid
         statement = f"CREATE DATABASE $name {_topology(new)} OPTIONS {{{options}}}"
-        parameters = {"name": name, "seed": id, "uuid": saved.uuid}
+        parameters = {
+            "name": name,
+            "seed": id,
+            "uuid": saved.uuid,
+            "mode": saved.tx_log_enrichment or "OFF",
+        }
         self._commit([(statement, parameters), *((one, {}) for one in denied)])
 
     def _fitted(self, name: str, saved: DatabaseNode) -> DatabaseNode:

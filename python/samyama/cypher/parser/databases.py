@@ -11,6 +11,14 @@ __all__ = ["Databases"]
 
 #: How long WAIT waits if the command does not say it, in seconds.
 WAIT_SECONDS = 300
+#: The OPTIONS of a database, each with its field of the command. ``samyama import`` and ``restore`` write a seed.
+OPTIONS = {
+    "txLogEnrichment": "capture_mode",
+    "copyOf": "copy_of",
+    "asOf": "as_of",
+    "seed": "seed",
+    "uuid": "uuid",
+}
 
 
 class Databases(Accounts):
@@ -65,6 +73,9 @@ class Databases(Accounts):
         command = ast.DefineDatabase(start, 0, mode, name, is_composite)
         at, is_altered = self.start(), mode.startswith("alter")
         while True:
+            if is_altered and self.accept_words("REMOVE", "OPTION"):
+                self._capture_mode(command, is_removed=True)
+                continue
             if is_altered and not self.accept_word("SET"):
                 break
             if self.accept_word("TOPOLOGY"):
@@ -74,31 +85,50 @@ class Databases(Accounts):
                 command.is_read_only = self.accept_word("ONLY")
                 if not command.is_read_only:
                     self.expect_word("WRITE")
+            elif is_altered and self.accept_word("OPTION"):
+                self._capture_mode(command, is_removed=False)
             elif is_altered:
-                self.fail_expected("ACCESS or TOPOLOGY")
+                self.fail_expected("ACCESS, OPTION or TOPOLOGY")
             else:
                 break
         if is_altered and self.start() == at:
             self.fail("`ALTER DATABASE` requires at least one clause with SET")
         if self.accept_word("OPTIONS"):
-            self._seed_options(command, at)
+            self._database_options(command, at)
         command.wait_seconds = self._wait()
         command.end = self.end()
         return command
 
-    def _seed_options(self, command: ast.DefineDatabase, at: int) -> None:
-        """Parses ``{seed: $id, uuid: $uuid}``, which ``samyama import`` and ``samyama restore`` write."""
+    def _capture_mode(self, command: ast.DefineDatabase, *, is_removed: bool) -> None:
+        """Parses what follows SET OPTION or REMOVE OPTION."""
+        at = self.start()
+        if not self.accept_word("TXLOGENRICHMENT"):
+            self.fail("Only the option txLogEnrichment can be changed", e.NOT_SUPPORTED, at)
+        if command.capture_mode is not None:
+            self.fail("The option txLogEnrichment stands twice", at=at)
+        command.capture_mode = ast.Literal(at, at, "OFF") if is_removed else self.atom()
+
+    def _database_options(self, command: ast.DefineDatabase, at: int) -> None:
         options = self.atom()
-        if not isinstance(options, ast.MapLiteral) or options.keys not in (
-            ["seed"],
-            ["seed", "uuid"],
-        ):
-            self.fail("OPTIONS of a database are not supported, except `seed`", e.NOT_SUPPORTED, at)
-        if command.mode != "create" or command.is_composite:
-            self.fail("Only a plain CREATE DATABASE can have a seed", at=at)
-        if not all(isinstance(value, ast.Literal | ast.Parameter) for value in options.values):
-            self.fail("The id of a seed or of a database is a string or a parameter", at=at)
-        command.seed, command.uuid = [*options.values, None][:2]
+        if not isinstance(options, ast.MapLiteral) or not set(options.keys) <= OPTIONS.keys():
+            message = (
+                f"OPTIONS of a database are not supported, except a map with {', '.join(OPTIONS)}"
+            )
+            self.fail(message, e.NOT_SUPPORTED, at)
+        keys = set(options.keys)
+        if keys and (command.is_composite or command.mode.startswith("alter")):
+            self.fail("Only CREATE DATABASE has OPTIONS", at=at)
+        if keys & {"seed", "copyOf"} and command.mode != "create":
+            self.fail("Only a plain CREATE DATABASE can have a seed, or be a copy", at=at)
+        if {"seed", "copyOf"} <= keys or len(keys) < len(options.keys):
+            self.fail("An option stands once, and a database has either a seed or copyOf", at=at)
+        for key, needed in (("uuid", "seed"), ("asOf", "copyOf")):
+            if key in keys and needed not in keys:
+                self.fail(f"The option {key} needs {needed}", e.NOT_SUPPORTED, at)
+        for key, value in zip(options.keys, options.values, strict=True):
+            if not isinstance(value, ast.Literal | ast.Parameter):
+                self.fail(f"The option {key} is a literal or a parameter", at=at)
+            setattr(command, OPTIONS[key], value)
 
     def _topology(self, command: ast.DefineDatabase) -> None:
         """Parses ``3 PRIMARIES 1 SECONDARY``, in any order."""

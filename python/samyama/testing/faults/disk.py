@@ -96,9 +96,10 @@ class FailingDisk:
         """Let all calls succeed again."""
         self._orders.unlink(missing_ok=True)
 
-    def failures(self) -> list[str]:
-        """Return the names of the calls that failed, in order."""
-        return self._report.read_text("ascii").split() if self._report.exists() else []
+    def failures(self) -> list[tuple[str, int]]:
+        """Return the calls that failed, in order, each as its name and its file descriptor."""
+        words = self._report.read_text("ascii").split() if self._report.exists() else []
+        return list(zip(words[::2], map(int, words[1::2]), strict=True))
 
     def remove(self) -> None:
         """Let the node start without the library from its next start on."""

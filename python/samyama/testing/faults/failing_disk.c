@@ -2,7 +2,7 @@
 
    FAILING_DISK_BELOW   only files below this directory count
    FAILING_DISK_ORDERS  a file; while it exists its content says what fails: "CALL ERRNO", for example "fdatasync 5"
-   FAILING_DISK_REPORT  a file; a line for every call that failed, and for every later call of the same kind
+   FAILING_DISK_REPORT  a file; a line "CALL DESCRIPTOR" for every call that failed
 
    CALL is fdatasync, fsync or pwrite. From the moment the orders appear, all such calls fail, as on a dead disk.
    With "CALL -MILLISECONDS" they succeed, after this delay or when the orders disappear. */
@@ -42,7 +42,7 @@ static int ordered(const char *call, int fd) {
         return 0;
     }
     if (report != NULL && (file = open(report, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644)) >= 0) {
-        int written = snprintf(text, sizeof text, "%s\n", call);
+        int written = snprintf(text, sizeof text, "%s %d\n", call, fd);
         if (write(file, text, written) < 0) abort();
         close(file);
     }

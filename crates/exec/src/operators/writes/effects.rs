@@ -129,6 +129,9 @@ impl Context<'_> {
         let Some(at) = untracked(|| self.statement.large_values.insert(property, effects.len() - 1)) else {
             return;
         };
+        if let (Access::Write(draft), Some(last)) = (&mut self.access, effects.last()) {
+            untracked(|| draft.forget_overwritten_value(last));
+        }
         self.memory.undo_growth(growth_of(&effects[at]));
         // The value belongs to the statement again, which may still have it in a row.
         add_to_balance(owned_bytes(&effects[at]).cast_signed());

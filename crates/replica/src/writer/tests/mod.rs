@@ -327,6 +327,7 @@ fn plain_statement(script: Script) -> Statement {
         takes_key: false,
         digest: 0,
         waits: CompletedWaits::default(),
+        origin: None,
     }
 }
 

@@ -1,0 +1,49 @@
+/** How far the archive is behind, or how to begin one. */
+import { boltAddress } from "../server/settings.ts";
+import { archiveLags } from "./health.ts";
+import type { ClusterView } from "./watch.ts";
+
+const DATABASES_MAX = 20;
+
+function Command({ words }: { words: string[] }) {
+  return (
+    <p>
+      <code class="command">{words.flatMap((word) => [<span key={word}>{word}</span>, " "])}</code>
+    </p>
+  );
+}
+
+export function Backups({ view }: { view: ClusterView }) {
+  const address = boltAddress(view.members.find((member) => !member.silence)?.bolt ?? "HOST:PORT");
+  const lags = [...archiveLags(view.members)].toSorted(([, a], [, b]) => b - a);
+  return (
+    <section aria-label="Backups">
+      <h2>Backups</h2>
+      {lags.length === 0 ? (
+        <>
+          <p>No archiver has been heard of. This command keeps every transaction in a directory or in S3:</p>
+          <Command words={["samyama archive", address, "--to archive"]} />
+        </>
+      ) : (
+        <table>
+          <thead>
+            <tr>
+              <th>Database</th>
+              <th>Lag of the archive</th>
+            </tr>
+          </thead>
+          <tbody>
+            {lags.slice(0, DATABASES_MAX).map(([name, lagMs]) => (
+              <tr key={name}>
+                <td>{name}</td>
+                <td>{lagMs === 0 ? "up to date" : `${(lagMs / 1000).toFixed(1)} s`}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+      <p>This command makes one backup of all databases and users while the cluster runs:</p>
+      <Command words={["samyama backup", address, "--to cluster.backup"]} />
+    </section>
+  );
+}

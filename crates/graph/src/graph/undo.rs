@@ -1,0 +1,145 @@
+//! The undo log of a draft: for each effect, the effect that takes it back.
+//!
+//! Applying them in reverse order passes through the same graphs as the transaction did, so no constraint can refuse one. No effect
+//! removes a name, so the log has `CreateToken` itself in that place.
+
+use crate::store::id_set::IdSet;
+use crate::{ApplyError, Effect, Graph, TokenKind, Value};
+
+/// A larger buffer is not kept for the next transaction.
+const SPARE_BYTES_MAX: usize = 4_096;
+
+/// [`encode_effect`](crate::encode_effect), which the caller gives, because the codec depends on this module.
+pub(super) type EncodeEffect = fn(&Effect, &mut Vec<u8>);
+
+#[derive(Clone)]
+pub(super) struct UndoLog {
+    /// The inverse effects in the format of the log, oldest first. None once they are longer than `bytes_max`.
+    bytes: Option<Vec<u8>>,
+    bytes_max: usize,
+    encode: EncodeEffect,
+    /// Where the newest one begins.
+    last_offset: usize,
+}
+
+impl UndoLog {
+    pub(super) fn new(bytes_max: usize, encode: EncodeEffect) -> Self {
+        Self { bytes: Some(Vec::new()), bytes_max, encode, last_offset: 0 }
+    }
+
+    pub(super) fn bytes(&self) -> Option<&[u8]> {
+        self.bytes.as_deref()
+    }
+
+    pub(super) fn push(&mut self, inverse: &Effect) {
+        let Some(bytes) = &mut self.bytes else { return };
+        self.last_offset = bytes.len();
+        (self.encode)(inverse, bytes);
+        if bytes.len() > self.bytes_max {
+            self.bytes = None;
+        }
+    }
+
+    pub(super) fn replace_last(&mut self, inverse: &Effect) {
+        self.bytes.iter_mut().for_each(|bytes| bytes.truncate(self.last_offset));
+        self.push(inverse);
+    }
+
+    pub(super) fn clear(&mut self) {
+        let spare = self.bytes.take().filter(|bytes| bytes.capacity() <= SPARE_BYTES_MAX);
+        self.bytes.insert(spare.unwrap_or_default()).clear();
+    }
+}
+
+impl Graph {
+    /// Returns the effect that takes back one that is about to be applied. Returns None only if that one does not fit the graph.
+    pub(super) fn inverse_of(&self, effect: &Effect) -> Option<Effect> {
+        Some(match *effect {
+            Effect::CreateToken { .. } => effect.clone(),
+            Effect::CreateNode { id, .. } => Effect::DeleteNode { id },
+            Effect::DeleteNode { id } => Effect::CreateNode {
+                id,
+                labels: self.node(id)?.labels.as_slice().to_vec(),
+                properties: self.node_properties.of(id.0).collect(),
+            },
+            Effect::CreateRelationship { id, .. } => Effect::DeleteRelationship { id },
+            Effect::DeleteRelationship { id } => {
+                let (ends, properties) =
+                    (self.relationships.get(id.0)?, self.relationship_properties.of(id.0).collect());
+                Effect::CreateRelationship {
+                    id,
+                    start: ends.start,
+                    end: ends.end,
+                    type_id: ends.type_id,
+                    properties,
+                }
+            }
+            Effect::SetNodeProperty { id, key, .. } => {
+                Effect::SetNodeProperty { id, key, value: self.node_properties.get(id.0, key).to_value() }
+            }
+            Effect::SetRelationshipProperty { id, key, .. } => {
+                let value = self.relationship_properties.get(id.0, key).to_value();
+                Effect::SetRelationshipProperty { id, key, value }
+            }
+            Effect::AddLabel { id, label } => Effect::RemoveLabel { id, label },
+            Effect::RemoveLabel { id, label } => Effect::AddLabel { id, label },
+            Effect::CreateIndex(ref index) => Effect::DropIndex { name: index.name.clone() },
+            Effect::DropIndex { ref name } => Effect::CreateIndex(self.index_named(name)?.clone()),
+            Effect::CreateConstraint { ref constraint, .. } => {
+                Effect::DropConstraint { name: constraint.name.clone() }
+            }
+            Effect::DropConstraint { ref name } => {
+                let constraint = self.constraint_named(name)?.clone();
+                let index =
+                    constraint.index.and_then(|id| self.index(id)).map(|index| index.definition.clone());
+                Effect::CreateConstraint { constraint, index }
+            }
+        })
+    }
+
+    /// Applies an effect of an undo log. The schema epoch goes back too, and the next free ids do not.
+    pub(super) fn undo(&mut self, inverse: &Effect) -> Result<(), ApplyError> {
+        let (epoch, next_index) = (self.schema_epoch, self.next_index);
+        // A dropped index comes back with its old id.
+        self.next_index = 0;
+        let result = match inverse {
+            Effect::CreateToken { kind, id, name } => self.remove_token(*kind, *id, name),
+            _ => self.change(inverse),
+        };
+        self.next_index = next_index;
+        self.schema_epoch = epoch.saturating_sub(self.schema_epoch - epoch);
+        result
+    }
+
+    fn remove_token(&mut self, kind: TokenKind, id: u32, name: &str) -> Result<(), ApplyError> {
+        let sets = match kind {
+            TokenKind::Label => Some(&mut self.by_label),
+            TokenKind::RelationshipType => Some(&mut self.by_type),
+            TokenKind::PropertyKey => None,
+        };
+        let names = self.tokens.of(kind);
+        let is_used = sets.as_ref().and_then(|sets| sets.back()).map_or(0, IdSet::len) > 0;
+        if names.id(name) != Some(id) || id + 1 != names.len() || is_used {
+            return Err(ApplyError::Inconsistent(format!(
+                "{kind:?} `{name}` is in use, or is not the newest"
+            )));
+        }
+        sets.and_then(|sets| sets.pop_back());
+        self.tokens.pop(kind);
+        self.note_token(kind, id, name, false);
+        Ok(())
+    }
+}
+
+/// Returns the effect that removes the property which `effect` sets, or None if it sets none.
+pub(super) fn removal_of(effect: &Effect) -> Option<Effect> {
+    match *effect {
+        Effect::SetNodeProperty { id, key, .. } => {
+            Some(Effect::SetNodeProperty { id, key, value: Value::Null })
+        }
+        Effect::SetRelationshipProperty { id, key, .. } => {
+            Some(Effect::SetRelationshipProperty { id, key, value: Value::Null })
+        }
+        _ => None,
+    }
+}

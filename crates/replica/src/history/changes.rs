@@ -1,0 +1,283 @@
+//! The net change of each node and relationship in one transaction, as the change feed reports it.
+//!
+//! The state after the transaction comes from the graph, and the state before it from that and the undo log. An entity that is
+//! the same afterwards has no change. The order lets a reader repeat them: creations, updates, and then deletions, with no
+//! relationship before its nodes or after them.
+
+use std::collections::BTreeMap;
+
+use borsh::{BorshDeserialize, BorshSerialize};
+use samyama_bytes::{FormatError, ReadBytes, WriteBytes};
+use samyama_graph::compare::identical;
+use samyama_graph::{
+    ConstraintKind, Effect, EntityKind, Graph, KeyId, LabelId, NodeId, RelationshipEnds, RelationshipId,
+    TypeId, Value, decode_effect,
+};
+
+use super::record::decoded;
+
+/// The option `txLogEnrichment` of a database.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum CaptureMode {
+    #[default]
+    Off,
+    /// An update lists only the labels and properties that it has changed.
+    Diff,
+    Full,
+}
+
+impl CaptureMode {
+    pub const ALL: [Self; 3] = [Self::Off, Self::Diff, Self::Full];
+
+    pub fn name(self) -> &'static str {
+        ["OFF", "DIFF", "FULL"][self as usize]
+    }
+}
+
+/// The labels and properties of an entity, each in ascending order. A relationship has no labels.
+#[derive(Clone, Debug, Default, BorshSerialize, BorshDeserialize)]
+pub struct State {
+    pub labels: Vec<LabelId>,
+    pub properties: Vec<(KeyId, Value)>,
+}
+
+/// The values of each key constraint on an entity.
+pub type Keys = Vec<(EntityKind, Vec<(KeyId, Value)>)>;
+
+/// What identifies a node.
+#[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
+pub struct NodeIdentity {
+    pub id: NodeId,
+    pub labels: Vec<LabelId>,
+    pub keys: Keys,
+}
+
+/// The entity that was changed, as it was before, or else as it was created.
+#[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
+pub enum ChangedEntity {
+    Node(NodeIdentity),
+    /// Its nodes are as they are after the transaction, unless the relationship was deleted.
+    Relationship {
+        id: RelationshipId,
+        type_id: TypeId,
+        keys: Keys,
+        start: NodeIdentity,
+        end: NodeIdentity,
+    },
+}
+
+#[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
+pub struct Change {
+    pub entity: ChangedEntity,
+    /// None for a creation.
+    pub before: Option<State>,
+    /// None for a deletion.
+    pub after: Option<State>,
+}
+
+/// Reads the next change of those that [`encode`] has written, and moves `bytes` past it.
+pub fn take(bytes: &mut &[u8]) -> Result<Change, FormatError> {
+    skip(bytes)?.take_borsh()
+}
+
+/// Moves `bytes` past the next change, and returns it undecoded.
+pub fn skip<'a>(bytes: &mut &'a [u8]) -> Result<&'a [u8], FormatError> {
+    bytes.take_bytes()
+}
+
+/// Returns the changes of the transaction that has led to `graph`. Returns None if they take more than `bytes_max`, or if the
+/// undo log is not that of this transaction.
+pub fn encode(graph: &Graph, undo_log: &[u8], mode: CaptureMode, bytes_max: usize) -> Option<Vec<u8>> {
+    let mut touches = Vec::new();
+    for inverse in decoded(undo_log) {
+        let (offset, inverse) = inverse.ok()?;
+        touches.extend(Id::changed_by(&inverse).map(|id| (id, offset)));
+    }
+    touches.sort_unstable();
+    let mut transaction = NetChanges { graph, undo_log, touches: &touches, nodes_before: BTreeMap::new() };
+    let (mut by_rank, mut bytes): ([Vec<u8>; 6], _) = (Default::default(), 0);
+    let mut encoded = Vec::new();
+    for own in touches.chunk_by(|one, other| one.0 == other.0) {
+        let Some(change) = transaction.change(own[0].0, mode).ok()? else { continue };
+        let is_node = matches!(change.entity, ChangedEntity::Node(_));
+        let out = &mut by_rank[match (&change.before, &change.after) {
+            (None, _) => usize::from(!is_node),
+            (_, Some(_)) => 2 + usize::from(!is_node),
+            (_, None) => 4 + usize::from(is_node),
+        }];
+        encoded.clear();
+        encoded.put_borsh(&change);
+        out.put_bytes(&encoded);
+        bytes += encoded.len();
+        if bytes > bytes_max {
+            return None;
+        }
+    }
+    Some(by_rank.concat())
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Id {
+    Node(NodeId),
+    Relationship(RelationshipId),
+}
+
+impl Id {
+    fn changed_by(effect: &Effect) -> Option<Self> {
+        match *effect {
+            Effect::CreateNode { id, .. }
+            | Effect::DeleteNode { id }
+            | Effect::SetNodeProperty { id, .. }
+            | Effect::AddLabel { id, .. }
+            | Effect::RemoveLabel { id, .. } => Some(Self::Node(id)),
+            Effect::CreateRelationship { id, .. }
+            | Effect::DeleteRelationship { id }
+            | Effect::SetRelationshipProperty { id, .. } => Some(Self::Relationship(id)),
+            _ => None,
+        }
+    }
+}
+
+struct NetChanges<'a> {
+    graph: &'a Graph,
+    undo_log: &'a [u8],
+    /// The entity and the offset of each effect in the undo log, in ascending order.
+    touches: &'a [(Id, usize)],
+    /// The ends of deleted relationships, as far as the transaction has changed them. One node can have many relationships.
+    nodes_before: BTreeMap<NodeId, NodeIdentity>,
+}
+
+impl NetChanges<'_> {
+    fn change(&mut self, id: Id, mode: CaptureMode) -> Result<Option<Change>, FormatError> {
+        let mut after = self.after(id);
+        let (mut before, deleted_ends) = self.before(id, after.clone())?;
+        let Some(state) = before.as_ref().or(after.as_ref()) else { return Ok(None) };
+        let entity = match id {
+            Id::Node(id) => ChangedEntity::Node(self.identity(id, state)),
+            Id::Relationship(id) => {
+                let Some(ends) = deleted_ends.or_else(|| self.graph.relationship(id)) else {
+                    return Ok(None);
+                };
+                let keys = self.keys([EntityKind::Relationship(ends.type_id)], |key| state.get(key));
+                let (start, end) =
+                    (self.end(ends.start, after.is_none())?, self.end(ends.end, after.is_none())?);
+                ChangedEntity::Relationship { id, type_id: ends.type_id, keys, start, end }
+            }
+        };
+        if let (Some(before), Some(after)) = (&mut before, &mut after) {
+            let (removed, added) = (before.without(after), after.without(before));
+            if [&removed, &added].iter().all(|state| state.labels.is_empty() && state.properties.is_empty()) {
+                return Ok(None);
+            }
+            if mode == CaptureMode::Diff {
+                (*before, *after) = (removed, added);
+            }
+        }
+        Ok(Some(Change { entity, before, after }))
+    }
+
+    fn after(&self, id: Id) -> Option<State> {
+        let graph = self.graph;
+        match id {
+            Id::Node(id) => graph.node_exists(id).then(|| State {
+                labels: graph.labels(id).collect(),
+                properties: graph.node_properties(id).collect(),
+            }),
+            Id::Relationship(id) => graph.relationship(id).map(|_| State {
+                labels: Vec::new(),
+                properties: graph.relationship_properties(id).collect(),
+            }),
+        }
+    }
+
+    fn touches_of(&self, id: Id) -> &[(Id, usize)] {
+        let from = &self.touches[self.touches.partition_point(|(other, _)| *other < id)..];
+        &from[..from.partition_point(|(other, _)| *other == id)]
+    }
+
+    /// Takes back what happened to an entity. Also returns the ends of a relationship that was deleted.
+    fn before(
+        &self,
+        id: Id,
+        mut state: Option<State>,
+    ) -> Result<(Option<State>, Option<RelationshipEnds>), FormatError> {
+        let mut ends = None;
+        for (_, offset) in self.touches_of(id).iter().rev() {
+            match (decode_effect(&mut &self.undo_log[*offset..])?, &mut state) {
+                (Effect::CreateNode { labels, properties, .. }, _) => {
+                    state = Some(State { labels, properties })
+                }
+                (Effect::CreateRelationship { start, end, type_id, properties, .. }, _) => {
+                    ends = Some(RelationshipEnds { start, end, type_id });
+                    state = Some(State { labels: Vec::new(), properties });
+                }
+                (
+                    Effect::SetNodeProperty { key, value, .. }
+                    | Effect::SetRelationshipProperty { key, value, .. },
+                    Some(state),
+                ) => state.set(key, value),
+                (Effect::AddLabel { label, .. }, Some(State { labels, .. })) => {
+                    labels.insert(labels.partition_point(|other| *other < label), label);
+                }
+                (Effect::RemoveLabel { label, .. }, Some(state)) => {
+                    state.labels.retain(|other| *other != label)
+                }
+                _ => state = None,
+            }
+        }
+        Ok((state, ends))
+    }
+
+    /// Returns a node of a relationship, as it was before the transaction or as it is after it.
+    fn end(&mut self, id: NodeId, is_before: bool) -> Result<NodeIdentity, FormatError> {
+        if !is_before || self.touches_of(Id::Node(id)).is_empty() {
+            let labels: Vec<_> = self.graph.labels(id).collect();
+            let keys = self
+                .keys(labels.iter().copied().map(EntityKind::Node), |key| self.graph.node_property(id, key));
+            return Ok(NodeIdentity { id, labels, keys });
+        }
+        if !self.nodes_before.contains_key(&id) {
+            let (state, _) = self.before(Id::Node(id), self.after(Id::Node(id)))?;
+            self.nodes_before.insert(id, self.identity(id, &state.unwrap_or_default()));
+        }
+        Ok(self.nodes_before[&id].clone())
+    }
+
+    fn identity(&self, id: NodeId, state: &State) -> NodeIdentity {
+        let keys = self.keys(state.labels.iter().copied().map(EntityKind::Node), |key| state.get(key));
+        NodeIdentity { id, labels: state.labels.clone(), keys }
+    }
+
+    fn keys(&self, kinds: impl IntoIterator<Item = EntityKind>, value: impl Fn(KeyId) -> Value) -> Keys {
+        let constraints = kinds.into_iter().flat_map(|kind| self.graph.constraints_on(kind));
+        let keys = constraints.filter(|constraint| constraint.kind == ConstraintKind::Key);
+        keys.map(|one| (one.entity, one.keys.iter().map(|key| (*key, value(*key))).collect())).collect()
+    }
+}
+
+impl State {
+    /// Returns null if there is no such property.
+    pub fn get(&self, key: KeyId) -> Value {
+        self.find(key).map_or(Value::Null, |at| self.properties[at].1.clone())
+    }
+
+    fn find(&self, key: KeyId) -> Result<usize, usize> {
+        self.properties.binary_search_by_key(&key, |(own, _)| *own)
+    }
+
+    fn set(&mut self, key: KeyId, value: Value) {
+        match (self.find(key), value) {
+            (Ok(at), Value::Null) => drop(self.properties.remove(at)),
+            (Ok(at), value) => self.properties[at].1 = value,
+            (Err(_), Value::Null) => {}
+            (Err(at), value) => self.properties.insert(at, (key, value)),
+        }
+    }
+
+    /// Returns the labels and properties that `other` does not have in the same way.
+    fn without(&self, other: &State) -> State {
+        let labels = self.labels.iter().filter(|label| other.labels.binary_search(label).is_err());
+        let properties = self.properties.iter().filter(|(key, value)| !identical(value, &other.get(*key)));
+        State { labels: labels.copied().collect(), properties: properties.cloned().collect() }
+    }
+}

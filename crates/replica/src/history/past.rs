@@ -1,0 +1,61 @@
+//! Builds an earlier graph by applying undo logs to a later one. Both share everything that has not changed in between, so the
+//! cost follows the changes and not the size of the graph.
+
+use samyama_bytes::FormatError;
+use samyama_graph::{Draft, Effect, Graph, View, decode_effect};
+
+use super::record::decoded;
+use super::segment::HistorySegment;
+
+#[derive(Debug)]
+pub enum PastError<E> {
+    /// The undo log of this transaction was too long to be kept.
+    TooLarge(u64),
+    /// The history does not fit the graph, which is a bug.
+    Inconsistent(String),
+    /// The caller has given up.
+    Stopped(E),
+}
+
+impl<E> From<FormatError> for PastError<E> {
+    fn from(error: FormatError) -> Self {
+        Self::Inconsistent(error.0)
+    }
+}
+
+/// Returns the graph at the base of `segments`, which must reach at least to the last transaction of `later`. Its fingerprint is
+/// checked. `step` is called before each effect is applied.
+pub fn graph_before<E>(
+    later: &View,
+    segments: &[HistorySegment],
+    mut step: impl FnMut(&Graph, &Effect) -> Result<(), E>,
+) -> Result<View, PastError<E>> {
+    let (mut draft, last) = (Draft::new(later), later.transaction_number());
+    let needed = segments.iter().filter(|segment| segment.base.number < last);
+    for segment in needed.rev() {
+        let records: Vec<_> = segment.records().take_while(|record| record.position.number <= last).collect();
+        for record in records.iter().rev() {
+            let number = record.position.number;
+            if !record.position.is_of(&draft) {
+                return Err(PastError::Inconsistent(format!("transaction {number} had another fingerprint")));
+            }
+            let undo_log = record.undo_log.ok_or(PastError::TooLarge(number))?;
+            let offsets: Vec<_> =
+                decoded(undo_log).map(|one| one.map(|(offset, _)| offset)).collect::<Result<_, _>>()?;
+            for offset in offsets.into_iter().rev() {
+                let inverse = decode_effect(&mut &undo_log[offset..])?;
+                step(&draft, &inverse).map_err(PastError::Stopped)?;
+                draft
+                    .undo(&inverse)
+                    .map_err(|error| PastError::Inconsistent(format!("transaction {number}: {error}")))?;
+            }
+            draft.finish_undo();
+        }
+    }
+    match segments.first() {
+        Some(first) if !first.base.is_of(&draft) => {
+            Err(PastError::Inconsistent(format!("transaction {} had another fingerprint", first.base.number)))
+        }
+        _ => Ok(draft.freeze()),
+    }
+}

@@ -1,0 +1,215 @@
+//! What the history knows about one transaction, and how the leader describes it in a log entry (`docs/format/history.md`).
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
+use samyama_graph::{Draft, Effect, Map, Value, decode_effect, decode_value, encode_value};
+
+use super::changes::{self, CaptureMode};
+use super::segment::Position;
+
+/// Deeper parts of the metadata are recorded as null.
+const METADATA_DEPTH_MAX: usize = 16;
+
+/// Who has run a transaction. The default stands for the database itself.
+#[derive(Clone, Debug, Default)]
+pub struct Origin {
+    /// The user on whose behalf it ran. None if nobody has to log on.
+    pub user: Option<Arc<str>>,
+    /// The user who had logged on, if that one impersonated `user`.
+    pub impersonator: Option<Arc<str>>,
+    pub metadata: Option<Arc<Map>>,
+    /// Recorded only for the change feed.
+    pub connection: OriginConnection,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct OriginConnection {
+    /// The node that has run the transaction.
+    pub node: u64,
+    /// When the transaction began, in microseconds since 1970.
+    pub start_us: u64,
+    pub is_bolt: bool,
+    /// None if the client has no socket to that node.
+    pub client: Option<SocketAddr>,
+}
+
+impl Origin {
+    /// Adds to the metadata what `tx.setMetaData` has set.
+    pub fn add_metadata(&mut self, more: &Map) {
+        for (key, value) in more.iter() {
+            Arc::make_mut(self.metadata.get_or_insert_default()).insert(Arc::clone(key), value.clone());
+        }
+    }
+
+    /// Returns the executing user, the authenticated user and the metadata. Without users, the names are empty.
+    pub fn users_and_metadata(&self) -> [Value; 3] {
+        let name = |name: Option<&Arc<str>>| Value::String(name.cloned().unwrap_or_default());
+        let (user, metadata) = (self.user.as_ref(), self.metadata.clone().unwrap_or_default());
+        [name(user), name(self.impersonator.as_ref().or(user)), Value::Map(metadata)]
+    }
+
+    fn write(&self, has_connection: bool, out: &mut Vec<u8>) {
+        out.put_text(self.user.as_deref().unwrap_or_default());
+        out.put_text(self.impersonator.as_deref().unwrap_or_default());
+        encode_value(&self.metadata.clone().map_or(Value::Null, |map| plain(&Value::Map(map), 0)), out);
+        if has_connection {
+            let OriginConnection { node, start_us, is_bolt, client } = self.connection;
+            [node, start_us, is_bolt.into()].into_iter().for_each(|number| out.put_uint(number));
+            out.put_borsh(&client);
+        }
+    }
+
+    fn read(mut bytes: &[u8]) -> Result<Self, FormatError> {
+        let mut name = || bytes.take_text().map(|name| (!name.is_empty()).then(|| name.into()));
+        let (user, impersonator) = (name()?, name()?);
+        let metadata = if let Value::Map(map) = decode_value(&mut bytes)? { Some(map) } else { None };
+        let mut connection = OriginConnection::default();
+        if !bytes.is_empty() {
+            let (node, start_us, is_bolt) = (bytes.take_uint()?, bytes.take_uint()?, bytes.take_uint()? != 0);
+            connection = OriginConnection { node, start_us, is_bolt, client: bytes.take_borsh()? };
+        }
+        Ok(Self { user, impersonator, metadata, connection })
+    }
+}
+
+/// Returns a value with null in place of nodes, relationships and paths, which mean nothing outside of their statement.
+fn plain(value: &Value, depth: usize) -> Value {
+    match value {
+        _ if depth > METADATA_DEPTH_MAX => Value::Null,
+        Value::List(items) => items.iter().map(|item| plain(item, depth + 1)).collect::<Vec<_>>().into(),
+        Value::Map(map) => {
+            Map::from_pairs(map.iter().map(|(key, item)| (Arc::clone(key), plain(item, depth + 1)))).into()
+        }
+        Value::Node(_) | Value::Relationship(_) | Value::VirtualRelationship(_) | Value::Path(_) => {
+            Value::Null
+        }
+        _ => value.clone(),
+    }
+}
+
+/// The names of the numbers in [`Record::counts`].
+pub const COUNTED: [&str; 7] = [
+    "nodesCreated",
+    "nodesDeleted",
+    "relationshipsCreated",
+    "relationshipsDeleted",
+    "propertiesSet",
+    "labelsChanged",
+    "schemaChanges",
+];
+
+fn count(effects: &[Effect]) -> [u64; COUNTED.len()] {
+    let mut counts = [0; COUNTED.len()];
+    for effect in effects {
+        let (kind, properties) = match effect {
+            Effect::CreateToken { .. } => continue,
+            Effect::CreateNode { properties, .. } => (0, properties.len()),
+            Effect::DeleteNode { .. } => (1, 0),
+            Effect::CreateRelationship { properties, .. } => (2, properties.len()),
+            Effect::DeleteRelationship { .. } => (3, 0),
+            Effect::SetNodeProperty { .. } | Effect::SetRelationshipProperty { .. } => (4, 0),
+            Effect::AddLabel { .. } | Effect::RemoveLabel { .. } => (5, 0),
+            Effect::CreateIndex(_)
+            | Effect::DropIndex { .. }
+            | Effect::CreateConstraint { .. }
+            | Effect::DropConstraint { .. } => (6, 0),
+        };
+        counts[kind] += 1;
+        counts[4] += properties as u64;
+    }
+    counts
+}
+
+/// What the leader knows about a transaction when it commits it.
+pub(crate) struct Description<'a> {
+    /// The graph after the transaction, with its undo log.
+    pub draft: &'a Draft,
+    pub commit_us: u64,
+    pub origin: &'a Origin,
+    pub mode: CaptureMode,
+    /// Longer changes are left out.
+    pub changes_bytes_max: usize,
+}
+
+impl Description<'_> {
+    /// Appends the bytes that [`Record::parse`] reads.
+    pub(crate) fn write(&self, effects: &[Effect], out: &mut Vec<u8>) {
+        let Self { draft, commit_us, origin, mode, changes_bytes_max } = *self;
+        out.put_uint(commit_us);
+        out.put_slice(&draft.fingerprint().to_le_bytes());
+        out.push(mode as u8);
+        count(effects).into_iter().for_each(|count| out.put_uint(count));
+        put_optional(draft.undo_log(), out);
+        let undo_log = draft.undo_log().filter(|_| mode != CaptureMode::Off);
+        let changes = undo_log.and_then(|undo_log| changes::encode(draft, undo_log, mode, changes_bytes_max));
+        put_optional(changes.as_deref(), out);
+        origin.write(mode != CaptureMode::Off, out);
+    }
+}
+
+fn put_optional(bytes: Option<&[u8]>, out: &mut Vec<u8>) {
+    put_optional_length(bytes.map(<[u8]>::len), out);
+    out.put_slice(bytes.unwrap_or_default());
+}
+
+pub(crate) fn put_optional_length(length: Option<usize>, out: &mut Vec<u8>) {
+    out.put_uint(length.map_or(0, |length| length as u64 + 1));
+}
+
+pub(super) fn take_optional<'a>(bytes: &mut &'a [u8]) -> Result<Option<&'a [u8]>, FormatError> {
+    bytes.take_small::<usize>()?.checked_sub(1).map(|length| bytes.take_slice(length)).transpose()
+}
+
+/// One transaction of the history. Each of its three large parts is None if it was too long to be kept.
+#[derive(Clone, Copy)]
+pub struct Record<'a> {
+    /// The state after it.
+    pub position: Position,
+    pub mode: CaptureMode,
+    /// How many of its effects are of each kind in [`COUNTED`].
+    pub counts: [u64; COUNTED.len()],
+    pub effects: Option<&'a [u8]>,
+    /// See [`Draft::undo_log`].
+    pub undo_log: Option<&'a [u8]>,
+    /// What [`changes::take`] reads. None also if `mode` is off.
+    pub changes: Option<&'a [u8]>,
+    origin: &'a [u8],
+}
+
+impl<'a> Record<'a> {
+    pub(crate) fn parse(
+        number: u64,
+        effects: Option<&'a [u8]>,
+        mut bytes: &'a [u8],
+    ) -> Result<Self, FormatError> {
+        let position = Position {
+            number,
+            commit_us: bytes.take_uint()?,
+            fingerprint: u128::from_le_bytes(bytes.take_array()?),
+        };
+        let Some(&mode) = CaptureMode::ALL.get(usize::from(bytes.take_u8()?)) else {
+            return malformed("a transaction has an unknown capture mode");
+        };
+        let mut counts = [0; COUNTED.len()];
+        for count in &mut counts {
+            *count = bytes.take_uint()?;
+        }
+        let (undo_log, changes) = (take_optional(&mut bytes)?, take_optional(&mut bytes)?);
+        Ok(Self { position, mode, counts, effects, undo_log, changes, origin: bytes })
+    }
+
+    pub fn origin(&self) -> Result<Origin, FormatError> {
+        Origin::read(self.origin)
+    }
+}
+
+/// Yields encoded effects, each with its offset. The caller has to stop at the first error.
+pub(super) fn decoded(bytes: &[u8]) -> impl Iterator<Item = Result<(usize, Effect), FormatError>> {
+    let mut rest = bytes;
+    std::iter::from_fn(move || {
+        let offset = bytes.len() - rest.len();
+        (!rest.is_empty()).then(|| Ok((offset, decode_effect(&mut rest)?)))
+    })
+}

@@ -1,0 +1,66 @@
+//! A run: consecutive transactions as the archive stores them (`docs/format/history.md`). Runs that follow each other can be
+//! concatenated.
+
+use std::io::{self, Write};
+
+use samyama_bytes::{FormatError, malformed, read_block, write_block};
+use samyama_graph::Draft;
+
+use super::record::{Record, decoded};
+use super::segment::HistorySegment;
+
+const MAGIC: [u8; 8] = *b"SAMYHIST";
+const VERSION: u8 = 1;
+
+pub fn write(segments: &[HistorySegment], out: &mut dyn Write) -> io::Result<()> {
+    write_block(&(MAGIC, VERSION, segments.len() as u64), out)?;
+    segments.iter().try_for_each(|segment| write_block(segment, out))
+}
+
+/// Reads one or more runs.
+///
+/// # Errors
+/// When they are damaged or cut short, or have a gap.
+pub fn read(mut bytes: &[u8]) -> io::Result<Vec<HistorySegment>> {
+    let mut segments = Vec::<HistorySegment>::new();
+    loop {
+        let (MAGIC, VERSION, count) = read_block::<([u8; 8], u8, u64)>(&mut bytes, "its head", 64)? else {
+            return Err(
+                FormatError("it is no run of transactions in the format of this version".into()).into()
+            );
+        };
+        for _ in 0..count {
+            let segment = HistorySegment::read(&mut bytes)?;
+            if segments.last().is_some_and(|before| before.last != segment.base) {
+                return Err(FormatError("its transactions have a gap".into()).into());
+            }
+            segments.push(segment);
+        }
+        if bytes.is_empty() {
+            return Ok(segments);
+        }
+    }
+}
+
+/// Applies the next transaction, and checks the fingerprint.
+///
+/// # Errors
+/// When the record is not that of the next transaction of this graph, or has no effects. The draft may be half changed then.
+pub fn apply(record: &Record<'_>, draft: &mut Draft) -> Result<(), FormatError> {
+    let number = record.position.number;
+    let Some(effects) = record.effects else {
+        return malformed(format!("transaction {number} was too large for the history"));
+    };
+    if number != draft.transaction_number() + 1 {
+        return malformed(format!("transaction {number} follows {}", draft.transaction_number()));
+    }
+    for effect in decoded(effects) {
+        draft.apply(&effect?.1).map_err(|error| FormatError(format!("transaction {number}: {error}")))?;
+    }
+    draft.finish_transaction(number);
+    if record.position.is_of(draft) {
+        Ok(())
+    } else {
+        malformed(format!("transaction {number} gives another fingerprint"))
+    }
+}

@@ -1,0 +1,120 @@
+//! What `samyama archive` asks each member for (`docs/format/archive.md`).
+//!
+//! Neither request needs a read index, so an idle group stays idle: whatever a member has applied is committed. Databases are named
+//! as in `backup.rs`.
+
+use std::collections::{BTreeMap, HashMap};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::body::Incoming;
+use hyper::{Response, StatusCode};
+use parking_lot::Mutex;
+use samyama_base::clock::{microseconds, now_ns};
+use samyama_session::node::offers::Offer;
+use serde_json::json;
+
+use super::access::{Permission, RequestOrigin};
+use super::backup::{self, DatabaseCopy, Download};
+use super::routes::PostRoute;
+use super::{HEAD_TIMEOUT, Handlers, json, refused};
+
+const BODY_BYTES_MAX: usize = 1 << 20;
+/// An answer ends with the segment that makes it this long.
+const RUN_BYTES_TARGET: usize = 8 << 20;
+/// An archiver repeats its requests every second. The audit log gets each of them once in this time.
+const AUDIT_INTERVAL: Duration = Duration::from_secs(600);
+const AUDITED_MAX: usize = 4_096;
+
+/// When the audit log last got a request, by its user, address and database.
+#[derive(Default)]
+pub struct RepeatedRequests(Mutex<HashMap<(String, Option<IpAddr>, String), Instant>>);
+
+impl RepeatedRequests {
+    /// If this returns false, the caller has to audit the request.
+    pub(super) fn was_audited(
+        &self,
+        user: &str,
+        peer: Option<SocketAddr>,
+        (route, variable): (Option<PostRoute>, &str),
+    ) -> bool {
+        let database = variable.rsplit_once('/').map_or("", |(database, _)| database);
+        let key = (user.to_owned(), peer.map(|peer| peer.ip()), format!("{route:?} {database:.80}"));
+        let mut audited = self.0.lock();
+        if audited.get(&key).is_some_and(|at| at.elapsed() < AUDIT_INTERVAL) {
+            return true;
+        }
+        if audited.len() >= AUDITED_MAX {
+            audited.clear();
+        }
+        audited.insert(key, Instant::now());
+        false
+    }
+}
+
+/// Returns the histories of the databases whose copy on this node can be trusted, by their names.
+fn offers(handlers: &Handlers) -> BTreeMap<Arc<str>, Offer> {
+    let node_context = &handlers.node_context;
+    let open =
+        node_context.databases().into_iter().filter(|one| !one.is_composite()).map(|one| Offer::of(&one));
+    // A database that was opened again comes later, and replaces its closed history.
+    let all = node_context.closed_histories.offers().into_iter().chain(open);
+    all.filter(|one| node_context.quarantined(one.group).is_none())
+        .map(|one| (Arc::clone(&one.name), one))
+        .collect()
+}
+
+/// Takes the last archived transaction of each database, and answers with the range of each history.
+pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incoming) -> Response<Full<Bytes>> {
+    let body = tokio::time::timeout(HEAD_TIMEOUT, Limited::new(body, BODY_BYTES_MAX).collect()).await;
+    if let Err(refusal) = origin.check(handlers).await {
+        return refusal;
+    }
+    let archived = body
+        .ok()
+        .and_then(Result::ok)
+        .map(|body| serde_json::from_slice::<BTreeMap<String, u64>>(&body.to_bytes()));
+    let Some(Ok(archived)) = archived else {
+        return refused(
+            StatusCode::BAD_REQUEST,
+            "the body is a JSON object with a transaction number for each database",
+            None,
+        );
+    };
+    for database in handlers.node_context.databases() {
+        archived.get(&*database.bookmark_prefix).inspect(|number| database.archived.note(**number));
+    }
+    let describe = |Offer { name, history, complete_us, .. }| {
+        let history = history.lock();
+        let (base, last) = (history.base().number, history.last());
+        let check = last.fingerprint as u32;
+        (
+            name.to_string(),
+            json!({ "base": base, "last": last.number, "check": check, "complete_us": complete_us }),
+        )
+    };
+    let (now_us, cluster) = (microseconds(now_ns()), &handlers.node_context.system().uuid);
+    let databases: BTreeMap<_, _> = offers(handlers).into_values().map(describe).collect();
+    json(json!({ "cluster": cluster, "now_us": now_us, "databases": databases }).to_string())
+}
+
+/// Sends the transactions after a number.
+pub fn history(
+    handlers: &Handlers,
+    permission: Permission,
+    variable: &str,
+) -> Result<Response<Download>, Response<Full<Bytes>>> {
+    let asked = variable.rsplit_once('/').and_then(|(named, after)| Some((named, after.parse().ok()?)));
+    let (named, after) = asked
+        .ok_or_else(|| refused(StatusCode::BAD_REQUEST, "the path ends with a transaction number", None))?;
+    let segments = offers(handlers)
+        .get(named)
+        .and_then(|one| one.history.lock().segments_after(after, RUN_BYTES_TARGET));
+    let segments = segments.ok_or_else(|| {
+        refused(StatusCode::NOT_FOUND, "this node does not keep the next transaction", None)
+    })?;
+    Ok(backup::send(DatabaseCopy::History(segments), backup::slot(handlers)?, permission, named))
+}

@@ -1,0 +1,80 @@
+//! The change identifiers of the feed. One names a place between two changes of one database, and is valid on all its members.
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use samyama_bytes::{ReadBytes, checked, put_checksum, to_borsh};
+use samyama_exec::ExecError;
+use samyama_graph::Value;
+use samyama_replica::history::segment::Position;
+
+use crate::database::Database;
+use crate::node::NodeContext;
+
+const VERSION: u8 = 1;
+/// Stands for all changes of a transaction.
+const ALL: u32 = u32::MAX;
+const NUMBER_MAX: u64 = i64::MAX.cast_unsigned();
+
+/// Tells a database from all others, also from one that was restored with its UUID and repeats its transaction numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Source(u32);
+
+impl Source {
+    pub fn of(node_context: &NodeContext, database: &Database) -> Self {
+        let name = format!("{}/{}/{}", node_context.system().uuid, database.group, database.uuid);
+        Self(crc32c::crc32c(name.as_bytes()))
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Cursor {
+    pub source: Source,
+    pub number: u64,
+    /// How many changes of that transaction lie before it.
+    pub seen: u32,
+    /// A part of the fingerprint after that transaction. It finds a cluster whose disks were set back.
+    check: u32,
+}
+
+impl Cursor {
+    /// Returns the place after a whole transaction.
+    pub fn after(source: Source, position: Position) -> Self {
+        Self { source, number: position.number, seen: ALL, check: position.fingerprint as u32 }
+    }
+
+    /// Returns the place after the first changes of its transaction.
+    pub fn within(self, seen: u32) -> Self {
+        Self { seen, ..self }
+    }
+
+    /// Returns the first transaction that can have changes after it.
+    pub fn next_number(&self) -> u64 {
+        self.number + u64::from(self.seen == ALL)
+    }
+
+    pub fn fits(&self, position: Position) -> bool {
+        self.check == position.fingerprint as u32
+    }
+
+    pub fn to_value(self) -> Value {
+        let mut bytes = to_borsh(&(VERSION, self.source.0, self.number, self.seen, self.check));
+        put_checksum(&mut bytes);
+        URL_SAFE_NO_PAD.encode(bytes).into()
+    }
+
+    pub fn parse(text: &str) -> Result<Self, ExecError> {
+        let bytes = URL_SAFE_NO_PAD.decode(text).unwrap_or_default();
+        match checked(&bytes).and_then(|mut fields| fields.take_borsh().ok()) {
+            Some((VERSION, source, number @ 0..=NUMBER_MAX, seen, check)) => {
+                Ok(Self { source: Source(source), number, seen, check })
+            }
+            _ => Err(invalid_identifier("is malformed")),
+        }
+    }
+}
+
+pub fn invalid_identifier(why: &str) -> ExecError {
+    let message =
+        format!("The change identifier {why}. Begin again with db.cdc.earliest() or db.cdc.current().");
+    ExecError::database_error("Neo.ClientError.ChangeDataCapture.InvalidIdentifier", "52N26", message)
+}

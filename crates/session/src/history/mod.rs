@@ -1,0 +1,25 @@
+//! What clients can do with the history of a database (`samyama_replica::history`).
+//!
+//! - [`request`]: the keys of a transaction's metadata that name a moment, or wait for changes.
+//! - [`past`]: the graphs of such moments, which readers share.
+//! - [`cursor`], [`events`] and [`selectors`]: the ids, the maps and the filters of Neo4j's change feed.
+//! - [`retention`]: the task that keeps the histories within their limits.
+
+pub(crate) mod cursor;
+pub(crate) mod events;
+pub(crate) mod past;
+pub(crate) mod request;
+pub mod retention;
+pub(crate) mod selectors;
+
+use samyama_graph::{DateTime, Value, Zone};
+
+/// Returns microseconds since 1970 as a date-time in UTC. 0 stands for no time, and becomes null.
+pub(crate) fn time_value(time_us: u64) -> Value {
+    let (seconds, nanoseconds) = ((time_us / 1_000_000).cast_signed(), (time_us % 1_000_000) as u32 * 1_000);
+    if time_us == 0 {
+        Value::Null
+    } else {
+        Value::DateTime(DateTime { seconds, nanoseconds, zone: Zone::Offset(0) }.into())
+    }
+}

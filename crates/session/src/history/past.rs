@@ -1,0 +1,177 @@
+//! Builds the graph of a past moment. Readers of the same moment share one, and whoever builds it pays for it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use samyama_base::allocator::{balance_bytes, untracked};
+use samyama_base::clock::{microseconds, now_ns};
+use samyama_exec::expression::functions::to_text;
+use samyama_exec::{ExecError, Reservation, WaitLimits};
+use samyama_graph::{Effect, Graph, View};
+use samyama_replica::history::History;
+use samyama_replica::history::past::{PastError, graph_before};
+
+use super::request::Moment;
+use super::time_value;
+use crate::database::Database;
+use crate::database::past_graphs::PastGraph;
+use crate::resources::SessionState;
+use crate::shares::memory::{Charge, TenantMemory};
+
+/// How often a thread that waits for the graph of another reader checks whether its statement has to end.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The limits on time and memory are checked after this many effects, or this many bytes.
+const STEP: (u32, isize) = (256, 256 << 10);
+/// A client may name a time that is this much ahead of the node's clock.
+const CLOCK_SKEW_US_MAX: u64 = 1_000_000;
+
+/// Returns whether this node has applied all transactions of a moment, whatever the others have.
+pub fn is_applied(database: &Database, moment: Moment) -> bool {
+    let last = database.published().view.transaction_number();
+    match moment {
+        Moment::Transaction(number) => number <= last,
+        Moment::Time(time_us) => {
+            database.replica.history.lock().position(last).is_some_and(|last| time_us <= last.commit_us)
+        }
+    }
+}
+
+/// Returns the number of the last transaction of a moment. `present` is the view of the reader.
+pub fn number_of(session: &SessionState, moment: Moment, present: &Graph) -> Result<u64, ExecError> {
+    let (SessionState { node_context, database, .. }, last) = (session, present.transaction_number());
+    match moment {
+        Moment::Transaction(number) if number <= last => Ok(number),
+        Moment::Transaction(number) => {
+            Err(unknown(format!("There is no transaction {number}: the last one is {last}.")))
+        }
+        Moment::Time(time_us) if time_us > microseconds(now_ns()) + CLOCK_SKEW_US_MAX => {
+            Err(unknown(format!("{} is in the future.", text_of(time_us))))
+        }
+        Moment::Time(time_us) => {
+            let created_us =
+                node_context.catalog().databases.get(&database.name).map_or(0, |one| one.created_ms * 1_000);
+            let history = database.replica.history.lock();
+            match history.position_at(time_us) {
+                Some(position) if position.commit_us == 0 && time_us < created_us => {
+                    Err(unknown(format!("The database was created later, at {}.", text_of(created_us))))
+                }
+                Some(position) => Ok(position.number.min(last)),
+                None => Err(not_kept(&history)),
+            }
+        }
+    }
+}
+
+/// Returns the graph after transaction `number`, which is not after `present`. Holds this thread until it is built.
+pub fn graph_at(
+    session: &SessionState,
+    number: u64,
+    present: &View,
+    limits: &WaitLimits,
+) -> Result<Arc<PastGraph>, ExecError> {
+    let past = &session.database.past;
+    if number == present.transaction_number() {
+        return Ok(Arc::new(PastGraph { view: present.clone(), _charge: None }));
+    }
+    let _building = loop {
+        if let Some(found) = past.find(number) {
+            return Ok(found);
+        }
+        if !limits.may_wait {
+            return Err(ExecError::budget_spent());
+        }
+        limits.check()?;
+        if let Some(guard) = past.building.try_lock_for(POLL_INTERVAL).filter(|_| past.find(number).is_none())
+        {
+            break guard;
+        }
+    };
+    let nearest =
+        past.in_use.lock().range(number..present.transaction_number()).find_map(|(_, one)| one.upgrade());
+    let later = nearest.as_ref().map_or(present, |nearest| &nearest.view);
+    let built = Arc::new(untracked(|| build(session, number, later, limits))?);
+    past.in_use.lock().insert(number, Arc::downgrade(&built));
+    past.keep(&built);
+    Ok(built)
+}
+
+fn build(
+    session: &SessionState,
+    number: u64,
+    later: &View,
+    limits: &WaitLimits,
+) -> Result<PastGraph, ExecError> {
+    let Database { replica, .. } = &*session.database;
+    let history = replica.history.lock().clone();
+    let segments = history.segments_after(number, usize::MAX).ok_or_else(|| not_kept(&history))?;
+    drop(history);
+    let mut meter = Meter {
+        memory: session.memory.as_ref(),
+        begun: balance_bytes(),
+        checked: (0, 0),
+        charge: None,
+        ahead: None,
+    };
+    let step = |graph: &Graph, inverse: &Effect| meter.step(graph.index_growth_bytes(inverse), limits);
+    let view = graph_before(later, &segments, step).map_err(|error| match error {
+        PastError::TooLarge(large) => gone(format!(
+            "Transaction {large} was too large for the history to keep its old values (history.bytes_max, limits.memory_bytes_max), so no earlier moment can be read."
+        )),
+        PastError::Inconsistent(why) => ExecError::internal(format!("the history does not fit the graph: {why}")),
+        PastError::Stopped(error) => error,
+    })?;
+    meter.check(0, limits)?;
+    Ok(PastGraph { view, _charge: meter.charge })
+}
+
+/// Charges the memory of a graph while it is built.
+struct Meter<'a> {
+    memory: Option<&'a Arc<TenantMemory>>,
+    /// The balance of this thread's allocations at the beginning.
+    begun: isize,
+    /// The effects since the last check, and the bytes at that check.
+    checked: (u32, isize),
+    charge: Option<Charge>,
+    /// What the effects until the next check may allocate.
+    ahead: Option<Reservation>,
+}
+
+impl Meter<'_> {
+    fn step(&mut self, index_bytes: usize, limits: &WaitLimits) -> Result<(), ExecError> {
+        self.checked.0 += 1;
+        let grown = (balance_bytes() - self.begun - self.checked.1).saturating_add_unsigned(index_bytes);
+        if self.checked.0 >= STEP.0 || grown >= STEP.1 { self.check(index_bytes, limits) } else { Ok(()) }
+    }
+
+    fn check(&mut self, index_bytes: usize, limits: &WaitLimits) -> Result<(), ExecError> {
+        self.checked = (0, balance_bytes() - self.begun);
+        (self.charge, self.ahead) = (None, None);
+        if let Some(memory) = self.memory {
+            self.charge = Some(memory.charge(self.checked.1.max(0).unsigned_abs())?);
+            self.ahead = Some(memory.reserve(STEP.1.unsigned_abs() + index_bytes)?);
+        }
+        limits.check()
+    }
+}
+
+fn text_of(time_us: u64) -> String {
+    to_text(&time_value(time_us))
+}
+
+fn unknown(message: String) -> ExecError {
+    ExecError::argument_error("InvalidArgumentValue", message)
+}
+
+pub fn gone(what: String) -> ExecError {
+    let message = format!("{what} `samyama restore --until` brings back any moment of an archive.");
+    ExecError::database_error("Neo.ClientError.Transaction.HistoryNotKept", "22N52", message)
+}
+
+pub fn not_kept(history: &History) -> ExecError {
+    let base = history.base();
+    let time = if base.commit_us == 0 { String::new() } else { format!(", at {}", text_of(base.commit_us)) };
+    gone(format!(
+        "That moment is no longer kept: the history begins after transaction {}{time} (history.retention_ms, history.bytes_max).",
+        base.number
+    ))
+}

@@ -1,0 +1,90 @@
+//! The keys of a transaction's metadata that are about the history.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use samyama_api::Failure;
+use samyama_base::clock::microseconds;
+use samyama_exec::expression::functions::temporal_of_text;
+use samyama_graph::{Map, Value};
+
+use super::cursor::Cursor;
+use crate::database::past_graphs::PastGraph;
+use crate::failures::{invalid, of_execution};
+use crate::limits::CHANGES_WAIT_MAX;
+
+pub const AS_OF_KEY: &str = "samyama.as_of";
+pub const CHANGES_AFTER_KEY: &str = "samyama.changes_after";
+pub const WAIT_KEY: &str = "samyama.wait_ms";
+
+/// Names the state of a database after a transaction, or at a time in microseconds since 1970.
+#[derive(Clone, Copy, Debug)]
+pub enum Moment {
+    Transaction(u64),
+    Time(u64),
+}
+
+impl Moment {
+    /// Reads a transaction number, a date-time, or either as a string. A time needs its offset, because a client and a server rarely
+    /// agree on a zone.
+    pub fn of(value: &Value) -> Option<Self> {
+        match value {
+            Value::Integer(number) => u64::try_from(*number).ok().map(Self::Transaction),
+            Value::DateTime(time) => Some(Self::Time(microseconds(
+                i128::from(time.seconds) * 1_000_000_000 + i128::from(time.nanoseconds),
+            ))),
+            Value::String(text) if text.bytes().all(|byte| byte.is_ascii_digit()) => {
+                text.parse().ok().map(Self::Transaction)
+            }
+            Value::String(text) if text.split_once('T')?.1.contains(['Z', '+', '-', '[']) => {
+                Self::of(&temporal_of_text("datetime", text, None).ok()?)
+            }
+            _ => None,
+        }
+    }
+
+    pub fn refusal(name: &str) -> String {
+        format!(
+            "{name} is a transaction number, or a date-time with its offset, such as '2026-12-29T14:02:00Z'."
+        )
+    }
+}
+
+/// What a read transaction wants instead of the present graph.
+pub enum HistoryRequest {
+    /// The graph of a moment. The transaction keeps it here once it is built.
+    AsOf(Moment, OnceLock<Arc<PastGraph>>),
+    /// A graph with changes after a cursor, or the present one after this time.
+    ChangesAfter(Cursor, Duration),
+}
+
+impl HistoryRequest {
+    pub fn of(metadata: &Map) -> Result<Option<Arc<Self>>, Failure> {
+        let request = match [AS_OF_KEY, CHANGES_AFTER_KEY, WAIT_KEY].map(|key| metadata.get(key)) {
+            [None, None, None] => return Ok(None),
+            [Some(moment), None, None] => Self::AsOf(
+                Moment::of(moment).ok_or_else(|| invalid(Moment::refusal(AS_OF_KEY)))?,
+                OnceLock::new(),
+            ),
+            [None, Some(Value::String(cursor)), Some(Value::Integer(ms @ 0..))]
+                if Duration::from_millis(ms.unsigned_abs()) <= CHANGES_WAIT_MAX =>
+            {
+                let cursor = Cursor::parse(cursor).map_err(|error| of_execution(&error, false))?;
+                Self::ChangesAfter(cursor, Duration::from_millis(ms.unsigned_abs()))
+            }
+            _ => {
+                return Err(invalid(format!(
+                    "{CHANGES_AFTER_KEY} is a change identifier, and needs {WAIT_KEY}, from 0 to {}. Neither goes with {AS_OF_KEY}.",
+                    CHANGES_WAIT_MAX.as_millis()
+                )));
+            }
+        };
+        Ok(Some(Arc::new(request)))
+    }
+
+    /// Returns the failure for a transaction that cannot follow this request.
+    pub fn refusal(&self, needed: &str) -> Failure {
+        let key = if matches!(self, Self::AsOf(..)) { AS_OF_KEY } else { CHANGES_AFTER_KEY };
+        invalid(format!("{key} needs {needed}."))
+    }
+}

@@ -1,0 +1,46 @@
+//! Drops what is too old from the histories of this node, and keeps them within their common part of the memory.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use samyama_base::clock::{microseconds, now_ns};
+use samyama_config::Config;
+
+use crate::limits::{HISTORY_PARTS, HISTORY_PARTS_WHEN_FULL};
+use crate::memory::MemoryManager;
+use crate::node::NodeContext;
+
+const INTERVAL: Duration = Duration::from_millis(250);
+/// The memory counts as full while less than this part of the limit is left before graphs may not grow.
+const FULL_BELOW_PERCENT: u64 = 2;
+
+/// Returns the limit of one history.
+pub fn bytes_max(config: &Config, memory: &MemoryManager) -> usize {
+    config.history.bytes_max.min(memory.bytes_max / HISTORY_PARTS) as usize
+}
+
+/// Runs until the node stops.
+pub async fn limit_histories(node_context: Arc<NodeContext>, retention: Duration) {
+    let memory = &node_context.memory;
+    loop {
+        tokio::time::sleep(INTERVAL).await;
+        let oldest_us = microseconds(now_ns() - retention.as_nanos().cast_signed());
+        let mut histories: Vec<_> =
+            node_context.closed_histories.offers().into_iter().map(|one| one.history).collect();
+        for database in node_context.databases() {
+            database.replica.history.lock().drop_before(oldest_us);
+            database.past.drop_unused();
+            histories.push(Arc::clone(&database.replica.history));
+        }
+        let is_full = memory.headroom() < (memory.bytes_max / 100 * FULL_BELOW_PERCENT).cast_signed();
+        let mut left =
+            (memory.bytes_max / if is_full { HISTORY_PARTS_WHEN_FULL } else { HISTORY_PARTS }) as usize;
+        // Each gets an equal part of what the shorter ones have left over (max-min fairness).
+        histories.sort_by_cached_key(|history| history.lock().bytes());
+        for (done, history) in histories.iter().enumerate() {
+            let mut history = history.lock();
+            history.shrink_to(left / (histories.len() - done));
+            left -= history.bytes();
+        }
+    }
+}

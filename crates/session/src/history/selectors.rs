@@ -1,0 +1,139 @@
+//! The selectors of `db.cdc.query`. An event is wanted if it fulfils all fields of at least one selector.
+
+use std::sync::Arc;
+
+use samyama_exec::ExecError;
+use samyama_graph::compare::{equals, identical};
+use samyama_graph::{Map, Value};
+
+const FOR_ALL: [&str; 6] =
+    ["select", "operation", "changesTo", "authenticatedUser", "executingUser", "txMetadata"];
+const FOR_NODES: [&str; 3] = ["elementId", "key", "labels"];
+const FOR_RELATIONSHIPS: [&str; 5] = ["elementId", "key", "type", "start", "end"];
+
+/// Selectors whose fields are known, and have the right types. No selector at all stands for every event.
+pub struct Selectors(Vec<Arc<Map>>);
+
+impl Selectors {
+    pub fn parse(list: &[Value]) -> Result<Self, ExecError> {
+        let parse = |selector: &Value| {
+            let Value::Map(selector) = selector else { return Err(refused("a selector is a map")) };
+            let own: &[&str] = match text(selector.get("select")) {
+                Some("e") => &[],
+                Some("n") => &FOR_NODES,
+                Some("r") => &FOR_RELATIONSHIPS,
+                _ => return Err(refused("`select` is 'e', 'n' or 'r'")),
+            };
+            check_fields(selector, &[&FOR_ALL, own].concat()).map(|()| Arc::clone(selector))
+        };
+        list.iter().map(parse).collect::<Result<_, _>>().map(Self)
+    }
+
+    pub fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub fn want(&self, event: &Map, metadata: &Map) -> bool {
+        self.0.is_empty() || self.0.iter().any(|selector| fulfils(event, metadata, selector))
+    }
+}
+
+fn check_fields(selector: &Map, known: &[&str]) -> Result<(), ExecError> {
+    for (name, value) in selector.iter() {
+        let (fits, expected) = match &**name {
+            _ if !known.contains(&&**name) => {
+                return Err(refused(&format!(
+                    "`{name:.64}` is none of its fields, which are {}",
+                    known.join(", ")
+                )));
+            }
+            "operation" => (matches!(text(Some(value)), Some("c" | "u" | "d")), "'c', 'u' or 'd'"),
+            "changesTo" | "labels" => (
+                matches!(value, Value::List(items) if items.iter().all(|item| matches!(item, Value::String(_)))),
+                "a list of strings",
+            ),
+            "key" | "txMetadata" => (matches!(value, Value::Map(_)), "a map"),
+            "start" | "end" => {
+                let node = map(Some(value))
+                    .filter(|node| node.get("select").is_none_or(|kind| text(Some(kind)) == Some("n")));
+                node.map_or(Ok(()), |node| check_fields(node, &[&["select"][..], &FOR_NODES].concat()))?;
+                (node.is_some(), "a selector of nodes")
+            }
+            _ => (matches!(value, Value::String(_)), "a string"),
+        };
+        if !fits {
+            return Err(refused(&format!("`{name}` is {expected}")));
+        }
+    }
+    Ok(())
+}
+
+fn refused(why: &str) -> ExecError {
+    ExecError::argument_error("InvalidArgumentValue", format!("A selector of db.cdc.query is wrong: {why}."))
+}
+
+/// `event` can also be the start or the end of a relationship's event.
+fn fulfils(event: &Map, metadata: &Map, selector: &Map) -> bool {
+    selector.iter().all(|(name, wanted)| match &**name {
+        "select" => {
+            text(Some(wanted)) == Some("e")
+                || event.get("eventType").is_none_or(|kind| identical(kind, wanted))
+        }
+        "authenticatedUser" | "executingUser" => {
+            metadata.get(name).is_some_and(|user| identical(user, wanted))
+        }
+        "txMetadata" => includes(metadata.get(name), wanted),
+        "start" | "end" => map(event.get(name))
+            .zip(map(Some(wanted)))
+            .is_some_and(|(node, wanted)| fulfils(node, metadata, wanted)),
+        "key" => {
+            let keys = match event.get("keys") {
+                Some(Value::Map(by_label)) => by_label.iter().flat_map(|(_, own)| list(Some(own))).collect(),
+                own => list(own).iter().collect::<Vec<_>>(),
+            };
+            // The fields may come from several constraints.
+            let has =
+                |(name, value): (&Arc<str>, &Value)| keys.iter().any(|key| has_entry(Some(key), name, value));
+            map(Some(wanted)).is_some_and(|wanted| wanted.iter().all(has))
+        }
+        "labels" => {
+            let owners = [Some(event), state(event, "after")];
+            let has = |label| {
+                owners
+                    .iter()
+                    .flatten()
+                    .any(|one| list(one.get("labels")).iter().any(|own| identical(own, label)))
+            };
+            list(Some(wanted)).iter().all(has)
+        }
+        "changesTo" => list(Some(wanted)).iter().all(|key| {
+            let value = |side| map(state(event, side)?.get("properties"))?.get(text(Some(key))?);
+            !identical(value("before").unwrap_or(&Value::Null), value("after").unwrap_or(&Value::Null))
+        }),
+        _ => event.get(name).is_some_and(|own| identical(own, wanted)),
+    })
+}
+
+fn includes(own: Option<&Value>, wanted: &Value) -> bool {
+    map(Some(wanted)).is_some_and(|wanted| wanted.iter().all(|(name, value)| has_entry(own, name, value)))
+}
+
+fn has_entry(own: Option<&Value>, name: &str, value: &Value) -> bool {
+    map(own).and_then(|own| own.get(name)).is_some_and(|own| equals(own, value) == Some(true))
+}
+
+fn state<'a>(event: &'a Map, side: &str) -> Option<&'a Map> {
+    map(map(event.get("state"))?.get(side))
+}
+
+fn text(value: Option<&Value>) -> Option<&str> {
+    if let Value::String(text) = value? { Some(text) } else { None }
+}
+
+fn map(value: Option<&Value>) -> Option<&Map> {
+    if let Value::Map(map) = value? { Some(map) } else { None }
+}
+
+fn list(value: Option<&Value>) -> &[Value] {
+    if let Some(Value::List(items)) = value { items } else { &[] }
+}

@@ -1,0 +1,56 @@
+//! The histories that this node offers to `samyama archive`.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use samyama_base::clock::{microseconds, now_ns};
+use samyama_raft::GroupId;
+use samyama_replica::history::History;
+
+use crate::database::Database;
+
+/// How long the history of a stopped or dropped database is kept for an archiver.
+const CLOSED_KEPT: Duration = Duration::from_secs(60);
+
+/// The history of a database, as an archiver gets it.
+#[derive(Clone)]
+pub struct Offer {
+    /// `NAME/GROUP`.
+    pub name: Arc<str>,
+    pub group: GroupId,
+    pub history: Arc<Mutex<History>>,
+    /// The history has every write that was acknowledged before this time. Only a leader knows one.
+    pub complete_us: Option<u64>,
+}
+
+impl Offer {
+    pub fn of(database: &Database) -> Self {
+        let now_us = microseconds(now_ns());
+        Self {
+            name: Arc::clone(&database.bookmark_prefix),
+            group: database.group,
+            history: Arc::clone(&database.replica.history),
+            complete_us: database.has_applied_all_as_leader().then_some(now_us),
+        }
+    }
+}
+
+/// The histories of databases that were closed recently. Without them, an archive would lack the last writes before a `DROP`.
+#[derive(Default)]
+pub struct ClosedHistories(Mutex<Vec<(Offer, Instant)>>);
+
+impl ClosedHistories {
+    pub(super) fn keep(&self, database: &Database) {
+        let mut closed = self.0.lock();
+        closed.retain(|(offer, _)| offer.group != database.group);
+        closed.push((Offer::of(database), Instant::now()));
+    }
+
+    /// Returns those that have not expired, and drops the others.
+    pub fn offers(&self) -> Vec<Offer> {
+        let mut closed = self.0.lock();
+        closed.retain(|(_, since)| since.elapsed() < CLOSED_KEPT);
+        closed.iter().map(|(offer, _)| offer.clone()).collect()
+    }
+}

@@ -1,0 +1,209 @@
+//! Neo4j's change feed: `db.cdc.earliest`, `db.cdc.current` and `db.cdc.query`.
+
+use std::sync::Arc;
+
+use samyama_exec::procedure::{ProcedureContext, ProcedureRows, RowCursor};
+use samyama_exec::{ExecError, Read};
+use samyama_graph::{Map, Value};
+use samyama_procedures::native::{Native, Opened, rows};
+use samyama_replica::history::History;
+use samyama_replica::history::changes::{self, CaptureMode};
+use samyama_replica::history::record::Record;
+use samyama_replica::history::segment::HistorySegment;
+
+use super::history::{BATCH_ROWS, damaged, demand_whole_history, last_number};
+use super::{number, session};
+use crate::history::cursor::{Cursor, Source, invalid_identifier};
+use crate::history::events::{self, Names};
+use crate::history::selectors::Selectors;
+use crate::resources::SessionState;
+
+pub const PROCEDURES: &[Native] = &[
+    Native {
+        signature: "db.cdc.earliest() :: (id :: STRING)",
+        description: "The change identifier before the oldest change that is kept.",
+        ..Native::read(earliest)
+    },
+    Native {
+        signature: "db.cdc.current() :: (id :: STRING)",
+        description: "The change identifier after the last transaction. In a read transaction it fits exactly what that reads.",
+        ..Native::read(current)
+    },
+    Native {
+        signature: "db.cdc.query(from = '' :: STRING, selectors = [] :: LIST<MAP>) :: (id :: STRING, txId :: INTEGER, \
+            seq :: INTEGER, metadata :: MAP, event :: MAP)",
+        description: "The changes after an identifier. The user must be allowed to read the whole graph, and needs EXECUTE ADMIN \
+            PROCEDURES or EXECUTE BOOSTED PROCEDURE.",
+        ..Native::read(query)
+    },
+];
+
+fn source(session: &SessionState) -> Result<Source, ExecError> {
+    let SessionState { node_context, database, .. } = session;
+    if database.replica.capture_mode() == CaptureMode::Off {
+        let message = format!(
+            "Change data capture is off. Run ALTER DATABASE `{}` SET OPTION txLogEnrichment 'FULL' in a standard database.",
+            database.name
+        );
+        return Err(ExecError::database_error(
+            "Neo.DatabaseError.ChangeDataCapture.Disabled",
+            "52N28",
+            message,
+        ));
+    }
+    Ok(Source::of(node_context, database))
+}
+
+fn scan_failure(history: &History) -> ExecError {
+    let message = format!(
+        "The changes up to transaction {} are not kept: they are too old or too large (history.retention_ms, history.bytes_max, \
+         limits.memory_bytes_max), or the feed was off. Take a new first copy, or go on from db.cdc.earliest() without them.",
+        history.feed_base()
+    );
+    ExecError::database_error("Neo.DatabaseError.ChangeDataCapture.ScanFailure", "52N29", message)
+}
+
+fn earliest(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let source = source(session(context)?)?;
+    let history = session(context)?.database.replica.history.lock();
+    let position = history.position(history.feed_base()).ok_or_else(|| scan_failure(&history))?;
+    rows(vec![vec![Cursor::after(source, position).to_value()]])
+}
+
+fn current(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let (source, last) = (source(session(context)?)?, last_number(context)?);
+    let history = session(context)?.database.replica.history.lock();
+    let position = history.position(last).ok_or_else(|| scan_failure(&history))?;
+    rows(vec![vec![Cursor::after(source, position).to_value()]])
+}
+
+fn query(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    demand_whole_history(context)?;
+    let (source, last) = (source(session(context)?)?, last_number(context)?);
+    let [Value::String(from), Value::List(selectors)] = arguments else {
+        return Err(ExecError::argument_error(
+            "InvalidArgumentValue",
+            "No argument of db.cdc.query may be null.",
+        ));
+    };
+    let selectors = Selectors::parse(selectors)?;
+    if from.is_empty() {
+        return rows(Vec::new());
+    }
+    let (from, database) = (Cursor::parse(from)?, &session(context)?.database);
+    let history = database.replica.history.lock();
+    if from.source != source {
+        return Err(invalid_identifier("is of another database, or of this one before it was restored"));
+    }
+    if from.next_number() <= history.feed_base() {
+        return Err(scan_failure(&history));
+    }
+    // A member that does not have that transaction yet is behind, and has nothing to report.
+    if history.position(from.number).is_some_and(|position| !from.fits(position)) {
+        return Err(invalid_identifier("is of a transaction that this database does not have"));
+    }
+    drop(history);
+    let servers =
+        database.raft.status().members.into_iter().map(|member| (member.id, member.address.bolt.into()));
+    let (servers, seen) = (servers.collect(), if from.next_number() == from.number { from.seen } else { 0 });
+    Ok(Box::new(Feed {
+        source,
+        selectors,
+        servers,
+        next: from.next_number(),
+        last,
+        segment: None,
+        offset: 0,
+        seq: 0,
+        seen,
+    }))
+}
+
+/// The rows of one call. It keeps one segment of the history, and fails if the next one is gone when it is needed.
+struct Feed {
+    source: Source,
+    selectors: Selectors,
+    /// The Bolt address of each member.
+    servers: Vec<(u64, Value)>,
+    /// The transaction that is being read, and the last one to be read.
+    next: u64,
+    last: u64,
+    /// It begins with transaction `next`.
+    segment: Option<HistorySegment>,
+    /// Where the next change of that transaction begins, and its number there.
+    offset: usize,
+    seq: u32,
+    /// How many changes of that transaction the client has had before this call.
+    seen: u32,
+}
+
+impl RowCursor for Feed {
+    fn next(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
+        let mut found = Vec::new();
+        while self.next <= self.last && found.is_empty() {
+            let segment = match self.segment.take().filter(|segment| segment.last.number >= self.next) {
+                Some(segment) => segment,
+                None => {
+                    let history = session(context)?.database.replica.history.lock();
+                    history.segment_with(self.next).ok_or_else(|| scan_failure(&history))?
+                }
+            };
+            let segment = segment.without(|record| record.position.number < self.next);
+            for record in segment.records() {
+                if self.next > self.last || !self.read(&record, &mut found, context)? {
+                    break;
+                }
+                (self.next, self.offset, self.seq, self.seen) = (self.next + 1, 0, 0, 0);
+                context.step()?;
+            }
+            self.segment = Some(segment);
+        }
+        Ok((!found.is_empty()).then_some(found))
+    }
+}
+
+impl Feed {
+    /// Adds rows of one transaction. Returns false if the batch is full before its end.
+    fn read(
+        &mut self,
+        record: &Record<'_>,
+        found: &mut ProcedureRows,
+        context: &mut dyn ProcedureContext,
+    ) -> Result<bool, ExecError> {
+        let database = Arc::clone(&session(context)?.database);
+        let all = record.changes.ok_or_else(|| scan_failure(&database.replica.history.lock()))?;
+        let origin = record.origin().map_err(damaged)?;
+        let server =
+            self.servers.iter().find(|(id, _)| *id == origin.connection.node && origin.connection.is_bolt);
+        let metadata: Arc<Map> =
+            events::metadata(record, &origin, &database, server.map(|one| one.1.clone()).unwrap_or_default())
+                .into();
+        let (whole, mut rest) = (Cursor::after(self.source, record.position), &all[self.offset..]);
+        while !rest.is_empty() && found.len() < BATCH_ROWS {
+            let (mut change, seq) = (rest, self.seq);
+            changes::skip(&mut rest).map_err(damaged)?;
+            (self.offset, self.seq) = (all.len() - rest.len(), seq + 1);
+            if seq < self.seen {
+                context.step()?;
+                continue;
+            }
+            (0..=self.selectors.len()).try_for_each(|_| context.step())?;
+            let change = changes::take(&mut change).map_err(damaged)?;
+            let event = Names { graph: context.graph_for(Read::Schema), uuid: &database.uuid }.event(&change);
+            if self.selectors.want(&event, &metadata) {
+                // The identifier of the last change stays valid when its transaction leaves the history.
+                let id = if rest.is_empty() { whole } else { whole.within(self.seq) };
+                let metadata = Value::Map(Arc::clone(&metadata));
+                found.push(vec![
+                    id.to_value(),
+                    number(self.next),
+                    number(u64::from(seq)),
+                    metadata,
+                    event.into(),
+                ]);
+                context.ensure_memory(0)?;
+            }
+        }
+        Ok(rest.is_empty())
+    }
+}

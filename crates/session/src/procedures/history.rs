@@ -1,0 +1,239 @@
+//! The procedures that list the transactions of a database, and the one with which CREATE DATABASE copies a past graph.
+
+use std::io;
+use std::sync::Arc;
+
+use samyama_bytes::FormatError;
+use samyama_exec::procedure::{ProcedureContext, ProcedureRows, RowCursor};
+use samyama_exec::{ExecError, Read};
+use samyama_graph::{Action, Requirement, Value, View, write_snapshot};
+use samyama_procedures::native::{Native, Opened, rows};
+use samyama_replica::catalog::SYSTEM;
+use samyama_replica::engine::require_loaded;
+use samyama_replica::history::changes::{self, CaptureMode};
+use samyama_replica::history::record::Record;
+use tokio::runtime::Handle;
+
+use super::{number, session};
+use crate::admit::databases;
+use crate::failures::{as_error, of_read};
+use crate::history::events::Names;
+use crate::history::past::{self, gone, not_kept};
+use crate::history::request::Moment;
+use crate::history::time_value;
+use crate::node::databases::{DatabaseLookup, seeds};
+use crate::resources::SessionState;
+
+pub(super) const BATCH_ROWS: usize = 256;
+
+pub const PROCEDURES: &[Native] = &[
+    Native {
+        signature: "samyama.history.range() :: (earliest :: INTEGER, earliestTime :: ZONED DATETIME, latest :: INTEGER, \
+            latestTime :: ZONED DATETIME)",
+        description: "The transaction before the oldest one that is kept, and the last one that this transaction sees.",
+        ..Native::read(range)
+    },
+    Native {
+        signature: "samyama.history.transactions(after = 0 :: INTEGER) :: (txId :: INTEGER, commitTime :: ZONED DATETIME, \
+            executingUser :: STRING, authenticatedUser :: STRING, txMetadata :: MAP, nodesCreated :: INTEGER, \
+            nodesDeleted :: INTEGER, relationshipsCreated :: INTEGER, relationshipsDeleted :: INTEGER, \
+            propertiesSet :: INTEGER, labelsChanged :: INTEGER, schemaChanges :: INTEGER)",
+        description: "The kept transactions after a number, oldest first. It needs the same privileges as db.cdc.query.",
+        ..Native::read(transactions)
+    },
+    Native {
+        signature: "samyama.history.changes(txId :: INTEGER) :: (seq :: INTEGER, event :: MAP)",
+        description: "What a kept transaction has changed, as events of db.cdc.query, also if the feed is off. It needs the same \
+            privileges.",
+        ..Native::read(changes_of)
+    },
+    Native {
+        signature: "engine.seedFrom(database :: STRING, asOf :: ANY) :: (seed :: STRING)",
+        ..Native::internal(seed_from)
+    },
+];
+
+pub(super) fn damaged(error: FormatError) -> ExecError {
+    ExecError::internal(format!("the history cannot be read: {error}"))
+}
+
+/// The history is not filtered by privileges, and names other users, so its reader must be trusted with all of it.
+pub(super) fn demand_whole_history(context: &dyn ProcedureContext) -> Result<(), ExecError> {
+    let (security, name) = (context.caller().security, &context.declaration().name);
+    let boosted = Requirement { action: Action::ExecuteBoosted, name: name.as_str().into() };
+    security.demand_either([&Action::ExecuteAdmin.into(), &boosted])?;
+    if security.sees_all_of(context.graph_for(Read::Schema)) {
+        return Ok(());
+    }
+    Err(ExecError::forbidden(format!(
+        "Permission denied: {name} is only for users who may read the whole graph."
+    )))
+}
+
+/// Returns the last transaction that the caller sees. The graph of a transaction that may write is ahead of the committed one, and
+/// moves. It gets the same answer for all its calls, or a client that goes on from `db.cdc.current()` would miss changes.
+pub(super) fn last_number(context: &dyn ProcedureContext) -> Result<u64, ExecError> {
+    let SessionState { database, transaction, .. } = session(context)?;
+    if *database.name == *SYSTEM || database.is_composite() {
+        let message =
+            format!("`{}` has no history that can be read. Choose a standard database.", database.name);
+        return Err(ExecError::semantic_error("InvalidDatabase", message));
+    }
+    let seen = context.graph_for(Read::Schema).transaction_number();
+    let committed = database.replica.history.lock().last().number;
+    Ok(transaction.fix_history_end(seen, seen.min(committed)))
+}
+
+fn range(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let last = last_number(context)?;
+    let history = session(context)?.database.replica.history.lock();
+    let (base, last_us) = (history.base(), history.position(last).map_or(0, |position| position.commit_us));
+    rows(vec![vec![number(base.number), time_value(base.commit_us), number(last), time_value(last_us)]])
+}
+
+fn transaction_number(arguments: &[Value]) -> Result<u64, ExecError> {
+    match arguments {
+        [Value::Integer(number @ 0..)] => Ok(number.unsigned_abs()),
+        _ => Err(ExecError::argument_error("InvalidArgumentValue", "A transaction number is 0 or more.")),
+    }
+}
+
+fn transactions(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let last = last_number(context)?;
+    demand_whole_history(context)?;
+    let base = session(context)?.database.replica.history.lock().base();
+    Ok(Box::new(Transactions { after: transaction_number(arguments)?.max(base.number), last }))
+}
+
+struct Transactions {
+    after: u64,
+    last: u64,
+}
+
+impl RowCursor for Transactions {
+    fn next(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
+        if self.after >= self.last {
+            return Ok(None);
+        }
+        let history = session(context)?.database.replica.history.lock();
+        let segment = history.segment_with(self.after + 1).ok_or_else(|| not_kept(&history))?;
+        drop(history);
+        let row = |record: Record<'_>| {
+            let head = [number(record.position.number), time_value(record.position.commit_us)];
+            Ok([
+                &head[..],
+                &record.origin().map_err(damaged)?.users_and_metadata(),
+                &record.counts.map(number),
+            ]
+            .concat())
+        };
+        let wanted =
+            segment.records().filter(|record| (self.after + 1..=self.last).contains(&record.position.number));
+        let found: ProcedureRows = wanted.take(BATCH_ROWS).map(row).collect::<Result<_, ExecError>>()?;
+        self.after += found.len() as u64;
+        Ok(Some(found))
+    }
+}
+
+fn changes_of(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let (last, wanted) = (last_number(context)?, transaction_number(arguments)?);
+    demand_whole_history(context)?;
+    let (state, limits) = (session(context)?, context.wait_limits());
+    if wanted == 0 || wanted > last {
+        let message = format!(
+            "There is no transaction {wanted}: they are numbered from 1, and the last one is {last}."
+        );
+        return Err(ExecError::argument_error("InvalidArgumentValue", message));
+    }
+    if !limits.may_wait {
+        return Err(ExecError::budget_spent());
+    }
+    let history = &state.database.replica.history;
+    let segment = history.lock().segment_with(wanted);
+    let segment =
+        segment.ok_or_else(|| not_kept(&history.lock()))?.without(|record| record.position.number < wanted);
+    let too_large =
+        || gone(format!("Transaction {wanted} was too large for the history to keep its changes."));
+    let record = segment.records().next().ok_or_else(too_large)?;
+    let bytes = match (record.changes, record.undo_log) {
+        (Some(changes), _) if record.mode == CaptureMode::Full => changes.to_vec(),
+        (_, Some(undo_log)) => {
+            let present = state.database.published().view.clone();
+            require_loaded(&present)?;
+            let after = past::graph_at(state, wanted.min(present.transaction_number()), &present, &limits)?;
+            // The index of the undo log takes 24 bytes for an effect of at least 2, and the result is copied once.
+            context.ensure_memory(12 * undo_log.len())?;
+            let bytes_max =
+                history.lock().part_bytes_max().min(state.node_context.settings.query_memory_bytes_max / 4);
+            changes::encode(&after.view, undo_log, CaptureMode::Full, bytes_max).ok_or_else(too_large)?
+        }
+        _ => return Err(too_large()),
+    };
+    Ok(Box::new(Changes { bytes, offset: 0, seq: 0 }))
+}
+
+struct Changes {
+    bytes: Vec<u8>,
+    offset: usize,
+    seq: u64,
+}
+
+impl RowCursor for Changes {
+    fn next(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
+        let mut rest = &self.bytes[self.offset..];
+        if rest.is_empty() {
+            return Ok(None);
+        }
+        let names =
+            Names { graph: context.graph_for(Read::Schema), uuid: &context.caller().resources.database_uuid };
+        let row = vec![number(self.seq), names.event(&changes::take(&mut rest).map_err(damaged)?).into()];
+        (self.offset, self.seq) = (self.bytes.len() - rest.len(), self.seq + 1);
+        Ok(Some(vec![row]))
+    }
+}
+
+/// Keeps a copy of a database as a seed, and returns its id. Only Python calls this, so the thread may wait.
+fn seed_from(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let SessionState { node_context, transaction, memory, .. } = session(context)?;
+    let [Value::String(name), as_of] = arguments else {
+        return Err(ExecError::internal("a copy has no source"));
+    };
+    if let DatabaseLookup::Elsewhere(_) = node_context.database(name) {
+        let message = format!(
+            "Node {} leads `system` and does not keep `{name}`, so it cannot copy it. Hand the leadership of `system` to a member \
+             that does, or use `samyama restore`.",
+            node_context.settings.node
+        );
+        return Err(ExecError::argument_error("InvalidArgumentValue", message));
+    }
+    let database = databases::find(node_context, name).map_err(as_error)?;
+    Handle::current().block_on(database.read_index()).map_err(|error| as_error(of_read(&error)))?;
+    let published = database.published();
+    require_loaded(&published.view)?;
+    if published.is_closed {
+        return Err(as_error(databases::closed(name)));
+    }
+    let moment = match as_of {
+        Value::Null => Moment::Transaction(published.view.transaction_number()),
+        given => Moment::of(given)
+            .ok_or_else(|| ExecError::argument_error("InvalidArgumentValue", Moment::refusal("asOf")))?,
+    };
+    let (transaction, memory) = (transaction.clone(), memory.clone());
+    let source = SessionState { node_context: Arc::clone(node_context), database, transaction, memory };
+    let wanted = past::number_of(&source, moment, &published.view)?;
+    let graph = past::graph_at(&source, wanted, &published.view, &context.wait_limits())?;
+    let seed = copied(&graph.view, &source)
+        .map_err(|error| ExecError::memory_limit(format!("`{name}` cannot be copied: {error}.")))?;
+    rows(vec![vec![node_context.seeds.keep(seed).into()]])
+}
+
+/// Copies a graph through a snapshot. It then shares no caches with its source, and takes as much memory here as on other members.
+fn copied(view: &View, source: &SessionState) -> io::Result<View> {
+    let (reader, mut writer) = io::pipe()?;
+    std::thread::scope(|scope| {
+        std::thread::Builder::new()
+            .name("samyama-copy".into())
+            .spawn_scoped(scope, move || write_snapshot(view, &mut writer))?;
+        samyama_base::allocator::untracked(|| seeds::read(reader, &source.node_context.memory))
+    })
+}

@@ -1,0 +1,156 @@
+//! Checks that all nodes have one history, and that it is that of their graphs.
+//!
+//! An archive and a copy from the change feed take each transaction from the node that has it first, so they move between the
+//! members. Both must have what the nodes have at that transaction, and so must a graph of the past.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+
+use samyama_graph::{Draft, Graph, NodeId, RelationshipId, View};
+use samyama_replica::history::changes::{self, ChangedEntity, State};
+use samyama_replica::history::past::{PastError, graph_before};
+use samyama_replica::history::record::Record;
+use samyama_replica::history::segment::{HistorySegment, Position};
+use samyama_replica::history::{History, run};
+
+use super::{Event, Invariant};
+
+/// Whole graphs are compared at one in this many events, and the past is read from that many transactions back.
+const COMPARED_EVERY: u64 = 61;
+
+/// Nodes by their ids, and relationships by their ids and ends, each with its state as text.
+type FeedCopy = BTreeMap<(u64, Option<(NodeId, NodeId)>), String>;
+
+#[derive(Default)]
+pub struct OneHistory {
+    /// The position after each transaction, with a checksum of its record.
+    known: BTreeMap<u64, (Position, u32)>,
+    /// The graph that the effects give, and the copy that the changes give at the same transaction.
+    archive: Draft,
+    copy: FeedCopy,
+    events: u64,
+}
+
+impl Invariant for OneHistory {
+    fn name(&self) -> &'static str {
+        "one history"
+    }
+
+    fn see(&mut self, event: &Event) -> Result<(), String> {
+        let Event::History { node, view, history, is_installed } = event else { return Ok(()) };
+        self.events += 1;
+        self.check(view, history, *is_installed).map_err(|why| format!("node {node}: {why}"))
+    }
+}
+
+impl OneHistory {
+    fn check(&mut self, view: &View, history: &History, is_installed: bool) -> Result<(), String> {
+        let last = view.transaction_number();
+        if !history.last().is_of(view) {
+            return Err(format!("its graph is at transaction {last}, its history at {:?}", history.last()));
+        }
+        self.follow(view, history)?;
+        if !is_installed && !self.events.is_multiple_of(COMPARED_EVERY) {
+            return Ok(());
+        }
+        if self.archive.transaction_number() == last && self.copy != copy_of(view) {
+            return Err(format!("the copy from the feed differs from the graph at transaction {last}"));
+        }
+        let from = history.base().number.max(last.saturating_sub(if is_installed {
+            u64::MAX
+        } else {
+            COMPARED_EVERY
+        }));
+        let segments = history.segments_after(from, usize::MAX).ok_or("its history has a gap")?;
+        segments.iter().flat_map(HistorySegment::records).try_for_each(|record| self.compare(&record))?;
+        match graph_before(view, &segments, |_, _| Ok::<_, Infallible>(())) {
+            Ok(past) if self.known.get(&from).is_none_or(|(position, _)| position.is_of(&past)) => Ok(()),
+            Ok(_) => Err(format!("the graph of the past differs at transaction {from}")),
+            Err(PastError::TooLarge(_)) => Ok(()),
+            Err(error) => Err(format!("{error:?}")),
+        }
+    }
+
+    /// Applies the transactions that no node has had before. After a gap, the archive and the copy begin again with the graph.
+    fn follow(&mut self, view: &View, history: &History) -> Result<(), String> {
+        let mut bytes = Vec::new();
+        let segments =
+            history.segments_after(self.archive.transaction_number(), usize::MAX).unwrap_or_default();
+        let segments = run::write(&segments, &mut bytes)
+            .and_then(|()| run::read(&bytes))
+            .map_err(|error| error.to_string())?;
+        for record in segments.iter().flat_map(HistorySegment::records) {
+            self.compare(&record)?;
+            let (Some(_), Some(changes)) = (record.effects, record.changes) else { break };
+            run::apply(&record, &mut self.archive).map_err(|error| error.0)?;
+            self.apply_changes(changes)
+                .map_err(|why| format!("transaction {}: {why}", record.position.number))?;
+        }
+        if self.archive.transaction_number() < view.transaction_number() {
+            (self.archive, self.copy) = (Draft::new(view), copy_of(view));
+        }
+        Ok(())
+    }
+
+    fn compare(&mut self, record: &Record<'_>) -> Result<(), String> {
+        let (position, parts) = (record.position, [record.effects, record.undo_log, record.changes]);
+        let own = (position, parts.into_iter().flatten().fold(0, crc32c::crc32c_append));
+        if *self.known.entry(position.number).or_insert(own) != own {
+            return Err(format!("transaction {} is another one than on other nodes", position.number));
+        }
+        match self.known.range(..position.number).next_back() {
+            Some((_, (before, _))) if before.commit_us >= position.commit_us => {
+                Err(format!("{position:?} follows {before:?}"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn apply_changes(&mut self, mut bytes: &[u8]) -> Result<(), String> {
+        while !bytes.is_empty() {
+            let change = changes::take(&mut bytes).map_err(|error| error.0)?;
+            let key = match &change.entity {
+                ChangedEntity::Node(node) => (node.id.0, None),
+                ChangedEntity::Relationship { id, start, end, .. } => (id.0, Some((start.id, end.id))),
+            };
+            let before = match &change.after {
+                Some(after) => self.copy.insert(key, text_of(after)),
+                None => self.copy.remove(&key),
+            };
+            if before != change.before.as_ref().map(text_of) {
+                return Err(format!("{key:?} was {before:?}, and not {:?}", change.before));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn text_of(State { labels, properties }: &State) -> String {
+    let mut bytes = Vec::new();
+    properties.iter().for_each(|(_, value)| samyama_graph::encode_value(value, &mut bytes));
+    format!(
+        "{labels:?} {:?} {:08x}",
+        properties.iter().map(|(key, _)| key.0).collect::<Vec<_>>(),
+        crc32c::crc32c(&bytes)
+    )
+}
+
+fn copy_of(graph: &Graph) -> FeedCopy {
+    let (mut nodes, mut relationships) = (Vec::new(), Vec::new());
+    graph.nodes_from(NodeId(0), usize::MAX, &mut nodes);
+    graph.relationships_from(None, RelationshipId(0), usize::MAX, &mut relationships);
+    let nodes = nodes.into_iter().map(|id| {
+        (
+            (id.0, None),
+            text_of(&State {
+                labels: graph.labels(id).collect(),
+                properties: graph.node_properties(id).collect(),
+            }),
+        )
+    });
+    let relationships = relationships.into_iter().map(|id| {
+        let state = State { labels: Vec::new(), properties: graph.relationship_properties(id).collect() };
+        ((id.0, graph.relationship(id).map(|ends| (ends.start, ends.end))), text_of(&state))
+    });
+    nodes.chain(relationships).collect()
+}

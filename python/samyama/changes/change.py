@@ -1,0 +1,32 @@
+"""One row of the change feed."""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+__all__ = ["Change"]
+
+
+class Change(NamedTuple):
+    """The net change of one node or relationship in one transaction, as ``db.cdc.query`` returns it.
+
+    Attributes:
+        id: A feed that begins ``after`` it goes on with the next change.
+        tx_id: The number of the transaction.
+        seq: The place of the change in its transaction, from 0.
+        metadata: ``executingUser``, ``txCommitTime``, ``txMetadata`` and more. It is empty in a first copy.
+        event: ``eventType``, ``operation``, ``elementId``, ``state`` and more. A first copy has the operation ``r``.
+
+    Examples:
+        >>> _ = db.execute("ALTER DATABASE neo4j SET OPTION txLogEnrichment 'FULL'")
+        >>> feed = samyama.ChangeFeed(db, follow=False)
+        >>> _ = db.execute("CREATE (:Person {name: 'Ada'})")
+        >>> [change.event["state"]["after"] for change in feed]
+        [{'labels': ['Person'], 'properties': {'name': 'Ada'}}]
+    """
+
+    id: str
+    tx_id: int
+    seq: int
+    metadata: dict[str, Any]
+    event: dict[str, Any]

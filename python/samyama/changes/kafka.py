@@ -1,0 +1,116 @@
+"""The sink that writes to a topic of Kafka.
+
+Each batch is one Kafka transaction, together with its position in the compacted topic ``TOPIC.position``. So a consumer
+with ``isolation.level=read_committed`` gets each change exactly once, and a second writer fences the first.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from typing import Any
+
+from samyama.changes.change import Change
+from samyama.changes.debezium import envelope
+from samyama.export.json_values import encode_json
+
+__all__ = ["KafkaSink"]
+
+TIMEOUT_S = 60
+
+
+class KafkaSink:
+    """``options`` are librdkafka's, with ``bootstrap.servers``.
+
+    Raises: ValueError: ``confluent-kafka`` is missing. ConnectionError: Kafka has failed, or has refused something.
+    """
+
+    def __init__(self, options: dict[str, str], topic: str, database: str) -> None:
+        try:
+            import confluent_kafka
+            from confluent_kafka import admin
+        except ImportError:
+            raise ValueError(
+                "Kafka needs a further package: pip install 'samyama-db[kafka]'"
+            ) from None
+        self._kafka, self._options = confluent_kafka, options
+        self._topic, self._positions, self._database = topic, f"{topic}.position", database
+        with self._translating():
+            self._create_topics(admin)
+            self._producer = confluent_kafka.Producer(
+                options | {"transactional.id": f"samyama-{topic}"}
+            )
+            # This ends the transaction that an earlier writer has left open.
+            self._producer.init_transactions(TIMEOUT_S)
+
+    @contextmanager
+    def _translating(self) -> Iterator[None]:
+        try:
+            yield
+        except self._kafka.KafkaException as error:
+            raise ConnectionError(f"Kafka: {error.args[0].str()}") from None
+
+    def _create_topics(self, admin: Any) -> None:
+        """A new topic has one partition, because Kafka keeps the order only within one."""
+        client = admin.AdminClient(self._options)
+        existing = client.list_topics(timeout=TIMEOUT_S).topics
+        wanted = {self._topic: {}, self._positions: {"cleanup.policy": "compact"}}
+        missing = [
+            admin.NewTopic(name, 1, config=config)
+            for name, config in wanted.items()
+            if name not in existing
+        ]
+        for created in client.create_topics(missing).values() if missing else ():
+            created.result(TIMEOUT_S)
+
+    def stored_position(self) -> str | None:
+        reading = {
+            "group.id": f"samyama-{self._topic}",
+            "enable.auto.commit": "false",
+            "enable.partition.eof": "true",
+        }
+        position, kafka = None, self._kafka
+        with (
+            self._translating(),
+            closing(
+                kafka.Consumer(self._options | reading | {"isolation.level": "read_committed"})
+            ) as consumer,
+        ):
+            consumer.assign([kafka.TopicPartition(self._positions, 0, kafka.OFFSET_BEGINNING)])
+            # The markers of the last transaction may still be on their way, and hide its position until then.
+            end = self._end_offset()
+            while (message := consumer.poll(TIMEOUT_S)) is not None:
+                if message.error() is None:
+                    position = (message.value() or b"").decode() or None
+                elif message.error().code() != kafka.KafkaError._PARTITION_EOF:
+                    raise kafka.KafkaException(message.error())
+                elif message.offset() >= end:
+                    return position
+        raise ConnectionError(f"Kafka: {self._positions} was not read to its end")
+
+    def _end_offset(self) -> int:
+        options = self._options | {
+            "group.id": f"samyama-{self._topic}",
+            "isolation.level": "read_uncommitted",
+        }
+        with closing(self._kafka.Consumer(options)) as consumer:
+            partition = self._kafka.TopicPartition(self._positions, 0)
+            return int(consumer.get_watermark_offsets(partition, TIMEOUT_S)[1])
+
+    def write(self, changes: list[Change], position: str) -> None:
+        """Raises: also ValueError, as :func:`envelope` does."""
+        messages: list[tuple[str, bytes, bytes | None]] = []
+        for change in changes:
+            key = encode_json({"elementId": change.event["elementId"]})
+            messages.append(
+                (self._topic, key, encode_json(envelope(change, self._topic, self._database)))
+            )
+            if change.event["operation"] == "d":
+                # A tombstone lets compaction remove the key.
+                messages.append((self._topic, key, None))
+        with self._translating():
+            self._producer.begin_transaction()
+            for topic, key, value in messages:
+                self._producer.produce(topic, value, key)
+            self._producer.produce(self._positions, position.encode(), b"position", partition=0)
+            self._producer.commit_transaction(TIMEOUT_S)

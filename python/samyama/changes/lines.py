@@ -1,0 +1,48 @@
+"""The sink that prints each change as a line of JSON."""
+
+from __future__ import annotations
+
+import os
+import stat
+from pathlib import Path
+from typing import BinaryIO
+
+from samyama._directory import create_private, sync_directory
+from samyama.changes.change import Change
+from samyama.export.json_values import encode_json
+
+__all__ = ["LinesSink"]
+
+
+class LinesSink:
+    """The position is stored after the lines are written. So after a crash, lines may come again, and none is lost."""
+
+    def __init__(self, out: BinaryIO, position_file: Path | None) -> None:
+        self._out, self._file = out, position_file
+
+    def stored_position(self) -> str | None:
+        if self._file is None or not self._file.exists():
+            return None
+        return self._file.read_text("ascii", "replace").strip()
+
+    def write(self, changes: list[Change], position: str) -> None:
+        for id, tx_id, seq, metadata, event in changes:
+            self._out.write(
+                encode_json(
+                    {"id": id, "txId": tx_id, "seq": seq, "metadata": metadata, "event": event}
+                )
+                + b"\n"
+            )
+        self._out.flush()
+        if self._file is None:
+            return
+        if stat.S_ISREG(os.fstat(self._out.fileno()).st_mode):
+            os.fsync(self._out.fileno())
+        with create_private(
+            unfinished := self._file.with_name(f"{self._file.name}.part"), may_exist=True
+        ) as file:
+            file.write(f"{position}\n".encode())
+            file.flush()
+            os.fsync(file.fileno())
+        unfinished.replace(self._file)
+        sync_directory(self._file.parent)
