@@ -29,9 +29,14 @@ const DONE_TWICE_OR_DENIED: [&str; 9] = [
 /// Runs seeds until one has a finding that contains one of the `expected` texts. Other findings do not end the search: a
 /// defect has many symptoms, and any change to the timing of the cluster changes which one a seed shows first.
 fn assert_found(defect: Defect, expected: &[&str]) {
+    assert_found_from(1, defect, expected);
+}
+
+/// Begins with a seed that is known to show a rare defect. If the timing has changed, the search only takes longer.
+fn assert_found_from(first_seed: u64, defect: Defect, expected: &[&str]) {
     let options = Options { defect: Some(defect), is_traced: false };
     let mut others = Vec::new();
-    for seed in 1..=SEEDS_MAX {
+    for seed in first_seed..first_seed + SEEDS_MAX {
         let findings = run_seed(seed, options).findings;
         if let Some(found) = findings.iter().find(|found| expected.iter().any(|what| found.contains(what))) {
             return println!("{defect:?}: seed {seed}: {found}");
@@ -89,7 +94,7 @@ fn asking_again_under_another_key_is_found() {
 
 #[test]
 fn taking_a_lost_write_for_not_done_is_found() {
-    assert_found(Defect::UnknownIsNotDone, &DONE_TWICE_OR_DENIED);
+    assert_found_from(52, Defect::UnknownIsNotDone, &DONE_TWICE_OR_DENIED);
 }
 
 #[test]

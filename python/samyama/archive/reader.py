@@ -155,16 +155,19 @@ class Archive:
             return self._finish(directory, [database], time_us)
         # It was dropped, so its topology and its DENYs come from an earlier `system`.
         progress = self._status.get(database)
-        for earlier_us in (progress.complete_us - 1_000_000 if progress else 0, time_us + 1):
+        for earlier in self._system_moments(max(time_us, progress.complete_us if progress else 0)):
             with suppress(Refused):
-                if (
-                    self._catalog(Until(time_us=earlier_us), directory)[0].get(database.name)
-                    == database
-                ):
+                if self._catalog(earlier, directory)[0].get(database.name) == database:
                     return self._finish(directory, [database], time_us)
         raise Refused(
             f"the archive has no moment at which `system` lists `{database.name}`: give --until a time"
         )
+
+    def _system_moments(self, time_us: int) -> Iterator[Until]:
+        """Yield the moment of ``system`` at a time, and then each earlier one."""
+        yield (until := Until(time_us=time_us + 1))
+        for row in self.transactions(SYSTEM.name, None, until):
+            yield Until(row["txId"])
 
     def _finish(self, directory: Path, databases: list[Database], time_us: int) -> BackupDirectory:
         names = [one.name for one in (SYSTEM, *databases)]
