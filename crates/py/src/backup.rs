@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter};
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
@@ -35,15 +36,19 @@ impl LoadedGraph {
         Ok(detached(py, || samyama_graph::check_snapshot(&mut BufReader::new(File::open(path)?)))??)
     }
 
-    /// Builds the graph from the snapshot and the log of a stopped database.
+    /// Builds the graph from the snapshot and the log of a stopped database. Also returns its fingerprint after the transaction
+    /// `earlier`, if these have it.
     #[staticmethod]
-    fn replay(py: Python<'_>, path: PathBuf) -> PyResult<Self> {
-        let replay = || -> io::Result<View> {
-            let mut machine = Machine::new(ReplicaState::new(), false);
+    fn replay(py: Python<'_>, path: PathBuf, earlier: Option<u64>) -> PyResult<(Self, Option<u128>)> {
+        let replay = || -> io::Result<_> {
+            let replica = ReplicaState::new();
+            replica.history.lock().set_bytes_max(earlier.map_or(0, |_| usize::MAX));
+            let mut machine = Machine::new(Arc::clone(&replica), false);
             samyama_raft::replicas::replay(&mut BufReader::new(File::open(path)?), &mut machine)?;
-            Ok(machine.view().clone())
+            let position = earlier.and_then(|number| replica.history.lock().position(number));
+            Ok((Self(machine.view().clone()), position.map(|position| position.fingerprint)))
         };
-        Ok(Self(detached(py, replay)??))
+        Ok(detached(py, replay)??)
     }
 
     /// Returns the graph after the next transactions of a run, up to the number `last`. Checks the fingerprint after each.

@@ -111,11 +111,15 @@ class Archiver:
         with ThreadPoolExecutor(8) as pool:
             while True:
                 began, is_last = time.monotonic(), stop.is_set()
+                running = self._snapshot
                 self._round(pool)
-                if not self.problems or self._snapshot is not None:
+                # A snapshot may take long, and is never cut short. Trying a failed one again is no progress.
+                is_midway = running is not None and running is self._snapshot
+                is_first_try = running and f"the snapshot of {running[0].name}" not in self.problems
+                if not self.problems or is_first_try:
                     healthy_at = began
                 is_over = until_complete_s is not None and (
-                    self._is_complete() or began - healthy_at > until_complete_s
+                    self._is_complete() or (began - healthy_at > until_complete_s and not is_midway)
                 )
                 if is_last or is_over:
                     return self._is_complete()
@@ -261,9 +265,15 @@ class Archiver:
                 )
 
     def _take_snapshot(self, database: Database, stopped_us: int | None) -> SnapshotFile:
+        follower = self._followers[database]
+        end = follower.committed_end()
         with tempfile.TemporaryDirectory(prefix="samyama-archive-") as directory:
             download = Download(
-                *database, Path(directory, "graph"), self._cluster.timeout_s, lambda _: None
+                *database,
+                Path(directory, "graph"),
+                self._cluster.timeout_s,
+                lambda _: None,
+                end and end[0],
             )
             # Later rounds try again, so that this database does not keep the others waiting.
             download.run(self._members, retries=False)
@@ -279,6 +289,12 @@ class Archiver:
                     download.commit_us is None,
                     graph.bytes,
                 )
+                if end is not None:
+                    is_at_end = file.number == end[0]
+                    fingerprint = (
+                        graph.header.fingerprint if is_at_end else download.earlier_fingerprint
+                    )
+                    follower.check_snapshot(end, file.number, fingerprint)
             self._store.write(file.name(database), download.path)
         return file
 

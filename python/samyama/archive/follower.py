@@ -63,6 +63,17 @@ class Follower:
         self.has_diverged = False
         self._note_complete(leader)
 
+    def committed_end(self) -> tuple[int, int] | None:
+        """Return the last archived transaction that is certainly committed, with its check."""
+        if self._end is not None and self._end[1] is not None and self.timeline.newest_base():
+            return self._end[0], self._end[1]
+        return self._stored_end()
+
+    def check_snapshot(self, end: tuple[int, int], number: int, fingerprint: int | None) -> None:
+        """Refuse a snapshot at ``number`` that does not continue the archive. ``fingerprint`` is its own at ``end``."""
+        if number < end[0] or (fingerprint is not None and check_of(fingerprint) != end[1]):
+            raise self._diverged(f"transaction {end[0]} is another one than in the archive")
+
     def _stored_end(self) -> tuple[int, int] | None:
         run = max(self.timeline.runs, key=lambda run: run.last, default=None)
         base = self.timeline.newest_base()

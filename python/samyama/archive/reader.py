@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import itertools
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -144,24 +145,49 @@ class Archive:
             if one.stopped and until.time_us
         }
         times_us = [self._write(one, until, directory, stopped_us.get(one.name)) for one in wanted]
-        return self._finish(directory, wanted, min(filter(None, [time_us, *times_us]), default=0))
+        backup = self._finish(directory, wanted, min(filter(None, [time_us, *times_us]), default=0))
+        if name is not None:
+            try:
+                with tempfile.TemporaryDirectory() as scratch:
+                    backup.other_catalogs = self._last_listing(listed[name], Path(scratch))
+            except BackupDamaged as damage:
+                self.notes.append(f"Later DENYs on `{name}` are not known: {damage}")
+        return backup
 
     def _backup_of_one(self, directory: Path, until: Until, database: Database) -> BackupDirectory:
         if database == SYSTEM:
             raise Refused("`system` comes back only with the whole cluster")
         time_us = self._write(database, until, directory)
-        if self._catalog(Until(), directory)[0].get(database.name) == database:
-            self.notes += filter(None, [self._shortfall(database)] if until == Until() else [])
-            return self._finish(directory, [database], time_us)
-        # It was dropped, so its topology and its DENYs come from an earlier `system`.
-        progress = self._status.get(database)
-        for earlier in self._system_moments(max(time_us, progress.complete_us if progress else 0)):
+        if until == Until() and self._listing(database, [until], directory):
+            self.notes += filter(None, [self._shortfall(database)])
+        then = []
+        # A gap in `system` at that time must not prevent the restore of another database.
+        with suppress(BackupDamaged):
+            then = self._listing(database, [Until(time_us=time_us + 1)], directory)
+        if not self._last_listing(database, directory):
+            raise Refused(
+                f"the archive has no moment at which `system` lists `{database.name}`: give --until a time"
+            )
+        backup = self._finish(directory, [database], time_us)
+        backup.other_catalogs = then
+        return backup
+
+    def _listing(
+        self, database: Database, moments: Iterable[Until], directory: Path
+    ) -> list[Catalog]:
+        """Write ``system`` at the first of these moments at which it lists a database. Returns that catalog, if any."""
+        for moment in moments:
             with suppress(Refused):
-                if self._catalog(earlier, directory)[0].get(database.name) == database:
-                    return self._finish(directory, [database], time_us)
-        raise Refused(
-            f"the archive has no moment at which `system` lists `{database.name}`: give --until a time"
-        )
+                if self._catalog(moment, directory)[0].get(database.name) == database:
+                    return [Catalog.read(graph_path(directory, SYSTEM.name))]
+        return []
+
+    def _last_listing(self, database: Database, directory: Path) -> list[Catalog]:
+        """The same for the newest such moment. It has the topology and the DENYs of a database that was dropped."""
+        progress = self._status.get(database, Progress(0, 0))
+        times_us = [one.time_us for one in self._replay(database).timeline.snapshots]
+        earlier = self._system_moments(max([progress.complete_us, *times_us]))
+        return self._listing(database, itertools.chain([Until()], earlier), directory)
 
     def _system_moments(self, time_us: int) -> Iterator[Until]:
         """Yield the moment of ``system`` at a time, and then each earlier one."""

@@ -16,7 +16,14 @@ from tests.python.history.archives import run
 
 from samyama import _credentials
 from samyama.archive import Archive, Archiver, Policy, Until, follower, open_store
-from samyama.archive.layout import Database, Progress, list_timelines, read_status, write_status
+from samyama.archive.layout import (
+    Database,
+    Progress,
+    list_timelines,
+    read_status,
+    time_text,
+    write_status,
+)
 from samyama.backup import BackupDamaged
 from samyama.cluster.client import Refused
 from samyama.cluster.remote import RemoteCluster
@@ -267,6 +274,36 @@ def test_a_stopped_database_can_be_restored_up_to_its_drop(source: Source) -> No
     assert source.fingerprint(Until(time_us=before_us)) == source.fingerprints[number]
 
 
+@pytest.mark.parametrize("by_time", [False, True])
+def test_a_dropped_database_comes_back_with_its_earlier_and_later_denials(
+    source: Source, by_time: bool
+) -> None:
+    source.archive()
+    administer(source.node, "DENY READ {early} ON GRAPH films NODES * TO reader")
+    number = source.write()
+    until = time_text(time.time_ns() // 1_000) if by_time else number + 1
+    source.write()
+    administer(
+        source.node,
+        "REVOKE DENY READ {early} ON GRAPH films NODES * FROM reader",
+        "DENY READ {late} ON GRAPH films NODES * TO reader",
+        "DROP DATABASE films WAIT",
+    )
+    source.archive()
+    run(
+        "restore",
+        source.store,
+        "--into",
+        source.cluster.uri,
+        "--database",
+        "films",
+        "--until",
+        until,
+    )
+    denied = "SHOW PRIVILEGES YIELD access, graph, resource WHERE access = 'DENIED' AND graph = 'films' RETURN resource"
+    assert sorted(administer(source.node, denied).rows) == [["property(early)"], ["property(late)"]]
+
+
 def test_a_database_that_the_archive_lacks_is_named(source: Source) -> None:
     source.archive()
     status = read_status(source.store)
@@ -278,9 +315,9 @@ def test_a_database_that_the_archive_lacks_is_named(source: Source) -> None:
     assert "`films` is listed in `system`, and was never archived" in source.problems()
 
 
-@pytest.mark.parametrize("has_run", [False, True])
+@pytest.mark.parametrize(("has_run", "stops"), [(False, False), (True, False), (True, True)])
 def test_a_cluster_that_was_set_back_does_not_go_on_with_its_archive(
-    tmp_path: Path, has_run: bool
+    tmp_path: Path, has_run: bool, stops: bool
 ) -> None:
     with Cluster(1) as cluster:
         node, store = cluster.node(1), open_store(str(tmp_path / "archive"))
@@ -309,7 +346,15 @@ def test_a_cluster_that_was_set_back_does_not_go_on_with_its_archive(
                     lambda: archive().status.get(Database("neo4j", 1), Progress(0, 0)).last,
                     60,
                 )
-        assert "is another one than in the archive" in archive().problems["neo4j"][0]
+        if stops:
+            with cluster.driver() as driver:
+                driver.execute_query("CREATE ()")
+                driver.execute_query("STOP DATABASE neo4j WAIT", database_="system")
+        problem = wait_until(
+            "a refusal", lambda: archive().problems.get("the snapshot of " * stops + "neo4j"), 60
+        )
+        assert "is another one than in the archive" in problem[0]
+        assert not list(tmp_path.glob("archive/*/*.stopped"))
 
 
 def test_an_archive_takes_no_other_place_and_no_other_cluster(source: Source) -> None:

@@ -80,7 +80,7 @@ def _revocations(held: set[tuple[str, str]]) -> list[Command]:
 
 
 def denials(
-    saved: Catalog, present: Catalog, source: str, copy: str
+    saved: list[Catalog], present: Catalog, source: str, copy: str
 ) -> tuple[list[str], list[str]]:
     """Return the statements that deny on ``copy`` what is denied on ``source``, today or in the backup.
 
@@ -88,7 +88,7 @@ def denials(
     the statements for which there is no such role.
     """
     applied, left_out = set(), set()
-    for catalog in (present, saved):
+    for catalog in (present, *saved):
         denied = [
             one | {"graph": copy}
             for one in catalog.privileges
@@ -98,7 +98,7 @@ def denials(
             names = [
                 name
                 for name, former in present.roles.items()
-                if name == role or (catalog is saved and role in former)
+                if name == role or (catalog is not present and role in former)
             ]
             applied |= {(command, name) for name in names}
             if not names:

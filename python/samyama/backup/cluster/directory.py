@@ -140,6 +140,8 @@ class BackupDirectory:
         self.path, self.began = path, manifest.began
         #: Where it comes from, for messages.
         self.location = str(path)
+        #: For one database of an archive: ``system`` at other times. A restore also copies their DENYs.
+        self.other_catalogs: list[Catalog] = []
         #: By the names of their databases. ``system`` is among them.
         self.graphs = {graph.database: graph for graph in manifest.graphs}
         if SYSTEM_DATABASE not in self.graphs:

@@ -35,6 +35,9 @@ class Download:
     path: Path
     timeout_s: float
     progress: Callable[[str], None]
+    #: A transaction, and afterwards the fingerprint after it, if the copy of a stopped database has that.
+    earlier: int | None = None
+    earlier_fingerprint: int | None = None
     #: Afterwards: when its last transaction was committed, in microseconds. None if the database is stopped.
     commit_us: int | None = None
 
@@ -95,7 +98,7 @@ class Download:
                 check_checksums(self.path)
             else:
                 self.progress(f"{self.database}: replaying its log")
-                replay_in_place(self.path)
+                self.earlier_fingerprint = replay_in_place(self.path, self.earlier)
         except OSError as error:
             raise NotNow(f"{member.http}: its copy cannot be used: {error}") from None
 

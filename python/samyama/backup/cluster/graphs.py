@@ -26,6 +26,11 @@ def load_graph(path: Path) -> LoadedGraph:
     return _core.LoadedGraph.read(path)
 
 
-def replay_in_place(path: Path) -> None:
-    """Replace the snapshot and the log of a stopped database by the graph that they amount to."""
-    _core.LoadedGraph.replay(path).write(path)
+def replay_in_place(path: Path, earlier: int | None) -> int | None:
+    """Replace the snapshot and the log of a stopped database by the graph that they amount to.
+
+    Returns the fingerprint after the transaction ``earlier``, if they have it.
+    """
+    graph, fingerprint = _core.LoadedGraph.replay(path, earlier)
+    graph.write(path)
+    return fingerprint

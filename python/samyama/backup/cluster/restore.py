@@ -96,7 +96,9 @@ class Restore:
         if name in present.databases and not self._is_unfinished(present.databases[name], seed):
             raise Refused(_exists(present.databases[name]))
         # A GRANT on all databases applies to the copy, so it must have the DENYs of its source.
-        denied, left_out = denials(self._saved, present, source, name)
+        denied, left_out = denials(
+            [self._saved, *self._backup.other_catalogs], present, source, name
+        )
         with self._changing():
             if name not in present.databases:
                 is_free = all(one.uuid != saved.uuid for one in present.databases.values())
