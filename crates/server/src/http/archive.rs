@@ -29,9 +29,12 @@ const RUN_BYTES_TARGET: usize = 8 << 20;
 const AUDIT_INTERVAL: Duration = Duration::from_secs(600);
 const AUDITED_MAX: usize = 4_096;
 
-/// When the audit log last got a request, by its user, address and database.
+/// The user, the address, and the route with its database.
+type RequestKey = (String, Option<IpAddr>, String);
+
+/// When the audit log last got each request.
 #[derive(Default)]
-pub struct RepeatedRequests(Mutex<HashMap<(String, Option<IpAddr>, String), Instant>>);
+pub struct RepeatedRequests(Mutex<HashMap<RequestKey, Instant>>);
 
 impl RepeatedRequests {
     /// If this returns false, the caller has to audit the request.
@@ -102,6 +105,7 @@ pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incomin
 }
 
 /// Sends the transactions after a number.
+#[expect(clippy::result_large_err, reason = "a refusal is no larger than the response that it replaces")]
 pub fn history(
     handlers: &Handlers,
     permission: Permission,

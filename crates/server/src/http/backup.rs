@@ -69,6 +69,7 @@ pub async fn answer(
     Ok(response)
 }
 
+#[expect(clippy::result_large_err, reason = "a refusal is no larger than the response that it replaces")]
 pub(super) fn slot(handlers: &Handlers) -> Result<OwnedSemaphorePermit, Refusal> {
     Arc::clone(&handlers.downloads)
         .try_acquire_owned()
