@@ -274,14 +274,17 @@ def test_rows_are_charged_while_they_are_collected(node: Node, database: str, qu
     assert memory_bytes(node.pid, "VmHWM") - before < LIMIT_BYTES / 4
 
 
-def test_a_shared_value_counts_each_time_that_it_is_written_to_the_log(node: Node) -> None:
+def test_a_shared_value_counts_each_time_that_it_is_written_to_the_log() -> None:
     query = "FOREACH (i IN range(1, $count) | CREATE (n {t: $text}) DELETE n) CREATE (:Logged)"
-    with connect(node) as connection:
-        # The rest of the graph decides whether the limit on growth or that of all statements is reached first.
+    # 320 MB must fit once and not twice. So the node is new: after other tests, it uses up to 170 MB more.
+    with (
+        secured(1, None, limits={"memory_bytes_max": 600 << 20}) as cluster,
+        connect(cluster.nodes[0]) as connection,
+    ):
         with pytest.raises(BoltFailure, match="OutOfMemoryError"):
-            connection.run(query, LARGE | {"count": 400})
+            connection.run(query, LARGE | {"count": 640})
         connection.begin()
-        for _ in range(10):
+        for _ in range(16):
             connection.run(query, LARGE | {"count": 40})
         with pytest.raises(BoltFailure, match="MemoryPoolOutOfMemoryError"):
             connection.commit()
