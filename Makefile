@@ -159,8 +159,8 @@ unseen: build ## long: random reads of open transactions against random writes o
 	@$(BIN)/python -m tests.cluster.transactions.unseen --checks $(CHECKS) --seed $(SEED)
 
 campaign: MINUTES = 10
-campaign: build ## long: the whole product against a small model, with real processes and drawn settings, operations and faults; MINUTES, SEED, JOBS
-	@$(BIN)/python -m tests.campaign --minutes $(MINUTES) --seed $(SEED) --jobs $(JOBS)
+campaign: build ## long: the whole product against a small model, with real processes and drawn settings, operations and faults; MINUTES, SEED, JOBS, ALWAYS
+	@$(BIN)/python -m tests.campaign --minutes $(MINUTES) --seed $(SEED) --jobs $(JOBS) --always $(ALWAYS)
 
 HISTORIES ?= 100
 CHAOS     := target/chaos

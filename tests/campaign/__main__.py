@@ -13,6 +13,7 @@ from pathlib import Path
 
 from tests.campaign.plan import STEPS, Plan, draw_plan
 from tests.campaign.play import TIMEOUT_S, Result, play, shrink
+from tests.campaign.registry import operations
 from tests.campaign.report import count_pairs, render_pairs
 from tests.paths import ROOT
 from tests.reports import write_report
@@ -25,6 +26,8 @@ def _parse() -> argparse.Namespace:
     add("--minutes", type=float, default=10, help="no run begins after this time")
     add("--jobs", type=int, default=1, help="clusters at the same time")
     add("--steps", type=int, default=STEPS, help="steps of each run")
+    kinds = sorted({one.kind for one in operations().values()})
+    add("--always", nargs="*", default=[], choices=kinds, help="kinds that every run has")
     add("--replay", metavar="SEED|FILE", help="one seed or saved plan, with every statement shown")
     add("--shrink-minutes", type=float, default=10, help="for the first finding of each kind")
     add("--timeout-s", type=float, default=TIMEOUT_S, help="how long anything may take")
@@ -40,7 +43,7 @@ def _results(options: argparse.Namespace) -> Iterator[Result]:
     with ProcessPoolExecutor(options.jobs) as pool:
         while True:
             while len(running) < options.jobs and time.monotonic() < deadline:
-                plan = draw_plan(next(seeds), options.steps)
+                plan = draw_plan(next(seeds), options.steps, options.always)
                 place = options.directory / f"seed-{plan.seed}"
                 running.add(pool.submit(play, plan, place, options.timeout_s))
             if not running:
@@ -51,7 +54,7 @@ def _results(options: argparse.Namespace) -> Iterator[Result]:
 
 def _replay(options: argparse.Namespace) -> Result:
     if options.replay.isdecimal():
-        plan = draw_plan(int(options.replay), options.steps)
+        plan = draw_plan(int(options.replay), options.steps, options.always)
     else:
         plan = Plan(**json.loads(Path(options.replay).read_text("utf-8")))
     print(f"{plan.nodes} nodes, {plan.settings}")

@@ -7,6 +7,7 @@ often, which finds more than drawing from all of them (Groce and others, "Swarm 
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Collection
 from dataclasses import dataclass
 from random import Random
 from typing import Any
@@ -35,14 +36,19 @@ class Plan:
     steps: list[tuple[str, int]]
 
 
-def draw_plan(seed: int, steps: int = STEPS) -> Plan:
-    """Return the plan of a seed. It stays the same as long as the operations and the drawn settings do."""
+def draw_plan(seed: int, steps: int = STEPS, always: Collection[str] = ()) -> Plan:
+    """Return the plan of a seed. It stays the same as long as the operations and the drawn settings do.
+
+    ``always`` names kinds of operations that the plan has in any case.
+    """
     random = Random(seed)
     nodes, settings = random.choice(SIZES), draw_settings(random)
     kinds: dict[str, list[Operation]] = defaultdict(list)
     for one in operations().values():
         kinds[one.kind].append(one)
-    drawn = [kind for kind in kinds if random.random() < CHANCES.get(kind, CHANCE)]
+    drawn = [
+        kind for kind in kinds if random.random() < CHANCES.get(kind, CHANCE) or kind in always
+    ]
     used = [
         [one for one in kinds[kind] if random.random() < SHARE] or kinds[kind] for kind in drawn
     ]

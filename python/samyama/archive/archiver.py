@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from samyama.archive import layout
-from samyama.archive.follower import Follower, Policy
+from samyama.archive.follower import Diverged, Follower, Policy, check_snapshot
 from samyama.archive.layout import SYSTEM, Database, Progress, SnapshotFile, Timeline
 from samyama.archive.sources import Report, Source, ask
 from samyama.archive.store import Store
@@ -234,6 +234,8 @@ class Archiver:
         if self._snapshot is not None and self._snapshot[1].done():
             (database, future), self._snapshot = self._snapshot, None
             self._done_at[database] = time.monotonic()
+            if isinstance(future.exception(), Diverged):
+                self._follower(database).has_diverged = True
             if file := self._attempt(f"the snapshot of {database.name}", future.result):
                 bisect.insort(self._follower(database).timeline.snapshots, file)
                 log.info(
@@ -254,19 +256,33 @@ class Archiver:
                 wanted += [database] * follower.needs_snapshot(self._policy, now_us)
             elif known_us is not None and not follower.note_stopped(stopped_us, known_us):
                 wanted.append(database)
-        if self._snapshot is None and wanted:
-            # One database that fails, or always needs one, must not keep the others waiting.
-            database = min(wanted, key=lambda one: self._done_at.get(one, 0))
-            if self._is_due(database, SNAPSHOT_PAUSE_ROUNDS * self._policy.interval_s):
-                stopped_us = self._listed[database]
-                self._snapshot = (
-                    database,
-                    _in_background(lambda: self._take_snapshot(database, stopped_us)),
-                )
+        if self._snapshot is not None:
+            return
+        # One database that fails, or always needs one, must not keep the others waiting.
+        for database in sorted(wanted, key=lambda one: self._done_at.get(one, 0)):
+            pause_s = SNAPSHOT_PAUSE_ROUNDS * self._policy.interval_s
+            # Only an operator can help a database that was set back, and each try downloads all of it.
+            if self._is_due(
+                database, REPEAT_EVERY_S if self._follower(database).has_diverged else pause_s
+            ):
+                self._snapshot = (database, self._snapshot_in_background(database))
+                return
 
-    def _take_snapshot(self, database: Database, stopped_us: int | None) -> SnapshotFile:
-        follower = self._followers[database]
-        end = follower.committed_end()
+    def _snapshot_in_background(self, database: Database) -> Future[SnapshotFile]:
+        """The follower is read here, because the next round changes it."""
+        follower, stopped_us = self._followers[database], self._listed[database]
+        try:
+            end = follower.committed_end()
+        except OSError as error:
+            failed: Future[SnapshotFile] = Future()
+            failed.set_exception(error)
+            return failed
+        return _in_background(lambda: self._take_snapshot(database, stopped_us, end))
+
+    def _take_snapshot(
+        self, database: Database, stopped_us: int | None, end: tuple[int, int] | None
+    ) -> SnapshotFile:
+        """Store a snapshot that continues the archive. ``end`` is :meth:`Follower.committed_end`."""
         with tempfile.TemporaryDirectory(prefix="samyama-archive-") as directory:
             download = Download(
                 *database,
@@ -294,7 +310,7 @@ class Archiver:
                     fingerprint = (
                         graph.header.fingerprint if is_at_end else download.earlier_fingerprint
                     )
-                    follower.check_snapshot(end, file.number, fingerprint)
+                    check_snapshot(end, file.number, fingerprint)
             self._store.write(file.name(database), download.path)
         return file
 

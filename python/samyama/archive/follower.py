@@ -13,7 +13,7 @@ from samyama.archive.store import Store
 from samyama.backup.cluster.graphs import HistoryRun
 from samyama.cluster.client import Refused
 
-__all__ = ["Follower", "Policy"]
+__all__ = ["Diverged", "Follower", "Policy", "check_snapshot"]
 
 #: Small runs become one object when there are this many, or when they have this size together.
 MERGED_RUNS_MAX, MERGED_BYTES_MAX = 256, 4 << 20
@@ -33,6 +33,25 @@ class Policy:
     interval_s: float = 1.0
 
 
+class Diverged(Refused):
+    """The cluster has other transactions than the archive under the same numbers."""
+
+    def __init__(self, why: str) -> None:
+        super().__init__(
+            f"{why}. If the disks of the cluster were set back, it needs a new archive"
+        )
+
+
+def _other_transaction(number: int) -> Diverged:
+    return Diverged(f"transaction {number} is another one than in the archive")
+
+
+def check_snapshot(end: tuple[int, int], number: int, fingerprint: int | None) -> None:
+    """Raise Diverged unless a snapshot at ``number`` continues the archive. ``fingerprint`` is its own at ``end``."""
+    if number < end[0] or (fingerprint is not None and check_of(fingerprint) != end[1]):
+        raise _other_transaction(end[0])
+
+
 class Follower:
     """``progress`` is what the archive has said about the database before."""
 
@@ -47,7 +66,13 @@ class Follower:
 
     def step(self, sources: list[Source]) -> None:
         """Archive the transactions that these members have reported. Raises: OSError, NotNow, Refused."""
-        sources = sorted(sources, key=lambda source: -source.last)
+        try:
+            self._catch_up(sorted(sources, key=lambda source: -source.last))
+        except Diverged:
+            self.has_diverged = True
+            raise
+
+    def _catch_up(self, sources: list[Source]) -> None:
         self._end = self._end or self._stored_end() or self._resumption(sources[0])
         leader = max(sources, key=lambda source: source.complete_us or 0)
         if sources[0].last < self._end[0]:
@@ -59,7 +84,7 @@ class Follower:
             else:
                 self._skip_gap(sources[0])
         if end == sources[0].last and self._end[1] not in (None, sources[0].check):
-            raise self._diverged(f"transaction {end} is another one than in the archive")
+            raise _other_transaction(end)
         self.has_diverged = False
         self._note_complete(leader)
 
@@ -68,11 +93,6 @@ class Follower:
         if self._end is not None and self._end[1] is not None and self.timeline.newest_base():
             return self._end[0], self._end[1]
         return self._stored_end()
-
-    def check_snapshot(self, end: tuple[int, int], number: int, fingerprint: int | None) -> None:
-        """Refuse a snapshot at ``number`` that does not continue the archive. ``fingerprint`` is its own at ``end``."""
-        if number < end[0] or (fingerprint is not None and check_of(fingerprint) != end[1]):
-            raise self._diverged(f"transaction {end[0]} is another one than in the archive")
 
     def _stored_end(self) -> tuple[int, int] | None:
         run = max(self.timeline.runs, key=lambda run: run.last, default=None)
@@ -93,11 +113,7 @@ class Follower:
             self.progress is not None
             and (leader.complete_us or 0) > self.progress.complete_us + 10_000_000
         ):
-            raise self._diverged(f"its leader is at transaction {leader.last}, before the archive")
-
-    def _diverged(self, why: str) -> Refused:
-        self.has_diverged = True
-        return Refused(f"{why}. If the disks of the cluster were set back, it needs a new archive")
+            raise Diverged(f"its leader is at transaction {leader.last}, before the archive")
 
     def _resumption(self, newest: Source) -> tuple[int, int | None]:
         """Return where runs can begin: at the oldest snapshot that the history still reaches, or else at its end."""
@@ -119,7 +135,7 @@ class Follower:
         assert self._end is not None
         (base, _, before), (last, time_us, fingerprint) = run.base, run.last
         if self._end not in ((base, None), (base, check_of(before))):
-            raise self._diverged(f"transaction {base} is another one than in the archive")
+            raise _other_transaction(base)
         file = RunFile(base + 1, last, time_us, max(run.without_effects, default=0), len(content))
         self._add_run(file, content)
         self._end = (last, check_of(fingerprint))

@@ -34,6 +34,10 @@ class Verdict:
     problems: list[str] = field(default_factory=list)
 
 
+def _listed(catalog: Catalog) -> dict[str, Database]:
+    return {name: Database(name, one.group or 0) for name, one in catalog.standard.items()}
+
+
 class Archive:
     """An archive as it is when this is made. An archiver may go on writing to it.
 
@@ -110,22 +114,19 @@ class Archive:
         self.notes += [f"Not needed, and damaged: {one}" for one in replay.damaged.values()]
         create_private(path := graph_path(directory, database.name), may_exist=True).close()
         state.graph.write(path)
-        progress = self._status.get(database)
-        is_last = progress is not None and state.number >= progress.last
-        return until.time_us or max(
-            state.time_us, progress.complete_us if progress and is_last else 0
-        )
+        return until.time_us or replay.known_until_us(state)
 
-    def _catalog(self, until: Until, directory: Path) -> tuple[dict[str, Database], int]:
+    def _catalog(self, until: Until, directory: Path) -> tuple[Catalog, int]:
+        """Write ``system`` as :meth:`_write` does, and read it."""
         time_us = self._write(SYSTEM, until, directory)
-        standard = Catalog.read(graph_path(directory, SYSTEM.name)).standard
-        return {name: Database(name, one.group or 0) for name, one in standard.items()}, time_us
+        return Catalog.read(graph_path(directory, SYSTEM.name)), time_us
 
     def as_backup(self, directory: Path, until: Until, name: str | None) -> BackupDirectory:
         """Write the backup of a moment into an empty directory: of all databases, or of the one with this name."""
         if name is not None and until.time_us is None:
             return self._backup_of_one(directory, until, self._named(name))
-        listed, time_us = self._catalog(until, directory)
+        catalog, time_us = self._catalog(until, directory)
+        listed = _listed(catalog)
         if name is not None and name not in listed:
             raise Refused(
                 f"there was no database `{name}` at {until}; there were {', '.join(listed)}"
@@ -138,10 +139,9 @@ class Archive:
             wanted = [
                 one for one in wanted if one in self._status or self._replay(one).timeline.snapshots
             ]
-        records = Catalog.read(graph_path(directory, SYSTEM.name)).standard
         stopped_us = {
             name: one.changed_millis * 1_000
-            for name, one in records.items()
+            for name, one in catalog.standard.items()
             if one.stopped and until.time_us
         }
         times_us = [self._write(one, until, directory, stopped_us.get(one.name)) for one in wanted]
@@ -149,7 +149,8 @@ class Archive:
         if name is not None:
             try:
                 with tempfile.TemporaryDirectory() as scratch:
-                    backup.other_catalogs = self._last_listing(listed[name], Path(scratch))
+                    last = self._last_listing(listed[name], Path(scratch))
+                backup.other_catalogs = [last] if last else []
             except BackupDamaged as damage:
                 self.notes.append(f"Later DENYs on `{name}` are not known: {damage}")
         return backup
@@ -160,7 +161,7 @@ class Archive:
         time_us = self._write(database, until, directory)
         if until == Until() and self._listing(database, [until], directory):
             self.notes += filter(None, [self._shortfall(database)])
-        then = []
+        then = None
         # A gap in `system` at that time must not prevent the restore of another database.
         with suppress(BackupDamaged):
             then = self._listing(database, [Until(time_us=time_us + 1)], directory)
@@ -169,20 +170,21 @@ class Archive:
                 f"the archive has no moment at which `system` lists `{database.name}`: give --until a time"
             )
         backup = self._finish(directory, [database], time_us)
-        backup.other_catalogs = then
+        backup.other_catalogs = [then] if then else []
         return backup
 
     def _listing(
         self, database: Database, moments: Iterable[Until], directory: Path
-    ) -> list[Catalog]:
+    ) -> Catalog | None:
         """Write ``system`` at the first of these moments at which it lists a database. Returns that catalog, if any."""
         for moment in moments:
             with suppress(Refused):
-                if self._catalog(moment, directory)[0].get(database.name) == database:
-                    return [Catalog.read(graph_path(directory, SYSTEM.name))]
-        return []
+                catalog, _ = self._catalog(moment, directory)
+                if database in _listed(catalog).values():
+                    return catalog
+        return None
 
-    def _last_listing(self, database: Database, directory: Path) -> list[Catalog]:
+    def _last_listing(self, database: Database, directory: Path) -> Catalog | None:
         """The same for the newest such moment. It has the topology and the DENYs of a database that was dropped."""
         progress = self._status.get(database, Progress(0, 0))
         times_us = [one.time_us for one in self._replay(database).timeline.snapshots]
@@ -235,8 +237,8 @@ class Archive:
             self._verify_one(self._replay(database), verdict)
         # If `system` is damaged, that is among the problems already.
         with tempfile.TemporaryDirectory() as directory, suppress(BackupDamaged):
-            listed, _ = self._catalog(Until(), Path(directory))
-            verdict.problems += filter(None, map(self._shortfall, listed.values()))
+            catalog, _ = self._catalog(Until(), Path(directory))
+            verdict.problems += filter(None, map(self._shortfall, _listed(catalog).values()))
         return verdict
 
     def _verify_one(self, replay: Replay, verdict: Verdict) -> None:
@@ -249,7 +251,7 @@ class Archive:
             if state is not None and not replay.advance(state, Until(snapshot.number + 1)):
                 verdict.ranges.append(f"{database.folder}: from transaction {first} to {state}")
                 lacking = replay.what_lacks_after(state.number)
-                if snapshot.number > state.number + 1 or "too large" not in lacking:
+                if snapshot.number > state.number + 1 or not replay.is_next_too_large(state.number):
                     problems.append(
                         f"{lacking}. No moment after {state} and before transaction {snapshot.number} can be reached"
                     )

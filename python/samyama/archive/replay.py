@@ -143,9 +143,13 @@ class Replay:
         """``--until`` never takes a transaction of ``system``."""
         if self._database != SYSTEM:
             return str(state)
-        is_last = self._progress is not None and state.number >= self._progress.last
-        complete_us = self._progress.complete_us if self._progress and is_last else 0
-        return f"--until {time_text(max(state.time_us + 1, complete_us))}"
+        return f"--until {time_text(max(state.time_us + 1, self.known_until_us(state)))}"
+
+    def known_until_us(self, state: State) -> int:
+        """Return the time up to which the database is known to have had this state."""
+        if self._progress is None or state.number < self._progress.last:
+            return state.time_us
+        return max(state.time_us, self._progress.complete_us)
 
     def last(self) -> int:
         """Return the last transaction that the archive should have."""
@@ -166,9 +170,7 @@ class Replay:
             return self.what_lacks_after(state.number)
         if until.number is not None:
             return f"the archive ends with transaction {state.number}"
-        complete_us = max(
-            state.time_us, 0 if self._progress is None else self._progress.complete_us
-        )
+        complete_us = self.known_until_us(state)
         if until.time_us is not None and until.time_us > complete_us + 1:
             return f"the archive is only known to be complete until {time_text(complete_us)}"
         return None
@@ -182,11 +184,23 @@ class Replay:
         ]
         return any(one.time_us >= time_us for one in later)
 
+    def _runs_with(self, number: int) -> list[RunFile]:
+        return [run for run in self.timeline.runs if run.first <= number <= run.last]
+
+    def _undamaged_runs_with(self, number: int) -> list[RunFile]:
+        return [
+            run for run in self._runs_with(number) if run.name(self._database) not in self.damaged
+        ]
+
+    def is_next_too_large(self, number: int) -> bool:
+        """Return whether :meth:`advance` has stopped at ``number`` although a run has the next transaction."""
+        return bool(self._undamaged_runs_with(number + 1))
+
     def what_lacks_after(self, number: int) -> str:
-        covering = [run for run in self.timeline.runs if run.first <= number + 1 <= run.last]
-        if any(run.name(self._database) not in self.damaged for run in covering):
+        """Say why :meth:`advance` has stopped at ``number``."""
+        if self.is_next_too_large(number):
             return f"transaction {number + 1} was too large for the history, and is only in the next snapshot"
-        if covering:
+        if self._runs_with(number + 1):
             return f"the run with transaction {number + 1} cannot be used"
         last = min(
             (run.first - 1 for run in self.timeline.runs if run.first > number),
@@ -258,14 +272,11 @@ class Replay:
 
     def run_with(self, number: int) -> tuple[RunFile, HistoryRun] | None:
         """Return the run that has a transaction and reaches furthest, or None if none can be used."""
-        while True:
-            covering = [run for run in self.timeline.runs if run.first <= number <= run.last]
-            usable = [run for run in covering if run.name(self._database) not in self.damaged]
-            if not usable:
-                return None
+        while usable := self._undamaged_runs_with(number):
             file = max(usable, key=lambda run: run.last)
             if (run := self.read(file)) is not None:
                 return file, run
+        return None
 
     def read(self, file: RunFile) -> HistoryRun | None:
         """Return None if the run is damaged, or if an archiver has merged it into another one since the listing."""

@@ -18,8 +18,8 @@ from tests.python.history.archives import background
 
 from samyama import Change, ChangeFeed, Point, SamyamaError
 from samyama._remote import Remote
-from samyama.archive import Archive, Until, open_store
-from samyama.archive.layout import read_status
+from samyama.archive import Archive, Until, layout, open_store
+from samyama.archive.store import Store
 from samyama.backup import BackupDamaged
 from samyama.cluster.client import NodeUnreachable, Refused
 from samyama.testing.bolt import BoltConnection
@@ -37,8 +37,8 @@ class Moment:
     graph: Any
     #: As a member has reported it at that transaction, if one has.
     fingerprint: str | None
-    #: Whether the archive had begun for this database.
-    is_archived: bool
+    #: What the archive calls the database, if it had begun for it.
+    archived: layout.Database | None
 
 
 @dataclass
@@ -93,19 +93,41 @@ def _existing(run: Run) -> list[Moment]:
     return [one for one in _state(run).moments if one.database in run.model.databases.values()]
 
 
+def _store(run: Run) -> Store:
+    return open_store(str(run.directory / ARCHIVE))
+
+
+def _restorable(run: Run) -> list[Moment]:
+    """Return the moments that the archive must have, now that it is up to date.
+
+    The last writes of a dropped database can be lost with the archiver or a node, so it must have what ``STATUS`` says.
+    A transaction number means the newest database with a name.
+    """
+    status = layout.read_status(_store(run))
+    newest = {one.name: one for one in sorted({*status, *layout.list_timelines(_store(run))})}
+    promised = {one: done.last for one, done in status.items() if one in newest.values()}
+    return [
+        one
+        for one in _state(run).moments
+        if one.archived
+        and (
+            one.database in run.model.databases.values()
+            or one.number <= promised.get(one.archived, -1)
+        )
+    ]
+
+
 @operation(5)
 def note_a_moment(run: Run) -> None:
     state, database = _state(run), run.pick(run.model.started())
-    listed: dict[str, list[int]] = {}
+    progress: dict[layout.Database, layout.Progress] = {}
     with suppress(NodeUnreachable, OSError, BackupDamaged):
         groups = {
             one.name: one.group for one in run.pick(run.cluster).status(database="system").listed
         }
-        status = read_status(open_store(str(run.directory / ARCHIVE)))
-        listed = {
-            one.name: [done.last]
-            for one, done in status.items()
-            if groups.get(one.name) == one.group
+        own = (database.name, groups.get(database.name))
+        progress = {
+            one: done for one, done in layout.read_status(_store(run)).items() if one == own
         }
 
     def read(connection: BoltConnection) -> Any:
@@ -122,8 +144,8 @@ def note_a_moment(run: Run) -> None:
         fingerprint = (
             copy.fingerprint if copy.transaction_number == number and not run.has_fault else None
         )
-    is_archived = any(last <= number for last in listed.get(database.name, []))
-    state.moments.append(Moment(database, number, entities(rows), fingerprint, is_archived))
+    archived = next((one for one, done in progress.items() if done.last <= number), None)
+    state.moments.append(Moment(database, number, entities(rows), fingerprint, archived))
 
 
 def _graph_at(run: Run, name: str, number: int) -> Any:
@@ -214,11 +236,9 @@ def copy_a_moment(run: Run) -> None:
 
 @operation(2)
 def restore_a_moment(run: Run) -> None:
-    moment, name = (
-        run.pick(one for one in _existing(run) if one.is_archived),
-        f"past{run.model.number()}",
-    )
+    run.pick(one for one in _state(run).moments if one.archived)
     _archive_everything(run)
+    moment, name = run.pick(_restorable(run)), f"past{run.model.number()}"
     run.command("history", ARCHIVE, "--database", moment.database.name)
     arguments = (
         "--into",
@@ -356,8 +376,8 @@ def _check_everything(run: Run) -> None:
     run.last_checks = []
     _archive_everything(run)
     run.command("backup verify", ARCHIVE, may_refuse=_may_be_gone(run))
-    archive = Archive(open_store(str(run.directory / ARCHIVE)), lambda _: None)
-    for moment in (one for one in _existing(run) if one.is_archived and one.fingerprint):
+    archive = Archive(_store(run), lambda _: None)
+    for moment in (one for one in _restorable(run) if one.fingerprint):
         with tempfile.TemporaryDirectory() as directory:
             try:
                 saved = archive.as_backup(

@@ -304,6 +304,42 @@ def test_a_dropped_database_comes_back_with_its_earlier_and_later_denials(
     assert sorted(administer(source.node, denied).rows) == [["property(early)"], ["property(late)"]]
 
 
+def test_a_copy_of_a_home_database_gets_the_denials_on_home(source: Source) -> None:
+    def denied_on_copy() -> list[list[Any]]:
+        source.archive()
+        run(
+            "restore",
+            source.store,
+            "--into",
+            source.cluster.uri,
+            "--database",
+            "films",
+            "--as",
+            "copy",
+        )
+        rows = administer(
+            source.node, "SHOW PRIVILEGES YIELD graph, resource WHERE graph = 'copy'"
+        ).rows
+        administer(source.node, "DROP DATABASE copy WAIT")
+        return rows
+
+    administer(
+        source.node,
+        "CREATE ROLE homebound",
+        "DENY READ {secret} ON HOME GRAPH NODES * TO homebound",
+    )
+    assert denied_on_copy() == []
+    administer(
+        source.node,
+        "CREATE ALIAS movies FOR DATABASE films",
+        f"CREATE USER fan SET PASSWORD '{PASSWORD}' SET HOME DATABASE movies",
+    )
+    assert denied_on_copy() == [["copy", "property(secret)"]]
+    administer(
+        source.node, "DROP USER fan", "DROP ALIAS movies FOR DATABASE", "DROP ROLE homebound"
+    )
+
+
 def test_a_database_that_the_archive_lacks_is_named(source: Source) -> None:
     source.archive()
     status = read_status(source.store)
@@ -355,6 +391,9 @@ def test_a_cluster_that_was_set_back_does_not_go_on_with_its_archive(
         )
         assert "is another one than in the archive" in problem[0]
         assert not list(tmp_path.glob("archive/*/*.stopped"))
+        # A stopped database has no metrics, so `system` raises its alert.
+        name = "system" if stops else "neo4j"
+        wait_until("a lag", lambda: archive() and node.metrics(name)["samyama_archive_lag_ms"], 60)
 
 
 def test_an_archive_takes_no_other_place_and_no_other_cluster(source: Source) -> None:

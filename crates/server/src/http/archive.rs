@@ -14,11 +14,12 @@ use hyper::body::Incoming;
 use hyper::{Response, StatusCode};
 use parking_lot::Mutex;
 use samyama_base::clock::{microseconds, now_ns};
+use samyama_replica::history::run;
 use samyama_session::node::offers::Offer;
 use serde_json::json;
 
 use super::access::{Permission, RequestOrigin};
-use super::backup::{self, DatabaseCopy, Download};
+use super::backup::{self, Download};
 use super::routes::PostRoute;
 use super::{HEAD_TIMEOUT, Handlers, json, refused};
 
@@ -120,5 +121,5 @@ pub fn history(
     let segments = segments.ok_or_else(|| {
         refused(StatusCode::NOT_FOUND, "this node does not keep the next transaction", None)
     })?;
-    Ok(backup::send(DatabaseCopy::History(segments), backup::slot(handlers)?, permission, named))
+    Ok(backup::send(move |out| run::write(&segments, out), backup::slot(handlers)?, permission, named))
 }

@@ -19,8 +19,6 @@ use samyama_base::clock::{microseconds, now_ns};
 use samyama_base::panics;
 use samyama_graph::View;
 use samyama_raft::replicas::StoppedCopy;
-use samyama_replica::history::run;
-use samyama_replica::history::segment::HistorySegment;
 use samyama_session::database::{Database, bookmark_prefix};
 use samyama_session::node::NodeContext;
 use samyama_session::security::CATCH_UP_TIMEOUT;
@@ -41,11 +39,10 @@ const COMMIT_TIME: &str = "x-samyama-commit-time";
 
 type Refusal = Response<Full<Bytes>>;
 
-pub(super) enum DatabaseCopy {
+enum DatabaseCopy {
     /// With the commit time of its last transaction, in microseconds since 1970.
     Running(View, u64),
     Stopped(StoppedCopy),
-    History(Vec<HistorySegment>),
 }
 
 pub async fn answer(
@@ -60,11 +57,10 @@ pub async fn answer(
             (LAST_ENTRY, last.map(|id| format!("{}/{}/{}", id.leader.term, id.leader.node, id.index)))
         }
         DatabaseCopy::Running(_, commit_us) => (COMMIT_TIME, Some(commit_us.to_string())),
-        DatabaseCopy::History(_) => (COMMIT_TIME, None),
     };
     let value =
         HeaderValue::try_from(header.1.unwrap_or_default()).map_err(|error| not_now(&error.to_string()))?;
-    let mut response = send(copy, slot, permission, named);
+    let mut response = send(move |out| copy.write(out), slot, permission, named);
     response.headers_mut().insert(header.0, value);
     Ok(response)
 }
@@ -76,9 +72,9 @@ pub(super) fn slot(handlers: &Handlers) -> Result<OwnedSemaphorePermit, Refusal>
         .map_err(|_| not_now("this node sends too many backups already"))
 }
 
-/// Sends a copy in the background, as long as its user has the permission.
+/// Sends what `write` writes in the background, as long as its user has the permission.
 pub(super) fn send(
-    copy: DatabaseCopy,
+    write: impl FnOnce(&mut Output) -> io::Result<()> + Send + 'static,
     slot: OwnedSemaphorePermit,
     permission: Permission,
     named: &str,
@@ -87,7 +83,11 @@ pub(super) fn send(
     let named = named.to_owned();
     tokio::task::spawn_blocking(move || {
         // A panic can be contained here, because the copy is only read. The client finds the stream cut short.
-        let written = panics::contained(|| copy.write(PieceWriter(encoder)));
+        let written = panics::contained(|| {
+            let mut out = Output::with_capacity(PIECE_BYTES_MAX, PieceWriter(encoder));
+            write(&mut out)?;
+            out.flush()
+        });
         if let Ok(Err(error)) = written.as_ref().map(Result::as_ref)
             && error.kind() != io::ErrorKind::BrokenPipe
         {
@@ -147,19 +147,19 @@ fn not_now(why: &str) -> Refusal {
 }
 
 impl DatabaseCopy {
-    fn write(&self, out: PieceWriter) -> io::Result<()> {
-        let mut out = io::BufWriter::with_capacity(PIECE_BYTES_MAX, out);
+    fn write(&self, out: &mut Output) -> io::Result<()> {
         match self {
-            Self::Running(view, _) => samyama_graph::write_snapshot(view, &mut out)?,
-            Self::Stopped(copy) => copy.write(&mut out)?,
-            Self::History(segments) => run::write(segments, &mut out)?,
+            Self::Running(view, _) => samyama_graph::write_snapshot(view, out)?,
+            Self::Stopped(copy) => copy.write(out)?,
         }
-        out.flush()
+        Ok(())
     }
 }
 
+type Output = io::BufWriter<PieceWriter>;
+
 /// Passes bytes on from a thread that may block.
-struct PieceWriter(mpsc::Sender<Bytes>);
+pub(super) struct PieceWriter(mpsc::Sender<Bytes>);
 
 impl Write for PieceWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {

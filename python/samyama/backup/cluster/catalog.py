@@ -8,7 +8,7 @@ from typing import Any
 
 import msgspec
 
-from samyama.admin.cluster import DatabaseNode
+from samyama.admin.cluster import DEFAULT_DATABASE, DatabaseNode
 from samyama.backup.cluster.graphs import load_graph
 
 __all__ = ["Catalog"]
@@ -43,3 +43,10 @@ class Catalog:
     def standard(self) -> dict[str, DatabaseNode]:
         """The databases that have a graph, which composite ones do not."""
         return {name: one for name, one in self.databases.items() if one.group is not None}
+
+    @property
+    def homes(self) -> set[str]:
+        """The databases that ``HOME`` in a privilege stands for, for one user or another."""
+        targets = {alias["name"]: alias["database"] for alias in self.aliases}
+        names = {DEFAULT_DATABASE, *(user.get("home", "").lower() for user in self.users.values())}
+        return {targets.get(name, name) for name in names}

@@ -85,14 +85,16 @@ def denials(
     """Return the statements that deny on ``copy`` what is denied on ``source``, today or in the backup.
 
     A DENY of the backup goes to every role that has its name, or had it before a RENAME. The second list has
-    the statements for which there is no such role.
+    the statements for which there is no such role. If ``source`` is a home database, a copy with another name also
+    gets the DENYs on ``HOME``, as with the option ``copyOf``.
     """
     applied, left_out = set(), set()
     for catalog in (present, *saved):
+        graphs = {source, "HOME"} if source in catalog.homes and copy != source else {source}
         denied = [
             one | {"graph": copy}
             for one in catalog.privileges
-            if one["denied"] and one["graph"] == source
+            if one["denied"] and one["graph"] in graphs
         ]
         for command, role in _held(denied):
             names = [

@@ -109,9 +109,6 @@ class Restore:
             self._cluster.run(f"ALTER DATABASE $name SET ACCESS READ {access} WAIT", name=name)
         if denied:
             self.notes.append(f"`{name}` has the DENYs of `{source}`, and none of its GRANTs.")
-        denies_home = any(one["denied"] and one["graph"] == "HOME" for one in present.privileges)
-        if denies_home and name != source:
-            self.notes.append(f"The DENYs on the home database do not apply to `{name}`.")
         self.notes += [f"Left out, because there is no such role: {one}" for one in left_out]
 
     def _checked_seed(self, name: str) -> Seed:
