@@ -24,6 +24,8 @@ pub enum Cells<'a> {
     Lists {
         offsets: &'a [[u8; 4]],
         items: Box<Column<'a>>,
+        /// For a column of vectors, the number of items that each list must have.
+        dimensions: Option<usize>,
     },
 }
 
@@ -77,9 +79,15 @@ impl<'a> Column<'a> {
             Cells::Texts { offsets, bytes } => {
                 text::value(&bytes[range(offsets, row)], self.kind, self.default)
             }
-            Cells::Lists { offsets, items } => {
+            Cells::Lists { offsets, items, dimensions } => {
                 let values: Vec<_> =
                     range(offsets, row).map(|item| items.value(item)).collect::<Result<_, _>>()?;
+                if let Some(dimensions) = dimensions.filter(|dimensions| *dimensions != values.len()) {
+                    return Err(format!(
+                        "the vector has {} dimensions, and needs {dimensions}",
+                        values.len()
+                    ));
+                }
                 if values.iter().any(Value::is_null) {
                     return Err("a list in a property cannot contain null".into());
                 }

@@ -37,7 +37,22 @@ pub struct KeyColumn<'a> {
 }
 
 /// The positions of rejected rows, each with the reason.
-pub type Rejected = Vec<(usize, String)>;
+pub type Rejected = Vec<(usize, RejectReason)>;
+
+/// Why a row is not imported. Each variant holds the message. The first two can be skipped by an option.
+pub enum RejectReason {
+    /// An earlier node has the same id.
+    DuplicateNode(String),
+    /// The start or the end of a relationship is no node.
+    MissingNode(String),
+    Other(String),
+}
+
+impl<T: Into<String>> From<T> for RejectReason {
+    fn from(message: T) -> Self {
+        Self::Other(message.into())
+    }
+}
 
 /// Takes all nodes, and then all relationships.
 pub struct Encoder {
@@ -64,10 +79,11 @@ impl Encoder {
             for KeyColumn { space, is_id, column } in &rows.keys {
                 match column.key(row)? {
                     Some(key) if *is_id && self.spaces[*space].get(key) != keys::MISSING => {
-                        return Err(format!("{}: an earlier node has the id {key}", column.name));
+                        let message = format!("{}: an earlier node has the id {key}", column.name);
+                        return Err(RejectReason::DuplicateNode(message));
                     }
                     Some(key) => keys.push((*space, key)),
-                    None if *is_id => return Err(format!("{}: the id is missing", column.name)),
+                    None if *is_id => return Err(format!("{}: the id is missing", column.name).into()),
                     None => {}
                 }
             }
@@ -83,8 +99,10 @@ impl Encoder {
         rows.each(|row| {
             check_room(self.snapshot.counts().1)?;
             let node = |side: usize| match found[side][row] {
-                keys::MISSING => Err(not_found(&rows.keys[side].column, row, "no node has")),
-                keys::SEVERAL => Err(not_found(&rows.keys[side].column, row, "several nodes have")),
+                keys::MISSING => {
+                    Err(RejectReason::MissingNode(not_found(&rows.keys[side].column, row, "no node has")))
+                }
+                keys::SEVERAL => Err(not_found(&rows.keys[side].column, row, "several nodes have").into()),
                 id => Ok(NodeId(id.into())),
             };
             let (start, end) = (node(0)?, node(1)?);
@@ -127,7 +145,7 @@ fn not_found(column: &Column<'_>, row: usize, who_has: &str) -> String {
 }
 
 impl EncodedRows<'_> {
-    fn each(&self, mut add: impl FnMut(usize) -> Result<(), String>) -> Rejected {
+    fn each(&self, mut add: impl FnMut(usize) -> Result<(), RejectReason>) -> Rejected {
         (0..self.count).filter_map(|row| Some((row, add(row).err()?))).collect()
     }
 

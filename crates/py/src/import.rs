@@ -5,7 +5,7 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedBytes;
 use samyama_graph::{KeyId, SnapshotBuilder};
-use samyama_import::{Cells, Column, ColumnType, EncodedRows, Encoder, KeyColumn, Rejected};
+use samyama_import::{Cells, Column, ColumnType, EncodedRows, Encoder, KeyColumn, RejectReason};
 
 use crate::panics::detached;
 
@@ -19,6 +19,7 @@ struct Buffers {
     offsets: Option<PyBackedBytes>,
     data: PyBackedBytes,
     items: Vec<Buffers>,
+    dimensions: Option<usize>,
 }
 
 impl Buffers {
@@ -26,7 +27,9 @@ impl Buffers {
         let cells = match (self.offsets.as_ref().map(|offsets| offsets.as_chunks().0), self.items.first()) {
             (None, _) => Cells::Numbers(self.data.as_chunks().0),
             (Some(offsets), None) => Cells::Texts { offsets, bytes: &self.data },
-            (Some(offsets), Some(items)) => Cells::Lists { offsets, items: Box::new(items.column()?) },
+            (Some(offsets), Some(items)) => {
+                Cells::Lists { offsets, items: Box::new(items.column()?), dimensions: self.dimensions }
+            }
         };
         Ok(Column {
             name: &self.name,
@@ -50,6 +53,9 @@ struct ArrowBatch {
     properties: Vec<(u32, Buffers)>,
 }
 
+/// The position of a row in its batch, the kind of the reason, and the message.
+type RejectedRow = (usize, &'static str, String);
+
 /// Turns batches of rows into the content of a snapshot.
 #[pyclass(frozen, module = "samyama._core")]
 pub struct GraphEncoder(Mutex<Encoder>);
@@ -61,8 +67,8 @@ impl GraphEncoder {
         Self(Mutex::new(Encoder::new(spaces)))
     }
 
-    /// Returns the encoded rows, and the positions of the rejected ones with the reasons.
-    fn add(&self, py: Python<'_>, batch: ArrowBatch) -> PyResult<(Vec<u8>, Rejected)> {
+    /// Returns the encoded rows, and the rejected ones.
+    fn add(&self, py: Python<'_>, batch: ArrowBatch) -> PyResult<(Vec<u8>, Vec<RejectedRow>)> {
         let keys = batch.keys.iter().map(|(space, is_id, buffers)| {
             Ok(KeyColumn { space: *space, is_id: *is_id, column: buffers.column()? })
         });
@@ -78,7 +84,12 @@ impl GraphEncoder {
             let mut encoder = self.0.lock();
             let rejected =
                 if batch.of_nodes { encoder.add_nodes(&rows) } else { encoder.add_relationships(&rows) };
-            (encoder.snapshot.take_sections(), rejected)
+            let rejected = rejected.into_iter().map(|(row, reason)| match reason {
+                RejectReason::DuplicateNode(message) => (row, "duplicate node", message),
+                RejectReason::MissingNode(message) => (row, "missing node", message),
+                RejectReason::Other(message) => (row, "other", message),
+            });
+            (encoder.snapshot.take_sections(), rejected.collect())
         })
     }
 

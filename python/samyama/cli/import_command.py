@@ -7,7 +7,7 @@ import json
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any
@@ -37,6 +37,19 @@ def _character(_: click.Context, __: click.Parameter, text: str) -> str:
     return text
 
 
+def _switch(name: str, help: str) -> Callable[[Any], Any]:
+    """Return a flag that also takes ``=true`` and ``=false``, as those of neo4j-admin do."""
+    return click.option(
+        name,
+        type=bool,
+        is_flag=False,
+        flag_value=True,
+        default=False,
+        metavar="[true|false]",
+        help=help,
+    )
+
+
 @click.command("import", context_settings={"show_default": True})
 @click.option(
     "--nodes",
@@ -56,7 +69,11 @@ def _character(_: click.Context, __: click.Parameter, text: str) -> str:
 @click.option("--delimiter", default=",", callback=_character, help="Between the fields of CSV.")
 @click.option("--array-delimiter", default=";", callback=_character, help="Between list items.")
 @click.option("--quote", default='"', callback=_character, help="Around a field of CSV.")
-@click.option("--multiline-fields", is_flag=True, help="Quoted fields may have line breaks.")
+@_switch("--multiline-fields", "Quoted fields may have line breaks.")
+@_switch("--trim-strings", "Remove spaces and tabs around the fields and list items of CSV.")
+@_switch("--short-rows", "A row of CSV may end early. Its missing fields are empty.")
+@_switch("--skip-duplicate-nodes", "Leave out every node whose id an earlier node has.")
+@_switch("--skip-bad-relationships", "Leave out every relationship whose start or end is no node.")
 @click.option(
     "--id-type",
     type=click.Choice(["string", "integer"], case_sensitive=False),
@@ -87,6 +104,8 @@ def command(
     relationships: tuple[str, ...],
     to: str,
     database: str | None,
+    skip_duplicate_nodes: bool,
+    skip_bad_relationships: bool,
     bad_tolerance: int,
     rejects_file: Path,
     timeout_s: int,
@@ -106,7 +125,9 @@ def command(
     from samyama.importer.seed import build_seed
     from samyama.importer.sources import parse_source
 
-    dialect, rejects = Dialect(**csv), Rejects(rejects_file, bad_tolerance)
+    skips = {"duplicate node": skip_duplicate_nodes, "missing node": skip_bad_relationships}
+    rejects = Rejects(rejects_file, bad_tolerance, [kind for kind, is_on in skips.items() if is_on])
+    dialect = Dialect(**csv)
     with (
         _reporting_errors(),
         status_line("reading the headers") as progress,

@@ -10,7 +10,7 @@ import pyarrow.compute as pc
 
 from samyama.importer.header import BadInput, Field
 
-__all__ = ["Batch", "Buffers", "distinct_names", "to_buffers"]
+__all__ = ["Batch", "Buffers", "distinct_names", "key_buffers", "to_buffers", "trimmed"]
 
 _TICKS_PER_SECOND = {"s": 1, "ms": 10**3, "us": 10**6, "ns": 10**9}
 _STRINGS = (pa.string(), pa.large_string(), pa.string_view(), pa.null())
@@ -29,6 +29,7 @@ class Buffers:
     offsets: bytes | None = None
     #: For a list, the one column of its items.
     items: tuple[Buffers, ...] = ()
+    dimensions: int | None = None
     default: str | None = None
     ticks_per_second: int = 1
 
@@ -45,14 +46,21 @@ class Batch:
     properties: list[tuple[int, Buffers]]
 
 
-def to_buffers(array: Any, field: Field, array_delimiter: str) -> Buffers:
-    """Return a copy of the array. Raises: BadInput: a property cannot have its type."""
+def to_buffers(array: Any, field: Field, array_delimiter: str, *, trims: bool = False) -> Buffers:
+    """Return a copy of the array. With ``trims``, the items that a cell is split into lose their outer spaces.
+
+    Raises: BadInput: a property cannot have the array's type.
+    """
     array = _plain(array)
     if field.is_list and array.type in _STRINGS + _BINARIES:
         array = array.cast(pa.binary())
         is_filled = pc.binary_length(array).cast(pa.bool_())
         array = pc.if_else(is_filled, array, pa.nulls(len(array), pa.binary()))
         array = pc.split_pattern(array, array_delimiter)
+        if trims:
+            array = pa.ListArray.from_arrays(
+                array.offsets, _trim(array.values), mask=array.is_null()
+            )
     if not isinstance(array.type, _LISTS) or pa.types.is_map(array.type):
         if field.is_list:
             raise BadInput(f"`{field.text}`: the file has {array.type} there, which is no list")
@@ -60,21 +68,71 @@ def to_buffers(array: Any, field: Field, array_delimiter: str) -> Buffers:
     array = _plain(array.cast(pa.list_(array.type.value_type)))
     items = _simple(_plain(array.values), field)
     kind = "bytes" if field.is_bytes else items.kind
-    return Buffers(field.text, kind, _valid(array), offsets=_buffer(array, 1), items=(items,))
+    return Buffers(
+        field.text,
+        kind,
+        _valid(array),
+        offsets=_buffer(array, 1),
+        items=(items,),
+        dimensions=field.dimensions,
+    )
 
 
-def distinct_names(array: Any, field: Field, delimiter: str) -> tuple[list[list[str]], Buffers]:
-    """Return the distinct cells of a :LABEL or :TYPE column as lists of names, and which of them each row has."""
-    array = _plain(array)
-    if isinstance(array.type, _LISTS) and field.role == "label":
-        delimiter = "\0"
-        array = pc.binary_join(array.cast(pa.list_(pa.string())), delimiter)
-    encoded = array.cast(pa.string()).dictionary_encode("encode")
-    cells = [cell or "" for cell in encoded.dictionary.to_pylist()]
-    names = [cell.split(delimiter) if field.role == "label" else [cell] for cell in cells]
+def trimmed(array: Any, quote: str) -> Any:
+    """Return the cells of a CSV column without their outer spaces. A cell that has only spaces becomes null.
+
+    Raises: BadInput: a quote follows spaces, so that the reader did not take it for the start of a quoted field.
+    """
+    if pc.any(pc.match_substring_regex(array, rf"^[ \t]+\x{ord(quote):02x}")).as_py():
+        raise BadInput(
+            "a field has spaces before its quote; --trim-strings needs the quote right behind the delimiter"
+        )
+    short = _trim(array)
+    was_blank = pc.and_(pc.equal(short, b""), pc.not_equal(array, b""))
+    return pc.if_else(was_blank, pa.scalar(None, pa.binary()), short)
+
+
+def key_buffers(arrays: list[Any], fields: list[Field], separator: bytes) -> Buffers:
+    """Return the keys that several columns form together. A key is null if one of its parts is null or empty."""
+    parts = []
+    for array, field in zip(map(_plain, arrays), fields, strict=True):
+        if _kind(array.type) not in ("string", "bytes", "integer"):
+            raise BadInput(f"`{field.text}`: a key must be an integer or a text")
+        part = array if array.type in _BINARIES else array.cast(pa.string())
+        part = part.cast(pa.binary())
+        parts.append(pc.if_else(pc.equal(part, b""), pa.scalar(None, pa.binary()), part))
+    joined = pc.binary_join_element_wise(*parts, pa.scalar(separator, pa.binary()))
+    return _simple(joined, Field(",".join(field.text for field in fields), "", kind="string"))
+
+
+def distinct_names(
+    arrays: list[Any], field: Field, delimiter: str, *, trims: bool
+) -> tuple[list[list[str]], Buffers]:
+    """Return the distinct rows of the :LABEL or :TYPE columns as lists of names, and which each row has."""
+    cells = []
+    for array in map(_plain, arrays):
+        if field.role != "label":
+            cells.append(array.cast(pa.string()))
+        elif isinstance(array.type, _LISTS):
+            cells.append(pc.binary_join(array.cast(pa.list_(pa.string())), "\0"))
+        else:
+            cells.append(pc.replace_substring(array.cast(pa.string()), delimiter, "\0"))
+    filled = [column.fill_null("") for column in cells]
+    encoded = pc.binary_join_element_wise(*filled, "\0").dictionary_encode()
+    names = [
+        row.split("\0") if field.role == "label" else [row]
+        for row in encoded.dictionary.to_pylist()
+    ]
+    if trims:
+        names = [[name.strip(" \t") for name in some] for some in names]
     return [list(filter(None, some)) for some in names], _simple(
         encoded.indices, replace(field, kind=None)
     )
+
+
+def _trim(array: Any) -> Any:
+    """The cells are bytes that may not be UTF-8, which a view does not check."""
+    return pc.ascii_trim(array.view(pa.string()), " \t").view(pa.binary())
 
 
 def _plain(array: Any) -> Any:

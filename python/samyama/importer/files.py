@@ -4,9 +4,14 @@ from __future__ import annotations
 
 import codecs
 import csv
+import io
+import shutil
+import tempfile
+from collections import deque
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -33,6 +38,8 @@ BLOCK_BYTES = 4 << 20
 BATCH_ROWS = 1 << 16
 _PARQUET = (".parquet", ".pq")
 _ARROW = (".arrow", ".arrows", ".feather", ".ipc")
+#: A row with another number of fields: its number, and its text with the missing fields. None if it is rejected.
+_OddRow = tuple[int, str | None]
 
 
 @dataclass(frozen=True)
@@ -45,6 +52,9 @@ class Dialect:
     multiline_fields: bool = False
     #: ``string`` or ``integer``.
     id_type: str = "string"
+    trim_strings: bool = False
+    #: Whether a row may end early. Its missing fields are then empty.
+    short_rows: bool = False
 
 
 def is_csv(path: Path) -> bool:
@@ -126,6 +136,7 @@ def read_csv(
 
     All cells stay bytes, because pyarrow would refuse a whole file for one cell that it cannot convert. A row with
     another number of cells is left out: ``reject`` gets its number, the reason and its text, and says whether to go on.
+    If the dialect allows short rows, these are filled up with empty cells instead.
     """
     with pa.input_stream(path) as stream:
         start = stream.read(BLOCK_BYTES)
@@ -134,7 +145,7 @@ def read_csv(
     ):
         return  # pyarrow refuses a file without rows.
     with pa.input_stream(path) as stream:
-        check_quotes(
+        ending = check_quotes(
             stream,
             dialect.delimiter,
             dialect.quote,
@@ -142,9 +153,18 @@ def read_csv(
             block_bytes=BLOCK_BYTES,
         )
 
+    odd_rows: deque[_OddRow] = deque()
+
     def misshapen(row: Any) -> str:
+        missing = columns - row.actual_columns
+        is_filled = dialect.short_rows and missing > 0
+        if dialect.short_rows:
+            odd_rows.append(
+                (row.number, row.text + dialect.delimiter * missing if is_filled else None)
+            )
         why = f"it has {row.actual_columns} fields, and the header has {columns}"
-        return "skip" if reject(row.number, why, row.text) else "error"
+        why += "; --short-rows allows that" if missing > 0 else ""
+        return "skip" if is_filled or reject(row.number, why, row.text) else "error"
 
     names = [str(number) for number in range(columns)]
     # With threads of its own, pyarrow would not know the numbers of rows.
@@ -163,5 +183,59 @@ def read_csv(
         strings_can_be_null=True,
         quoted_strings_can_be_null=False,
     )
-    with pyarrow.csv.open_csv(path, reading, parsing, converting) as reader:
-        yield from reader
+
+    def parse(rows: list[str]) -> Any:
+        text = io.BytesIO("".join(f"{row}\n" for row in rows).encode())
+        again = pyarrow.csv.ReadOptions(
+            use_threads=False, block_size=2 * BLOCK_BYTES, column_names=names
+        )
+        return pyarrow.csv.read_csv(text, again, parsing, converting)
+
+    # pyarrow takes an empty field at the very end of a file for a quoted one, if the field before it is quoted.
+    needs_newline = ending == (dialect.quote + dialect.delimiter).encode()
+    with (
+        _copy_with_newline(path) if needs_newline else nullcontext(path) as readable,
+        pyarrow.csv.open_csv(readable, reading, parsing, converting) as reader,
+    ):
+        if not dialect.short_rows:
+            yield from reader
+            return
+        # The last rows of a file may come after its last batch.
+        batches = chain(reader, [pa.RecordBatch.from_pylist([], reader.schema)])
+        yield from _with_short_rows(batches, odd_rows, skipped, parse)
+
+
+@contextmanager
+def _copy_with_newline(path: Path) -> Iterator[Path]:
+    with tempfile.NamedTemporaryFile() as copy:
+        with pa.input_stream(path) as stream:
+            shutil.copyfileobj(stream, copy)
+        copy.write(b"\n")
+        copy.flush()
+        yield Path(copy.name)
+
+
+def _with_short_rows(
+    batches: Iterator[Any], odd_rows: deque[_OddRow], last: int, parse: Callable[[list[str]], Any]
+) -> Iterator[Any]:
+    """Put the filled rows back at their places. ``last`` is the number of the row before the first batch.
+
+    The order matters, because the first of two nodes with one id is kept, and because rejects are named by number.
+    """
+    for batch in batches:
+        order: list[int] = []
+        filled: list[str] = []
+        taken = 0
+        while odd_rows and (before := odd_rows[0][0] - last - 1) <= len(batch) - taken:
+            last, text = odd_rows.popleft()
+            order += range(taken, taken + before)
+            taken += before
+            if text is not None:
+                order.append(len(batch) + len(filled))
+                filled.append(text)
+        last += len(batch) - taken
+        if not filled:
+            yield batch
+            continue
+        table = pa.concat_tables([pa.Table.from_batches([batch]), parse(filled)])
+        yield from table.take([*order, *range(taken, len(batch))]).to_batches(BATCH_ROWS)

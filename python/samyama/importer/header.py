@@ -22,7 +22,9 @@ _OPTIONS = {
     "point": ("crs",),
     "time": ("timezone",),
     "datetime": ("timezone",),
+    "vector": ("coordinatetype", "dimensions"),
 }
+_COORDINATE_TYPES = ("byte", "short", "int", "long", "float", "double")
 _FIELD = re.compile(r"([^{]*):(\w+)(\[\])?(?:\(([^)]*)\))?\s*(?:\{(.*)\})?")
 
 
@@ -47,6 +49,8 @@ class Field:
     label: str | None = None
     #: The time zone or coordinate system of values that name none.
     default: str | None = None
+    #: For a vector, the number of its coordinates.
+    dimensions: int | None = None
 
 
 def parse_header(texts: list[str], *, of_nodes: bool) -> list[Field]:
@@ -58,11 +62,13 @@ def parse_header(texts: list[str], *, of_nodes: bool) -> list[Field]:
             raise BadInput(
                 f"a file of {'nodes' if of_nodes else 'relationships'} cannot have :{role.upper()}"
             )
-    if not of_nodes and (roles["start_id"], roles["end_id"]) != (1, 1):
+    if not of_nodes and not (roles["start_id"] and roles["end_id"]):
         raise BadInput(f"the header needs one :START_ID and one :END_ID, and has {texts}")
-    for role in ("id", "label", "type"):
-        if roles[role] > 1:
-            raise BadInput(f"the header may have only one :{role.upper()}")
+    if roles["type"] > 1:
+        raise BadInput("the header may have only one :TYPE")
+    for role in ("id", "start_id", "end_id"):
+        if len({field.space for field in fields if field.role == role}) > 1:
+            raise BadInput(f"the :{role.upper()} columns are one key, and must name one ID space")
     for name, count in Counter(field.name for field in fields).items():
         if name and count > 1:
             raise BadInput(f"the header names the property `{name}` more than once")
@@ -74,7 +80,10 @@ def _parse_field(text: str) -> Field:
         return Field(text, text, "property" if text else "ignore")
     found = _FIELD.fullmatch(text)
     if found is None:
-        raise BadInput(f"`{text}` is not of the form name:type; is --delimiter right?")
+        advice = (
+            "put a field with several options in quotes" if "{" in text else "is --delimiter right?"
+        )
+        raise BadInput(f"`{text}` is not of the form name:type; {advice}")
     name, word, brackets, space, listed = found.groups("")
     if re.search(r":.*[,;|\t]", name):
         raise BadInput(f"`{text}` looks like several fields; is --delimiter right?")
@@ -90,10 +99,30 @@ def _parse_field(text: str) -> Field:
         return Field(
             text, name if word == "id" else "", word, kind, space=space, label=options.get("label")
         )
-    if word not in _KINDS:
-        raise BadInput(f"`{text}`: there is no type `{word}`; there are {', '.join(_KINDS)}")
+    if word not in (*_KINDS, "vector"):
+        raise BadInput(
+            f"`{text}`: there is no type `{word}`; there are {', '.join(_KINDS)}, vector"
+        )
     if not name:
         raise BadInput(f"`{text}`: the property has no name")
+    if word == "vector":
+        return _vector_field(text, name, options, is_list=bool(brackets))
     default = options.get("crs") or options.get("timezone")
     is_bytes = word + brackets == "byte[]"
     return Field(text, name, "property", _KINDS[word], bool(brackets), is_bytes, default=default)
+
+
+def _vector_field(text: str, name: str, options: dict[str, str], *, is_list: bool) -> Field:
+    """A vector is stored as a list of numbers, which is what vector indexes and functions take."""
+    coordinate = options.get("coordinatetype", "").lower()
+    dimensions = options.get("dimensions", "")
+    if (
+        is_list
+        or coordinate not in _COORDINATE_TYPES
+        or not re.fullmatch("[1-9][0-9]{0,5}", dimensions)
+    ):
+        raise BadInput(
+            f'`{text}`: write "{name}:vector{{coordinateType:float,dimensions:3}}", with the quotes;'
+            f" the types of coordinates are {', '.join(_COORDINATE_TYPES)}"
+        )
+    return Field(text, name, "property", _KINDS[coordinate], True, dimensions=int(dimensions))

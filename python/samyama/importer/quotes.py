@@ -16,8 +16,8 @@ __all__ = ["check_quotes"]
 
 def check_quotes(
     stream: IO[bytes], delimiter: str, quote: str, *, multiline: bool, block_bytes: int
-) -> None:
-    """Read the whole stream. A quoted field may be ``block_bytes`` long.
+) -> bytes:
+    """Read the whole stream, and return its last two bytes. A quoted field may be ``block_bytes`` long.
 
     Raises: BadInput: a quoted field is not closed, goes on after its closing quote, or has a line break although
         ``multiline`` is false. The message names the line on which it begins.
@@ -30,7 +30,9 @@ def check_quotes(
     beginning = re.compile(opened.encode())
     # The first byte of `text` has been checked already. It says whether a field begins behind it.
     text, line, block = b"\n", 1, stream.read(block_bytes).removeprefix(codecs.BOM_UTF8)
+    ending = b""
     while True:
+        ending = (ending + block[-2:])[-2:]
         text += block or b"\n"
         at = _end(right, text, 1) if quote.encode() in text else len(text)
         line += _line_breaks(text[:at]) - _line_breaks(text[:1])
@@ -46,7 +48,7 @@ def check_quotes(
             if not block or len(text) > block_bytes:
                 raise BadInput(f"line {line}: a quote is opened and not closed")
         if not block:
-            return
+            return ending
         block = stream.read(block_bytes)
 
 

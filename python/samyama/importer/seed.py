@@ -13,11 +13,18 @@ from pathlib import Path
 from typing import IO, Any
 
 from samyama import _core
-from samyama.importer.columns import Batch, distinct_names, to_buffers
+from samyama.importer.columns import (
+    Batch,
+    Buffers,
+    distinct_names,
+    key_buffers,
+    to_buffers,
+    trimmed,
+)
 from samyama.importer.files import Dialect, about, is_csv, read_batches, read_csv
 from samyama.importer.header import BadInput
 from samyama.importer.rejects import Rejects
-from samyama.importer.sources import Source, connect
+from samyama.importer.sources import Key, Source, connect
 
 __all__ = ["Seed", "build_seed"]
 
@@ -70,10 +77,10 @@ def build_seed(
         while (part := reading.result()) is not None:
             reading = thread.submit(write_and_read, sections)
             sections, rejected = encoder.add(part.batch)
-            for row, reason in rejected:
+            for row, kind, reason in rejected:
                 cells = [_cell(column[row]) for column in part.columns]
                 if not rejects.add(
-                    part.file.path, part.file.row_number(part.first + row), reason, cells
+                    part.file.path, part.file.row_number(part.first + row), reason, cells, kind
                 ):
                     rejects.check()
             if part.batch.of_nodes:
@@ -155,22 +162,37 @@ class _Reader:
             )
         else:
             batches = read_batches(file.path, columns, source.columns)
+        trims = self._dialect.trim_strings and is_csv(file.path)
         for rows in batches:
-            yield _Part(self._batch(source, rows), file, first, rows.columns)
+            yield _Part(self._batch(source, rows, trims), file, first, rows.columns)
             first += len(rows)
 
-    def _batch(self, source: Source, rows: Any) -> Batch:
+    def _batch(self, source: Source, rows: Any, trims: bool) -> Batch:
         fields, delimiter = source.fields, self._dialect.array_delimiter
+        columns = rows.columns
+        if trims:
+            columns = [trimmed(column, self._dialect.quote) for column in columns]
         stored = sorted(
             (self._token("property keys", one.name), at)
             for at, one in enumerate(fields)
             if one.name
         )
-        used = {at for _, at in stored} | {at for at, _ in source.keys}
-        buffers = {at: to_buffers(rows[at], fields[at], delimiter) for at in used}
+        used = {at for _, at in stored} | {
+            key.columns[0] for key in source.keys if len(key.columns) == 1
+        }
+        buffers = {at: to_buffers(columns[at], fields[at], delimiter, trims=trims) for at in used}
+
+        def of_key(key: Key) -> Buffers:
+            if len(key.columns) == 1:
+                return buffers[key.columns[0]]
+            parts = [columns[at] for at in key.columns]
+            return key_buffers(parts, [fields[at] for at in key.columns], key.separator)
+
         names, positions = [source.names], None
-        if (named := source.position("label", "type")) is not None:
-            cells, positions = distinct_names(rows[named], fields[named], delimiter)
+        if named := source.positions("label", "type"):
+            cells, positions = distinct_names(
+                [columns[at] for at in named], fields[named[0]], delimiter, trims=trims
+            )
             names = [
                 source.names + own if source.of_nodes else own or source.names for own in cells
             ]
@@ -180,7 +202,7 @@ class _Reader:
             len(rows),
             [sorted({self._token(kind, name) for name in some}) for some in names],
             positions,
-            [(space, fields[at].role == "id", buffers[at]) for at, space in source.keys],
+            [(key.index, key.is_id, of_key(key)) for key in source.keys],
             [(key, buffers[at]) for key, at in stored],
         )
 

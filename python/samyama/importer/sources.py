@@ -9,7 +9,22 @@ from pathlib import Path
 from samyama.importer.files import Dialect, about, first_lines, is_csv, read_header, split_line
 from samyama.importer.header import BadInput, Field, parse_header
 
-__all__ = ["Source", "connect", "parse_source"]
+__all__ = ["Key", "Source", "connect", "parse_source"]
+
+#: Between the parts of a composite id, so that (a, bc) and (ab, c) are different ids.
+_UNIT_SEPARATOR = b"\x1f"
+
+
+@dataclass(frozen=True)
+class Key:
+    """Columns whose values, joined by ``separator``, stand for a node."""
+
+    columns: tuple[int, ...]
+    #: The number of the engine's index in which the value is entered or looked up.
+    index: int
+    #: Whether each node must have a value of its own.
+    is_id: bool = False
+    separator: bytes = _UNIT_SEPARATOR
 
 
 @dataclass
@@ -23,11 +38,11 @@ class Source:
     fields: list[Field]
     #: The name of the column of each field, in files that are not CSV. None: they are matched by position.
     columns: list[str] | None = None
-    #: The columns with keys, each as its position and the number of its ID space. :func:`connect` finds them.
-    keys: list[tuple[int, int]] = field(default_factory=list)
+    #: :func:`connect` finds them. For relationships, the key of the start and that of the end.
+    keys: list[Key] = field(default_factory=list)
 
-    def position(self, *roles: str) -> int | None:
-        return next((at for at, one in enumerate(self.fields) if one.role in roles), None)
+    def positions(self, *roles: str) -> tuple[int, ...]:
+        return tuple(at for at, one in enumerate(self.fields) if one.role in roles)
 
 
 def parse_source(argument: str, dialect: Dialect, *, of_nodes: bool) -> Source:
@@ -46,13 +61,13 @@ def parse_source(argument: str, dialect: Dialect, *, of_nodes: bool) -> Source:
         fields = parse_header(header, of_nodes=of_nodes)
         names = [*(prefix.split(":") if of_nodes else [prefix]), *(one.label for one in fields)]
         source = Source(of_nodes, [name for name in names if name], paths, fields)
-        if not of_nodes and not prefix and source.position("type") is None:
+        if not of_nodes and not prefix and not source.positions("type"):
             raise BadInput("the relationships have no type: add a :TYPE column, or write TYPE=file")
     _check_no_second_header(paths[1:], header, dialect)
     _match_columns(source, dialect)
-    at = source.position("id")
-    if at is not None and fields[at].kind is None and dialect.id_type == "integer":
-        fields[at] = replace(fields[at], kind="integer")
+    for at in source.positions("id"):
+        if fields[at].kind is None and dialect.id_type == "integer":
+            fields[at] = replace(fields[at], kind="integer")
     return source
 
 
@@ -119,36 +134,57 @@ def _check_positions(source: Source, names: list[str], first: tuple[Path, list[s
 
 
 def connect(nodes: list[Source], relationships: list[Source]) -> int:
-    """Fill in the keys of all sources, and return the number of ID spaces. Raises: BadInput."""
-    spaces: dict[str, list[tuple[Source, int]]] = {}
+    """Fill in the keys of all sources, and return the number of indexes that they need. Raises: BadInput.
+
+    An ID space has one index. A space with composite ids gets a second one if relationships name its nodes by one
+    column, which then holds the parts of an id without a separator, as for neo4j-admin 5.
+    """
+    spaces: dict[str, list[tuple[Source, tuple[int, ...]]]] = {}
     for source in nodes:
-        if (at := source.position("id")) is not None:
-            spaces.setdefault(source.fields[at].space, []).append((source, at))
+        if columns := source.positions("id"):
+            spaces.setdefault(source.fields[columns[0]].space, []).append((source, columns))
+    indexes: dict[tuple[str, bytes], int] = {}
+
+    def index_of(space: str, separator: bytes, *, is_id: bool = False) -> int:
+        if (space, separator) not in indexes:
+            index = indexes[space, separator] = len(indexes)
+            for owner, columns in spaces[space]:
+                owner.keys.append(Key(columns, index, is_id, separator))
+        return indexes[space, separator]
+
+    for space in spaces:
+        index_of(space, _UNIT_SEPARATOR, is_id=True)
     for source in relationships:
-        for role in ("start_id", "end_id"):
-            at = [one.role for one in source.fields].index(role)
-            end = source.fields[at]
+        for columns in (source.positions("start_id"), source.positions("end_id")):
+            end = source.fields[columns[0]]
             if end.space not in spaces:
                 spaces[end.space] = _property_columns(nodes, end.space)
-            if not spaces[end.space]:
+            widths = {len(own) for _, own in spaces[end.space]}
+            if not widths:
                 raise BadInput(
                     f"{source.paths[0]}: `{end.text}` names neither the ID space of a file of nodes,"
                     " nor a property in the form Label.property"
                 )
-            if all(owner.fields[column].kind == "integer" for owner, column in spaces[end.space]):
-                source.fields[at] = replace(end, kind="integer")
-            source.keys.append((at, list(spaces).index(end.space)))
-    for number, columns in enumerate(spaces.values()):
-        for source, at in columns:
-            source.keys.append((at, number))
-    return len(spaces)
+            if len(columns) not in (1, *widths):
+                raise BadInput(
+                    f"{source.paths[0]}: `{end.text}` has {len(columns)} columns,"
+                    f" and the ids of the nodes have {max(widths)}"
+                )
+            kinds = {owner.fields[own[0]].kind for owner, own in spaces[end.space]}
+            if widths == {1} and kinds == {"integer"}:
+                source.fields[columns[0]] = replace(end, kind="integer")
+            is_concatenated = len(columns) == 1 and widths != {1}
+            source.keys.append(
+                Key(columns, index_of(end.space, b"" if is_concatenated else _UNIT_SEPARATOR))
+            )
+    return len(indexes)
 
 
-def _property_columns(nodes: list[Source], space: str) -> list[tuple[Source, int]]:
+def _property_columns(nodes: list[Source], space: str) -> list[tuple[Source, tuple[int, ...]]]:
     """Return the columns that ``Person.email`` means. ``Person`` is the label or the ID space of whole files."""
     owner, _, name = space.partition(".")
     return [
-        (source, at)
+        (source, (at,))
         for source in nodes
         if owner in (*source.names, *(one.space for one in source.fields if one.role == "id"))
         for at, one in enumerate(source.fields)

@@ -189,7 +189,7 @@ def test_bad_rows_are_listed_and_only_left_out_if_that_is_allowed(
     assert "Rejected rows: 8" in run(f"{arguments} 7", 1, n=nodes, r=links)
     run(f"{arguments} 8")
     assert rejects() == [
-        ("n.csv", 3, "it has 1 fields, and the header has 3"),
+        ("n.csv", 3, "it has 1 fields, and the header has 3; --short-rows allows that"),
         ("n.csv", 4, "id:ID: an earlier node has the id 'a'"),
         ("n.csv", 5, "age:int: 'old' is not an integer of 64 bits"),
         ("n.csv", 6, "id:ID: the id is missing"),
@@ -203,6 +203,79 @@ def test_bad_rows_are_listed_and_only_left_out_if_that_is_allowed(
         [5, []],
         [6, []],
     ]
+
+
+def test_duplicate_nodes_and_bad_relationships_are_skipped_each_by_its_own_option() -> None:
+    arguments = "--nodes n.csv --relationships R=r.csv"
+    contents = {"n": "id:ID,n:int\na,1\na,2\nb,3\n", "r": ":START_ID,:END_ID\na,c\na,b\n"}
+    assert "no node has the key 'c'" in run(f"--skip-duplicate-nodes {arguments}", 1, **contents)
+    only_relationships = "--skip-duplicate-nodes=false --skip-bad-relationships=true"
+    assert "has the id 'a'" in run(f"{arguments} {only_relationships}", 1)
+    both = f"{arguments} --skip-duplicate-nodes --skip-bad-relationships"
+    assert "'x' is not an integer" in run(f"{both} --nodes m.csv", 1, m="n:int\nx\n")
+    assert "Rejected rows: 2" in run(both)
+    assert ask("MATCH (a)-->(b) RETURN a.n, b.n, COUNT { () }") == [[1, 3, 2]]
+
+
+def test_spaces_are_trimmed_from_fields_keys_labels_and_items() -> None:
+    nodes = 'id:ID,s,l:string[],:LABEL\n a ,"\tx y ", p ; q, A ; B\nb,  ,,\nc,"",,\n'
+    links = ":START_ID,:END_ID,:TYPE\na, b , R\n"
+    run("--nodes n.csv --relationships r.csv --trim-strings", n=nodes, r=links)
+    assert ask(
+        "MATCH (n) RETURN n.id, n.s, n.l, labels(n), [(n)-[:R]->(m) | m.id] ORDER BY n.id"
+    ) == [
+        ["a", "x y", ["p", "q"], ["A", "B"], ["b"]],
+        ["b", None, None, [], []],
+        ["c", "", None, [], []],
+    ]
+
+
+@pytest.mark.parametrize(
+    "shapes", ["sss", "fsfsl", "slssfffffflfsfsdffffssssssssssssssssssssffd", "fffffffffffffs"]
+)
+def test_short_rows_keep_their_place(shapes: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Each letter is a row: full, short, long, or short with the id of the first row."""
+    monkeypatch.setattr(files, "BLOCK_BYTES", 48)
+    forms = {"f": "{0},x,y", "s": '{0},"a,b"', "l": "{0},x,y,z", "d": "0"}
+    text = "".join(forms[shape].format(at) + "\n" for at, shape in enumerate(shapes))
+    run("--nodes n.csv --short-rows --bad-tolerance 9", n="id:ID,a,b\n" + text)
+    stored = {"f": ["x", "y"], "s": ["a,b", None]}
+    assert ask("MATCH (n) RETURN n.id, n.a, n.b ORDER BY id(n)") == [
+        [str(at), *stored[shape]] for at, shape in enumerate(shapes) if shape in stored
+    ]
+    bad = [at + 2 for at, shape in enumerate(shapes) if shape not in stored]
+    assert not bad or [row for _, row, _ in rejects()] == bad
+
+
+def test_an_empty_field_at_the_end_of_a_file_without_a_line_break_sets_no_property() -> None:
+    run("--nodes n.csv", n='a,b\n"x",')
+    assert ask("MATCH (n) RETURN properties(n)") == [[{"a": "x"}]]
+
+
+def test_several_columns_form_one_id_and_give_labels() -> None:
+    nodes = "a:ID,b:ID{id-type:int},:LABEL,:LABEL\nx,11,A;B,C\nx1,1,,A\ny,2,,\ny,2,,\ny,,,\n"
+    by_parts = ":START_ID,:START_ID,:END_ID,:END_ID\nx,11,x1,1\n"
+    concatenated = ":START_ID,:END_ID\ny2,y2\ny2,x11\n"
+    arguments = "--nodes n.csv --relationships P=p.csv --relationships C=c.csv --bad-tolerance 3"
+    run(arguments, n=nodes, p=by_parts, c=concatenated)
+    assert rejects() == [
+        ("c.csv", 3, ":END_ID: several nodes have the key 'x11'"),
+        ("n.csv", 5, "a:ID,b:ID{id-type:int}: an earlier node has the id 'y\x1f2'"),
+        ("n.csv", 6, "a:ID,b:ID{id-type:int}: the id is missing"),
+    ]
+    assert ask(
+        "MATCH (n)-[r]->(m) RETURN n.a, n.b, labels(n), type(r), m.a, labels(m) ORDER BY n.a"
+    ) == [
+        ["x", 11, ["A", "B", "C"], "P", "x1", ["A"]],
+        ["y", 2, [], "C", "y", []],
+    ]
+
+
+def test_a_vector_becomes_a_list_and_must_have_its_dimensions() -> None:
+    header = '"v:vector{coordinateType:float,dimensions:2}"'
+    run("--nodes n.csv --bad-tolerance 1", n=f"{header},k\n1;2.5,a\n1;2;3,b\n,c\n")
+    assert rejects()[0][2].endswith("the vector has 3 dimensions, and needs 2")
+    assert ask("MATCH (n) RETURN n.v ORDER BY n.k") == [[[1.0, 2.5]], [None]]
 
 
 def test_values_that_no_property_can_have_are_rejected() -> None:
@@ -223,7 +296,11 @@ def test_values_that_no_property_can_have_are_rejected() -> None:
         ("--nodes f.csv", "", "must be the header"),
         ("--nodes f.csv", "a:number\n", "no type `number`"),
         ("--nodes f.csv", "a,a:int\n", "more than once"),
-        ("--nodes f.csv", "a:ID,b:ID\n", "only one :ID"),
+        ("--nodes f.csv", "a:ID(A),b:ID(B)\n", "must name one ID space"),
+        ("--relationships R=f.csv", ":START_ID,:START_ID,:END_ID\n", "has 2 columns"),
+        ("--nodes f.csv", "a:vector{coordinateType:float,dimensions:2}\n", "in quotes"),
+        ("--nodes f.csv", "a:vector{dimensions:2}\n", "types of coordinates"),
+        ("--nodes f.csv --trim-strings", 'a,b\n1, "x"\n', "spaces before its quote"),
         ("--nodes f.csv", "a:ID;b:int\n", "--delimiter"),
         ("--nodes f.csv", 'a,b\n1,"open\n2,x\n', "line break"),
         ("--nodes f.csv --bad-tolerance 1", 'a,b\n"open,1\n2,x\n', "line break"),
