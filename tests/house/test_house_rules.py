@@ -196,7 +196,8 @@ def test_every_dependency_is_used() -> None:
         for table, texts in (("dependencies", product), ("dev-dependencies", sources.values())):
             for name in crate.get(table, {}):
                 declared.add(name)
-                word = re.compile(rf"\b{name.replace('-', '_')}\b")
+                # The library of the package md-5 is called md5.
+                word = re.compile(rf"\b{name.replace('-', '_?')}\b")
                 if not any(word.search(text) for text in texts):
                     unused.add((manifest.parent.name, name))
     assert unused == DECLARED_FOR_THEIR_VERSION.keys(), (

@@ -170,6 +170,7 @@ pub struct Load {
 pub struct ProceduresSection {
     /// Read in Python. It is here only so that the document is complete.
     pub file: String,
+    pub edition: String,
 }
 
 /// What a read guarantees. The configuration sets the level for reads that do not name one themselves.

@@ -10,7 +10,9 @@ use crate::operators::csv;
 /// The first line is the pattern, and the rest is matched against it.
 pub fn regular_expression(text: &str) {
     let (pattern, subject) = text.split_once('\n').unwrap_or((text, ""));
-    if let Ok(regex) = crate::expression::pattern::compile(pattern) {
+    if let Ok(regex) =
+        crate::expression::pattern::compile(pattern, crate::expression::pattern::Matching::Whole)
+    {
         regex.is_match(subject);
     }
 }

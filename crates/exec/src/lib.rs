@@ -32,8 +32,9 @@ pub use error::{ErrorKind, ExecError};
 pub use execution::{Execution, Finished};
 pub use interface::procedure;
 pub use interface::resources::{
-    CompiledText, Constituents, FileSource, GraphQuery, GraphRows, Growth, InnerOutcome, InnerTransactions,
-    QueryCompiler, Reservation, Resources, Scheduler, SharedMemory, SpareCores, SpillFile, SpillSpace,
+    CompiledText, Constituents, DatabaseNames, FileSource, GraphQuery, GraphRows, Growth, InnerOutcome,
+    InnerTransactions, QueryCompiler, Reservation, Resources, Scheduler, SharedMemory, SpareCores, SpillFile,
+    SpillSpace,
 };
 pub use interface::security::{Authorization, ExternalUser, SecurityContext};
 pub use interface::waits::{CompletedWaits, Downloads};

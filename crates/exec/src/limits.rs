@@ -39,3 +39,7 @@ pub(crate) const STEPS_PER_CHECK: usize = 1_024;
 pub const DATE_PATTERN_BYTES_MAX: usize = 4 << 10;
 /// Maximum length in bytes of the name of a new label, type, property key, index or constraint.
 pub const NAME_BYTES_MAX: usize = 16_383;
+/// Maximum product of the lengths of two strings whose edit distance is computed. Nothing can interrupt that.
+pub const EDIT_DISTANCE_STEPS_MAX: usize = 100_000_000;
+/// A statement on a thread that others wait for moves to the pool if that product is greater than this.
+pub const QUICK_EDIT_DISTANCE_STEPS_MAX: usize = 10_000;

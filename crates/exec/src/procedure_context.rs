@@ -4,7 +4,7 @@ use std::any::Any;
 use std::sync::Arc;
 
 use samyama_base::allocator::untracked;
-use samyama_graph::{Graph, Map, NodeId, RelationshipId, Value};
+use samyama_graph::{Action, Graph, Map, NodeId, RelationshipId, Value};
 
 use crate::execution::row_size::row_bytes;
 use crate::expression::transfer::export_map;
@@ -54,7 +54,7 @@ impl<'a> CallContext<'_, 'a> {
     fn objection_to(&self, plan: &Plan) -> Option<&'static str> {
         if plan.kind() != PlanKind::Read && !self.declaration.mode.may_write() {
             Some("its query may only read: write with a clause of the query around it")
-        } else if plan.batched().is_some() {
+        } else if plan.is_batched() {
             Some("its query cannot commit transactions of its own")
         } else if plan.database().is_some() || !plan.graphs().is_empty() {
             Some("its query cannot have USE: put that into the query around it")
@@ -168,7 +168,10 @@ impl ProcedureContext for CallContext<'_, '_> {
         let compile = || compiler.compile(&self.declaration.name, text, parameters, &self.wait_limits());
         let query =
             if self.context.may_run_on_writer() { waits.plan(text, parameters, compile) } else { compile() }?;
-        security.check(&query.plan)?;
+        security.check_unless(&query.plan, |requirement| {
+            self.declaration.is_built_in_query
+                && matches!(requirement.action, Action::Execute | Action::ExecuteFunction)
+        })?;
         self.objection_to(&query.plan).map_or(Ok(query), |why| Err(self.failed(why)))
     }
 

@@ -4,28 +4,30 @@
 //! Each file declares its procedures in a constant `PROCEDURES`, next to their code. They reach the graph only through
 //! [`samyama_exec::procedure::ProcedureContext`]. `docs/contributing.md` shows how to add one.
 
+mod entities;
 mod load_json;
 mod merge;
 mod merge_nodes;
 pub mod native;
+mod paths;
 mod queries;
 mod schema;
 mod search;
-mod subgraph;
 mod tokens;
 mod utilities;
 
 pub use queries::NamedQuery;
 
 pub const LIBRARY: &[&[native::Native]] = &[
+    entities::PROCEDURES,
     load_json::PROCEDURES,
     merge::PROCEDURES,
     merge_nodes::PROCEDURES,
+    paths::PROCEDURES,
     queries::PROCEDURES,
     schema::PROCEDURES,
     search::fulltext::PROCEDURES,
     search::vector::PROCEDURES,
-    subgraph::PROCEDURES,
     tokens::PROCEDURES,
     utilities::PROCEDURES,
 ];

@@ -221,11 +221,7 @@ fn find_relationships(
 fn create_labels(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let [nodes, labels] = arguments else { return Err(miscounted()) };
     let labels = names_in(labels)?;
-    let ids: Vec<NodeId> = match nodes {
-        Value::Null => Vec::new(),
-        Value::List(items) => items.iter().map(node).collect::<Result<_, _>>()?,
-        single => vec![node(single)?],
-    };
+    let ids = crate::entities::nodes_in(nodes, context)?;
     for id in &ids {
         context.add_labels(*id, &labels)?;
     }

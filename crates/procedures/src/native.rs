@@ -23,6 +23,8 @@ pub struct Native {
     pub privileges: &'static [Action],
     pub is_deterministic: bool,
     pub is_internal: bool,
+    /// Whether it only passes its arguments on to a query.
+    pub runs_query: bool,
     pub mode: ProcedureMode,
     pub open: OpenFn,
 }
@@ -35,6 +37,7 @@ impl Native {
             privileges: &[],
             is_deterministic: false,
             is_internal: false,
+            runs_query: false,
             mode: ProcedureMode::Read,
             open,
         }
@@ -72,8 +75,9 @@ impl Native {
             is_deterministic: self.is_deterministic,
             commits: false,
             is_internal: self.is_internal,
+            is_built_in_query: false,
         };
-        Arc::new(NativeProcedure { declaration, open: self.open })
+        Arc::new(NativeProcedure { declaration, open: self.open, runs_query: self.runs_query })
     }
 }
 
@@ -94,6 +98,7 @@ fn fields(mut text: &str) -> Option<Vec<Field>> {
 struct NativeProcedure {
     declaration: Declaration,
     open: OpenFn,
+    runs_query: bool,
 }
 
 impl Procedure for NativeProcedure {
@@ -103,7 +108,7 @@ impl Procedure for NativeProcedure {
 
     fn open(&self, arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
         // A procedure may go through whole arguments, in which a shared part can occur any number of times. Queries only pass them on.
-        if !self.declaration.name.starts_with("apoc.cypher.") {
+        if !self.runs_query {
             context.ensure_memory(arguments.iter().map(value_bytes).sum())?;
         }
         (self.open)(arguments, context)
@@ -113,4 +118,9 @@ impl Procedure for NativeProcedure {
 /// Returns a cursor over rows that are all known.
 pub fn rows(rows: ProcedureRows) -> Opened {
     Ok(Box::new(rows))
+}
+
+/// Returns the error of the procedure that runs.
+pub fn failed(context: &dyn ProcedureContext, why: &str) -> ExecError {
+    ExecError::call_failed("procedure", &context.declaration().name, why)
 }

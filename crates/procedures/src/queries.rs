@@ -2,31 +2,110 @@
 
 use std::sync::Arc;
 
-use samyama_exec::ExecError;
-use samyama_exec::procedure::{Declaration, Procedure, ProcedureContext, ProcedureRows, RowCursor};
+use samyama_exec::procedure::{
+    Declaration, Procedure, ProcedureContext, ProcedureMode, ProcedureRows, RowCursor,
+};
+use samyama_exec::{CompiledText, ExecError};
 use samyama_graph::{Map, Value};
 
-use crate::native::{Native, Opened, rows};
+use crate::native::{Native, OpenFn, Opened, failed, rows};
 
 pub const PROCEDURES: &[Native] = &[
     Native {
         signature: "apoc.cypher.run(statement :: STRING, params :: MAP) :: (value :: MAP)",
         description: "Run a query whose text is a value; each of its rows is a map. The parameters \
             are also its variables. It may only read.",
-        ..Native::read(run)
+        ..runs(ProcedureMode::Read, run)
     },
     Native {
         signature: "apoc.cypher.doIt(statement :: STRING, params :: MAP) :: (value :: MAP)",
         description: "Run a query whose text is a value; each of its rows is a map. The parameters \
-            are also its variables. It may write.",
-        ..Native::write(run)
+            are also its variables. It may write. A query without RETURN gives no row.",
+        ..runs(ProcedureMode::Write, run)
+    },
+    Native {
+        signature: "apoc.cypher.runWrite(statement :: STRING, params :: MAP) :: (value :: MAP)",
+        description: "The same as apoc.cypher.doIt.",
+        ..runs(ProcedureMode::Write, run)
+    },
+    Native {
+        signature: "apoc.when(condition :: BOOLEAN, ifQuery :: STRING, elseQuery = '' :: STRING, params = {} :: MAP) \
+            :: (value :: MAP)",
+        description: "Run one of two queries as apoc.cypher.run does. An empty query gives one empty map.",
+        ..runs(ProcedureMode::Read, when)
+    },
+    Native {
+        signature: "apoc.do.when(condition :: BOOLEAN, ifQuery :: STRING, elseQuery :: STRING, params = {} :: MAP) \
+            :: (value :: MAP)",
+        description: "The same as apoc.when, but the queries may write.",
+        ..runs(ProcedureMode::Write, when)
+    },
+    Native {
+        signature: "apoc.case(conditionals :: LIST<ANY>, elseQuery = '' :: STRING, params = {} :: MAP) :: (value :: MAP)",
+        description: "Run the query after the first condition in the list that is true, as apoc.when does.",
+        ..runs(ProcedureMode::Read, case)
+    },
+    Native {
+        signature: "apoc.do.case(conditionals :: LIST<ANY>, elseQuery = '' :: STRING, params = {} :: MAP) :: (value :: MAP)",
+        description: "The same as apoc.case, but the queries may write.",
+        ..runs(ProcedureMode::Write, case)
+    },
+    Native {
+        signature: "engine.firstColumn(statement :: STRING, params :: MAP) :: (value :: ANY)",
+        is_internal: true,
+        ..runs(ProcedureMode::Read, first_column)
     },
 ];
 
+const fn runs(mode: ProcedureMode, open: OpenFn) -> Native {
+    Native { mode, runs_query: true, ..Native::read(open) }
+}
+
 fn run(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let (text, parameters) = match arguments {
-        [Value::String(text), Value::Map(parameters)] => (text, Arc::clone(parameters)),
-        [Value::String(text), Value::Null] => (text, Arc::default()),
+    let query = compile(&arguments[0], &arguments[1], context)?;
+    if query.fields.is_empty() {
+        context.fetch_all(&query)?;
+        return rows(Vec::new());
+    }
+    Ok(Box::new(RowsAsMaps { rows: context.query(&query)?, columns: query.fields }))
+}
+
+fn when(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    case(&[arguments[..2].to_vec().into(), arguments[2].clone(), arguments[3].clone()], context)
+}
+
+fn case(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let Value::List(conditionals) = &arguments[0] else {
+        return Err(failed(context, "`conditionals` must not be null"));
+    };
+    let (pairs, []) = conditionals.as_chunks() else {
+        return Err(failed(context, "`conditionals` must have a query after each condition"));
+    };
+    let text = match pairs.iter().find(|[condition, _]| !matches!(condition, Value::Boolean(false))) {
+        None => &arguments[1],
+        Some([Value::Boolean(true), text]) => text,
+        Some(_) => return Err(failed(context, "a condition must be true or false")),
+    };
+    if matches!(text, Value::String(text) if text.is_empty()) {
+        return rows(vec![vec![Map::new().into()]]);
+    }
+    run(&[text.clone(), arguments[2].clone()], context)
+}
+
+fn first_column(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let query = compile(&arguments[0], &arguments[1], context)?;
+    let all = context.fetch_all(&query)?;
+    rows(all.into_iter().filter_map(|row| Some(vec![row.into_iter().next()?])).collect())
+}
+
+fn compile(
+    text: &Value,
+    parameters: &Value,
+    context: &dyn ProcedureContext,
+) -> Result<CompiledText, ExecError> {
+    let (text, parameters) = match (text, parameters) {
+        (Value::String(text), Value::Map(parameters)) => (text, Arc::clone(parameters)),
+        (Value::String(text), Value::Null) => (text, Arc::default()),
         _ => {
             let what = format!(
                 "{} takes a query as a String and its parameters as a Map",
@@ -43,13 +122,7 @@ fn run(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     } else {
         format!("WITH {}\n{text}", variables.join(", ")).into()
     };
-    let query = context.compile(&text, &parameters)?;
-    if query.fields.is_empty() {
-        // As in APOC, a query without columns returns one empty map, so that the row of the caller is not lost.
-        context.fetch_all(&query)?;
-        return rows(vec![vec![Map::new().into()]]);
-    }
-    Ok(Box::new(RowsAsMaps { rows: context.query(&query)?, columns: query.fields }))
+    context.compile(&text, &parameters)
 }
 
 struct RowsAsMaps {
@@ -68,7 +141,7 @@ impl RowCursor for RowsAsMaps {
     }
 }
 
-/// A procedure that a user has defined by a query (`docs/cypher/own_procedures.md`).
+/// A procedure that is defined by a query: by a user (`docs/cypher/own_procedures.md`), or in `python/samyama/procedures/library`.
 #[derive(serde::Deserialize)]
 pub struct NamedQuery {
     declaration: Declaration,

@@ -16,7 +16,8 @@ pub const PROCEDURES: &[Native] = &[
     Native {
         signature: "engine.indexes() :: (name :: STRING, type :: STRING, entityType :: STRING, labels :: LIST<STRING>, \
                     keys :: LIST<STRING>, id :: INTEGER, progress :: FLOAT, provider :: STRING, owner :: STRING, \
-                    analyzer :: STRING, dimensions :: INTEGER, isEuclidean :: BOOLEAN)",
+                    analyzer :: STRING, dimensions :: INTEGER, isEuclidean :: BOOLEAN, entries :: INTEGER, \
+                    distinct :: INTEGER)",
         ..Native::internal(indexes)
     },
     Native {
@@ -56,6 +57,10 @@ fn indexes(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
             }
             _ => Default::default(),
         });
+        // The figures cover what this user may not see, too.
+        let figures =
+            <[u64; 2]>::from(if graph.is_restricted() { (0, 0) } else { graph.index_statistics(index.id) });
+        row.extend(figures.map(|count| Value::Integer(count as i64)));
         row
     };
     rows(graph.indexes().map(row).collect())

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{Read, schema_graph};
-use samyama_graph::{KeyId, LabelId, TypeId, Value};
+use samyama_graph::{Direction, KeyId, LabelId, TypeId, Value};
 
 use crate::native::{Native, Opened, rows};
 
@@ -30,10 +30,8 @@ pub const PROCEDURES: &[Native] = &[
         ..Native::read(visualization)
     },
     Native {
-        signature: "apoc.meta.graph(config = {} :: MAP) :: (nodes :: LIST<NODE>, \
-            relationships :: LIST<RELATIONSHIP>)",
-        description: "The schema as a graph, with counts from the store; samples are not taken.",
-        ..Native::read(visualization)
+        signature: "engine.counts() :: (label :: STRING, type :: STRING, count :: INTEGER, incoming :: INTEGER)",
+        ..Native::internal(counts)
     },
 ];
 
@@ -62,4 +60,30 @@ fn property_keys(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
 fn visualization(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let (nodes, relationships) = schema_graph::parts(context)?;
     rows(vec![vec![nodes, relationships]])
+}
+
+/// Returns a row for each label and each type that is in use, with null for the other. A row with both has the numbers of the
+/// relationships that start and that end at nodes with the label.
+fn counts(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let graph = context.graph();
+    let (labels, types, _) = graph.token_counts();
+    let number = |count: u64| Value::Integer(count as i64);
+    let type_name = |id| Value::String(Arc::clone(graph.relationship_type_name(id)));
+    let types: Vec<_> =
+        (0..types).map(|id| TypeId(id as u16)).filter(|id| graph.type_count(*id) > 0).collect();
+    let of_type = |id: &TypeId| vec![Value::Null, type_name(*id), number(graph.type_count(*id)), Value::Null];
+    let mut found: Vec<_> = types.iter().map(of_type).collect();
+    for label in (0..labels).map(|id| LabelId(id as u16)).filter(|id| graph.label_count(*id) > 0) {
+        context.check()?;
+        let name = Value::String(Arc::clone(graph.label_name(label)));
+        found.push(vec![name.clone(), Value::Null, number(graph.label_count(label)), Value::Null]);
+        for id in &types {
+            let sides = [Direction::Outgoing, Direction::Incoming]
+                .map(|side| graph.pattern_count(label, side, Some(*id)));
+            if sides != [0, 0] {
+                found.push(vec![name.clone(), type_name(*id), number(sides[0]), number(sides[1])]);
+            }
+        }
+    }
+    rows(found)
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use samyama_exec::expression::functions::validate::validate;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{ExecError, Read};
-use samyama_graph::Value;
+use samyama_graph::{Action, Requirement, Value};
 
 use crate::native::{Native, Opened, rows};
 
@@ -25,6 +25,10 @@ pub const PROCEDURES: &[Native] = &[
         signature: "apoc.util.validate(predicate :: BOOLEAN, message :: STRING, params :: LIST<ANY>)",
         description: "An error with that message if the predicate holds (or is null).",
         ..Native::read(fail_if)
+    },
+    Native {
+        signature: "engine.ifExecutable(kind :: STRING, name :: STRING) :: (name :: STRING)",
+        ..Native::internal(if_executable)
     },
     Native {
         signature: "db.ping() :: (success :: BOOLEAN)",
@@ -60,4 +64,21 @@ fn fail_if(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
 
 fn sees_everything(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     rows(vec![vec![Value::Boolean(!context.graph_for(Read::Schema).is_restricted())]])
+}
+
+/// Returns the name of a function or procedure, or no row if the user may not call it.
+fn if_executable(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let [Value::String(kind), Value::String(name)] = arguments else { return rows(Vec::new()) };
+    let named = |action| Requirement { action, name: name.clone() };
+    let needed = match context.caller().resources.procedures.find(name) {
+        Some(procedure) if &**kind == "PROCEDURE" => {
+            let others = procedure.declaration().privileges.iter();
+            let others = others.map(|action| Requirement { action: *action, name: "".into() });
+            others.chain([named(Action::Execute)]).collect()
+        }
+        _ if name.starts_with("apoc.") => vec![named(Action::ExecuteFunction)],
+        _ => Vec::new(),
+    };
+    let is_allowed = needed.iter().all(|one| context.caller().security.demand(one).is_ok());
+    rows(Vec::from_iter(is_allowed.then(|| vec![arguments[1].clone()])))
 }

@@ -31,7 +31,9 @@ const STREAM_BATCH_BYTES: usize = 256 * 1024;
 /// Returns the registry of all built-in procedures, of both languages.
 pub fn built_in(py: Python<'_>) -> PyResult<ProcedureRegistry> {
     let mut all = samyama_session::procedures::native();
-    for entry in py.import("samyama.procedures.host")?.call_method0("library")?.try_iter()? {
+    let host = py.import("samyama.procedures.host")?;
+    all.extend(named_queries(&host.call_method0("queries")?.extract::<Vec<u8>>()?)?);
+    for entry in host.call_method0("library")?.try_iter()? {
         let (declaration, start): (Vec<u8>, _) = entry?.extract()?;
         all.push(Arc::new(PythonProcedure {
             declaration: rmp_serde::from_slice(&declaration).map_err(invalid)?,
@@ -106,6 +108,7 @@ enum HostReply {
     Table { columns: Vec<String>, rows: Collected },
     Opaque(Vec<Opaque>),
     Message(String),
+    Committed(Option<i64>, Vec<(&'static str, u64)>),
 }
 
 fn failed(context: &dyn ProcedureContext, why: &str) -> ExecError {
@@ -165,7 +168,10 @@ impl HostQuery {
 
     fn commit(&self, context: &dyn ProcedureContext) -> Result<HostReply, ExecError> {
         Ok(match context.commit(self.compile(context)?)? {
-            InnerOutcome::Committed => HostReply::Nothing,
+            InnerOutcome::Committed { first_value, mut counters } => HostReply::Committed(
+                first_value,
+                counters.by_name().into_iter().map(|(name, count)| (name, *count)).collect(),
+            ),
             InnerOutcome::RolledBack(why) => HostReply::Message(why),
         })
     }
@@ -201,6 +207,7 @@ impl HostReply {
                 (columns, rows_to_python(py, &rows)?).into_pyobject(py)?.into_any()
             }
             Self::Opaque(values) => values.into_pyobject(py)?,
+            Self::Committed(first_value, counters) => (first_value, counters).into_pyobject(py)?.into_any(),
             Self::Message(text) => text.into_pyobject(py)?.into_any(),
         })
     }

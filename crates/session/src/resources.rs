@@ -4,13 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use samyama_bolt::limits::QUERY_BYTES_MAX;
-use samyama_exec::{CompiledText, ExecError, QueryCompiler, Resources, WaitLimits};
+use samyama_exec::{
+    CompiledText, DatabaseNames, ExecError, QueryCompiler, Resources, SecurityContext, WaitLimits,
+};
 use samyama_graph::Map;
 
 use crate::compile::plan_cache::Prepared;
 use crate::database::Database;
 use crate::node::NodeContext;
 use crate::node::sessions::OwnTransaction;
+use crate::security::may_access;
 use crate::shares::memory::TenantMemory;
 
 /// How often a thread that waits for a plan checks whether its statement has to end.
@@ -37,6 +40,7 @@ impl SessionState {
         Resources {
             database_uuid: Arc::clone(&state.database.uuid),
             compiler: Some(Arc::<Self>::clone(&state)),
+            database_names: Some(Arc::<Self>::clone(&state)),
             memory: state.memory.clone().map(|memory| memory as _),
             session: Some(Arc::<Self>::clone(&state)),
             ..state.node_context.resources.clone()
@@ -67,6 +71,14 @@ impl SessionState {
             }
         })?;
         compiled.map_err(|error| ExecError::call_failed("procedure", procedure, &error.message))
+    }
+}
+
+impl DatabaseNames for SessionState {
+    fn name_of(&self, uuid: &str, security: &SecurityContext) -> Option<Arc<str>> {
+        let catalog = self.node_context.catalog();
+        let (name, _) = catalog.databases.iter().find(|(_, record)| *record.uuid == *uuid)?;
+        may_access(&catalog, security, name).then(|| Arc::clone(name))
     }
 }
 

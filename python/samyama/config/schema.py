@@ -7,7 +7,7 @@ from this file.
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, Literal
 
 import msgspec
 from msgspec import Meta
@@ -439,6 +439,13 @@ class Procedures(_Section, frozen=True):
             description="A TOML file of procedures (docs/cypher/own_procedures.md), equal on all nodes. Empty: none."
         ),
     ] = ""
+    edition: Annotated[
+        Literal["enterprise", "community"],
+        Meta(
+            description="The edition of Neo4j that dbms.components() names. Tools use several databases, roles"
+            " and key constraints only with enterprise."
+        ),
+    ] = "enterprise"
 
 
 class Log(_Section, frozen=True):

@@ -401,6 +401,8 @@ class Projection(Clause):
     skip: Expr | None
     limit: Expr | None
     where: Expr | None
+    #: It was written as LET, whose items must be new variables.
+    is_let: bool = False
 
 
 @dataclass(slots=True)
@@ -636,15 +638,7 @@ class Show(Command):
     where: Expr | None
     tail: list[Clause]
     names: list[Expr] = field(default_factory=list)
-
-
-@dataclass(slots=True)
-class ShowAccounts(Show):
-    """``SHOW`` of users, roles or privileges.
-
-    ``thing`` is the key in ``procedures.shown.SHOWN``, and ``kinds`` holds the words that select rows.
-    """
-
+    #: The key in ``procedures.shown.SHOWN``, and what the other words select.
     thing: str = ""
     kinds: list[str] = field(default_factory=list)
 

@@ -285,6 +285,8 @@ class Info(msgspec.Struct, frozen=True):
     details: str = ""
     #: The estimated number of rows.
     rows: float = 0.0
+    #: The variables of the statement. Only the root has them.
+    identifiers: list[str] = []
 
 
 class Operator_(Node_, kw_only=True, frozen=True):
@@ -1131,19 +1133,19 @@ class Notification(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Batched(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The two plans that run before the plan itself if the query has ``CALL { } IN TRANSACTIONS``.
+    """One stage of a statement of several transactions, such as ``CALL { } IN TRANSACTIONS`` and what precedes it.
 
     The rows of ``outer`` are cut into batches of ``rows``. ``inner`` runs once for each batch, in a
     transaction of its own. It gets the batch in the parameter ``\\0rows``, as a list of rows, each
     of which is a list of its columns. It returns the columns of ``outer`` and then its own.
 
-    The root of the plan gets the rows of all batches in the same parameter. With ``status`` each of
-    these rows has one more column: a map that describes the result of its batch.
+    The next stage, or the root of the plan, gets the rows of all batches in the same parameter. With ``status``
+    each of these rows has one more column: a map that describes the result of its batch.
     """
 
     outer: Plan
-    #: None if ``outer`` calls a procedure that commits transactions by itself. The root then gets the rows of
-    #: ``outer``.
+    #: None if ``outer`` writes, and is one transaction, or calls a procedure that commits transactions by itself.
+    #: The rows of the stage are then those of ``outer``.
     inner: Plan | None
     rows: Expression
     #: What to do when a batch fails: fail as well, continue with the next batch, or stop without an
@@ -1215,7 +1217,7 @@ class Plan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     #: The statement shows what ``system`` has, whatever its own database is.
     reads_system: bool = False
     #: The plans that run before this one, for ``CALL { } IN TRANSACTIONS``.
-    batched: Batched | None = None
+    stages: list[Batched] = []
     #: The database that the statement names with USE.
     database: str | None = None
     #: The graphs that USE names further on. The plan is right only if all of them are its own database.

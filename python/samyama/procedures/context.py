@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
-__all__ = ["Context", "ProcedureError", "StatusError"]
+__all__ = ["Context", "Outcome", "ProcedureError", "StatusError"]
 
 
 class ProcedureError(Exception):
@@ -18,6 +18,17 @@ class StatusError(Exception):
     def __init__(self, status: tuple[str, str], message: str) -> None:
         super().__init__(message)
         self.status = status
+
+
+class Outcome(NamedTuple):
+    """How a transaction of :meth:`Context.commit` has ended."""
+
+    #: The message of its error if it was rolled back, and None if it was committed.
+    error: str | None
+    #: The first value of its result, if that is an integer.
+    first_value: int | None = None
+    #: What it has changed, by the names of Bolt, such as ``nodes-created``.
+    counters: tuple[tuple[str, int], ...] = ()
 
 
 class Context:
@@ -58,13 +69,12 @@ class Context:
         while batch := self._request("fetch", "", None):
             yield from batch
 
-    def commit(self, query: str, /, **parameters: object) -> str | None:
-        """Runs a query as a transaction of its own. The procedure must be declared with ``commits=True``.
-
-        Returns None if it was committed, and the message of its error if it was rolled back.
-        """
-        error: str | None = self._request("commit", query, parameters)
-        return error
+    def commit(self, query: str, /, **parameters: object) -> Outcome:
+        """Runs a query as a transaction of its own. The procedure must be declared with ``commits=True``."""
+        reply = self._request("commit", query, parameters)
+        return (
+            Outcome(reply) if isinstance(reply, str) else Outcome(None, reply[0], tuple(reply[1]))
+        )
 
     def _table(self, kind: str, text: str, data: object) -> list[dict[str, Any]]:
         columns, rows = self._request(kind, text, data)

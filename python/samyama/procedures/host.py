@@ -15,17 +15,20 @@ import traceback
 from collections.abc import Callable
 from functools import cache, partial
 from itertools import islice
+from pathlib import Path
 from queue import Empty, SimpleQueue
-from typing import Any
+from typing import Any, cast
 
 import msgspec
 
 from samyama import _core
 from samyama.cypher.compile import do_nothing
+from samyama.cypher.definitions import definitions_in
+from samyama.cypher.procedures.signature import Mode, Procedure, parse_signature
 from samyama.procedures.context import Context, ProcedureError, StatusError
 from samyama.procedures.declaration import PythonProcedure
 
-__all__ = ["Call", "library"]
+__all__ = ["Call", "library", "queries"]
 
 #: Every procedure in a module of these packages is built in.
 PACKAGES = ("samyama.procedures.library", "samyama.admin")
@@ -51,6 +54,24 @@ def library() -> list[tuple[bytes, Callable[[], Call]]]:
         for found in vars(importlib.import_module(name)).values()
         if isinstance(found, PythonProcedure) and found.function.__module__ == name
     ]
+
+
+@cache
+def queries() -> bytes:
+    """Returns the built-in procedures that are defined in Cypher, for the engine. Their arguments are parameters.
+
+    They need no thread and no interpreter, so they suit what is called for each row.
+    """
+    found = []
+    for description, signature, mode, body in definitions_in(Path(__file__).parent / "library"):
+        declaration = Procedure(
+            *parse_signature(signature),
+            description,
+            cast(Mode, mode or "READ"),
+            is_built_in_query=True,
+        )
+        found.append({"declaration": declaration, "query": body})
+    return msgspec.msgpack.encode(found)
 
 
 class _Interrupted(SystemExit):

@@ -84,10 +84,16 @@ def write_in_batches(run: Run) -> None:
     batch, address = draw_batch(run, database), ("", {"db": database.name})
     writes = [new_batch(run, database, batch, address) for _ in range(run.magnitude(2, 10))]
     inner = CREATE.replace("$batch", "batch")
-    query = (
-        "UNWIND $batches AS batch CALL (batch) {"
-        f" WITH batch WHERE NOT EXISTS {{ (:Item {{batch: batch}}) }} {inner}"
-        " } IN TRANSACTIONS OF 1 ROW"
+    write = f"CALL (batch) {{ WITH batch WHERE NOT EXISTS {{ (:Item {{batch: batch}}) }} {inner} }}"
+    batched = f"{write} IN TRANSACTIONS OF 1 ROW"
+    # The first stage writes one batch, and the second one finds it and writes the others.
+    rest = "WITH count(*) AS done UNWIND $batches AS batch"
+    query = run.pick(
+        [
+            f"UNWIND $batches AS batch {batched}",
+            f"WITH $batches[0] AS batch {batched} {rest} {batched}",
+            f"WITH $batches[0] AS batch {write} {rest} {batched}",
+        ]
     )
     parameters = writes[0].parameters | {"batches": [one.batch for one in writes]}
     if run.send(run.statement(query, parameters, db=database.name)).told == "acknowledged":

@@ -307,3 +307,27 @@ def test_warnings_tell_nothing_about_hidden_data(admin: Client, query: str, hint
 def test_use_in_the_query_of_a_procedure_is_refused(admin: Client, call: str) -> None:
     with pytest.raises(ClientError, match="USE"):
         admin.ask(f"CALL {call}")
+
+
+def test_show_executable_lists_what_the_user_may_run(admin: Client) -> None:
+    user = admin.user(
+        "DENY EXECUTE PROCEDURE db.l* ON DBMS", "DENY EXECUTE FUNCTION apoc.coll.s* ON DBMS"
+    )
+    for kind, names in (
+        ("PROCEDURES", ["db.labels", "db.ping"]),
+        ("FUNCTIONS", ["apoc.coll.sum", "apoc.coll.toSet"]),
+    ):
+        rest = f"YIELD name WHERE name IN {names}"
+        assert (
+            user.ask(f"SHOW {kind} {rest}") == admin.ask(f"SHOW {kind} EXECUTABLE {rest}") == names
+        )
+        assert user.ask(f"SHOW {kind} EXECUTABLE BY CURRENT USER {rest}") == names[1:]
+    assert user.is_refused("RETURN apoc.coll.sum([1])")
+
+
+def test_a_read_session_can_explain_a_write_and_not_profile_it(admin: Client) -> None:
+    with admin.driver.session(default_access_mode=neo4j.READ_ACCESS) as session:
+        assert session.run("EXPLAIN CREATE (:Explained)").consume().query_type == "w"
+        with pytest.raises(ClientError, match="read"):
+            session.run("PROFILE CREATE (:Explained)").consume()
+    assert admin.ask("MATCH (n:Explained) RETURN count(n)") == [0]

@@ -177,6 +177,8 @@ MATCH (a {k: <n>}), (b {k: <n>}) SET a.i = b.i, b.s = a.s
 CALL apoc.merge.node(['<L>'], {i: <i>, s: <s>}, {}, {}) YIELD node SET node.b = true
 CALL apoc.merge.node(['<L>', '<L>'], {fresh: 1}, {}, {}) YIELD node SET node.b = true
 MATCH (a {k: <n>}), (b {k: <n>}) CALL apoc.merge.relationship(a, '<T>', {i: <i>}, {}, b, {}) YIELD rel SET rel.s = <s>
+MATCH (n {k: <n>}) CALL apoc.create.setProperty(n, 'i', <i>) YIELD node SET node.b = true
+MATCH ()-[r {k: <n>}]->() CALL apoc.refactor.setType(r, '<T>') YIELD output SET output.s = <s>
 MATCH (n {k: <n>}) SET n.fresh = 1
 MATCH (n {k: <n>}) SET n:Fresh
 MATCH (a {k: <n>}), (b {k: <n>}) CREATE (a)-[:FRESH]->(b)

@@ -11,6 +11,7 @@ import threading
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, nullcontext
+from functools import cache
 from pathlib import Path
 from typing import TypeVar
 
@@ -18,9 +19,10 @@ import click
 from tests.language.against_neo4j import matrix, random_queries, stories
 from tests.language.against_neo4j.answers import EXPRESSIONS, read_answers, write_answers
 from tests.language.against_neo4j.bench import ComparedServer
+from tests.language.against_neo4j.cases import case_files
 from tests.language.against_neo4j.forms import Form, all_forms
 from tests.language.against_neo4j.known import Difference, KnownDifferences
-from tests.language.against_neo4j.neo4j import Neo4j, NotThere
+from tests.language.against_neo4j.neo4j import CURRENT, LTS, Neo4j, NotThere
 from tests.language.against_neo4j.report import DifferenceReport
 from tests.language.against_neo4j.sides import Combination, Side, empty, prepare
 from tests.language.features.scripts import SETTINGS, load_all
@@ -34,7 +36,7 @@ from samyama.testing.bolt import BoltConnection
 JOBS = 2
 Asked = dict[Combination, str]
 Task, Sides, Result = TypeVar("Task"), TypeVar("Sides"), TypeVar("Result")
-PARTS = ("expressions", "queries", "stories")
+PARTS = ("expressions", "queries", "stories", "cases")
 _CLUSTER = {
     "load": {"csv_directory": SETTINGS.load.csv_directory},
     "procedures": {"file": SETTINGS.procedures.file},
@@ -43,7 +45,7 @@ _CLUSTER = {
 
 @click.command()
 @click.option("--part", "parts", multiple=True, type=click.Choice(PARTS), help="Of all parts.")
-@click.option("--only", default="*", help="Expressions like this: 'abs*', '* IN *'.")
+@click.option("--only", default="*", help="Expressions or files of cases: 'abs*', '*/apoc_*'.")
 @click.option("--queries", default=5_000, help="So many random queries.")
 @click.option("--seed", default=1, help="The same seed makes the same queries.")
 @click.option("--neo4j", "address", help="A Neo4j that runs already: host:port. It is emptied.")
@@ -59,22 +61,28 @@ def main(
     path: Path | None,
 ) -> None:
     """Compare Samyama with Neo4j."""
-    parts = parts or (PARTS if only == "*" else PARTS[:1])
+    parts = parts or (PARTS if only == "*" else ("cases" if "/" in only else "expressions",))
     report = DifferenceReport(KnownDifferences())
     with ExitStack() as stack:
-        try:
-            theirs = address or stack.enter_context(Neo4j()).address
-        except NotThere as error:
-            click.echo(str(error), err=True)
-            sys.exit(2)
+
+        @cache
+        def neo4j(version: str) -> str:
+            try:
+                return address or stack.enter_context(Neo4j(version=version)).address
+            except NotThere as error:
+                click.echo(str(error), err=True)
+                sys.exit(2)
+
         ours = stack.enter_context(Cluster(1, settings=_CLUSTER)).nodes[0].bolt
         if "expressions" in parts:
             forms = [form for form in all_forms() if fnmatch.fnmatchcase(form.text, only)]
-            compare_expressions(forms, ours, theirs, report, keep=keep)
+            compare_expressions(forms, ours, neo4j(LTS), report, keep=keep)
         if "queries" in parts:
-            compare_queries(seed, queries, ours, theirs, report)
+            compare_queries(seed, queries, ours, neo4j(LTS), report)
         if "stories" in parts:
-            compare_stories(ours, theirs, report)
+            compare_stories(ours, neo4j(LTS), report)
+        if "cases" in parts:
+            compare_cases(only, ours, neo4j, report, keep=keep)
     report.show(whole=set(parts) == set(PARTS) and only == "*")
     path = path or ROOT / "reports" / "against_neo4j.json"
     write_report(path, report.document())
@@ -150,6 +158,19 @@ def compare_stories(ours: str, theirs: str, report: DifferenceReport) -> None:
     for script in load_all():
         for difference in stories.compare(script, samyama, neo4j, report.known):
             report.add("statements of stories", 1, [difference] if difference else [])
+
+
+def compare_cases(
+    only: str, ours: str, neo4j: Callable[[str], str], report: DifferenceReport, *, keep: bool
+) -> None:
+    for file in (one for one in case_files() if fnmatch.fnmatchcase(str(one), only)):
+        with BoltConnection(neo4j(LTS if file.cypher == 5 else CURRENT), timeout_s=120) as theirs:
+            file.ask_neo4j(theirs)
+        if keep:
+            file.write()
+        with BoltConnection(ours, timeout_s=120) as samyama:
+            for difference in file.compare(samyama, report.known):
+                report.add("cases", 1, [difference] if difference else [])
 
 
 if __name__ == "__main__":

@@ -24,7 +24,16 @@ __all__ = ["Form", "all_forms"]
 
 #: These have no answer to compare: they depend on the moment or on chance, or Neo4j itself does not have them.
 NOT_COMPARED = {
-    *("rand", "randomUUID", "timestamp", "file", "linenumber", "id", "elementId"),
+    *(
+        "rand",
+        "randomUUID",
+        "timestamp",
+        "file",
+        "linenumber",
+        "id",
+        "elementId",
+        "db.nameFromElementId",
+    ),
     # The free edition of Neo4j has no composite databases.
     *("graph.names", "graph.propertiesByName"),
 }

@@ -19,9 +19,11 @@ __all__ = ["CURRENT", "LTS", "Neo4j", "NotThere", "bulk_import"]
 HERE = Path(__file__).parent
 #: Nothing of Neo4j is kept in the repository: ``make clean`` removes it.
 TARGET = ROOT / "target" / "neo4j"
-#: The release with long-term support judges answers, and the current one speed and search.
+#: The release with long-term support judges Cypher 5 and APOC, and the current one Cypher 25, speed and search.
 LTS, CURRENT = "5.26.30", "2026.08.1"
 _JAVA_MIN = {LTS: 17, CURRENT: 21}
+#: Maven Central has no APOC for the current release.
+_APOC = {LTS: "5.26.19"}
 _OPTIONS = (
     "-Xmx1g",
     "-XX:+UseSerialGC",
@@ -118,7 +120,9 @@ def _java(options: Sequence[str], version: str) -> list[str]:
         raise NotThere("`mvn` is missing: install Maven")
     jdk, libraries = _jdk(_JAVA_MIN[version]), _fetched(version)
     classes = _compiled(libraries, jdk)
-    return [str(jdk / "java"), *options, *_OPENS, "-cp", f"{classes}:{libraries}/*"]
+    plugins = libraries.parent / "plugins"
+    path = f"{classes}:{libraries}/*:{plugins}/*"
+    return [str(jdk / "java"), *options, *_OPENS, f"-Dplugins={plugins}", "-cp", path]
 
 
 def _start(data: Path, port: int, options: Sequence[str], version: str) -> subprocess.Popen[str]:
@@ -150,11 +154,15 @@ def _fetched(version: str) -> Path:
         shutil.rmtree(target, ignore_errors=True)
         target.mkdir(parents=True)
         command = ["mvn", "--quiet", "--batch-mode", "-f", str(pom), "dependency:copy-dependencies"]
+        command += [f"-Dapoc.version={_APOC[version]}"] if version in _APOC else []
         done = subprocess.run(
             [*command, f"-Dneo4j.version={version}", f"-DoutputDirectory={libraries}"], check=False
         )
         if done.returncode != 0:
             raise NotThere("Maven could not fetch Neo4j: it needs Maven Central")
+        (target / "plugins").mkdir()
+        for jar in libraries.glob("apoc-*.jar"):
+            jar.rename(target / "plugins" / jar.name)
         stamp.write_bytes(pom.read_bytes())
     return libraries
 

@@ -14,7 +14,7 @@ from tests.markdown import blocks, statements
 
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
-__all__ = ["compare"]
+__all__ = ["compare", "empty_with_schema"]
 
 #: Some statements would take Neo4j hours.
 TIMEOUT_MS = 5_000
@@ -29,7 +29,7 @@ def compare(
     if script.path.stem in NOT_COMPARED:
         return
     for connection in (samyama, neo4j):
-        _empty(connection)
+        empty_with_schema(connection)
     number = 0
     for source in blocks(script.path, "cypher"):
         texts, parameters = parameters_of(source)
@@ -80,7 +80,7 @@ def _answer(side: BoltConnection, statement: str, written: dict[str, str]) -> st
     return "\n".join([" | ".join(reply.fields), *rows])
 
 
-def _empty(side: BoltConnection) -> None:
+def empty_with_schema(side: BoltConnection) -> None:
     side.run("MATCH (n) DETACH DELETE n")
     for kind, kinds in (("CONSTRAINT", "CONSTRAINTS"), ("INDEX", "INDEXES")):
         names = side.run(f"SHOW {kinds} YIELD name, type WHERE type <> 'LOOKUP' RETURN name").rows

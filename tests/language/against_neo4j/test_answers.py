@@ -6,12 +6,14 @@ import itertools
 
 import pytest
 from tests.language.against_neo4j.answers import EXPRESSIONS, read_answers
+from tests.language.against_neo4j.cases import case_files
 from tests.language.against_neo4j.forms import all_forms
-from tests.language.against_neo4j.known import KnownDifferences
+from tests.language.against_neo4j.known import Difference, KnownDifferences
 from tests.language.against_neo4j.matrix import differences
 from tests.language.against_neo4j.sides import Side, prepare
 
 from samyama.testing import Cluster
+from samyama.testing.bolt import BoltConnection
 
 FORMS = all_forms()
 #: A prime, so that the slice meets all values of each place.
@@ -30,7 +32,21 @@ def test_a_slice_of_neo4js_answers() -> None:
             slice = dict(itertools.islice(kept[form.text].items(), first, None, EVERY))
             ours = samyama.answers(form.text, list(slice), slice)
             found = differences(form, ours, slice, known)
-            wrong += [one for one in found if one.excuse is None]
+            wrong += found
+    assert_excused(wrong)
+
+
+@pytest.mark.cluster
+def test_the_cases_have_neo4js_answers() -> None:
+    known = KnownDifferences()
+    with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt, timeout_s=120) as samyama:
+        assert_excused(
+            [one for file in case_files() for one in file.compare(samyama, known) if one]
+        )
+
+
+def assert_excused(found: list[Difference]) -> None:
+    wrong = (one for one in found if one.excuse is None)
     shown = [f"{one.statement} is {one.ours}, in Neo4j {one.theirs}" for one in wrong]
     assert not shown, (
         "answers differ from Neo4j's: mend them, or name them in docs/cypher/differences.md\n"

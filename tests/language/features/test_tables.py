@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from tests.language.against_neo4j.cases import case_files
 from tests.language.features.scripts import SETTINGS
 
 import samyama
 from samyama import _core
+from samyama.config.schema import Procedures, Settings
 from samyama.cypher.semantic.signatures import BY_NAME, Varies
 from samyama.errors import QueryError
 from samyama.procedures import built_in
@@ -25,11 +27,31 @@ NEEDED = {
 }
 #: What functions that see nulls make of them.
 OF_NULL = (None, 0, [], [1], "NULL", "null", False, True, -1, {}, {"k": None})
+#: The arguments of the procedures for which any values of the right types do not do.
+SPECIAL_ARGUMENTS = {
+    "apoc.load.json": "'file:///shops.json'",
+    "db.index.vector.createNodeIndex": "'x', 'X', 'x', 3, 'cosine'",
+    "apoc.periodic.iterate": "'RETURN 1 AS one', 'CREATE (:One)'",
+    "apoc.periodic.commit": "'RETURN 0 LIMIT 1'",
+    "apoc.create.nodes": "['A'], [{}]",
+    "apoc.nodes.delete": "a, 1",
+    "apoc.convert.setJsonProperty": "a, 'json', 1",
+    **dict.fromkeys(("apoc.atomic.add", "apoc.atomic.subtract"), "a, 'x', 0"),
+    **dict.fromkeys(
+        ("apoc.cypher.run", "apoc.cypher.doIt", "apoc.cypher.runWrite"), "'RETURN 1 AS one', {}"
+    ),
+    **dict.fromkeys(("apoc.case", "apoc.do.case"), "[true, 'RETURN 1 AS one']"),
+    **dict.fromkeys(("apoc.when", "apoc.do.when"), "true, 'RETURN 1 AS one', ''"),
+}
 
 
 def test_every_function_of_the_executor_is_in_the_table_and_takes_as_many_arguments() -> None:
     implemented = dict(_core.functions())
-    told = {name: (one.least, one.most) for name, one in BY_NAME.items() if not one.is_aggregating}
+    told = {
+        name: (one.least, one.most)
+        for name, one in BY_NAME.items()
+        if not (one.is_aggregating or one.body)
+    }
     assert {name: told.get(name) for name in implemented if name not in REWRITTEN} == {
         name: counts for name, counts in implemented.items() if name not in REWRITTEN
     }
@@ -39,13 +61,26 @@ def test_every_function_of_the_executor_is_in_the_table_and_takes_as_many_argume
 def test_every_function_runs() -> None:
     with samyama.open() as db:
         db.execute("CREATE COMPOSITE DATABASE whole WAIT").consume()
-        for one in BY_NAME.values():
+        # The functions with a body are compared with APOC, where many fail on null.
+        for one in (one for one in BY_NAME.values() if not one.body):
             use = "USE whole " if one.category == "Graph" else ""
             for count in {one.least, one.least if one.most is None else one.most}:
                 names = [argument.name for argument in one.arguments[:count]]
                 given = ", ".join(NEEDED.get(name, "null") for name in names)
                 found = db.execute(f"{use}RETURN {one.name}({given}) AS x").single(strict=True)[0]
                 assert count == 0 or found in OF_NULL, one.name
+
+
+def test_every_name_of_apoc_is_compared_with_the_real_one() -> None:
+    statements = "".join(case.line for file in case_files() for case in file.cases)
+    names = [one.name for one in (*BY_NAME.values(), *built_in().all())]
+    missing = [name for name in names if name.startswith("apoc.") and f"{name}(" not in statements]
+    assert missing == ["apoc.load.json"], "only this one needs files that Neo4j is not given"
+
+
+def test_the_edition_is_a_setting() -> None:
+    with samyama.open(settings=Settings(procedures=Procedures(edition="community"))) as db:
+        assert db.execute("CALL dbms.components() YIELD edition").values() == [["community"]]
 
 
 def test_every_procedure_answers() -> None:
@@ -64,15 +99,16 @@ def test_every_procedure_answers() -> None:
         "ANY": "a",
     }
     with samyama.open(settings=SETTINGS) as db:
-        db.execute("CREATE (:A {x: 1})-[:T {y: [1.5]}]->(:B:C)").consume()
         for kind, target in (("FULLTEXT", "ON EACH [%s.x]"), ("VECTOR", "ON (%s.x)")):
             db.execute(f"CREATE {kind} INDEX {kind}_nodes FOR (n:A) {target % 'n'}").consume()
             db.execute(
                 f"CREATE {kind} INDEX {kind}_relationships FOR ()-[r:T]-() {target % 'r'}"
             ).consume()
         for procedure in built_in().all():
+            db.execute("MATCH (n) DETACH DELETE n").consume()
+            db.execute("CREATE (:A {x: 1})-[:T {y: [1.5]}]->(:B:C)").consume()
             given = ", ".join(
-                arguments[argument.type]
+                {"rels": "r", "value": "1"}.get(argument.name, arguments[argument.type])
                 for argument in procedure.arguments
                 if argument.default is None
             )
@@ -84,17 +120,12 @@ def test_every_procedure_answers() -> None:
                 given = given.replace("'x'", f"'{kind}_{what}'", 1)
             if procedure.name.startswith("db.cdc."):
                 db.execute("ALTER DATABASE neo4j SET OPTION txLogEnrichment 'FULL'")
-            if procedure.name == "apoc.load.json":
-                given = "'file:///shops.json'"
-            if procedure.name == "db.index.vector.createNodeIndex":
-                given = "'x', 'X', 'x', 3, 'cosine'"
-            if procedure.name in ("apoc.cypher.run", "apoc.cypher.doIt"):
-                given = "'RETURN 1 AS one', {}"
-            if procedure.name == "apoc.periodic.iterate":
-                given = "'RETURN 1 AS one', 'CREATE (:One)'"
+            given = SPECIAL_ARGUMENTS.get(procedure.name, given)
             kinds = {one.type for one in procedure.arguments}
             stands_alone = procedure.commits
-            if not stands_alone and (procedure.mode == "WRITE" or kinds & {"ANY", "NODE"}):
+            if not stands_alone and (
+                procedure.mode == "WRITE" or kinds & {"ANY", "NODE", "RELATIONSHIP"}
+            ):
                 given = given.replace("[]", "['A']")
                 columns = ", ".join(procedure.column_names)
                 behind = f" YIELD {columns} RETURN {columns}" if columns else ""

@@ -12,6 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from samyama import _core
+from samyama.cypher.semantic.signatures import FUNCTIONS
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
@@ -73,7 +74,8 @@ def _arguments(counts: range) -> Iterator[str]:
 
 def _statements(connection: BoltConnection) -> Iterator[str]:
     yield from STATEMENTS
-    for name, (least, most) in _core.functions():
+    defined = [(one.name, (one.least, one.most)) for one in FUNCTIONS if one.body]
+    for name, (least, most) in [*_core.functions(), *defined]:
         for arguments in _arguments(range(least, min(most or 2, 3) + 1)):
             yield f"RETURN {name}({arguments}) IS NULL"
     for name, inputs, outputs in connection.run(

@@ -206,7 +206,7 @@ def plan() -> p.Plan:
         administration=p.Administration(ONE, True, ONE, [(1, 2)], ONE, ONE),
         uses_graph=True,
         reads_system=True,
-        batched=batched,
+        stages=[batched],
         database="films",
         graphs=[p.UsedGraph("graph.byName(g)", True)],
     )

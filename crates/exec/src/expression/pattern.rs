@@ -57,9 +57,18 @@ pub(super) fn literal(c: char) -> String {
     if c.is_alphanumeric() { c.to_string() } else { format!("\\x{{{:X}}}", u32::from(c)) }
 }
 
-/// Compiles a pattern that must match a whole string, or returns a message that says what is wrong.
-pub(crate) fn compile(java: &str) -> Result<regex::Regex, String> {
-    build(&translate(java)?.out, REGEX_BYTES_MAX).map_err(|error| error.to_string())
+/// What a pattern is used for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Matching {
+    /// It must match a whole string.
+    Whole,
+    /// It is searched for in a string, and its groups capture.
+    Search,
+}
+
+/// Compiles a pattern, or returns a message that says what is wrong.
+pub(crate) fn compile(java: &str, matching: Matching) -> Result<regex::Regex, String> {
+    build(&translate(java, matching)?, REGEX_BYTES_MAX).map_err(|error| error.to_string())
 }
 
 /// Estimates the most memory that [`compile`] needs: a syntax tree, and an automaton for each direction.
@@ -68,20 +77,24 @@ pub(crate) fn compilation_bytes(java: &str) -> usize {
 }
 
 /// Like [`compile`], but returns None if the pattern is wrong or would take more than a few milliseconds.
-pub(crate) fn compile_quickly(java: &str) -> Option<regex::Regex> {
+pub(crate) fn compile_quickly(java: &str, matching: Matching) -> Option<regex::Regex> {
     if java.len() > QUICK_OPERAND_LENGTH_MAX {
         return None;
     }
-    let translated = translate(java).ok().filter(|one| one.unicode_sets <= 1)?;
-    build(&translated.out, QUICK_REGEX_BYTES_MAX).ok()
+    let translated = translate(java, matching).ok().filter(|one| one.unicode_sets <= 1)?;
+    build(&translated, QUICK_REGEX_BYTES_MAX).ok()
 }
 
-fn build(pattern: &str, bytes_max: usize) -> Result<regex::Regex, regex::Error> {
-    regex::RegexBuilder::new(&format!(r"\A(?:{pattern})\z")).size_limit(bytes_max).build()
+fn build(translated: &Translator<'_>, bytes_max: usize) -> Result<regex::Regex, regex::Error> {
+    let pattern = match translated.matching {
+        Matching::Whole => &format!(r"\A(?:{})\z", translated.out),
+        Matching::Search => &translated.out,
+    };
+    regex::RegexBuilder::new(pattern).size_limit(bytes_max).build()
 }
 
 /// Translates the pattern into the syntax of `regex`, or returns a message that says what is wrong.
-fn translate(java: &str) -> Result<Translator<'_>, String> {
+fn translate(java: &str, matching: Matching) -> Result<Translator<'_>, String> {
     if java.len() > REGEX_TEXT_BYTES_MAX {
         return Err(format!("it is longer than {REGEX_TEXT_BYTES_MAX} bytes"));
     }
@@ -90,6 +103,7 @@ fn translate(java: &str) -> Result<Translator<'_>, String> {
         flags: Flags::default(),
         depth: 0,
         unicode_sets: 0,
+        matching,
         out: String::new(),
     };
     // The flags that applied before each open group.
@@ -138,6 +152,7 @@ pub(super) struct Translator<'p> {
     pub depth: usize,
     /// The number of parts so far that take long to compile.
     unicode_sets: usize,
+    matching: Matching,
     out: String,
 }
 
@@ -173,8 +188,9 @@ impl Translator<'_> {
 
     /// Reads the part after a `(`. Returns false if it only sets flags, as in `(?i)`, and so opens no group.
     fn open_group(&mut self) -> Result<bool, String> {
+        let captures = self.matching == Matching::Search;
         if !self.take('?') {
-            self.out.push_str("(?:");
+            self.out.push_str(if captures { "(" } else { "(?:" });
             return Ok(true);
         }
         match self.rest.peek() {
@@ -185,10 +201,12 @@ impl Translator<'_> {
                 if matches!(self.rest.peek(), Some('=' | '!')) {
                     return Err("look-behind is not supported".to_owned());
                 }
-                if !self.rest.by_ref().any(|c| c == '>') {
+                let name: String =
+                    std::iter::from_fn(|| self.rest.next_if(char::is_ascii_alphanumeric)).collect();
+                if !self.take('>') {
                     return Err("the name of a group is not closed".to_owned());
                 }
-                self.out.push_str("(?:");
+                self.out.push_str(&if captures { format!("(?<{name}>") } else { "(?:".to_owned() });
                 return Ok(true);
             }
             _ => {}
@@ -366,7 +384,7 @@ mod tests {
     use super::{compile, translate};
 
     fn matches(text: &str, java: &str) -> Result<bool, String> {
-        Ok(compile(java)?.is_match(text))
+        Ok(compile(java, Matching::Whole)?.is_match(text))
     }
 
     /// The expected results are the answers of Neo4j 5.26.

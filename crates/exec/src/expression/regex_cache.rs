@@ -6,7 +6,8 @@ use std::sync::Arc;
 use regex::Regex;
 use rustc_hash::FxHashMap;
 
-use super::{Memory, pattern};
+use super::Memory;
+use super::pattern::{self, Matching};
 use crate::ExecError;
 
 /// A list of keywords that is tried on each row can have this many patterns before they are compiled again and again.
@@ -16,7 +17,7 @@ const BYTES_MAX: usize = 32 << 20;
 
 #[derive(Default)]
 pub(super) struct RegexCache {
-    compiled: FxHashMap<Arc<str>, Regex>,
+    compiled: FxHashMap<(Arc<str>, Matching), Arc<Regex>>,
     /// The memory of the execution when the cache was empty. Whatever has come since counts, because a pattern grows while it is used.
     empty_at_bytes: usize,
 }
@@ -29,30 +30,36 @@ impl RegexCache {
     pub(super) fn get(
         &mut self,
         java: &Arc<str>,
+        matching: Matching,
         must_be_quick: bool,
         memory: &Memory<'_>,
-    ) -> Result<&Regex, ExecError> {
+    ) -> Result<&Arc<Regex>, ExecError> {
         let grown_bytes = memory.used_bytes().saturating_sub(self.empty_at_bytes);
         if self.compiled.len() > PATTERNS_MAX || grown_bytes > BYTES_MAX.min(memory.max_bytes() / 16) {
-            self.compiled.retain(|known, _| known == java);
+            self.compiled.retain(|(known, _), _| known == java);
             self.empty_at_bytes = memory.used_bytes();
         }
-        Ok(match self.compiled.entry(Arc::clone(java)) {
+        Ok(match self.compiled.entry((Arc::clone(java), matching)) {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(new) => new.insert(compile(java, must_be_quick, memory)?),
+            Entry::Vacant(new) => new.insert(Arc::new(compile(java, matching, must_be_quick, memory)?)),
         })
     }
 }
 
-fn compile(java: &str, must_be_quick: bool, memory: &Memory<'_>) -> Result<Regex, ExecError> {
-    if let Some(compiled) = pattern::compile_quickly(java) {
+fn compile(
+    java: &str,
+    matching: Matching,
+    must_be_quick: bool,
+    memory: &Memory<'_>,
+) -> Result<Regex, ExecError> {
+    if let Some(compiled) = pattern::compile_quickly(java, matching) {
         return Ok(compiled);
     }
     if must_be_quick {
         return Err(ExecError::budget_spent());
     }
     memory.ensure_shared(pattern::compilation_bytes(java))?;
-    pattern::compile(java).map_err(|problem| {
+    pattern::compile(java, matching).map_err(|problem| {
         ExecError::semantic_error("InvalidRegex", format!("Invalid Regex: {problem} in `{java}`"))
     })
 }

@@ -67,6 +67,8 @@ pub struct Declaration {
     pub commits: bool,
     /// Whether only the plans of commands and built-in procedures can call it. CALL and SHOW PROCEDURES do not know it.
     pub is_internal: bool,
+    /// Whether it is a built-in query. The procedures and functions in its text are then a part of it, and need no `execute`.
+    pub is_built_in_query: bool,
 }
 
 pub trait Procedure: Send + Sync {

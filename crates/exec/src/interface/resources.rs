@@ -12,7 +12,7 @@ use super::WaitLimits;
 use super::procedure::ProcedureRegistry;
 use super::security::SecurityContext;
 use super::waits::Downloads;
-use crate::{ExecError, Parameters, Plan};
+use crate::{Counters, ExecError, Parameters, Plan};
 
 /// The resources of one session on one database. The default has none, and can still run any plain query.
 #[derive(Clone, Default)]
@@ -30,6 +30,7 @@ pub struct Resources {
     pub spill: Option<Arc<dyn SpillSpace>>,
     pub files: Option<Arc<dyn FileSource>>,
     pub compiler: Option<Arc<dyn QueryCompiler>>,
+    pub database_names: Option<Arc<dyn DatabaseNames>>,
 
     /// None unless the database is a composite one.
     pub constituents: Option<Arc<dyn Constituents>>,
@@ -67,6 +68,11 @@ pub trait QueryCompiler: Send + Sync {
     ) -> Result<CompiledText, ExecError>;
 }
 
+pub trait DatabaseNames: Send + Sync {
+    /// Returns the name of the database with a UUID, if the user may access it.
+    fn name_of(&self, uuid: &str, security: &SecurityContext) -> Option<Arc<str>>;
+}
+
 /// The graphs of a composite database.
 pub trait Constituents: Send + Sync {
     /// Returns the name and the properties of each graph that the user may access.
@@ -89,7 +95,11 @@ pub trait InnerTransactions: Send + Sync {
 /// How a transaction of [`InnerTransactions`] has ended.
 #[derive(Clone, Debug)]
 pub enum InnerOutcome {
-    Committed,
+    Committed {
+        /// The first value of its result, if that is an integer.
+        first_value: Option<i64>,
+        counters: Counters,
+    },
     /// It has failed with this message, and has certainly changed nothing.
     RolledBack(String),
 }

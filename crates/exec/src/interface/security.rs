@@ -81,6 +81,14 @@ impl SecurityContext {
     /// # Errors
     /// A privilege is missing, or the plan would use the graph of `system`.
     pub fn check(&self, plan: &Plan) -> Result<(), ExecError> {
+        self.check_unless(plan, |_| false)
+    }
+
+    pub(crate) fn check_unless(
+        &self,
+        plan: &Plan,
+        is_waived: impl Fn(&Requirement) -> bool,
+    ) -> Result<(), ExecError> {
         if self.is_on_system && plan.uses_graph() {
             let message = "Nodes, relationships, indexes and constraints cannot be read or changed in the database `system`. \
                            Choose another database, for example with `USE neo4j`.";
@@ -94,10 +102,11 @@ impl SecurityContext {
             return Ok(());
         }
         let parts = plan
-            .batched()
-            .into_iter()
+            .stages()
+            .iter()
             .flat_map(|batched| batched.inner.as_deref().into_iter().chain([&*batched.outer]));
-        parts.chain([plan]).flat_map(Plan::requirements).try_for_each(|requirement| self.demand(requirement))
+        let all = parts.chain([plan]).flat_map(Plan::requirements);
+        all.filter(|requirement| !is_waived(requirement)).try_for_each(|requirement| self.demand(requirement))
     }
 
     /// Checks that the user may do something.

@@ -65,7 +65,7 @@ impl Plan {
             administration: Some(Box::default()),
             uses_graph: false,
             reads_system: false,
-            batched: None,
+            stages: Vec::new(),
             database: None,
             graphs: Vec::new(),
             chunks: None,

@@ -74,7 +74,10 @@ fn entry(name: &str, info: &super::Info, more: More) -> Map {
     }
     let mut map = Map::from_pairs([
         (Arc::from("operatorType"), Value::from(name)),
-        (Arc::from("identifiers"), Value::from(Vec::new())),
+        (
+            Arc::from("identifiers"),
+            Vec::from_iter(info.identifiers.iter().cloned().map(Value::String)).into(),
+        ),
         (Arc::from("args"), Value::from(arguments)),
     ]);
     for (key, value) in more.entries {

@@ -178,7 +178,8 @@ struct Document {
     uses_graph: bool,
     #[serde(default)]
     reads_system: bool,
-    batched: Option<Box<BatchedDocument>>,
+    #[serde(default)]
+    stages: Vec<BatchedDocument>,
     database: Option<Arc<str>>,
     #[serde(default)]
     graphs: Vec<UsedGraph>,
@@ -217,15 +218,15 @@ pub enum OnError {
     Break,
 }
 
-/// The first parts of a query with CALL { } IN TRANSACTIONS.
+/// One stage of a query with CALL { } IN TRANSACTIONS.
 ///
 /// The caller splits the rows of `outer` into batches and runs `inner` on each batch, in a transaction of its
-/// own. Then it runs the plan that holds this struct on all rows that `inner` returned. Rows are passed from
+/// own. Then it runs the next stage, or the plan itself, on all rows that `inner` returned. Rows are passed from
 /// plan to plan as lists, in the parameter [`ROWS`].
 #[derive(Debug)]
 pub struct Batched {
     pub outer: Arc<Plan>,
-    /// None if `outer` calls a procedure that commits transactions by itself. Its rows are then passed on as they are.
+    /// None if `outer` writes, or calls a procedure that commits transactions by itself. Its rows are then passed on as they are.
     pub inner: Option<Arc<Plan>>,
     /// The number of rows per batch: a literal or a parameter.
     rows: Expression,
@@ -280,7 +281,7 @@ pub struct Plan {
     administration: Option<Box<Administration>>,
     uses_graph: bool,
     reads_system: bool,
-    batched: Option<Batched>,
+    stages: Vec<Batched>,
     database: Option<Arc<str>>,
     graphs: Vec<UsedGraph>,
     chunks: Option<ChunkOptions>,
@@ -339,7 +340,7 @@ impl Plan {
             administration: document.administration,
             uses_graph: document.uses_graph,
             reads_system: document.reads_system,
-            batched: document.batched.map(|batched| Self::batched_from(*batched)).transpose()?,
+            stages: document.stages.into_iter().map(Self::batched_from).collect::<Result<_, _>>()?,
             database: document.database,
             graphs: document.graphs,
         })
@@ -362,8 +363,13 @@ impl Plan {
     }
 
     /// Returns the plans that run before this one, if the query runs in several transactions.
-    pub fn batched(&self) -> Option<&Batched> {
-        self.batched.as_ref()
+    pub fn stages(&self) -> &[Batched] {
+        &self.stages
+    }
+
+    /// Returns whether the query runs in several transactions.
+    pub fn is_batched(&self) -> bool {
+        !self.stages.is_empty()
     }
 
     /// Returns None unless the statement is a command that changes the database `system`.

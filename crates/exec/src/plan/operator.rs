@@ -19,6 +19,8 @@ pub struct Info {
     pub details: Arc<str>,
     /// The planner's estimate of the number of rows.
     pub rows: f64,
+    /// The variables of the statement. Only the root has them.
+    pub identifiers: Box<[Arc<str>]>,
 }
 
 macro_rules! operators {

@@ -216,7 +216,8 @@ fn check(
 
     // A write with a key may have been committed before. The writer answers it again, or refuses it.
     let has_key = settings.client_key.is_some() || settings.forward.is_some();
-    if plan.kind() != PlanKind::Read && !has_key && settings.database.replica.is_read_only() {
+    let writes = plan.kind() != PlanKind::Read && plan.mode() != PlanMode::Explain;
+    if writes && !has_key && settings.database.replica.is_read_only() {
         return Err(failures::read_only_database(Some(&settings.database.name)));
     }
     let missing: Vec<Arc<str>> =
@@ -224,7 +225,7 @@ fn check(
     if !missing.is_empty() && plan.mode() != PlanMode::Explain {
         return Err(failures::parameter_missing(&missing));
     }
-    if plan.kind() != PlanKind::Read && settings.read_only {
+    if writes && settings.read_only {
         return Err(failures::write_in_read_mode());
     }
     if !identity.is_forwarded() && parameters.iter().any(|(name, _)| is_from_session(name)) {
@@ -273,7 +274,7 @@ impl Admitted {
         match plan.kind() {
             _ if plan.mode() == PlanMode::Explain => Execution::Explain,
             _ if self.settings.database.is_composite() => Execution::OnComposite,
-            _ if plan.batched().is_some() => Execution::InBatches,
+            _ if plan.is_batched() => Execution::InBatches,
             PlanKind::Read => Execution::Read,
             PlanKind::Write | PlanKind::ReadWrite => Execution::Write,
             PlanKind::Schema => Execution::Command,

@@ -97,6 +97,8 @@ pub struct Settings {
     pub own_address: OwnAddress,
     /// Every setting with its value as a string, for SHOW SETTINGS.
     pub listed: Vec<(String, String)>,
+    /// The edition of Neo4j that `dbms.components()` names.
+    pub edition: String,
     /// None if nothing is kept on disk.
     pub data_directory: Option<PathBuf>,
 }
@@ -131,6 +133,7 @@ impl NodeContext {
                 query_memory_bytes_max: config.limits.query_memory_bytes_max,
                 own_address: OwnAddress::new(config),
                 listed: config.listed.clone(),
+                edition: config.procedures.edition.clone(),
                 data_directory: (!directory.is_empty()).then(|| directory.into()),
             },
             lifecycle,

@@ -5,7 +5,8 @@
 //!    The batches run one after the other.
 //! 3. The clauses after the CALL run as a read on all rows that the batches have returned.
 //!
-//! A procedure that commits transactions of its own, such as `apoc.periodic.iterate`, takes the place of parts 1 and 2.
+//! Parts 1 and 2 are a stage, and a query can have several. Clauses that write outside of such a CALL are a stage, too, and one
+//! transaction. So is a procedure that commits transactions of its own, such as `apoc.periodic.iterate`.
 //!
 //! Only the leader does this. Other members forward the text of the query to it. The rows that the batches
 //! return are kept until the end, and count towards the memory limit of the query.
@@ -20,7 +21,7 @@ use samyama_exec::expression::value_bytes;
 use samyama_exec::plan::ROWS;
 use samyama_exec::{
     Batch, Batched, CancelFlag, CompiledText, Counters, ExecError, InnerOutcome, InnerTransactions, OnError,
-    Parameters, Plan, Resources,
+    Parameters, Plan, PlanKind, Resources,
 };
 use samyama_graph::{Map, Value, View};
 use samyama_raft::{Leadership, LogIndex, MemberId};
@@ -48,6 +49,8 @@ type BatchRows = Vec<Vec<Value>>;
 struct BatchesResult {
     /// The rows that the batches have returned.
     rows: BatchRows,
+    /// Whether a later stage or the client needs them.
+    keeps_rows: bool,
     /// The size of these rows.
     bytes: usize,
     charge: Option<Charge>,
@@ -106,6 +109,13 @@ pub fn not_in_transaction() -> Failure {
     )
 }
 
+fn first_integer(result: &WriteResult) -> Option<i64> {
+    match result.rows.iter().flat_map(Batch::to_rows).next()?.first() {
+        Some(Value::Integer(number)) => Some(*number),
+        _ => None,
+    }
+}
+
 fn as_value(rows: BatchRows) -> Value {
     Value::from(rows.into_iter().map(Value::from).collect::<Vec<_>>())
 }
@@ -116,6 +126,7 @@ impl ClientSession {
         let (published, _) = self.read_view(&pending.admitted.settings, Instant::now()).await?;
         let mut done = BatchesResult {
             rows: Vec::new(),
+            keeps_rows: true,
             bytes: 0,
             charge: None,
             counters: Counters::default(),
@@ -139,19 +150,45 @@ impl ClientSession {
         view: View,
         done: &mut BatchesResult,
     ) -> Result<Running, AttemptError<Failure>> {
+        let plan = &pending.admitted.prepared.plan;
+        let mut first_view = Some(view);
+        for (at, stage) in plan.stages().iter().enumerate() {
+            let rows = (at > 0).then(|| std::mem::take(&mut done.rows));
+            // These rows stay in memory while the stage makes its own.
+            let _charge = done.charge.take();
+            (done.bytes, done.keeps_rows) = (0, at + 1 < plan.stages().len() || !plan.columns().is_empty());
+            let view = first_view.take();
+            let view = view.unwrap_or_else(|| pending.admitted.settings.database.published().view.clone());
+            let outer = self.part(pending, Arc::clone(&stage.outer), rows, &done.cancel);
+            match &stage.inner {
+                Some(inner) => self.run_stage(pending, (stage, inner), outer, view, done).await?,
+                None if stage.outer.kind() == PlanKind::Read => {
+                    self.run_committing_call(pending, outer, view, done).await?
+                }
+                None => match self.commit_batch(pending, Arc::new(outer), done).await? {
+                    BatchOutcome::Committed(result, ..) => {
+                        self.keep(pending, result.rows.iter().flat_map(Batch::to_rows).collect(), done)?
+                    }
+                    BatchOutcome::Failed(failure) => return Err(failure.into()),
+                },
+            }
+        }
+        Ok(self.finish_batches(pending, done).await?)
+    }
+
+    /// Cuts the rows of `outer` into batches, and runs `inner` for each.
+    async fn run_stage(
+        &self,
+        pending: &Pending,
+        (batched, inner): (&Batched, &Arc<Plan>),
+        outer: Statement,
+        view: View,
+        done: &mut BatchesResult,
+    ) -> Result<(), AttemptError<Failure>> {
         let timeout = pending.admitted.settings.client_timeout;
-        let plan = Arc::clone(&pending.admitted.prepared.plan);
-        let Some(batched) = plan.batched() else {
-            return Err(failures::invalid("The plan has no batches; this is a bug.").into());
-        };
-        let Some(inner) = &batched.inner else {
-            self.run_committing_call(pending, &batched.outer, view, done).await?;
-            return Ok(self.finish_batches(pending, done).await?);
-        };
         let size = batched.rows(&self.parameters(pending)).map_err(|error| of_execution(&error, timeout))?;
         // The first part has no deadline, because it runs until the last batch is made. Instead, each wait for
         // its next rows has the time of one transaction.
-        let outer = self.part(pending, Arc::clone(&batched.outer), None, &done.cancel);
         let outer = Statement { deadline: None, ..outer };
         let opening = Stream::start(
             &self.client.node_context,
@@ -187,7 +224,7 @@ impl ClientSession {
                 }
             }
         }
-        Ok(self.finish_batches(pending, done).await?)
+        Ok(())
     }
 
     fn parameters(&self, pending: &Pending) -> Parameters {
@@ -291,7 +328,7 @@ impl ClientSession {
     async fn run_committing_call(
         &self,
         pending: &Pending,
-        plan: &Arc<Plan>,
+        call: Statement,
         view: View,
         done: &mut BatchesResult,
     ) -> Result<(), AttemptError<Failure>> {
@@ -301,7 +338,6 @@ impl ClientSession {
         let (sender, mut requests) = mpsc::unbounded_channel();
         let mut resources = Resources::clone(&settings.database.resources);
         resources.transactions = Some(Arc::new(CommitRequests(sender)));
-        let call = self.part(pending, Arc::clone(plan), None, &done.cancel);
         let call = Arc::new(Statement { deadline: None, resources: Arc::new(resources), ..call });
         let mut stream = interrupt
             .guard(Stream::start(node_context, &settings.database, call, view))
@@ -322,7 +358,10 @@ impl ClientSession {
                     };
                     let outcome = match self.commit_batch(pending, Arc::new(statement), done).await? {
                         _ if interrupt.is_raised() => return Err(Failure::terminated().into()),
-                        BatchOutcome::Committed(..) => InnerOutcome::Committed,
+                        BatchOutcome::Committed(result, ..) => InnerOutcome::Committed {
+                            first_value: first_integer(&result),
+                            counters: result.counters,
+                        },
                         BatchOutcome::Failed(failure) => {
                             self.client.note_refusal(&failure);
                             InnerOutcome::RolledBack(failure.message)
@@ -375,7 +414,7 @@ impl ClientSession {
     }
 
     fn keep(&self, pending: &Pending, rows: BatchRows, done: &mut BatchesResult) -> Result<(), Failure> {
-        if pending.admitted.prepared.plan.columns().is_empty() {
+        if !done.keeps_rows {
             return Ok(());
         }
         done.bytes += rows.iter().flatten().map(value_bytes).sum::<usize>();

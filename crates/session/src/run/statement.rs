@@ -102,7 +102,7 @@ impl Pending {
 
     /// Returns whether the statement is many transactions (`CALL { } IN TRANSACTIONS`).
     pub fn is_many(&self) -> bool {
-        self.admitted.prepared.plan.batched().is_some()
+        self.admitted.prepared.plan.is_batched()
     }
 
     /// Makes the result of a read that rests on `position`.
@@ -177,7 +177,7 @@ impl Running {
         }
         let (database, bytes) = (&self.settings.database, self.rows.ready_bytes());
         // Values that share their parts take their full size only when they are sent, so the node cannot measure them yet.
-        if bytes > READY_ROWS_BYTES_FREE && (!is_committed || self.prepared.plan.batched().is_some()) {
+        if bytes > READY_ROWS_BYTES_FREE && (!is_committed || self.prepared.plan.is_batched()) {
             self.rows.reserved = Some(database.memory.reserve(bytes).map_err(|error| self.failure(&error))?);
             return Ok(());
         }
@@ -189,7 +189,7 @@ impl Running {
     /// Returns the failure for an error that comes while the rows are made.
     pub fn failure(&self, error: &ExecError) -> Failure {
         let failure = of_execution(error, self.settings.client_timeout);
-        let follows_batches = self.prepared.plan.batched().is_some() && self.counters != Counters::default();
+        let follows_batches = self.prepared.plan.is_batched() && self.counters != Counters::default();
         if follows_batches { after_some(failure) } else { failure }
     }
 

@@ -91,7 +91,7 @@ impl Summary<'_> {
             put(&Arc::from("notifications"), old.into());
         }
         put(&words.t_last, Value::Integer(self.started.elapsed().as_millis() as i64));
-        put(&words.type_, value(kind_name(self.plan.kind(), words)));
+        put(&words.type_, value(kind_name(self.plan, words)));
         map
     }
 
@@ -227,8 +227,10 @@ fn pairs(pairs: impl IntoIterator<Item = (&'static str, Value)>) -> Map {
     Map::from_pairs(pairs.into_iter().map(|(key, value)| (Arc::from(key), value)))
 }
 
-fn kind_name(kind: PlanKind, words: &Words) -> &Arc<str> {
-    match kind {
+fn kind_name<'w>(plan: &Plan, words: &'w Words) -> &'w Arc<str> {
+    match plan.kind() {
+        // Neo4j gives this type to every statement that runs on `system`.
+        PlanKind::Read if plan.reads_system() => &words.schema,
         PlanKind::Read => &words.read,
         PlanKind::ReadWrite => &words.read_write,
         PlanKind::Write => &words.write,

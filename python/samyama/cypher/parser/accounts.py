@@ -152,7 +152,7 @@ class Accounts(Privileges):
 
     # -------------------------------------------------------------------------------------------------------- SHOW
 
-    def show_accounts(self) -> ast.ShowAccounts | None:
+    def show_accounts(self) -> ast.Show | None:
         """Parses SHOW up to YIELD or WHERE. Returns None if it is about neither users, roles nor privileges."""
         start, place = self.start(), 1
         kinds = [
@@ -185,7 +185,7 @@ class Accounts(Privileges):
                 self.expect_word("COMMAND")
             thing += " COMMAND"
         what = self.text[start : self.end()][len("SHOW") :].strip()
-        return ast.ShowAccounts(start, 0, what, None, False, None, [], names, thing, kinds)
+        return ast.Show(start, 0, what, None, False, None, [], names, thing, kinds)
 
     def _owners(self, kind: str) -> tuple[list[ast.Expr], str]:
         """Parses the names before PRIVILEGES. Returns them, and the key of what is shown."""

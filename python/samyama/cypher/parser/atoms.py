@@ -185,6 +185,8 @@ class Atoms(Patterns, Types):
         if name.lower() == "trim" and any(self.is_word(word) for word in TRIMS):
             return self._trim(start)
         distinct = self.accept_distinct()
+        if not distinct:
+            self.accept_all()
         arguments: list[ast.Expr] = []
         if not self.is_op(")"):
             arguments.append(self.expression())

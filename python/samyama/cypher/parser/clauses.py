@@ -117,7 +117,7 @@ class Clauses(Expressions):
             items.append(ast.Item(start, 0, self.expression(), name, True))
             items[-1].end = self.end()
             if not self.accept_op(","):
-                return ast.Projection(0, 0, False, False, True, items, [], None, None, None)
+                return ast.Projection(0, 0, False, False, True, items, [], None, None, None, True)
 
     def _projection(self) -> ast.Clause:
         is_return = self.is_word("RETURN")

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import re
+
 from samyama.cypher import ast
 from samyama.cypher import errors as e
 from samyama.cypher.lexer import EOF, PARAMETER
 from samyama.cypher.parser.databases import Databases
+from samyama.cypher.procedures.shown import KINDS, SHOWN, thing_of
 
 __all__ = ["Commands"]
 
@@ -258,7 +261,7 @@ class Commands(Databases):
         """Parses ``SHOW ALIASES [name] FOR DATABASES``."""
         start = self.start()
         self.at += 2
-        show = ast.Show(start, 0, "ALIASES", None, False, None, [])
+        show = ast.Show(start, 0, "ALIASES", None, False, None, [], thing="ALIAS")
         if not self.is_word("FOR"):
             show.names = [self.database_name()]
         self.expect_word("FOR")
@@ -271,35 +274,41 @@ class Commands(Databases):
             return self._show_aliases()
         start = self.start()
         self.at += 1
-        words = []
-        while self.is_name() and not any(
-            self.is_word(word) for word in ("YIELD", "WHERE", "RETURN")
-        ):
+        words: list[str] = []
+        while (thing := thing_of(self.uppers[self.at])) is None:
+            if not self.is_name() or self.uppers[self.at] in ("YIELD", "WHERE", "RETURN"):
+                things = "aliases, constraints, databases, functions, indexes, privileges, procedures, roles"
+                message = (
+                    f"{' '.join(['SHOW', *words])} is not supported; what can be shown:"
+                    f" {things}, servers, settings, transactions, users"
+                )
+                self.fail(message, e.NOT_SUPPORTED, start)
             words.append(self.uppers[self.at])
             self.at += 1
-            if words[-1] in (
-                "DATABASE",
-                "DATABASES",
-                "SETTING",
-                "SETTINGS",
-                "TRANSACTION",
-                "TRANSACTIONS",
-            ):
-                break
-        if not words:
-            self.fail_expected(
-                "INDEXES, CONSTRAINTS, DATABASES, PROCEDURES, FUNCTIONS, TRANSACTIONS or SETTINGS"
-            )
-        show = ast.Show(start, 0, " ".join(words), None, False, None, [])
-        show.names = self._shown_names()
-        return self._finish_show(show)
+        what = " ".join([*words, self.uppers[self.at]])
+        if words and not re.fullmatch(SHOWN[thing].words, " ".join(words)):
+            self.fail(f"Invalid input '{' '.join(words)}' in SHOW {what}", at=start)
+        self.at += 1
+        kinds = [kind for word in words for kind in KINDS.get(word, [word])]
+        if thing in ("FUNCTION", "PROCEDURE") and self.accept_word("EXECUTABLE"):
+            kinds.append("EXECUTABLE")
+            if self.accept_word("BY") and not self.accept_words("CURRENT", "USER"):
+                message = (
+                    "EXECUTABLE BY another user is not supported:"
+                    " impersonate that user, or SHOW USER name PRIVILEGES"
+                )
+                self.fail(message, e.NOT_SUPPORTED)
+        names = self._shown_names() if SHOWN[thing].takes_names else []
+        return self._finish_show(
+            ast.Show(start, 0, what, None, False, None, [], names, thing, kinds)
+        )
 
     def _terminate(self) -> ast.Command:
         start = self.start()
         self.expect_word("TERMINATE")
         if not (self.accept_word("TRANSACTION") or self.accept_word("TRANSACTIONS")):
             self.fail_expected("TRANSACTIONS")
-        show = ast.Show(start, 0, "TERMINATED", None, False, None, [])
+        show = ast.Show(start, 0, "TERMINATED", None, False, None, [], thing="TERMINATED")
         show.names = self._shown_names()
         if not show.names:
             self.fail_expected("the id of a transaction, as a text")

@@ -163,6 +163,12 @@ class Cursor:
         self.at += is_keyword
         return is_keyword
 
+    def accept_all(self) -> None:
+        """Accepts the ALL that is the opposite of DISTINCT. ``all + 1`` is a sum, and ``all(x IN`` a predicate."""
+        if self.uppers[self.at] == "ALL" and self.uppers[self.at + 1] not in ("+", "-", "[", "{"):
+            is_predicate = self.is_op("(", 1) and self.is_name(2) and self.is_word("IN", 3)
+            self.at += self.begins_operand(1) and not is_predicate
+
     def accept_op(self, operator: str) -> bool:
         if self.uppers[self.at] == operator:
             self.at += 1

@@ -1,98 +1,168 @@
-"""Plans CALL { } IN TRANSACTIONS as three plans, which pass rows to each other in a parameter.
+"""Plans a statement with CALL { } IN TRANSACTIONS as stages, which pass rows to each other in a parameter.
 
-The clauses before the CALL become the outer plan, whose rows are cut into batches. The inner plan
-gets one batch, runs the subquery for each of its rows, and is one transaction. The clauses after
-the CALL become the root of the statement's plan. It gets the rows of all batches.
+The clauses before such a CALL become the outer plan of a stage, whose rows are cut into batches. The inner plan
+gets one batch, runs the subquery for each of its rows, and is one transaction. The clauses after the last CALL
+become the root of the statement's plan. It gets the rows of all batches.
 
-The call of a procedure that commits transactions by itself is an outer plan without an inner one.
+Other clauses that write are a stage without an inner plan, and one transaction. So is the call of a procedure that
+commits transactions by itself.
 """
 
 from __future__ import annotations
+
+from typing import Any
 
 from samyama.cypher import ast
 from samyama.cypher import plan as p
 from samyama.cypher.planner.context import Context, Names
 from samyama.cypher.planner.expressions import Lowering
+from samyama.cypher.planner.graphs import writes
 from samyama.cypher.planner.patterns import Patterns
 from samyama.cypher.planner.projection import Column
 from samyama.cypher.planner.query import Part
 from samyama.cypher.planner.rules import improved
 from samyama.cypher.tree import walk
 
-__all__ = ["ROWS", "find_batched", "plan_batches"]
+__all__ = ["ROWS", "is_batched", "plan_batches"]
 
 #: The parameter that holds the rows. No query can write this name.
 ROWS = "\0rows"
 #: The number of rows of a batch if the query does not say it.
 DEFAULT_ROWS = 1_000
+#: Each stage looks through all later clauses for the variables that they use.
+STAGES_MAX = 100
 #: The column that stands for a row if the subquery uses no variables.
 _ROW = "\0row"
 
 
-def find_batched(context: Context, query: ast.Query) -> int | None:
-    """Returns the position of the CALL among the clauses of the query, or None."""
-    first, *others = query.parts[0].clauses
-    procedure = context.registry.find(first.name) if isinstance(first, ast.ProcedureCall) else None
-    if procedure and procedure.commits and len(query.parts) == 1:
-        for clause in others:
-            if isinstance(clause, ast.CallSubquery) and clause.in_transactions:
-                context.not_supported(
-                    clause, f"CALL {{ }} IN TRANSACTIONS behind {procedure.name} is not supported"
-                )
-        return 0
-    for at, clause in enumerate(query.parts[0].clauses):
-        if isinstance(clause, ast.CallSubquery) and clause.in_transactions:
-            return at
-    return None
+def is_batched(context: Context, query: ast.Query) -> bool:
+    """Returns whether a query is several transactions."""
+    clauses = query.parts[0].clauses
+    return len(query.parts) == 1 and (
+        _commits(context, clauses[0]) or any(map(_has_batches, clauses))
+    )
+
+
+def _commits(context: Context, clause: ast.Clause) -> bool:
+    procedure = (
+        context.registry.find(clause.name) if isinstance(clause, ast.ProcedureCall) else None
+    )
+    return procedure is not None and procedure.commits
+
+
+def _has_batches(clause: ast.Clause) -> bool:
+    return isinstance(clause, ast.CallSubquery) and clause.in_transactions
 
 
 def plan_batches(
-    context: Context, query: ast.Query, at: int
-) -> tuple[p.Operator, list[Column], p.Batched]:
-    """Plans the query. Returns the root's operator and columns, and the two plans that run before it."""
-    clauses = query.parts[0].clauses
-    call, behind = clauses[at], clauses[at + 1 :]
-    if isinstance(call, ast.ProcedureCall):
-        return _committing_call(context, call, behind)
-    assert isinstance(call, ast.CallSubquery), "what was found"
-    assert call.batches is not None, "what was found"
-    used = _used([call, *behind])
-    outer, names = _outer(context, clauses[:at], call, used)
-    inner, found = _inner(context, names, call)
-    status = call.batches.report
-    if status is not None:
-        found = [*found, status]
-    batched = p.Batched(
-        outer=outer,
-        inner=inner,
-        rows=_rows(context, call.batches),
-        on_error=call.batches.on_error,  # type: ignore[arg-type]
-        status=status is not None,
-    )
-    if not behind:
-        nothing = p.Unwind(input=p.Argument(), slot=context.new_slot(), list=p.ListLiteral([]))
-        return nothing, [], batched
-    part = _over_rows(context, found)
-    part.run(behind)
-    if context.writes:
-        message = "A write behind CALL { } IN TRANSACTIONS is not supported"
-        context.not_supported(behind[0], message)
-    return part.source, part.columns, batched
+    context: Context, query: ast.Query
+) -> tuple[p.Operator, list[Column], list[p.Batched]]:
+    """Plans the query. Returns the root's operator and columns, and the stages that run before it."""
+    clauses, stages = query.parts[0].clauses, _Stages(context)
+    waiting: list[ast.Clause] = []
+    for at, clause in enumerate(clauses):
+        if at == 0 and isinstance(clause, ast.ProcedureCall) and _commits(context, clause):
+            yielded = [variable for _, variable in clause.yields or []]
+            stages.add_whole([clause], set(yielded), committing_call=clause)
+            if len(clauses) == 1:
+                return stages.root([(name, 0, None) for name in yielded])
+        elif isinstance(clause, ast.CallSubquery) and clause.in_transactions:
+            if stages.writes(waiting):
+                stages.add_whole(waiting, _used(clauses[at:]))
+                waiting = []
+            stages.add_batches(waiting, clause, _used(clauses[at:]))
+            waiting = []
+        else:
+            waiting.append(clause)
+    if stages.writes(waiting):
+        return stages.root(stages.add_last(waiting))
+    if not waiting:
+        return stages.root([])
+    part = _over_rows(context, stages.names or [])
+    part.run(waiting)
+    return part.source, part.columns, stages.found
 
 
-def _committing_call(
-    context: Context, call: ast.ProcedureCall, behind: list[ast.Clause]
-) -> tuple[p.Operator, list[Column], p.Batched]:
-    outer, names = _outer(context, [call], call, {variable for _, variable in call.yields or []})
-    part = _over_rows(context, names)
-    part.run(behind)
-    if context.writes:
-        context.not_supported(behind[0], f"A write behind {call.name} is not supported")
-    yielded: list[Column] = (
-        [] if behind else [(name, part.names[name], None) for _, name in call.yields or []]
-    )
-    batched = p.Batched(outer=outer, inner=None, rows=p.Literal(1), on_error="fail", status=False)
-    return part.source, yielded or part.columns, batched
+class _Stages:
+    """The stages so far. ``names`` are the variables in the rows of the last one."""
+
+    def __init__(self, context: Context) -> None:
+        self.context, self.found = context, list[p.Batched]()
+        self.names: list[str] | None = None
+
+    def writes(self, clauses: list[ast.Clause]) -> bool:
+        return writes(self.context, ast.SingleQuery(0, 0, clauses))
+
+    def _planned(
+        self, clauses: list[ast.Clause], committing_call: ast.ProcedureCall | None = None
+    ) -> Part:
+        if len(self.found) >= STAGES_MAX:
+            message = (
+                f"More than {STAGES_MAX} CALL {{ }} IN TRANSACTIONS in a query are not supported"
+            )
+            self.context.not_supported(ast.Node(0, 0), message)
+        own = _separate(self.context)
+        own.committing_call = committing_call
+        part = (
+            Part(own, p.Argument(), {}, top=True)
+            if self.names is None
+            else _over_rows(own, self.names)
+        )
+        part.run(clauses)
+        return part
+
+    def _passing_on(self, part: Part, used: set[str]) -> p.Plan:
+        """Returns the plan that returns those of its variables that are used later."""
+        if not (names := sorted(used & set(part.names))):
+            # A row needs at least one column, so that it can be passed on.
+            names, slot = [_ROW], part.context.new_slot()
+            part.names = {_ROW: slot}
+            part.source = p.Projection(
+                input=part.source, slots=[slot], expressions=[p.Literal(True)]
+            )
+        self.names = names
+        columns: list[Column] = [(name, part.names[name], None) for name in names]
+        return _plan(part.context, part.source, columns, "rw" if part.context.writes else "r")
+
+    def _add_alone(self, plan: p.Plan) -> None:
+        self.found.append(p.Batched(plan, None, p.Literal(1), "fail", status=False))
+
+    def add_whole(
+        self,
+        clauses: list[ast.Clause],
+        used: set[str],
+        committing_call: ast.ProcedureCall | None = None,
+    ) -> None:
+        self._add_alone(self._passing_on(self._planned(clauses, committing_call), used))
+
+    def add_batches(self, before: list[ast.Clause], call: ast.CallSubquery, used: set[str]) -> None:
+        assert call.batches is not None, "the caller has looked"
+        outer = self._passing_on(self._planned(before), used)
+        inner, names = _inner(self.context, self.names or [], call)
+        status, rows = call.batches.report, _rows(self.context, call.batches)
+        self.names = names if status is None else [*names, status]
+        on_error: Any = call.batches.on_error
+        self.found.append(p.Batched(outer, inner, rows, on_error, status=status is not None))
+
+    def add_last(self, clauses: list[ast.Clause]) -> list[Column]:
+        """Adds the clauses with which the statement ends, and returns its columns."""
+        part = self._planned(clauses)
+        columns = part.columns if isinstance(clauses[-1], ast.Projection) else []
+        self._add_alone(_plan(part.context, part.source, columns, "rw" if columns else "w"))
+        self.names = [name for name, _, _ in columns]
+        return columns
+
+    def root(self, columns: list[Column]) -> tuple[p.Operator, list[Column], list[p.Batched]]:
+        """Returns the root that only returns these columns of the last stage."""
+        if not columns:
+            slot = self.context.new_slot()
+            return p.Unwind(input=p.Argument(), slot=slot, list=p.ListLiteral([])), [], self.found
+        part = _over_rows(self.context, self.names or [])
+        return (
+            part.source,
+            [(name, part.names[name], item) for name, _, item in columns],
+            self.found,
+        )
 
 
 def _used(clauses: list[ast.Clause]) -> set[str]:
@@ -122,27 +192,6 @@ def _separate(context: Context) -> Context:
     other.parameters, other.notifications = context.parameters, context.notifications
     other.requires = context.requires
     return other
-
-
-def _outer(
-    context: Context, clauses: list[ast.Clause], call: ast.Clause, used: set[str]
-) -> tuple[p.Plan, list[str]]:
-    """Returns the plan of the clauses before the CALL, and the variables it returns, in the order of its columns."""
-    own = _separate(context)
-    own.committing_call = call if isinstance(call, ast.ProcedureCall) else None
-    part = Part(own, p.Argument(), {}, top=True)
-    part.run(clauses)
-    if own.writes:
-        message = "CALL { } IN TRANSACTIONS after a clause that writes is not supported"
-        own.not_supported(call, message)
-    names = sorted(used & set(part.names))
-    if not names:
-        # A row needs at least one column, so that it can be passed on.
-        names, slot = [_ROW], own.new_slot()
-        part.names = {_ROW: slot}
-        part.source = p.Projection(input=part.source, slots=[slot], expressions=[p.Literal(True)])
-    columns: list[Column] = [(name, part.names[name], None) for name in names]
-    return _plan(own, part.source, columns, "r"), names
 
 
 def _inner(context: Context, names: list[str], call: ast.CallSubquery) -> tuple[p.Plan, list[str]]:

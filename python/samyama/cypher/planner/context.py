@@ -44,8 +44,12 @@ class Context:
         self.slots = 0
         #: The names of variables by slot, for EXPLAIN.
         self.slot_names: dict[int, str] = {}
+        #: The names of all variables, for EXPLAIN.
+        self.variables: set[str] = set()
         self.parameters: list[str] = []
         self.writes = False
+        #: The number of calls that were replaced by the body of their function.
+        self.expanded_calls = 0
         #: A pattern has a relationship of variable length or a quantifier.
         self.has_long_paths = False
         #: Some clause writes, perhaps one that is not planned yet. It is only set on a composite database.
@@ -77,6 +81,7 @@ class Context:
 
     def name_slots(self, names: Names) -> None:
         """Remembers the names of slots. A slot keeps its first name if a variable is passed on under another one."""
+        self.variables.update(names)
         for name, slot in names.items():
             self.slot_names.setdefault(slot, shown(name))
 

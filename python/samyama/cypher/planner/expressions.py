@@ -3,16 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import cache
 from typing import TYPE_CHECKING, Any
 
 from samyama.cypher import ast
 from samyama.cypher import plan as p
+from samyama.cypher.parser import parse_expression
+from samyama.cypher.parser.expressions import PROCEDURE_ARGUMENT
 from samyama.cypher.planner.context import Context, Names
 from samyama.cypher.planner.rules import partial_list, rewrite_subplan
 from samyama.cypher.planner.slots import slots_read
 from samyama.cypher.privileges import OWN_FUNCTIONS
 from samyama.cypher.semantic.aggregation import is_aggregate
-from samyama.cypher.semantic.signatures import BY_NAME, NEW_FOR_EACH_ROW
+from samyama.cypher.semantic.signatures import (
+    BY_NAME,
+    DEFINED,
+    NEW_FOR_EACH_ROW,
+    Argument,
+    Function,
+)
+from samyama.cypher.semantic.types import ANY
 from samyama.cypher.tree import signature, walk
 
 if TYPE_CHECKING:
@@ -35,7 +45,10 @@ BINARY = {
     "=~": "regex",
 }
 UNARY = {"NOT": "not", "-": "neg", "+": "pos", "IS NULL": "is_null", "IS NOT NULL": "is_not_null"}
-
+#: In the body of a function, this returns the first column of a query whose text is a value.
+FIRST_COLUMN = "first column"
+#: A call of a function with a body takes up to a hundred times as much memory as its text.
+EXPANDED_CALLS_MAX = 2_000
 
 #: More predicates than this at one place become a single filter, because each filter is one more
 #: level of the plan.
@@ -100,12 +113,16 @@ class Lowering:
     ) -> None:
         self.context, self.names, self.patterns = context, names, patterns
         self.replace, self.aggregate = replace or {}, aggregate
+        #: Whether it translates the body of a function, for whose calls the user needs no privileges.
+        self.is_body = False
 
     def inner(self, names: Names) -> Lowering:
         """Returns a translator that knows further variables."""
-        return Lowering(
+        inner = Lowering(
             self.context, self.names | names, self.patterns, self.replace, self.aggregate
         )
+        inner.is_body = self.is_body
+        return inner
 
     def lower(self, node: ast.Expr) -> p.Expression:
         """Translates one expression."""
@@ -212,17 +229,59 @@ class Lowering:
     # ------------------------------------------------------------------------------------------------- functions
 
     def _call(self, node: ast.Call) -> p.Expression:
+        name = node.name.lower()
+        if name.startswith(OWN_FUNCTIONS) and not self.is_body:
+            self.context.require("execute_function", name=BY_NAME[name].name)
+        if name in DEFINED:
+            return self._expanded(node, DEFINED[name])
         if is_aggregate(node):
             assert self.aggregate is not None, "the static pass lets aggregates stand only here"
             return self.aggregate(node)
-        name = node.name.lower()
+        if name == FIRST_COLUMN:
+            return self._first_column(node)
         if name == "exists":
             return p.Unary("is_not_null", self.lower(node.arguments[0]))
         if name in NEW_FOR_EACH_ROW:
             self.context.draws = True
-        if name.startswith(OWN_FUNCTIONS):
-            self.context.require("execute_function", name=BY_NAME[name].name)
         return self._of_list(p.Function(name, self.all(node.arguments)))
+
+    def _expanded(self, node: ast.Call, function: Function) -> p.Expression:
+        """Returns a function's body. Each argument is computed and checked once: ``[x IN [argument] | body][0]``."""
+        self.context.expanded_calls += 1
+        if self.context.expanded_calls > EXPANDED_CALLS_MAX:
+            self.context.not_supported(
+                node, f"A query with this many calls of {function.name}() is not supported"
+            )
+        left_out = function.arguments[len(node.arguments) :]
+        given = [*node.arguments, *(_parsed(one.default or "") for one in left_out)]
+        if function.is_aggregating:
+            row = ast.ListLiteral(node.start, node.end, given)
+            values = {
+                "rows": self.lower(ast.Call(node.start, node.end, "collect", [row], node.distinct))
+            }
+        else:
+            pairs = zip(function.arguments, self.all(given), strict=True)
+            values = {one.name: _checked(value, one, function) for one, value in pairs}
+        slots = {name: self.context.new_slot() for name in values}
+        inner = Lowering(self.context, slots, self.patterns)
+        inner.is_body = True
+        body = inner.lower(_parsed(function.body))
+        for name, value in reversed(values.items()):
+            body = p.Index(
+                p.ListComprehension(slots[name], p.ListLiteral([value]), None, body), p.Literal(0)
+            )
+        return body
+
+    def _first_column(self, node: ast.Call) -> p.Expression:
+        slot, self.context.calls_out = self.context.new_slot(), True
+        call = p.ProcedureCall(
+            input=p.Argument(),
+            name="engine.firstColumn",
+            arguments=self.all(node.arguments),
+            yield_columns=["value"],
+            yield_slots=[slot],
+        )
+        return p.Subplan("collect", call, slot)
 
     # -------------------------------------------------------------------------------------------- comprehensions
 
@@ -284,6 +343,18 @@ class Lowering:
         slot = columns[0][1] if node.kind == "collect" else None
         subplan = p.Subplan(node.kind, source, slot)  # type: ignore[arg-type]
         return rewrite_subplan(self.context, subplan)
+
+
+@cache
+def _parsed(text: str) -> ast.Expr:
+    return parse_expression(text)
+
+
+def _checked(value: p.Expression, argument: Argument, function: Function) -> p.Expression:
+    if argument.wanted == ANY:
+        return value
+    words = [argument.wanted.written, function.name, argument.name]
+    return p.Function(PROCEDURE_ARGUMENT, [value, *map(p.Literal, words)])
 
 
 def _flatten(node: ast.Expr, operator: str) -> list[ast.Expr]:

@@ -160,7 +160,7 @@ class Part:
 
     def call_subquery(self, clause: ast.CallSubquery) -> None:
         if clause.in_transactions and not self.batch:
-            message = "More than one CALL { } IN TRANSACTIONS in a query is not supported"
+            message = "CALL { } IN TRANSACTIONS is not supported here"
             self.context.not_supported(clause, message)
         part = clause.query.parts[0]
         if part.use is not None and len(clause.query.parts) == 1 and not clause.optional:

@@ -11,30 +11,25 @@ from samyama.cypher.planner.expressions import Lowering
 from samyama.cypher.planner.patterns import Patterns
 from samyama.cypher.planner.projection import Column
 from samyama.cypher.planner.query import Part
-from samyama.cypher.procedures.shown import KINDS, OF_SYSTEM, SHOWN, split_words
+from samyama.cypher.procedures.shown import OF_SYSTEM, SHOWN
 from samyama.cypher.procedures.tables import rows
 
 __all__ = ["plan_show"]
 
 
 def plan_show(context: Context, command: ast.Show) -> tuple[p.Operator, list[Column]]:
-    words, thing = split_words(command.what)
-    selected = [kind for word in words for kind in KINDS.get(word, [])]
-    if isinstance(command, ast.ShowAccounts):
-        selected, thing = command.kinds, command.thing
-    assert thing is not None, "the static pass has looked"
     assert command.yields is not None, "the static pass has looked"
-    shown = SHOWN[thing]
+    shown = SHOWN[command.thing]
     context.require(*shown.requires)
-    context.reads_system = thing in OF_SYSTEM
+    context.reads_system = command.thing in OF_SYSTEM
     found = {column: context.new_slot() for column in dict(command.yields)}
     if shown.source in ("functions", "procedures"):
-        source = _table(context, rows(shown.source, context.registry), found)
+        source = _table(context, command, found)
     else:
         source = p.ProcedureCall(
             input=p.Argument(),
             name=f"show.{shown.source}",
-            arguments=[_names(context, command), _constant([*selected, *shown.kinds])],
+            arguments=[_names(context, command), _constant([*command.kinds, *shown.kinds])],
             yield_columns=list(found),
             yield_slots=list(found.values()),
         )
@@ -62,15 +57,26 @@ def _names(context: Context, command: ast.Show) -> p.Expression:
     return p.ListLiteral(lowering.all(command.names))
 
 
-def _table(context: Context, table: list[dict[str, Any]], found: dict[str, int]) -> p.Operator:
-    """Returns the operator that writes constant rows into the slots of their columns."""
-    wanted, row = list(found), context.new_slot()
+def _table(context: Context, command: ast.Show, found: dict[str, int]) -> p.Operator:
+    """Returns the operator that writes the constant rows of functions or procedures into the slots of their columns."""
+    wanted, row = list(dict.fromkeys([*found, "name"])), context.new_slot()
+    table = rows(SHOWN[command.thing].source, context.registry)
+    if "BUILT" in command.kinds or "DEFINED" in command.kinds:
+        table = [one for one in table if one["isBuiltIn"] == ("BUILT" in command.kinds)]
     items = [p.MapLiteral(wanted, [_constant(one[column]) for column in wanted]) for one in table]
     source: p.Operator = p.Unwind(input=p.Argument(), slot=row, list=p.ListLiteral(list(items)))
+    if "EXECUTABLE" in command.kinds:
+        source = p.ProcedureCall(
+            input=source,
+            name="engine.ifExecutable",
+            arguments=[p.Literal(command.thing), p.Property(p.Slot(row), "name")],
+            yield_columns=["name"],
+            yield_slots=[context.new_slot()],
+        )
     return p.Projection(
         input=source,
-        slots=[found[column] for column in wanted],
-        expressions=[p.Property(p.Slot(row), column) for column in wanted],
+        slots=[found[column] for column in found],
+        expressions=[p.Property(p.Slot(row), column) for column in found],
     )
 
 

@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Set
+from typing import Any
 
+import msgspec
+
+from samyama._escaping import quoted_name
 from samyama.cypher import ast
 from samyama.cypher import plan as p
 from samyama.cypher.catalog import Catalog
@@ -11,7 +15,7 @@ from samyama.cypher.explain import Names
 from samyama.cypher.planner import runtime
 from samyama.cypher.planner.administration import plan_administration
 from samyama.cypher.planner.annotations import annotate
-from samyama.cypher.planner.batches import find_batched, plan_batches
+from samyama.cypher.planner.batches import is_batched, plan_batches
 from samyama.cypher.planner.context import Context
 from samyama.cypher.planner.expressions import Lowering
 from samyama.cypher.planner.patterns import Patterns
@@ -43,17 +47,16 @@ def plan_statement(
     leave out.
     """
     context = Context(text, catalog, spans, registry, analysis, without)
-    kind, batched = "r", None
+    kind, stages = "r", list[p.Batched]()
     if isinstance(statement.body, ast.Query):
-        at = find_batched(context, statement.body)
-        if at is not None:
-            source, columns, batched = plan_batches(context, statement.body, at)
+        if is_batched(context, statement.body):
+            source, columns, stages = plan_batches(context, statement.body)
         else:
             source, columns = plan_query(context, statement.body)
         if not catalog.composite:
             # The graph of a composite database has no names, and would make each one suspicious.
             warn(context, statement.body)
-        if context.writes or batched:
+        if context.writes or stages:
             kind = "rw" if columns else "w"
     elif isinstance(statement.body, ast.Show):
         source, columns = plan_show(context, statement.body)
@@ -69,9 +72,9 @@ def plan_statement(
         slots=max(1, context.slots),
         columns=[p.Column(_name(context, column)) for column in columns],
         parameters=context.parameters,
-        root=root if statement.mode == "run" else annotate(root, catalog, names=_Written(context)),
+        root=root if statement.mode == "run" else _explained(context, root, columns),
         notifications=context.notifications,
-        batched=batched,
+        stages=stages,
         cacheable=kind != "s" and statement.mode == "run",
         requires=context.requires,
         administration=context.administration,
@@ -81,6 +84,20 @@ def plan_statement(
         database=statement.database,
         graphs=[p.UsedGraph(*graph) for graph in analysis.graphs],
         chunks=chunks,
+    )
+
+
+def _explained(context: Context, root: p.Operator, columns: list[Column]) -> Any:
+    """Returns the root with what EXPLAIN shows."""
+
+    def written(name: str) -> str:
+        return name if (name := shown(name)).isidentifier() else quoted_name(name)
+
+    annotated = annotate(root, context.catalog, names=_Written(context))
+    details = ", ".join(written(name) for name, _, _ in columns)
+    identifiers = sorted({written(name) for name in context.variables if shown(name)})
+    return msgspec.structs.replace(
+        annotated, info=p.Info(details, annotated.info.rows, identifiers)
     )
 
 

@@ -4,36 +4,17 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-__all__ = ["KINDS", "OF_SYSTEM", "SHOWN", "Shown", "split_words"]
+__all__ = ["KINDS", "OF_SYSTEM", "SHOWN", "Shown", "thing_of"]
 
-#: Words that can stand before the thing to show, with the types that each selects. An empty list
-#: selects everything.
+#: The kinds that the words before the thing to show select, where they are not the words themselves.
 KINDS = {
-    "RANGE": ["RANGE"],
-    "TEXT": ["TEXT"],
-    "POINT": ["POINT"],
-    "LOOKUP": ["LOOKUP"],
-    "FULLTEXT": ["FULLTEXT"],
-    "VECTOR": ["VECTOR"],
-    "UNIQUE": ["UNIQUE"],
     "UNIQUENESS": ["UNIQUE"],
-    "KEY": ["KEY"],
-    "NODE": ["NODE"],
-    "RELATIONSHIP": ["RELATIONSHIP"],
     "REL": ["RELATIONSHIP"],
-    "EXISTENCE": ["EXISTENCE"],
     "EXIST": ["EXISTENCE"],
     "TYPE": ["PROPERTY_TYPE"],
+    "BTREE": ["RANGE"],
     "PROPERTY": [],
     "ALL": [],
-    "BUILT": [],
-    "IN": [],
-    "USER": [],
-    "DEFINED": [],
-    "CURRENT": [],
-    "DEFAULT": ["DEFAULT"],
-    "HOME": ["HOME"],
-    "BTREE": ["RANGE"],
 }
 
 
@@ -52,13 +33,17 @@ class Shown:
     kinds: tuple[str, ...] = ()
     #: The columns of the procedure that this command does not have.
     without: tuple[str, ...] = ()
+    #: A regular expression for the words that can stand before the thing.
+    words: str = ""
+    #: Whether names can follow the thing.
+    takes_names: bool = False
 
 
 _OF_USERS = ("show_privilege", "show_user")
 
 #: The commands that show what the database ``system`` has.
 OF_SYSTEM = {
-    "DATABASE": Shown("databases", 13),
+    "DATABASE": Shown("databases", 13, words="DEFAULT|HOME", takes_names=True),
     "ALIAS": Shown("aliases", 6, ("show_alias",)),
     "SERVER": Shown("servers", 5, ("show_server",)),
     "USER": Shown("users", 5, ("show_user",), without=("provider", "auth")),
@@ -78,28 +63,29 @@ OF_SYSTEM = {
 
 #: All commands by the thing they show, in the singular: INDEX for ``SHOW RANGE INDEXES``.
 SHOWN = {
-    "INDEX": Shown("indexes", 12, ("show_index",)),
-    "CONSTRAINT": Shown("constraints", 8, ("show_constraint",)),
-    "FUNCTION": Shown("functions", 3),
+    "INDEX": Shown(
+        "indexes", 12, ("show_index",), words="ALL|RANGE|TEXT|POINT|LOOKUP|FULLTEXT|VECTOR|BTREE"
+    ),
+    "CONSTRAINT": Shown(
+        "constraints",
+        8,
+        ("show_constraint",),
+        words="ALL|((NODE|REL|RELATIONSHIP) )?(KEY|PROPERTY TYPE|(PROPERTY )?(UNIQUE|UNIQUENESS|EXIST|EXISTENCE))",
+    ),
+    "FUNCTION": Shown("functions", 3, words="ALL|BUILT IN|USER DEFINED"),
     "PROCEDURE": Shown("procedures", 4),
-    "TRANSACTION": Shown("transactions", 10),
+    "TRANSACTION": Shown("transactions", 10, takes_names=True),
     "TERMINATED": Shown("terminate", 3),
-    "SETTING": Shown("settings", 5),
+    "SETTING": Shown("settings", 5, takes_names=True),
     **OF_SYSTEM,
 }
 
 
-def split_words(what: str) -> tuple[list[str], str | None]:
-    """Splits the words after SHOW into those before the thing to show, and the thing itself.
+def thing_of(word: str) -> str | None:
+    """Returns the key in ``SHOWN`` for a word after SHOW, unless the word only selects rows.
 
-    The thing is the last word that names one. The words after it are ignored, as in
-    ``SHOW FUNCTIONS EXECUTABLE BY ...``. It is None if no word names a thing.
+    >>> thing_of("INDEXES"), thing_of("RANGE")
+    ('INDEX', None)
     """
-    words = what.split()
-    for at in range(len(words) - 1, -1, -1):
-        singular = {"INDEXES": "INDEX", "PRIVILEGES": "PRIVILEGE", "ALIASES": "ALIAS"}.get(
-            words[at], words[at].removesuffix("S")
-        )
-        if singular in SHOWN:
-            return words[:at], singular
-    return words, None
+    singular = "INDEX" if word == "INDEXES" else word.removesuffix("S")
+    return singular if singular in SHOWN and singular not in ("USER", "TERMINATED") else None

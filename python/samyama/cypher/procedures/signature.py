@@ -20,7 +20,7 @@ _SIGNATURE = re.compile(
     re.DOTALL,
 )
 _FIELD = re.compile(
-    rf"\s*(?P<name>{_NAME})\s*(?:=\s*(?P<default>'[^']*'|[-\w.{{}}]+)\s*)?::\s*(?P<type>[^,=]+?)\s*"
+    rf"\s*(?P<name>{_NAME})\s*(?:=\s*(?P<default>'[^']*'|[-\w.{{}}[\]]+)\s*)?::\s*(?P<type>[^,=]+?)\s*"
 )
 
 
@@ -44,6 +44,7 @@ class Procedure(msgspec.Struct, frozen=True):
     is_deterministic: bool = False
     commits: bool = False
     is_internal: bool = False
+    is_built_in_query: bool = False
 
     @property
     def is_write(self) -> bool:

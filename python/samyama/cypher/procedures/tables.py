@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from samyama.cypher.privileges import OWN_FUNCTIONS
 from samyama.cypher.procedures.registry import Registry
 from samyama.cypher.procedures.shown import Shown
 from samyama.cypher.procedures.signature import Procedure
@@ -20,7 +21,7 @@ def _function(one: Function) -> Row:
         "category": one.category,
         "description": one.about,
         "signature": one.signature,
-        "isBuiltIn": True,
+        "isBuiltIn": not one.name.startswith(OWN_FUNCTIONS),
         "argumentDescription": [
             {"name": a.name, "type": a.type, "description": "", "default": a.default}
             for a in one.arguments

@@ -6,7 +6,7 @@ from samyama.cypher import ast
 from samyama.cypher import errors as e
 from samyama.cypher.errors import did_you_mean
 from samyama.cypher.procedures import tables
-from samyama.cypher.procedures.shown import KINDS, SHOWN, Shown, split_words
+from samyama.cypher.procedures.shown import SHOWN, Shown
 from samyama.cypher.semantic.queries import Queries
 from samyama.cypher.semantic.scope import Scope
 from samyama.cypher.semantic.types import ANY
@@ -37,7 +37,7 @@ def analyse_command(queries: Queries, command: ast.Command) -> None:
 
 
 def _show(queries: Queries, command: ast.Show) -> None:
-    shown = _find(queries, command)
+    shown = SHOWN[command.thing]
     scope = Scope()
     pairs = _yields(queries, command, shown)
     for _, variable in pairs:
@@ -46,35 +46,21 @@ def _show(queries: Queries, command: ast.Show) -> None:
     command.star = False
     for name in command.names:
         queries.expressions.value(name, Scope())
+    # The WHERE and the ORDER BY of YIELD also know a column by the name that it had before AS.
+    renamed = {column: scope.names[name] for column, name in pairs if column not in scope.names}
     if command.where is not None:
         with queries.analyser.aggregates("in WHERE"):
-            queries.expressions.predicate(command.where, scope)
+            queries.expressions.predicate(command.where, Scope(scope.names, renamed))
     ended = False
     for clause in command.tail:
         if ended:
             message = "Nothing can stand behind RETURN"
             queries.analyser.fail(clause, e.BEHIND_RETURN, message)
+        if clause is command.tail[0] and isinstance(clause, ast.Projection) and not clause.items:
+            scope.fixed = renamed
         scope, _ = queries.clause(clause, scope)
+        scope.fixed = {}
         ended = isinstance(clause, ast.Projection) and clause.is_return
-
-
-def _find(queries: Queries, command: ast.Show) -> Shown:
-    if isinstance(command, ast.ShowAccounts):
-        return SHOWN[command.thing]
-    words, thing = split_words(command.what)
-    if thing is None:
-        things = ", ".join(
-            f"{name}ES" if name.endswith(("X", "S")) else f"{name}S"
-            for name in SHOWN
-            if name != "TERMINATED" and " " not in name
-        )
-        message = f"SHOW {command.what} is not supported; what can be shown: {things}"
-        queries.analyser.fail(command, e.NOT_SUPPORTED, message)
-    for word in words:
-        if word not in KINDS:
-            message = f"Invalid input '{word}' in SHOW {command.what}{did_you_mean(word, KINDS)}"
-            queries.analyser.fail(command, e.UNEXPECTED_SYNTAX, message)
-    return SHOWN[thing]
 
 
 def _yields(queries: Queries, command: ast.Show, shown: Shown) -> list[tuple[str, str]]:

@@ -15,6 +15,7 @@ from samyama.cypher import ast
 from samyama.cypher import errors as e
 from samyama.cypher.errors import Problem, did_you_mean
 from samyama.cypher.parser.expressions import IS_NORMALIZED, IS_TYPE, MAP_FROM_PAIRS
+from samyama.cypher.replacements import advice_for
 from samyama.cypher.semantic import aggregation, arithmetic
 from samyama.cypher.semantic.scope import Scope, Symbol
 from samyama.cypher.semantic.signatures import BY_NAME, SYNTAX, Function
@@ -233,7 +234,8 @@ class Expressions:
             if node.name.lower() in ("graph.byname", "graph.byelementid"):
                 message = f"`{node.name}` is only allowed at the first position of a USE clause"
                 self.analyser.fail(node, e.GRAPH_FUNCTION_HERE, message)
-            hint = did_you_mean(node.name, [*(one.name for one in BY_NAME.values()), *SYNTAX])
+            names = [*(one.name for one in BY_NAME.values()), *SYNTAX]
+            hint = advice_for(node.name) or did_you_mean(node.name, names)
             message = f"Unknown function '{node.name}'{hint}"
             self.analyser.fail(node, e.UNKNOWN_FUNCTION, message)
         self._check_form(node, function)

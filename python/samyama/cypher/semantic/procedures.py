@@ -13,6 +13,7 @@ from samyama.cypher import errors as e
 from samyama.cypher.errors import did_you_mean
 from samyama.cypher.parser import parse_expression
 from samyama.cypher.parser.expressions import PROCEDURE_ARGUMENT
+from samyama.cypher.replacements import advice_for
 from samyama.cypher.semantic.projection import Column
 from samyama.cypher.semantic.scope import Scope
 from samyama.cypher.semantic.types import ANY, FLOAT, Type, accepting, fits, parse
@@ -65,7 +66,9 @@ class Calls:
     def _find(self, clause: ast.ProcedureCall) -> Procedure:
         procedure = self.analyser.registry.find(clause.name)
         if procedure is None:
-            hint = did_you_mean(clause.name, self.analyser.registry.names())
+            hint = advice_for(clause.name) or did_you_mean(
+                clause.name, self.analyser.registry.names()
+            )
             message = (
                 f"There is no procedure with the name `{clause.name}` registered for this database"
                 f" instance{hint}"

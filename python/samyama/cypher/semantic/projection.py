@@ -93,18 +93,23 @@ class Projections:
     # ---------------------------------------------------------------------------------------------------- items
 
     def _spell_out(self, clause: ast.Projection, scope: Scope) -> None:
-        """Replaces ``*`` by all variables of the scope."""
+        """Replaces ``*`` by all variables of the scope, except those whose names the other items take."""
         if not clause.star:
             return
         if not scope.names and not clause.items and clause.is_return:
             message = "RETURN * is not allowed when there are no variables in scope"
             self.analyser.fail(clause, e.NOTHING_TO_RETURN, message)
+        for item in clause.items if clause.is_let else ():
+            if item.name in scope.names:
+                self.analyser.fail(
+                    item, e.ALREADY_BOUND, f"Variable `{item.name}` already declared"
+                )
         # An item takes four times the memory of a place in a list.
         self.analyser.pass_variables(clause, 4 * len(scope.names))
         start = clause.start
         every = [
             ast.Item(start, start, ast.Variable(start, start, name), name, True)
-            for name in sorted(scope.names)
+            for name in sorted(scope.names.keys() - {item.name for item in clause.items})
         ]
         clause.items, clause.star = every + clause.items, False
 

@@ -9,19 +9,24 @@ give another value (:class:`Varies`), and what the function reads of the graph w
 an entity (:class:`Reads`). The planner moves a call, shares its result or looks it up in an index
 only if the value is the same for every row, and separates a call that reads from a clause that
 writes.
+
+The functions in the folder ``functions`` have a body in Cypher, which the planner puts in the place of each call.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum
+from pathlib import Path
 
+from samyama.cypher.definitions import definitions_in
 from samyama.cypher.semantic.types import ANY, LIST, NUMBER, Type, accepting, list_of, parse
 
 __all__ = [
     "AGGREGATES",
     "BY_NAME",
+    "DEFINED",
     "FUNCTIONS",
     "NEW_FOR_EACH_ROW",
     "SAME_FOR_ONE_INPUT",
@@ -100,7 +105,7 @@ apoc.map.fromLists | Scalar | keys :: LIST<ANY>, values :: LIST<ANY> | MAP | A m
 apoc.map.fromPairs | Scalar | pairs :: LIST<ANY> | MAP | A map of lists of a key and a value.
 apoc.map.merge | Scalar | map1 :: MAP, map2 :: MAP | MAP | Both; where they have a key in common, the second's value.
 apoc.map.mergeList | Scalar | maps :: LIST<ANY> | MAP | All of them; of a common key, the last's value.
-apoc.map.removeKey | Scalar | map :: MAP, key :: STRING | MAP | The map without that key.
+apoc.map.flatten | Scalar | map :: MAP, delimiter = '.' :: STRING | MAP | Maps among the values give way to their entries, with joined keys.
 apoc.map.setKey | Scalar | map :: MAP, key :: STRING, value :: ANY | MAP | The map with that value.
 apoc.node.degree | Scalar | node :: NODE, relTypes = '' :: STRING | INTEGER | Number of relationships, of those types and directions: 'KNOWS>\|<LIKES'. | RELATIONSHIPS
 apoc.node.degree.in | Scalar | node :: NODE, relTypes = '' :: STRING | INTEGER | Number of relationships that end there. | RELATIONSHIPS
@@ -114,6 +119,7 @@ last | Scalar | list :: LIST<ANY> | ANY | The last element.
 length | Scalar | input :: PATH | INTEGER | Number of relationships of a path.
 nullIf | Scalar | v1 :: ANY, v2 :: ANY | ANY | Null if the two are equal, else the first.
 properties | Scalar | input :: NODE, RELATIONSHIP or MAP | MAP | All properties as a map. | PROPERTIES
+db.nameFromElementId | Database | elementId :: STRING | STRING | The name of the database to which an element id belongs. | STATEMENT
 graph.names | Graph | | LIST<STRING> | The graphs of a composite database that the user may use. | STATEMENT
 graph.propertiesByName | Graph | graphName :: STRING | MAP | The properties of the alias that stands for a graph of a composite database. | STATEMENT
 randomUUID | Scalar | | STRING | A random version 4 UUID. | ROW
@@ -135,6 +141,25 @@ point | Spatial | input :: MAP, NODE or RELATIONSHIP | POINT | A point, from x, 
 point.distance | Spatial | from :: POINT, to :: POINT | FLOAT | Distance; in metres for WGS-84.
 point.withinBBox | Spatial | point :: POINT, lowerLeft :: POINT, upperRight :: POINT | BOOLEAN | Is it in the box?
 apoc.text.join | String | texts :: LIST<ANY>, delimiter :: STRING | STRING | Texts with a delimiter between them.
+apoc.text.base64Decode | String | text :: STRING | STRING | The string that Base64 stands for.
+apoc.text.base64Encode | String | text :: STRING | STRING | The bytes of UTF-8 in Base64.
+apoc.text.base64UrlDecode | String | url :: STRING | STRING | The string that Base64 in the alphabet for URLs stands for.
+apoc.text.base64UrlEncode | String | url :: STRING | STRING | The bytes of UTF-8 in Base64, in the alphabet for URLs.
+apoc.text.charAt | String | text :: STRING, index :: INTEGER | INTEGER | The code point at a position, counted from 0.
+apoc.text.code | String | codepoint :: INTEGER | STRING | The character with a code point.
+apoc.text.distance | String | text1 :: STRING, text2 :: STRING | INTEGER | The Levenshtein distance.
+apoc.text.format | String | text :: STRING, params :: LIST<ANY> | STRING | Fills in %s, %d, %f, %x and %b as Java does.
+apoc.text.jaroWinklerDistance | String | text1 :: STRING, text2 :: STRING | FLOAT | From 0 for equal strings to 1.
+apoc.text.regexGroups | String | text :: STRING, regex :: STRING | LIST<ANY> | For each match, the list of itself and its groups.
+apoc.text.replace | String | text :: STRING, regex :: STRING, replacement :: STRING | STRING | Each match replaced; $1 stands for a group.
+apoc.text.split | String | text :: STRING, regex :: STRING, limit = 0 :: INTEGER | LIST<STRING> | The parts between the matches.
+apoc.text.urldecode | String | text :: STRING | STRING | The string that a value of an HTML form stands for.
+apoc.text.urlencode | String | text :: STRING | STRING | Escaped as a value of an HTML form.
+apoc.util.md5 | String | values :: LIST<ANY> | STRING | MD5 of the joined values, in hexadecimal.
+apoc.util.sha1 | String | values :: LIST<ANY> | STRING | SHA-1 of the joined values, in hexadecimal.
+apoc.util.sha256 | String | values :: LIST<ANY> | STRING | SHA-256 of the joined values, in hexadecimal.
+apoc.util.sha384 | String | values :: LIST<ANY> | STRING | SHA-384 of the joined values, in hexadecimal.
+apoc.util.sha512 | String | values :: LIST<ANY> | STRING | SHA-512 of the joined values, in hexadecimal.
 btrim | String | original :: STRING, characters = ' ' :: STRING | STRING | Without those characters at both ends.
 left | String | original :: STRING, length :: INTEGER | STRING | The first characters.
 lower | String | original :: STRING | STRING | In lower case.
@@ -245,6 +270,9 @@ class Function:
     result: Type
     varies: Varies = Varies.NEVER
     reads: frozenset[Reads] = frozenset()
+    #: The expression that it stands for. Empty if the executor has the function. That of an aggregating function
+    #: has the variable ``rows``: for each row of the group, the list of the arguments.
+    body: str = ""
 
     @property
     def signature(self) -> str:
@@ -365,10 +393,19 @@ def _read() -> tuple[Function, ...]:
     for line in _TABLE.strip().splitlines():
         cells = [cell.strip().replace("\0", "|") for cell in line.replace(r"\|", "\0").split("|")]
         found.append(_function(*cells))
+    for about, signature, notes, body in definitions_in(Path(__file__).parents[1] / "functions"):
+        head, _, result = signature.rpartition(") :: ")
+        name, _, written = head.partition("(")
+        category = "Aggregating" if name.startswith("apoc.agg.") else "Scalar"
+        function = _function(name.strip("`"), category, written, result, about, notes)
+        found.append(replace(function, body=body))
     return tuple(sorted(found, key=lambda one: one.name.lower()))
 
 
-FUNCTIONS: tuple[Function, ...] = _read()
+_ALL = _read()
+#: The functions that have a body, by their lower-case names. Only bodies can call those with a space in their name.
+DEFINED: dict[str, Function] = {one.name.lower(): one for one in _ALL if one.body}
+FUNCTIONS: tuple[Function, ...] = tuple(one for one in _ALL if " " not in one.name)
 #: All functions that can be called, by their lower-case names.
 BY_NAME: dict[str, Function] = {
     one.name.lower(): one for one in FUNCTIONS if one.name not in SYNTAX

@@ -5,6 +5,7 @@ from typing import Any, NamedTuple
 
 from samyama._escaping import quoted_name
 from samyama.procedures import EMPTY, Context, Map, ProcedureError, Row, procedure
+from samyama.procedures.library.options import Options, read_options
 
 
 @procedure("db.index.fulltext.awaitEventuallyConsistentIndexRefresh")
@@ -48,21 +49,113 @@ class NodeIndex(Row):
     status: str
     type: str
     failure: str = "NO FAILURE"
-    population_progress: float = 100.0
-    size: int | None = None
-    values_selectivity: float | None = None
+    population_progress: float = 0.0
+    size: int = 0
+    values_selectivity: float = 0.0
     user_description: str = ""
+
+
+class _OfLabels(Options):
+    labels: tuple[str, ...] = ()
+    exclude_labels: tuple[str, ...] = ()
+
+
+class _OfTypes(Options):
+    relationships: tuple[str, ...] = ()
+    exclude_relationships: tuple[str, ...] = ()
+
+
+def _schema(
+    context: Context, entity: str, wanted: tuple[str, ...], unwanted: tuple[str, ...]
+) -> Iterator[NodeIndex]:
+    """Yields the constraints and then the indexes. APOC names each by what it covers."""
+    if wanted and unwanted:
+        raise ProcedureError("`config` can either include or exclude names")
+    figures = {one["name"]: one for one in context.call("engine.indexes")}
+    for one in context.call("show.constraints", [], []) + context.call("show.indexes", [], []):
+        names, keys = sorted(one["labelsOrTypes"] or []), one["properties"] or []
+        if (
+            one["entityType"] != entity
+            or {*names} & {*unwanted}
+            or (wanted and not {*names} & {*wanted})
+        ):
+            continue
+        covered = names or ["<any-labels>" if entity == "NODE" else "<any-types>"]
+        label = covered[0] if len(covered) == 1 else covered
+        row = NodeIndex(
+            f":{','.join(covered)}({','.join(keys)})",
+            label,
+            keys,
+            one.get("state", ""),
+            one["type"],
+        )
+        row.user_description = one["createStatement"] or one["name"]
+        if "state" in one:
+            counted = figures.get(one["name"], {"entries": 0, "distinct": 0})
+            row.population_progress, row.size = one["populationPercent"], counted["entries"]
+            row.values_selectivity = counted["distinct"] / row.size if row.size else 1.0
+        yield row
 
 
 @procedure("apoc.schema.nodes", privileges=["show_index", "show_constraint"])
 def schema_nodes(context: Context, config: Map = EMPTY) -> Iterator[NodeIndex]:
-    """Indexes and constraints of nodes."""
-    for index in context.call("show.indexes", [], []):
-        if index["entityType"] == "NODE" and index["type"] != "LOOKUP":
-            kind = "UNIQUENESS" if index["owningConstraint"] else index["type"]
-            yield NodeIndex(
-                index["name"], index["labelsOrTypes"][0], index["properties"], "ONLINE", kind
-            )
+    """Indexes and constraints of nodes. `config`: `labels` or `excludeLabels`."""
+    options = read_options(config, _OfLabels)
+    yield from _schema(context, "NODE", options.labels, options.exclude_labels)
+
+
+class RelationshipIndex(Row):
+    name: str
+    type: str
+    properties: list[str]
+    status: str
+    relationship_type: Any
+
+
+@procedure("apoc.schema.relationships", privileges=["show_index", "show_constraint"])
+def schema_relationships(context: Context, config: Map = EMPTY) -> Iterator[RelationshipIndex]:
+    """Indexes and constraints of relationships. `config`: `relationships` or `excludeRelationships`."""
+    options = read_options(config, _OfTypes)
+    for one in _schema(
+        context, "RELATIONSHIP", options.relationships, options.exclude_relationships
+    ):
+        yield RelationshipIndex(one.name, one.type, one.properties, one.status, one.label)
+
+
+class ValueCount(Row):
+    label: str
+    key: str
+    value: Any
+    count: int
+
+
+@procedure("apoc.schema.properties.distinctCount")
+def distinct_count(context: Context, label: str = "", key: str = "") -> Iterator[ValueCount]:
+    """How often each value of an indexed property of nodes occurs. An empty string stands for all labels or keys."""
+    indexed = {
+        (own_label, own_key)
+        for index in context.call("engine.indexes")
+        for own_label in index["labels"]
+        for own_key in index["keys"]
+        if index["entityType"] == "NODE" and label in ("", own_label) and key in ("", own_key)
+    }
+    query = (
+        "MATCH (n:$($label)) WITH n[$key] AS value WHERE value IS NOT NULL RETURN value, count(*)"
+    )
+    for own_label, own_key in sorted(indexed):
+        for row in context.run(query, label=own_label, key=own_key):
+            yield ValueCount(own_label, own_key, *row.values())
+
+
+class Values(Row):
+    value: list[Any]
+
+
+@procedure("apoc.schema.properties.distinct")
+def distinct(context: Context, label: str, key: str) -> Iterator[Values]:
+    """The values of an indexed property of nodes, each once."""
+    counted: Any = distinct_count.function(context, label, key)
+    yield Values([one.value for one in counted])
 
 
 class Asserted(Row):

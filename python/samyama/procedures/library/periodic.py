@@ -1,4 +1,4 @@
-"""``apoc.periodic.iterate``: runs one query for the rows of another, with one transaction for each batch of rows."""
+"""The procedures of APOC that do their work in many transactions."""
 
 import time
 from collections import Counter
@@ -7,6 +7,7 @@ from itertools import islice
 from typing import Annotated, Any, Literal
 
 import msgspec
+from msgspec import field
 
 from samyama._escaping import quoted_name
 from samyama.cypher import ast
@@ -14,6 +15,7 @@ from samyama.cypher.errors import CypherError
 from samyama.cypher.parser import parse
 from samyama.cypher.tree import walk
 from samyama.procedures import EMPTY, Context, Map, ProcedureError, Row, procedure
+from samyama.procedures.library.options import Options, read_options
 
 #: The number of different error messages, and of failed batches, that are returned.
 ERROR_MESSAGES_MAX = 1_000
@@ -23,13 +25,24 @@ ERROR_CHARACTERS_MAX = 1_000
 #: The second query is parsed here, before the engine can refuse it for the memory that this takes.
 ACTION_CHARACTERS_MAX = 1 << 15
 
+#: The counters of ``updateStatistics``, with the names that Bolt has for them.
+_STATISTICS = {
+    "nodesCreated": "nodes-created",
+    "nodesDeleted": "nodes-deleted",
+    "relationshipsCreated": "relationships-created",
+    "relationshipsDeleted": "relationships-deleted",
+    "propertiesSet": "properties-set",
+    "labelsAdded": "labels-added",
+    "labelsRemoved": "labels-removed",
+}
+
 _ROW_BY_ROW = """
     UNWIND $_batch AS row
     CALL apoc.cypher.doIt($_action, apoc.map.merge($_parameters, row)) YIELD value
     RETURN count(*)"""
 
 
-class _Options(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
+class _Options(Options):
     batch_size: Annotated[int, msgspec.Meta(ge=1)] = 10_000
     batch_mode: Literal["BATCH", "SINGLE", "BATCH_SINGLE"] = "BATCH"
     #: False is the old way to ask for the mode SINGLE.
@@ -58,14 +71,7 @@ class Iterated(Row):
     operations: Map
     was_terminated: bool
     failed_params: Map
-
-
-def _options(config: Map) -> _Options:
-    try:
-        # JavaScript sends whole numbers as floats.
-        return msgspec.convert(config, _Options, strict=False)
-    except msgspec.ValidationError as error:
-        raise ProcedureError(f"`config` is wrong: {error}") from None
+    update_statistics: Map
 
 
 def _bound(action: str, columns: list[str], options: _Options) -> tuple[str, bool]:
@@ -101,7 +107,7 @@ def iterate(
     it runs for each row alone. Stands first in its statement, outside of explicit transactions. `config`: `batchSize`,
     `batchMode`, `params`, `retries` (at most 100), `failedParams`.
     """
-    began_s, options = time.monotonic(), _options(config)
+    began_s, options = time.monotonic(), read_options(config, _Options)
     given = options.params or {}
     if not (columns := context.columns(cypher_iterate, **given)):
         raise ProcedureError("the first query must return columns")
@@ -113,14 +119,15 @@ def iterate(
 
     batches, operations = (Counter(total=0, committed=0, failed=0) for _ in range(2))
     errors, failed_rows, retries = Counter[str](), dict[str, list[object]](), 0
-    rows = context.stream(cypher_iterate, **given)
+    rows, updates = context.stream(cypher_iterate, **given), Counter[str]()
     while batch := list(islice(rows, options.batch_size)):
         values = {**parameters, "_batch": batch, "_count": operations["total"]}
         attempts = 0
-        while (error := context.commit(query, **values)) is not None and attempts < options.retries:
+        while (done := context.commit(query, **values)).error and attempts < options.retries:
             attempts += 1
         retries += attempts
-        error = error and error[:ERROR_CHARACTERS_MAX]
+        updates.update(dict(done.counters))
+        error = done.error and done.error[:ERROR_CHARACTERS_MAX]
         if error is not None and (error in errors or len(errors) < ERROR_MESSAGES_MAX):
             errors[error] += 1
         if (
@@ -145,4 +152,40 @@ def iterate(
         operations={**operations, "errors": errors},
         was_terminated=False,
         failed_params=failed_rows,
+        update_statistics={name: updates[counter] for name, counter in _STATISTICS.items()},
     )
+
+
+class Committed(Row):
+    updates: int = 0
+    executions: int = 0
+    runtime: int = 0
+    batches: int = 0
+    failed_batches: int = 0
+    batch_errors: Map = field(default_factory=dict)
+    failed_commits: int = 0
+    commit_errors: Map = field(default_factory=dict)
+    was_terminated: bool = False
+
+
+@procedure("apoc.periodic.commit", mode="WRITE", commits=True)
+def commit(context: Context, statement: str, params: Map = EMPTY) -> Iterator[Committed]:
+    """Run a query with LIMIT again and again, each time as a transaction of its own, until it returns 0 or fails.
+    Stands first in its statement, outside of explicit transactions.
+    """
+    if "limit" not in statement.lower():
+        raise ProcedureError("the query must have a LIMIT")
+    began_s, row = time.monotonic(), Committed()
+    context.columns(statement, **params)
+    while True:
+        done = context.commit(
+            statement, **{**params, "_count": row.executions, "_total": row.updates}
+        )
+        row.batches += 1
+        if done.error is not None:
+            row.failed_batches, row.batch_errors = 1, {done.error[:ERROR_CHARACTERS_MAX]: 1}
+        if not done.first_value or done.first_value < 0:
+            break
+        row.updates, row.executions = row.updates + done.first_value, row.executions + 1
+    row.runtime = int(time.monotonic() - began_s)
+    yield row

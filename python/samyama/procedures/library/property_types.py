@@ -1,12 +1,15 @@
 """Procedures that list which properties nodes and relationships have, and the types of their values."""
 
+import itertools
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from samyama._escaping import quoted_name
 from samyama.procedures import EMPTY, Context, Map, Row, procedure
+from samyama.procedures.library.options import Options, read_options
+from samyama.procedures.library.sampling import SAMPLED_NODES, Counts
 
 # Each query counts the values by group, key and type. The row whose key is null counts the entities of the group.
 _NODES = """
@@ -15,9 +18,14 @@ _NODES = """
 _RELATIONSHIPS = """
     MATCH ()-[r]->() UNWIND [null] + keys(r) AS key
     RETURN [[type(r)]] AS group, key, valueType(r[key]) AS type, count(*) AS count"""
-_RELATIONSHIPS_BY_ENDS = """
-    MATCH (a)-[r]->(b) UNWIND [null] + keys(r) AS key
-    RETURN [[type(r)], labels(a), labels(b)] AS group, key, valueType(r[key]) AS type, count(*) AS count"""
+# APOC leaves out a node all of whose relationships are filtered out.
+_WANTED = "NOT type(r) IN $excluded AND (isEmpty($included) OR type(r) IN $included)"
+_OBSERVED = f"""{SAMPLED_NODES} AND ($all OR NOT EXISTS {{ (n)--() }} OR EXISTS {{ (n)-[r]-() WHERE {_WANTED} }})"""
+_SAMPLED_NODES = f"""{_OBSERVED}
+    UNWIND [null] + keys(n) AS key RETURN [labels(n)] AS group, key, valueType(n[key]) AS type, count(*) AS count"""
+_SAMPLED_RELATIONSHIPS = f"""{_OBSERVED}
+    MATCH (n)-[r]->(end) WHERE {_WANTED} WITH [[type(r)], labels(n), labels(end)] AS group, collect(r) AS all
+    RETURN group, size(all) AS count, [r IN all[..$most] | [key IN keys(r) | [key, valueType(r[key])]]] AS observed"""
 
 _JAVA_TYPES = {
     "INTEGER": "Long",
@@ -64,16 +72,16 @@ class _Usage(NamedTuple):
         return any((name, self.key) in required for name in self.group[0])
 
 
-def _usages(context: Context, query: str) -> list[_Usage]:
+def _usages(rows: Iterable[Map]) -> list[_Usage]:
     groups: dict[Any, dict[Any, Counter[str]]] = defaultdict(lambda: defaultdict(Counter))
-    for row in context.run(query):
+    for row in rows:
         group = tuple(tuple(sorted(names)) for names in row["group"])
         groups[group][row["key"]][_java_type(row["type"])] += row["count"]
     found = []
     for group, keys in groups.items():
         names, total = [list(names) for names in group], keys.pop(None).total()
         used = [
-            _Usage(names, key, list(types), types.total(), total) for key, types in keys.items()
+            _Usage(names, key, sorted(types), types.total(), total) for key, types in keys.items()
         ]
         found += used or [_Usage(names, None, None, 0, total)]
     return sorted(found, key=lambda usage: (usage.name, usage.group, usage.key or ""))
@@ -100,7 +108,7 @@ class NodeProperty(Row):
 @procedure("db.schema.nodeTypeProperties")
 def node_properties(context: Context) -> Iterator[NodeProperty]:
     """The properties of nodes by their combination of labels. Reads every node."""
-    for one in _usages(context, _NODES):
+    for one in _usages(context.run(_NODES)):
         yield NodeProperty(one.name, one.group[0], one.key, one.types, one.present == one.total)
 
 
@@ -114,8 +122,52 @@ class RelationshipProperty(Row):
 @procedure("db.schema.relTypeProperties")
 def relationship_properties(context: Context) -> Iterator[RelationshipProperty]:
     """The properties of relationships by type. Reads every relationship."""
-    for one in _usages(context, _RELATIONSHIPS):
+    for one in _usages(context.run(_RELATIONSHIPS)):
         yield RelationshipProperty(one.name, one.key, one.types, one.present == one.total)
+
+
+class _Filter(Options):
+    include_labels: tuple[str, ...] = ()
+    include_rels: tuple[str, ...] = ()
+    exclude_labels: tuple[str, ...] = ()
+    exclude_rels: tuple[str, ...] = ()
+    #: The older names of the first three.
+    labels: tuple[str, ...] = ()
+    rels: tuple[str, ...] = ()
+    excludes: tuple[str, ...] = ()
+    #: About so many nodes of each label are read. -1 means all.
+    sample: int = 1_000
+    #: The properties of so many relationships of each kind are read. -1 means all.
+    max_rels: int = 100
+
+
+def _sampled(context: Context, query: str, options: _Filter) -> Iterator[dict[str, Any]]:
+    """Yields the rows of a query for each label. As in APOC, a node counts once for each of its labels."""
+    counts, types = Counts.read(context), options.rels or options.include_rels
+    most = options.max_rels if options.max_rels >= 0 else sum(counts.types.values())
+    filters = {
+        "included": types,
+        "excluded": options.exclude_rels,
+        "all": not types + options.exclude_rels,
+    }
+    for label in counts.labels:
+        is_included = label in (options.labels or options.include_labels or [label])
+        if is_included and label not in (options.excludes or options.exclude_labels):
+            yield from context.run(
+                query, **counts.sample_of(label, options.sample), **filters, most=most
+            )
+
+
+def _observed_relationships(context: Context, options: _Filter) -> Iterator[Map]:
+    seen = Counter[str]()
+    for group, count, observed in map(
+        dict.values, _sampled(context, _SAMPLED_RELATIONSHIPS, options)
+    ):
+        yield {"group": group, "key": None, "type": "NULL", "count": count}
+        left = None if options.max_rels < 0 else max(0, options.max_rels - seen[str(group)])
+        seen[str(group)] += count
+        for key, kind in itertools.chain.from_iterable(observed[:left]):
+            yield {"group": group, "key": key, "type": kind, "count": 1}
 
 
 class CountedNodeProperty(NodeProperty):
@@ -125,9 +177,11 @@ class CountedNodeProperty(NodeProperty):
 
 @procedure("apoc.meta.nodeTypeProperties")
 def counted_node_properties(context: Context, config: Map = EMPTY) -> Iterator[CountedNodeProperty]:
-    """The properties of nodes by their combination of labels, counted. Reads every node; samples are not taken."""
+    """The properties of nodes by their combination of labels, counted in a sample. `config`: `includeLabels`,
+    `includeRels`, `excludeLabels`, `excludeRels`, `sample` (1000; -1: all), `maxRels` (100).
+    """
     required = _required(context, "NODE")
-    for one in _usages(context, _NODES):
+    for one in _usages(_sampled(context, _SAMPLED_NODES, read_options(config, _Filter))):
         is_required = one.is_required(required)
         yield CountedNodeProperty(
             one.name, one.group[0], one.key, one.types, is_required, one.present, one.total
@@ -149,11 +203,11 @@ class CountedRelationshipProperty(Row):
 def counted_relationship_properties(
     context: Context, config: Map = EMPTY
 ) -> Iterator[CountedRelationshipProperty]:
-    """The properties of relationships by type and the labels of both ends, counted. Reads every relationship;
-    samples are not taken.
+    """The properties of relationships by type and the labels of both ends, counted in a sample.
+    `config` as for apoc.meta.nodeTypeProperties.
     """
     required = _required(context, "RELATIONSHIP")
-    for one in _usages(context, _RELATIONSHIPS_BY_ENDS):
+    for one in _usages(_observed_relationships(context, read_options(config, _Filter))):
         (_, source, target), is_required = one.group, one.is_required(required)
         yield CountedRelationshipProperty(
             one.name, source, target, one.key, one.types, is_required, one.present, one.total

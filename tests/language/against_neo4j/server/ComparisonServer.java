@@ -1,5 +1,6 @@
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import org.neo4j.configuration.GraphDatabaseSettings;
 import org.neo4j.configuration.connectors.BoltConnector;
 import org.neo4j.configuration.helpers.SocketAddress;
@@ -11,7 +12,7 @@ import org.neo4j.dbms.api.DatabaseManagementServiceBuilder;
  *
  * <p>Arguments: a data directory, and the port. The program prints "ready" when clients can connect, and
  * ends when its standard input is closed, so it never outlives the test that started it. The system
- * property pageCacheMiB sets the size of the page cache.
+ * property pageCacheMiB sets the size of the page cache, and plugins the directory of APOC.
  */
 public final class ComparisonServer {
     public static void main(String[] arguments) throws Exception {
@@ -25,6 +26,8 @@ public final class ComparisonServer {
                 .setConfig(GraphDatabaseSettings.transaction_timeout, Duration.ofMinutes(5))
                 .setConfig(GraphDatabaseSettings.transaction_monitor_check_interval, Duration.ofMillis(100))
                 .setConfig(GraphDatabaseSettings.pagecache_memory, Long.getLong("pageCacheMiB", 64) * 1024 * 1024)
+                .setConfig(GraphDatabaseSettings.plugin_dir, Path.of(System.getProperty("plugins")))
+                .setConfig(GraphDatabaseSettings.procedure_unrestricted, List.of("apoc.*"))
                 .build();
         service.database("neo4j").isAvailable(60_000);
         System.out.println("ready");

@@ -19,4 +19,24 @@
       <version>${neo4j.version}</version>
     </dependency>
   </dependencies>
+  <profiles>
+    <profile>
+      <id>apoc</id>
+      <activation>
+        <property><name>apoc.version</name></property>
+      </activation>
+      <dependencies>
+        <dependency>
+          <groupId>org.neo4j.procedure</groupId>
+          <artifactId>apoc-core</artifactId>
+          <version>${apoc.version}</version>
+        </dependency>
+        <dependency>
+          <groupId>org.neo4j.procedure</groupId>
+          <artifactId>apoc-common</artifactId>
+          <version>${apoc.version}</version>
+        </dependency>
+      </dependencies>
+    </profile>
+  </profiles>
 </project>

@@ -80,8 +80,17 @@ def _search(choices: Choices) -> Query:
 
 def _walk(choices: Choices) -> Query:
     start = f"MATCH (start:{choices.one(LABELS)})"
-    options = f"{{maxLevel: {choices.between(1, 3)}}}"
-    call = f"CALL apoc.path.subgraphNodes(start, {options}) YIELD node"
+    level, label, kind = choices.between(1, 3), choices.one(LABELS), choices.one(TYPES)
+    options = f"{{maxLevel: {level}, labelFilter: '{choices.one(('', '-', '>', '/'))}{label}'}}"
+    last = "YIELD path WITH start, last(nodes(path)) AS node"
+    calls = (
+        f"apoc.path.subgraphNodes(start, {{maxLevel: {level}}}) YIELD node",
+        f"apoc.path.subgraphNodes(start, {options}) YIELD node",
+        f"apoc.path.expandConfig(start, {options}) {last}",
+        f"apoc.neighbors.tohop(start, '{kind}', {level}) YIELD node",
+        "apoc.nodes.get(start) YIELD node",
+    )
+    call = f"CALL {choices.one(calls)}"
     return Query([start, call, "RETURN start, node"], {"start": "node", "node": "node"})
 
 

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use samyama_graph::compare::order;
-use samyama_graph::{Direction, Map, NodeId, Value};
+use samyama_graph::{Direction, Map, NodeId, TypeId, Value};
 
 use super::text::plain;
 use super::{Function, float_argument, lenient, strict, string_argument, wrong_type};
-use crate::expression::{Context, deleted_node};
+use crate::expression::{Context, as_list, deleted_node};
 use crate::{ExecError, Read, Side};
 
 pub(super) static FUNCTIONS: &[Function] = &[
@@ -110,10 +110,23 @@ pub(super) static FUNCTIONS: &[Function] = &[
         map.insert(Arc::from(string_argument("apoc.map.setKey", &a[1])?), a[2].clone());
         Ok(map.into())
     }),
-    strict("apoc.map.removekey", 2..=2, |a, _| {
-        let mut map = map("apoc.map.removeKey", &a[0])?;
-        map.remove(string_argument("apoc.map.removeKey", &a[1])?);
-        Ok(map.into())
+    strict("apoc.map.flatten", 1..=2, |a, c| {
+        let delimiter = a.get(1).map_or(Ok("."), |given| string_argument("apoc.map.flatten", given))?;
+        let mut pairs = Vec::new();
+        flatten(&map("apoc.map.flatten", &a[0])?, "", delimiter, &mut pairs, c)?;
+        Ok(Map::from_pairs(pairs).into())
+    }),
+    // The functions with a space in their names serve those that `python/samyama/cypher/functions` defines in Cypher.
+    strict("apoc.without keys", 3..=3, |a, _| {
+        let keys = sorted(list("apoc.map.removeKeys", &a[1])?);
+        Ok(without_keys(&map("apoc.map.removeKeys", &a[0])?, &keys, matches!(a[2], Value::Boolean(true)))
+            .into())
+    }),
+    strict("apoc.sorted by", 3..=3, |a, _| Ok(sorted_by(as_list(&a[0]), as_list(&a[1]), as_list(&a[2])))),
+    strict("apoc.grouped by", 2..=2, |a, _| Ok(grouped_by(as_list(&a[0]), as_list(&a[1])))),
+    strict("apoc.relationship types", 1..=1, |a, c| relationship_types(&a[0], c)),
+    lenient("apoc.fail with", 2..=2, |a, _| {
+        Err(ExecError::call_failed("function", &plain(&a[0]), &plain(&a[1])))
     }),
     strict("apoc.node.degree", 1..=2, |a, c| degree("apoc.node.degree", a, &BOTH, c)),
     strict("apoc.node.degree.in", 1..=2, |a, c| degree("apoc.node.degree.in", a, &[Direction::Incoming], c)),
@@ -213,12 +226,93 @@ fn merged(function: &str, maps: &[Value]) -> Result<Value, ExecError> {
     Ok(Map::from_pairs(pairs).into())
 }
 
+fn flatten(
+    map: &Map,
+    prefix: &str,
+    delimiter: &str,
+    pairs: &mut Vec<(Arc<str>, Value)>,
+    context: &Context<'_>,
+) -> Result<(), ExecError> {
+    for (key, value) in map.iter() {
+        context.memory.ensure_string(prefix.len() + key.len() + delimiter.len())?;
+        match value {
+            Value::Map(inner) => {
+                flatten(inner, &format!("{prefix}{key}{delimiter}"), delimiter, pairs, context)?
+            }
+            other => pairs.push((format!("{prefix}{key}").into(), other.clone())),
+        }
+    }
+    Ok(())
+}
+
+/// With `is_recursive`, the keys are also removed from the maps inside, and maps and lists that are then empty are left out.
+fn without_keys(map: &Map, keys: &[&Value], is_recursive: bool) -> Map {
+    let inner = |value: &Value| match value {
+        Value::Map(map) => {
+            Some(without_keys(map, keys, true)).filter(|rest| !rest.is_empty()).map(Value::from)
+        }
+        other => Some(other.clone()),
+    };
+    let rest = |value: &Value| match value {
+        _ if !is_recursive => Some(value.clone()),
+        Value::List(items) => Some(Vec::from_iter(items.iter().filter_map(inner)))
+            .filter(|rest| !rest.is_empty())
+            .map(Value::from),
+        other => inner(other),
+    };
+    let kept = map.iter().filter(|(key, _)| !holds(keys, &Value::String(Arc::clone(key))));
+    Map::from_pairs(kept.filter_map(|(key, value)| Some((Arc::clone(key), rest(value)?))))
+}
+
+/// Sorts items by their lists of keys, in which null is the least value. The sort is stable.
+fn sorted_by(items: &[Value], keys: &[Value], are_ascending: &[Value]) -> Value {
+    let mut rows: Vec<_> = items.iter().zip(keys.iter().map(as_list)).collect();
+    rows.sort_by(|(_, one), (_, other)| {
+        let mut orders = one.iter().zip(*other).zip(are_ascending).map(|((one, other), is_ascending)| {
+            let ascending = other.is_null().cmp(&one.is_null()).then_with(|| order(one, other));
+            if matches!(is_ascending, Value::Boolean(true)) { ascending } else { ascending.reverse() }
+        });
+        orders.find(|order| order.is_ne()).unwrap_or(std::cmp::Ordering::Equal)
+    });
+    Vec::from_iter(rows.into_iter().map(|(item, _)| item.clone())).into()
+}
+
+/// Returns a list of the items for each distinct key, in the order in which the keys first occur.
+fn grouped_by(items: &[Value], keys: &[Value]) -> Value {
+    let mut places: Vec<usize> = (0..items.len().min(keys.len())).collect();
+    places.sort_by(|one, other| order(&keys[*one], &keys[*other]));
+    let mut groups: Vec<_> = places.chunk_by(|one, other| same(&keys[*one], &keys[*other])).collect();
+    groups.sort_unstable_by_key(|group| group[0]);
+    let members =
+        |group: &[usize]| Value::from(Vec::from_iter(group.iter().map(|place| items[*place].clone())));
+    Vec::from_iter(groups.into_iter().map(members)).into()
+}
+
+fn relationship_types(node: &Value, context: &mut Context<'_>) -> Result<Value, ExecError> {
+    let Value::Node(node) = *node else {
+        return Err(wrong_type("apoc.node.relationship.types", "a Node", node));
+    };
+    if !context.graph().node_exists(node) {
+        return Err(deleted_node(node));
+    }
+    BOTH.into_iter()
+        .for_each(|direction| context.note(|| Read::Adjacency(Side { node, direction, types: None })));
+    let graph = context.graph();
+    let is_there = |id: &TypeId| BOTH.iter().any(|side| graph.degree(node, *side, Some(*id)) > 0);
+    let types = (0..graph.token_counts().1).map(|id| TypeId(id as u16)).filter(is_there);
+    let names = Vec::from_iter(types.map(|id| Value::String(Arc::clone(graph.relationship_type_name(id)))));
+    context.check_if_due()?;
+    Ok(names.into())
+}
+
 /// Reads a filter such as `KNOWS`, `KNOWS>`, `<KNOWS`, `>` or `<`. Returns the directions and the
 /// relationship type; None means any type.
 pub fn direction_and_type(text: &str) -> (&'static [Direction], Option<&str>) {
     let text = text.trim();
-    let name = text.trim_start_matches('<').trim_end_matches('>');
-    let sides: &[Direction] = match (text.starts_with('<'), text.ends_with('>')) {
+    let name = text.trim_matches(['<', '>', ':']);
+    let name = name.strip_prefix('`').and_then(|quoted| quoted.strip_suffix('`')).unwrap_or(name);
+    let has = |arrow| text.starts_with(arrow) || text.ends_with(arrow);
+    let sides: &[Direction] = match (has('<'), has('>')) {
         (true, false) => &BOTH[1..],
         (false, true) => &BOTH[..1],
         _ => &BOTH,
@@ -242,6 +336,14 @@ fn degree(
         let (sides, name) = direction_and_type(one);
         for side in sides.iter().filter(|side| wanted.contains(side)) {
             count += relationships(*node, *side, name, context);
+        }
+        // A loop is on both sides of its node, and counts once.
+        let (graph, is_on_both) = (context.graph(), sides.len() == 2 && wanted.len() == 2);
+        let kind = name.map(|name| graph.relationship_type(name));
+        if is_on_both && kind != Some(None) {
+            graph.adjacency_towards(*node, Direction::Outgoing, kind.flatten(), *node, |loops| {
+                count -= loops.len() as u64
+            });
         }
     }
     Ok(Value::Integer(count as i64))

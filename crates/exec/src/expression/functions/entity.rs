@@ -140,6 +140,9 @@ fn path<'v>(function: &str, value: &'v Value) -> Result<&'v Arc<Path>, ExecError
 
 /// Returns the type and the end nodes of a relationship, also if this statement deleted the relationship.
 fn ends(id: RelationshipId, context: &Context<'_>) -> Result<RelationshipEnds, ExecError> {
+    if let Some((start, type_id, end)) = id.as_pattern() {
+        return Ok(RelationshipEnds { start: NodeId::of_label(start), end: NodeId::of_label(end), type_id });
+    }
     let deleted = || context.statement.deleted_relationships.get(&id).copied();
     context.graph().relationship(id).or_else(deleted).ok_or_else(|| deleted_relationship(id))
 }
@@ -159,6 +162,9 @@ fn labels(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecE
     }
     let Value::Node(id) = &arguments[0] else { return Err(wrong_type("labels", "a Node", &arguments[0])) };
     let graph = context.graph();
+    if let Some(label) = id.as_label() {
+        return Ok(vec![Value::String(graph.label_name(label).clone())].into());
+    }
     if !graph.node_exists(*id) {
         return Err(deleted_node(*id));
     }

@@ -7,6 +7,8 @@
 
 pub mod aggregation;
 pub mod apoc;
+mod apoc_regex;
+mod apoc_text;
 mod convert;
 mod entity;
 pub mod json;
@@ -91,8 +93,10 @@ const fn lenient(name: &'static str, arity: RangeInclusive<usize>, body: Body) -
 }
 
 static TABLE: LazyLock<FxHashMap<&'static str, &'static Function>> = LazyLock::new(|| {
-    let families: [&'static [Function]; 12] = [
+    let families: [&'static [Function]; 14] = [
         apoc::FUNCTIONS,
+        apoc_regex::FUNCTIONS,
+        apoc_text::FUNCTIONS,
         convert::FUNCTIONS,
         entity::FUNCTIONS,
         json::FUNCTIONS,

@@ -96,6 +96,13 @@ pub(super) static FUNCTIONS: &[Function] = &[
         let found = graphs(c)?.into_iter().find(|(name, _)| is_it(name));
         found.map(|(_, properties)| properties).ok_or_else(|| ExecError::graph_not_found(&wanted))
     }),
+    strict("db.namefromelementid", 1..=1, |a, c| {
+        let id = string_argument("db.nameFromElementId", &a[0])?;
+        let (names, uuid) = (c.caller.resources.database_names.as_ref(), id.split(':').nth(1));
+        let name = names.zip(uuid).and_then(|(names, uuid)| names.name_of(uuid, c.caller.security));
+        let why = || format!("`{id}` is no element id of a database");
+        name.map(Value::String).ok_or_else(|| ExecError::argument_error("InvalidArgumentValue", why()))
+    }),
     lenient("file", 0..=0, |_, c| {
         Ok(c.statement.csv.as_ref().map_or(Value::Null, |(file, _)| Value::String(file.clone())))
     }),

@@ -112,6 +112,9 @@ macro_rules! instants {
                 let read = || pattern::parse(text, format, &zone).map(|ms| Value::Integer(ms / unit));
                 if text.is_empty() { Ok(Value::Null) } else { read() }
             }),
+            strict("apoc.format temporal", 2..=2, |a, _| {
+                Ok(pattern::format_value(&a[0], string_argument("apoc.temporal.format", &a[1])?)?.into())
+            }),
             strict("duration", 1..=1, |a, _| match &a[0] {
                 Value::Duration(_) => Ok(a[0].clone()),
                 Value::String(text) => duration_text::parse(text),

@@ -1,9 +1,14 @@
 //! `apoc.date.format` and `apoc.date.parse`: write and read instants by a pattern with Java's letters, such
 //! as `yyyy-MM-dd HH:mm:ss`. An instant is a number since 1970.
 
-use super::civil::{Civil, YEAR_MAX, civil_of, day_of_week, day_of_year, days_in_month, days_of};
+use samyama_graph::{Value, Zone};
+
+use super::civil::{
+    Civil, NS_PER_SECOND, YEAR_MAX, civil_of, day_of_week, day_of_year, days_in_month, days_of,
+};
 use super::invalid;
-use super::zone::{ZoneName, at_instant, instant_of, offset_seconds, offset_text, parse_offset};
+use super::parts::{self, TemporalFields};
+use super::zone::{ZoneName, instant_of, offset_seconds, offset_text, parse_offset};
 use crate::ExecError;
 use crate::limits::DATE_PATTERN_BYTES_MAX;
 
@@ -112,12 +117,16 @@ fn offset(letter: char, count: usize, seconds: i32) -> String {
 /// # Errors
 /// The pattern contains a letter without a meaning, or the instant is out of range.
 pub(crate) fn format(ms: i64, pattern: &str, zone: &ZoneName) -> Result<String, ExecError> {
-    let instant = ms.div_euclid(1_000);
-    let seconds = offset_seconds(&at_instant(zone, instant)?);
-    let local = instant.saturating_add(i64::from(seconds));
-    let (days, second) = (local.div_euclid(86_400), local.rem_euclid(86_400));
-    let Civil { year, month, day } = civil_of(days);
-    let hour = second / 3600;
+    let value = parts::at_instant(ms.div_euclid(1_000), ms.rem_euclid(1_000) as u32 * 1_000_000, zone)?;
+    format_value(&value, pattern)
+}
+
+/// Writes a date, a time, or both.
+///
+/// # Errors
+/// The pattern contains a letter without a meaning, or one for a part that the value does not have.
+pub(super) fn format_value(value: &Value, pattern: &str) -> Result<String, ExecError> {
+    let fields = TemporalFields::of(value).unwrap_or_default();
     let mut text = String::new();
     for piece in pieces(pattern)? {
         let (letter, count) = match piece {
@@ -127,37 +136,61 @@ pub(crate) fn format(ms: i64, pattern: &str, zone: &ZoneName) -> Result<String, 
             }
             PatternToken::Field(letter, count) => (letter, count),
         };
-        let number = match letter {
-            'y' | 'u' if count == 2 => year.rem_euclid(100),
-            'y' | 'u' => year,
-            'M' | 'L' if count < 3 => month,
-            'd' => day,
-            'D' => day_of_year(days),
-            'H' => hour,
-            'k' => (hour + 23) % 24 + 1,
-            'K' => hour % 12,
-            'h' => (hour + 11) % 12 + 1,
-            'm' => second / 60 % 60,
-            's' => second % 60,
-            _ => {
-                text.push_str(&match letter {
-                    'M' | 'L' => short(MONTHS[(month - 1) as usize], count).to_owned(),
-                    'E' => short(DAYS[(day_of_week(days) - 1) as usize], count).to_owned(),
-                    'S' => format!("{:03}{:0<9}", ms.rem_euclid(1_000), "").chars().take(count).collect(),
-                    'a' => (if hour < 12 { "AM" } else { "PM" }).to_owned(),
-                    'Z' | 'X' | 'x' => offset(letter, count, seconds),
-                    _ => match zone {
-                        ZoneName::Named(name) => name.to_string(),
-                        ZoneName::Offset(0) => "UTC".to_owned(),
-                        ZoneName::Offset(seconds) => offset_text(*seconds),
-                    },
-                });
-                continue;
+        let written = match letter {
+            'z' | 'Z' | 'X' | 'x' | 'V' => fields.zone.as_ref().map(|zone| zone_field(letter, count, zone)),
+            'H' | 'h' | 'k' | 'K' | 'm' | 's' | 'S' | 'a' => {
+                fields.nanoseconds.map(|ns| time_field(letter, count, ns))
             }
+            _ => fields.days.map(|days| date_field(letter, count, days)),
         };
-        text.push_str(&format!("{number:0count$}"));
+        let lacking = || {
+            invalid(format!(
+                "a {} has nothing for the `{letter}` of the pattern `{pattern}`",
+                value.type_name()
+            ))
+        };
+        text.push_str(&written.ok_or_else(lacking)?);
     }
     Ok(text)
+}
+
+fn date_field(letter: char, count: usize, days: i64) -> String {
+    let Civil { year, month, day } = civil_of(days);
+    let number = match letter {
+        'y' | 'u' if count == 2 => year.rem_euclid(100),
+        'y' | 'u' => year,
+        'M' | 'L' if count < 3 => month,
+        'M' | 'L' => return short(MONTHS[(month - 1) as usize], count).to_owned(),
+        'E' => return short(DAYS[(day_of_week(days) - 1) as usize], count).to_owned(),
+        'D' => day_of_year(days),
+        _ => day,
+    };
+    format!("{number:0count$}")
+}
+
+fn time_field(letter: char, count: usize, nanoseconds: u64) -> String {
+    let second = nanoseconds / NS_PER_SECOND;
+    let hour = second / 3600;
+    let number = match letter {
+        'H' => hour,
+        'k' => (hour + 23) % 24 + 1,
+        'K' => hour % 12,
+        'h' => (hour + 11) % 12 + 1,
+        'm' => second / 60 % 60,
+        's' => second % 60,
+        'S' => return format!("{:09}000", nanoseconds % NS_PER_SECOND).chars().take(count).collect(),
+        _ => return (if hour < 12 { "AM" } else { "PM" }).to_owned(),
+    };
+    format!("{number:0count$}")
+}
+
+fn zone_field(letter: char, count: usize, zone: &Zone) -> String {
+    match (letter, zone) {
+        ('Z' | 'X' | 'x', _) => offset(letter, count, offset_seconds(zone)),
+        (_, Zone::Named { name, .. }) => name.to_string(),
+        (_, Zone::Offset(0)) => "UTC".to_owned(),
+        (_, Zone::Offset(seconds)) => offset_text(*seconds),
+    }
 }
 
 /// The values that have been read from a text so far.

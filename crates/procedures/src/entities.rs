@@ -1,0 +1,72 @@
+//! Finds the nodes or relationships that an argument of APOC stands for: one, its id, its element id, or a list of these.
+
+use samyama_exec::expression::functions::{element_id, to_text};
+use samyama_exec::procedure::ProcedureContext;
+use samyama_exec::{ExecError, Read};
+use samyama_graph::{NodeId, RelationshipId, Value};
+
+use crate::native::{Native, failed, rows};
+
+pub const PROCEDURES: &[Native] = &[
+    Native {
+        signature: "apoc.nodes.get(nodes :: ANY) :: (node :: NODE)",
+        description: "The nodes that are given as such, by their ids or by their element ids.",
+        ..Native::read(|arguments, context| {
+            rows(nodes_in(&arguments[0], context)?.into_iter().map(|id| vec![Value::Node(id)]).collect())
+        })
+    },
+    Native {
+        signature: "apoc.nodes.rels(rels :: ANY) :: (rel :: RELATIONSHIP)",
+        description: "The same for relationships.",
+        ..Native::read(|arguments, context| {
+            let find = |id| {
+                let id = RelationshipId(id);
+                context.graph_for(Read::Relationship(id)).relationship(id).map(|_| Value::Relationship(id))
+            };
+            rows(
+                found(&arguments[0], "relationship", find, context)?
+                    .into_iter()
+                    .map(|one| vec![one])
+                    .collect(),
+            )
+        })
+    },
+];
+
+pub fn nodes_in(given: &Value, context: &dyn ProcedureContext) -> Result<Vec<NodeId>, ExecError> {
+    let find = |id| {
+        context.graph_for(Read::Node(NodeId(id))).node_exists(NodeId(id)).then_some(Value::Node(NodeId(id)))
+    };
+    let id = |node| if let Value::Node(id) = node { Some(id) } else { None };
+    Ok(found(given, "node", find, context)?.into_iter().filter_map(id).collect())
+}
+
+fn found(
+    given: &Value,
+    kind: &str,
+    find: impl Fn(u64) -> Option<Value>,
+    context: &dyn ProcedureContext,
+) -> Result<Vec<Value>, ExecError> {
+    let uuid = &context.caller().resources.database_uuid;
+    let one = |given: &Value| {
+        let entity = match given {
+            Value::Node(NodeId(id)) | Value::Relationship(RelationshipId(id)) => {
+                find(*id).filter(|own| own == given)
+            }
+            Value::Integer(id) => u64::try_from(*id).ok().and_then(&find),
+            Value::String(text) => {
+                let entity = text.rsplit(':').next().and_then(|id| id.parse().ok()).and_then(&find);
+                entity.filter(|own| element_id(own, uuid).as_ref() == Some(given))
+            }
+            _ => None,
+        };
+        entity.ok_or_else(|| {
+            failed(context, &format!("{} is no {kind} of the graph, nor the id of one", to_text(given)))
+        })
+    };
+    match given {
+        Value::Null => Ok(Vec::new()),
+        Value::List(items) => items.iter().map(one).collect(),
+        single => Ok(vec![one(single)?]),
+    }
+}

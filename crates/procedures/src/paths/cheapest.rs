@@ -1,0 +1,76 @@
+//! Dijkstra's algorithm for the path with the least weight between two nodes.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::sync::Arc;
+
+use rustc_hash::FxHashMap;
+use samyama_exec::procedure::ProcedureContext;
+use samyama_exec::{ExecError, Read};
+use samyama_graph::{NodeId, Path, PathStep, RelationshipId, Value};
+
+use super::options::RelationshipFilter;
+use crate::native::{Opened, failed, rows};
+
+/// The best way to a node so far: its weight, and its last step with the node before that.
+type Way = (f64, Option<(PathStep, NodeId)>);
+
+pub fn dijkstra(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let [Value::Node(start), Value::Node(end), filter, Value::String(key), default, wanted] = arguments
+    else {
+        return Err(failed(context, "it needs two nodes and the name of a property"));
+    };
+    if !matches!(wanted, Value::Integer(1)) {
+        return Err(failed(context, "`numberOfWantedPaths` can only be 1"));
+    }
+    let filter = RelationshipFilter::parse(if let Value::String(text) = filter { text } else { "" });
+    let mut ways = FxHashMap::<NodeId, Way>::from_iter([(*start, (0.0, None))]);
+    // Floats that are not negative have the same order as their bits.
+    let mut waiting = BinaryHeap::from([Reverse((0.0_f64.to_bits(), *start))]);
+    while let Some(Reverse((bits, node))) = waiting.pop() {
+        let weight = f64::from_bits(bits);
+        if weight > ways[&node].0 {
+            continue;
+        }
+        if node == *end {
+            return rows(vec![vec![path(*start, node, &ways), Value::Float(weight)]]);
+        }
+        for step in filter.steps(node, context)? {
+            context.step()?;
+            let sum = weight + weight_of(step.relationship, key, default, context)?;
+            if ways.get(&step.node).is_none_or(|(best, _)| sum < *best) {
+                ways.insert(step.node, (sum, Some((step, node))));
+                waiting.push(Reverse((sum.to_bits(), step.node)));
+            }
+        }
+    }
+    rows(Vec::new())
+}
+
+fn weight_of(
+    id: RelationshipId,
+    key: &str,
+    default: &Value,
+    context: &dyn ProcedureContext,
+) -> Result<f64, ExecError> {
+    let graph = context.graph_for(Read::Relationship(id));
+    let own = graph.property_key(key).map_or(Value::Null, |key| graph.relationship_property(id, key));
+    match if own.is_null() { default } else { &own } {
+        Value::Integer(weight) if *weight >= 0 => Ok(*weight as f64),
+        Value::Float(weight) if *weight >= 0.0 => Ok(*weight),
+        _ => Err(failed(
+            context,
+            &format!(
+                "`{key}` of relationship {} must be a number that is not negative, or there must be a `defaultWeight`",
+                id.0
+            ),
+        )),
+    }
+}
+
+fn path(start: NodeId, end: NodeId, ways: &FxHashMap<NodeId, Way>) -> Value {
+    let backwards = std::iter::successors(ways[&end].1, |(_, before)| ways[before].1);
+    let mut steps: Vec<_> = backwards.map(|(step, _)| step).collect();
+    steps.reverse();
+    Value::Path(Arc::new(Path { start, steps }))
+}

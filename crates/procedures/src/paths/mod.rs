@@ -1,0 +1,104 @@
+//! The procedures of APOC that search the graph from a node. `options.rs` reads their configuration, `traversal.rs` finds all
+//! paths that it allows, and `cheapest.rs` the one with the least weight.
+
+mod cheapest;
+mod options;
+mod traversal;
+
+use std::sync::Arc;
+
+use rustc_hash::FxHashSet;
+use samyama_exec::procedure::ProcedureContext;
+use samyama_exec::{ExecError, Read, Side};
+use samyama_graph::{Direction, Map, NodeId, Value};
+
+use self::options::{TraversalOptions, Uniqueness};
+use self::traversal::{Returned, Traversal};
+use crate::entities::nodes_in;
+use crate::native::{Native, Opened, failed, rows};
+
+pub const PROCEDURES: &[Native] = &[
+    Native {
+        signature: "apoc.path.expand(startNode :: ANY, relFilter :: STRING, labelFilter :: STRING, minDepth :: INTEGER, \
+            maxDepth :: INTEGER) :: (path :: PATH)",
+        description: "All paths from a node or a list of them on which no relationship occurs twice, the shortest first.",
+        ..Native::read(expand)
+    },
+    Native {
+        signature: "apoc.path.expandConfig(startNode :: ANY, config :: MAP) :: (path :: PATH)",
+        description: "The same with APOC's `config`. Of its kinds of `uniqueness`, the two RECENT ones are refused.",
+        ..Native::read(|a, context| Ok(Box::new(traversal(&a[0], &a[1], Returned::Paths, context)?)))
+    },
+    Native {
+        signature: "apoc.path.spanningTree(startNode :: ANY, config :: MAP) :: (path :: PATH)",
+        description: "One path to each node that is reached; `config` as for apoc.path.expandConfig.",
+        ..Native::read(|a, context| Ok(Box::new(each_node_once(a, Returned::Paths, context)?)))
+    },
+    Native {
+        signature: "apoc.path.subgraphNodes(startNode :: ANY, config :: MAP) :: (node :: NODE)",
+        description: "The ends of these paths: all nodes that are reached, the nearest first.",
+        ..Native::read(|a, context| Ok(Box::new(each_node_once(a, Returned::Ends, context)?)))
+    },
+    Native {
+        signature: "apoc.path.subgraphAll(startNode :: ANY, config :: MAP) :: (nodes :: LIST<NODE>, \
+            relationships :: LIST<RELATIONSHIP>)",
+        description: "The same nodes as one list, with all relationships between them.",
+        ..Native::read(subgraph)
+    },
+    Native {
+        signature: "apoc.algo.dijkstra(startNode :: NODE, endNode :: NODE, relTypesAndDirections :: STRING, \
+            weightPropertyName :: STRING, defaultWeight = NaN :: FLOAT, numberOfWantedPaths = 1 :: INTEGER) \
+            :: (path :: PATH, weight :: FLOAT)",
+        description: "The path with the least sum of weights. A negative or missing weight, and more than one path, are refused.",
+        ..Native::read(cheapest::dijkstra)
+    },
+];
+
+fn expand(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let keys = ["relationshipFilter", "labelFilter", "minLevel", "maxLevel"].map(Arc::from);
+    let config = Map::from_pairs(keys.into_iter().zip(arguments[1..].iter().cloned())).into();
+    Ok(Box::new(traversal(&arguments[0], &config, Returned::Paths, context)?))
+}
+
+fn traversal(
+    start: &Value,
+    config: &Value,
+    returned: Returned,
+    context: &dyn ProcedureContext,
+) -> Result<Traversal, ExecError> {
+    Ok(Traversal::new(&nodes_in(start, context)?, TraversalOptions::read(config, context)?, returned))
+}
+
+fn each_node_once(
+    arguments: &[Value],
+    returned: Returned,
+    context: &dyn ProcedureContext,
+) -> Result<Traversal, ExecError> {
+    let mut traversal = traversal(&arguments[0], &arguments[1], returned, context)?;
+    if traversal.options.depth_min > 1 {
+        return Err(failed(context, "minLevel can only be 0 or 1 in a subgraph"));
+    }
+    // As in APOC, this is what these procedures mean, whatever the configuration says.
+    traversal.options.uniqueness = Uniqueness::NodeGlobal;
+    Ok(traversal)
+}
+
+/// Returns the reachable nodes, and every relationship between two of them.
+fn subgraph(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let (mut traversal, mut nodes) = (each_node_once(arguments, Returned::Ends, context)?, Vec::new());
+    while let Some(node) = traversal.next_end(context)? {
+        nodes.push(node);
+    }
+    let inside: FxHashSet<NodeId> = nodes.iter().copied().collect();
+    let mut relationships = Vec::new();
+    for node in &nodes {
+        context.step()?;
+        let side = Side { node: *node, direction: Direction::Outgoing, types: None };
+        let steps =
+            context.graph_for(Read::Adjacency(side)).adjacency(*node, Direction::Outgoing, None).flatten();
+        let between = steps.filter(|entry| inside.contains(&entry.neighbour()));
+        relationships.extend(between.map(|entry| Value::Relationship(entry.relationship())));
+    }
+    let nodes: Vec<_> = nodes.into_iter().map(Value::Node).collect();
+    rows(vec![vec![nodes.into(), relationships.into()]])
+}

@@ -1,0 +1,139 @@
+//! Visits the paths from some start nodes, breadth first or depth first. It finds each path when its caller asks for it.
+
+use std::collections::VecDeque;
+use std::iter::successors;
+use std::sync::Arc;
+
+use rustc_hash::FxHashSet;
+use samyama_exec::procedure::{ProcedureContext, ProcedureRows, RowCursor};
+use samyama_exec::{ExecError, Read};
+use samyama_graph::{NodeId, Path, PathStep, Value};
+
+use super::options::{TraversalOptions, Uniqueness};
+
+/// What the rows contain.
+#[derive(Clone, Copy)]
+pub enum Returned {
+    Paths,
+    Ends,
+}
+
+/// A path, as its last step and the position of the path before it.
+#[derive(Clone, Copy)]
+struct Branch {
+    node: NodeId,
+    before: Option<(PathStep, usize)>,
+    depth: usize,
+}
+
+pub struct Traversal {
+    pub options: TraversalOptions,
+    returned: Returned,
+    branches: Vec<Branch>,
+    /// The positions of the branches that are not visited yet.
+    waiting: VecDeque<usize>,
+    /// The nodes or relationships that may not be visited again, each with its depth if only that is taken.
+    visited: FxHashSet<(u64, usize)>,
+    results: usize,
+}
+
+impl Traversal {
+    pub fn new(starts: &[NodeId], options: TraversalOptions, returned: Returned) -> Self {
+        let (branches, waiting, visited) = Default::default();
+        let mut traversal = Self { options, returned, branches, waiting, visited, results: 0 };
+        traversal.add(starts.iter().map(|node| Branch { node: *node, before: None, depth: 0 }).collect());
+        traversal
+    }
+
+    fn add(&mut self, mut branches: Vec<Branch>) {
+        if !self.options.is_breadth_first {
+            branches.reverse();
+        }
+        self.waiting.extend(self.branches.len()..self.branches.len() + branches.len());
+        self.branches.append(&mut branches);
+    }
+
+    /// Yields a path and each shorter one on the way to it.
+    fn backwards(&self, last: Branch) -> impl Iterator<Item = Branch> {
+        successors(Some(last), |branch| branch.before.map(|(_, at)| self.branches[at]))
+    }
+
+    /// Returns what a branch takes from all others, if the uniqueness is not about one path.
+    fn claim(&self, branch: &Branch) -> Option<(u64, usize)> {
+        let relationship = branch.before.map(|(step, _)| step.relationship.0);
+        match self.options.uniqueness {
+            Uniqueness::NodeGlobal => Some((branch.node.0, 0)),
+            Uniqueness::NodeLevel => Some((branch.node.0, branch.depth)),
+            Uniqueness::RelationshipGlobal => Some((relationship?, 0)),
+            Uniqueness::RelationshipLevel => Some((relationship?, branch.depth)),
+            Uniqueness::NodePath | Uniqueness::RelationshipPath | Uniqueness::None => None,
+        }
+    }
+
+    fn is_repeated(&self, branch: &Branch) -> bool {
+        let relationship = |branch: &Branch| branch.before.map(|(step, _)| step.relationship);
+        let mut earlier = self.backwards(*branch).skip(1);
+        match self.options.uniqueness {
+            Uniqueness::NodePath => earlier.any(|other| other.node == branch.node),
+            Uniqueness::RelationshipPath => earlier.any(|other| relationship(&other) == relationship(branch)),
+            _ => self.claim(branch).is_some_and(|claim| self.visited.contains(&claim)),
+        }
+    }
+
+    fn next_result(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<Branch>, ExecError> {
+        while self.results < self.options.rows_max {
+            context.step()?;
+            let next = if self.options.is_breadth_first {
+                self.waiting.pop_front()
+            } else {
+                self.waiting.pop_back()
+            };
+            let Some(at) = next else { break };
+            if !self.options.is_breadth_first {
+                self.branches.truncate(at + 1);
+            }
+            let branch = self.branches[at];
+            if self.claim(&branch).is_some_and(|claim| !self.visited.insert(claim)) {
+                continue;
+            }
+            let verdict =
+                self.options.judge(context.graph_for(Read::Node(branch.node)), branch.node, branch.depth);
+            if verdict.goes_on {
+                let mut longer = Vec::new();
+                for step in self.options.relationships_at(branch.depth).steps(branch.node, context)? {
+                    context.step()?;
+                    let next = Branch { node: step.node, before: Some((step, at)), depth: branch.depth + 1 };
+                    longer.extend((!self.is_repeated(&next)).then_some(next));
+                }
+                self.add(longer);
+            }
+            if verdict.is_result {
+                self.results += 1;
+                return Ok(Some(branch));
+            }
+        }
+        Ok(None)
+    }
+
+    pub fn next_end(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<NodeId>, ExecError> {
+        Ok(self.next_result(context)?.map(|branch| branch.node))
+    }
+
+    fn path(&self, last: Branch) -> Value {
+        let mut steps: Vec<_> = self.backwards(last).filter_map(|branch| Some(branch.before?.0)).collect();
+        steps.reverse();
+        Value::Path(Arc::new(Path { start: self.backwards(last).last().unwrap_or(last).node, steps }))
+    }
+}
+
+impl RowCursor for Traversal {
+    fn next(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
+        let value = match (self.next_result(context)?, self.returned) {
+            (Some(branch), Returned::Paths) => self.path(branch),
+            (Some(branch), Returned::Ends) => Value::Node(branch.node),
+            (None, _) if self.results == 0 && std::mem::take(&mut self.options.is_optional) => Value::Null,
+            (None, _) => return Ok(None),
+        };
+        Ok(Some(vec![vec![value]]))
+    }
+}

@@ -1,0 +1,121 @@
+// Whether the second list has nothing that the first one lacks.
+apoc.coll.containsAll(coll1 :: LIST<ANY>, coll2 :: LIST<ANY>) :: BOOLEAN
+    coalesce(size(coll1) > 0 AND size(apoc.coll.subtract(coll2, coll1)) = 0, false)
+
+// The same as apoc.coll.containsAll.
+apoc.coll.containsAllSorted(coll1 :: LIST<ANY>, coll2 :: LIST<ANY>) :: BOOLEAN
+    apoc.coll.containsAll(coll1, coll2)
+
+// The same as apoc.coll.contains.
+apoc.coll.containsSorted(coll :: LIST<ANY>, value :: ANY) :: BOOLEAN
+    apoc.coll.contains(coll, value)
+
+// Whether an element occurs twice.
+apoc.coll.containsDuplicates(coll :: LIST<ANY>) :: BOOLEAN
+    coalesce(size(apoc.coll.toSet(coll)) < size(coll), false)
+
+// Whether no element occurs twice.
+apoc.coll.different(coll :: LIST<ANY>) :: BOOLEAN
+    size(apoc.coll.toSet(coll)) = size(coll)
+
+// What is in only one of the lists, each once.
+apoc.coll.disjunction(list1 :: LIST<ANY>, list2 :: LIST<ANY>) :: LIST<ANY>
+    coalesce(apoc.coll.subtract(list1, list2) + apoc.coll.subtract(list2, list1), list1, list2)
+
+// Of equal elements that follow each other, only the first.
+apoc.coll.dropDuplicateNeighbors(list :: LIST<ANY>) :: LIST<ANY>
+    CASE WHEN list IS NOT NULL
+    THEN [i IN range(0, size(list) - 1) WHERE i = 0 OR size(apoc.coll.toSet(list[i - 1..i + 1])) = 2 | list[i]] END
+
+// The elements that occur more than once.
+apoc.coll.duplicates(coll :: LIST<ANY>) :: LIST<ANY>
+    [one IN apoc.coll.duplicatesWithCount(coll) | one.item]
+
+// The same as maps of `item` and `count`.
+apoc.coll.duplicatesWithCount(coll :: LIST<ANY>) :: LIST<ANY>
+    [one IN apoc.coll.frequencies(coll) WHERE one.count > 1]
+
+// A list that has the item so many times.
+apoc.coll.fill(item :: STRING, count :: INTEGER) :: LIST<ANY>
+    [i IN range(1, count) | item]
+
+// For each distinct element a map of `item` and `count`.
+apoc.coll.frequencies(coll :: LIST<ANY>) :: LIST<ANY>
+    coalesce([same IN `apoc.grouped by`(coll, coll) | {item: same[0], count: size(same)}], [])
+
+// How often each element occurs, by the element as a string.
+apoc.coll.frequenciesAsMap(coll :: LIST<ANY>) :: MAP
+    apoc.map.fromPairs([one IN apoc.coll.frequencies(coll) | [one.item, one.count]])
+
+// The list with a value before a position. Null and a position outside of the list change nothing.
+apoc.coll.insert(coll :: LIST<ANY>, index :: INTEGER, value :: ANY) :: LIST<ANY>
+    CASE WHEN value IS NULL THEN coll ELSE apoc.coll.insertAll(coll, index, [value]) END
+
+// The same with several values.
+apoc.coll.insertAll(coll :: LIST<ANY>, index :: INTEGER, values :: LIST<ANY>) :: LIST<ANY>
+    CASE WHEN 0 <= index <= size(coll) AND values IS NOT NULL THEN coll[..index] + values + coll[index..] ELSE coll END
+
+// Whether both lists have the same elements equally often, in any order.
+apoc.coll.isEqualCollection(coll :: LIST<ANY>, values :: LIST<ANY>) :: BOOLEAN
+    size(apoc.coll.toSet([apoc.coll.sort(coll), apoc.coll.sort(values)])) = 1
+
+// How often the item is in the list.
+apoc.coll.occurrences(coll :: LIST<ANY>, item :: ANY) :: INTEGER
+    coalesce(size(coll) - size(apoc.coll.removeAll(coll, [item])), 0)
+
+// Each element with the one that is so many positions later, or with null.
+apoc.coll.pairWithOffset(coll :: LIST<ANY>, offset :: INTEGER) :: LIST<ANY>
+    CASE WHEN coll IS NOT NULL
+    THEN [i IN range(0, size(coll) - 1) | [coll[i], CASE WHEN i + offset >= 0 THEN coll[i + offset] END]] END
+
+// The list in pieces of this size.
+apoc.coll.partition(coll :: LIST<ANY>, batchSize :: INTEGER) :: LIST<ANY>
+    CASE WHEN batchSize > 0 THEN [i IN range(0, coalesce(size(coll), 0) - 1, batchSize) | coll[i..i + batchSize]]
+    ELSE `apoc.fail with`('apoc.coll.partition', '`batchSize` must be positive') END
+
+// A random element.
+apoc.coll.randomItem(coll :: LIST<ANY>) :: ANY -- ROW
+    coll[toInteger(rand() * size(coll))]
+
+// Random elements. With `allowRepick`, one can be drawn several times.
+apoc.coll.randomItems(coll :: LIST<ANY>, itemCount :: INTEGER, allowRepick = false :: BOOLEAN) :: LIST<ANY> -- ROW
+    CASE WHEN coll IS NULL OR isEmpty(coll) OR itemCount <= 0 THEN []
+    WHEN allowRepick THEN [i IN range(1, itemCount) | apoc.coll.randomItem(coll)]
+    ELSE apoc.coll.shuffle(coll)[..itemCount] END
+
+// The list without so many elements from a position on.
+apoc.coll.remove(coll :: LIST<ANY>, index :: INTEGER, length = 1 :: INTEGER) :: LIST<ANY>
+    CASE WHEN index >= 0 AND length > 0 THEN coll[..index] + coll[index..][length..] ELSE coll END
+
+// The list with a value at a position. Null and a position outside of the list change nothing.
+apoc.coll.set(coll :: LIST<ANY>, index :: INTEGER, value :: ANY) :: LIST<ANY>
+    CASE WHEN 0 <= index < size(coll) AND value IS NOT NULL THEN coll[..index] + [value] + coll[index + 1..] ELSE coll END
+
+// The elements in a random order.
+apoc.coll.shuffle(coll :: LIST<ANY>) :: LIST<ANY> -- ROW
+    coalesce(`apoc.sorted by`(coll, [one IN coll | [rand()]], [true]), [])
+
+// Maps in descending order of a key. With `^` before it, the order is ascending.
+apoc.coll.sortMaps(list :: LIST<ANY>, prop :: STRING) :: LIST<ANY>
+    coalesce(apoc.coll.sortMulti(list, [prop]), [])
+
+// The same for nodes.
+apoc.coll.sortNodes(coll :: LIST<ANY>, prop :: STRING) :: LIST<ANY> -- PROPERTIES
+    apoc.coll.sortMaps(coll, prop)
+
+// The same by several keys.
+apoc.coll.sortMulti(coll :: LIST<ANY>, orderFields = [] :: LIST<ANY>, limit = -1 :: INTEGER, skip = 0 :: INTEGER) :: LIST<ANY> -- PROPERTIES
+    `apoc.sorted by`(
+        coll,
+        [one IN coll | [field IN orderFields | one[CASE WHEN field STARTS WITH '^' THEN substring(field, 1) ELSE field END]]],
+        [field IN coalesce(orderFields, []) | field STARTS WITH '^']
+    )[apoc.coll.max([skip, 0])..][..CASE WHEN limit < 0 THEN size(coll) ELSE limit END]
+
+// The sum of the numbers, each without its fraction.
+apoc.coll.sumLongs(coll :: LIST<ANY>) :: INTEGER
+    reduce(sum = 0, one IN coll | sum + toInteger(one * 1))
+
+// Each element of the first list with that of the second one at the same position.
+apoc.coll.zip(list1 :: LIST<ANY>, list2 :: LIST<ANY>) :: LIST<ANY>
+    CASE WHEN list1 IS NULL OR list2 IS NULL THEN null
+    WHEN isEmpty(list2) THEN [] ELSE [i IN range(0, size(list1) - 1) | [list1[i], list2[i]]] END

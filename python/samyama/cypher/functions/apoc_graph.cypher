@@ -1,0 +1,66 @@
+// The properties of a node, relationship or map; with `keys`, only those.
+apoc.any.properties(object :: ANY, keys = null :: LIST<ANY>) :: MAP -- PROPERTIES
+    CASE WHEN NOT object IS :: NODE | RELATIONSHIP | MAP THEN null WHEN keys IS NULL THEN properties(object)
+    ELSE apoc.map.fromPairs([key IN keys(object) WHERE key IN keys | [key, object[key]]]) END
+
+// Whether a node has a label, or a relationship a type.
+apoc.label.exists(node :: ANY, label :: STRING) :: BOOLEAN -- LABELS
+    CASE WHEN node IS :: NODE NOT NULL THEN label IN labels(node) WHEN node IS :: RELATIONSHIP NOT NULL THEN type(node) = label ELSE false END
+
+// The same as id().
+apoc.node.id(node :: NODE) :: INTEGER
+    id(node)
+
+// The same as labels().
+apoc.node.labels(node :: NODE) :: LIST<STRING> -- LABELS
+    labels(node)
+
+// Whether a node has a relationship of these types and directions.
+apoc.node.relationship.exists(node :: NODE, relTypes = '' :: STRING) :: BOOLEAN -- RELATIONSHIPS
+    apoc.node.degree(node, coalesce(relTypes, '')) > 0
+
+// The types of the relationships of a node; with `relTypes`, those of them that it has.
+apoc.node.relationship.types(node :: NODE, relTypes = '' :: STRING) :: LIST<STRING> -- RELATIONSHIPS
+    CASE WHEN node IS NULL OR coalesce(relTypes, '') = '' THEN `apoc.relationship types`(node)
+    ELSE [one IN split(relTypes, '|') WHERE apoc.node.degree(node, one) > 0 | btrim(one, '<>:` ')] END
+
+// For each of the types and directions, whether the node has such a relationship.
+apoc.node.relationships.exist(node :: NODE, relTypes = '' :: STRING) :: MAP -- RELATIONSHIPS
+    CASE WHEN node IS NOT NULL AND relTypes <> ''
+    THEN apoc.map.fromPairs([one IN split(relTypes, '|') | [one, apoc.node.degree(node, one) > 0]]) END
+
+// The same as id().
+apoc.rel.id(rel :: RELATIONSHIP) :: INTEGER
+    id(rel)
+
+// The same as type().
+apoc.rel.type(rel :: RELATIONSHIP) :: STRING
+    type(rel)
+
+// The same as startNode().
+apoc.rel.startNode(rel :: RELATIONSHIP) :: NODE
+    startNode(rel)
+
+// The same as endNode().
+apoc.rel.endNode(rel :: RELATIONSHIP) :: NODE
+    endNode(rel)
+
+// The nodes and relationships of a path, in turn.
+apoc.path.elements(path :: PATH) :: LIST<ANY>
+    nodes(path)[..1] + apoc.coll.flatten(apoc.coll.zip(relationships(path), tail(nodes(path))))
+
+// The values in the first column of a query that only reads. The parameters are also its variables.
+apoc.cypher.runFirstColumnMany(statement :: STRING, params :: MAP) :: LIST<ANY> -- ROW, LABELS, PROPERTIES, RELATIONSHIPS
+    `first column`(statement, params)
+
+// The first of these values.
+apoc.cypher.runFirstColumnSingle(statement :: STRING, params :: MAP) :: ANY -- ROW, LABELS, PROPERTIES, RELATIONSHIPS
+    head(`first column`(statement, params))
+
+// The same as randomUUID().
+apoc.create.uuid() :: STRING -- ROW
+    randomUUID()
+
+// The version of APOC whose answers these functions and procedures give.
+apoc.version() :: STRING
+    '5.26.19'

@@ -1,0 +1,113 @@
+// The string with its first character in upper case.
+apoc.text.capitalize(text :: STRING) :: STRING
+    upper(left(text, 1)) + substring(text, 1)
+
+// The same for each word.
+apoc.text.capitalizeAll(text :: STRING) :: STRING
+    trim(apoc.text.join([word IN split(text, ' ') | apoc.text.capitalize(word)], ' '))
+
+// The string with its first character in lower case.
+apoc.text.decapitalize(text :: STRING) :: STRING
+    lower(left(text, 1)) + substring(text, 1)
+
+// The same for each word.
+apoc.text.decapitalizeAll(text :: STRING) :: STRING
+    trim(apoc.text.join([word IN split(text, ' ') | apoc.text.decapitalize(word)], ' '))
+
+// The words joined, such as `fooBar`.
+apoc.text.camelCase(text :: STRING) :: STRING
+    apoc.text.decapitalize(apoc.text.upperCamelCase(text))
+
+// The words joined, such as `FooBar`.
+apoc.text.upperCamelCase(text :: STRING) :: STRING
+    apoc.text.join([word IN apoc.text.split(text, '[^\\p{L}0-9]+') | apoc.text.capitalize(lower(word))], '')
+
+// The words joined, such as `FOO_BAR`. Each letter in upper case begins a word.
+apoc.text.toUpperCase(text :: STRING) :: STRING
+    apoc.text.join([word IN apoc.text.regexGroups(text, '[A-Z][a-z0-9]*|[a-z0-9]+') | upper(word[0])], '_')
+
+// Upper case for lower case, and the other way round.
+apoc.text.swapCase(text :: STRING) :: STRING
+    apoc.text.join([one IN split(text, '') | CASE one WHEN lower(one) THEN upper(one) ELSE lower(one) END], '')
+
+// Only the letters and digits, in lower case and without accents. German umlauts become two letters.
+apoc.text.clean(text :: STRING) :: STRING
+    apoc.text.replace(
+        normalize(reduce(so_far = lower(text), pair IN ['äae', 'öoe', 'üue', 'ßss'] | replace(so_far, left(pair, 1), right(pair, 2))), NFD),
+        '[^\\p{L}\\p{N}]+', '')
+
+// Whether two strings are equal after apoc.text.clean.
+apoc.text.compareCleaned(text1 :: STRING, text2 :: STRING) :: BOOLEAN
+    coalesce(apoc.text.clean(text1) = apoc.text.clean(text2), false)
+
+// The words with a delimiter between them.
+apoc.text.slug(text :: STRING, delimiter = '-' :: STRING) :: STRING
+    apoc.text.replace(trim(text), '[^\\p{L}0-9_]+', delimiter)
+
+// The same as apoc.text.replace.
+apoc.text.regreplace(text :: STRING, regex :: STRING, replacement :: STRING) :: STRING
+    apoc.text.replace(text, regex, replacement)
+
+// The string so many times.
+apoc.text.repeat(item :: STRING, count :: INTEGER) :: STRING
+    CASE WHEN item IS NOT NULL THEN apoc.text.join([i IN range(1, count) | item], '') END
+
+// The string with the first character of `delimiter` before it, until it has `count` characters.
+apoc.text.lpad(text :: STRING, count :: INTEGER, delimiter = ' ' :: STRING) :: STRING
+    CASE WHEN size(text) < count THEN apoc.text.repeat(left(delimiter, 1), count - size(text)) + text ELSE text END
+
+// The same with the characters after it.
+apoc.text.rpad(text :: STRING, count :: INTEGER, delimiter = ' ' :: STRING) :: STRING
+    CASE WHEN size(text) < count THEN text + apoc.text.repeat(left(delimiter, 1), count - size(text)) ELSE text END
+
+// Where a string first occurs between two positions, or -1.
+apoc.text.indexOf(text :: STRING, lookup :: STRING, from = 0 :: INTEGER, to = -1 :: INTEGER) :: INTEGER
+    [start IN [apoc.coll.min([apoc.coll.max([from, 0]), size(text)])] |
+        [rest IN [substring(CASE WHEN to < 0 THEN text ELSE left(text, to) END, start)] |
+            CASE WHEN text IS NULL THEN null WHEN to <> -1 AND to <= from THEN -1 WHEN lookup = '' THEN start
+            WHEN rest CONTAINS lookup THEN start + size(split(rest, lookup)[0]) ELSE -1 END][0]][0]
+
+// A number in hexadecimal, with 4, 8 or 16 digits.
+apoc.text.hexValue(value :: INTEGER) :: STRING
+    CASE WHEN value > 0xFFFFFFFF THEN apoc.text.format('%016X', [value]) WHEN value > 0xFFFF THEN apoc.text.format('%08X', [value])
+    WHEN value >= 0 THEN apoc.text.format('%04X', [value]) ELSE right(apoc.text.format('%X', [value]), 8 + 0 * value) END
+
+// The code point at a position, in hexadecimal.
+apoc.text.hexCharAt(text :: STRING, index :: INTEGER) :: STRING
+    apoc.text.hexValue(apoc.text.charAt(text, index))
+
+// Random characters out of `valid`. They must not be used as a secret.
+apoc.text.random(length :: INTEGER, valid = 'A-Za-z0-9' :: STRING) :: STRING -- ROW
+    apoc.text.join(apoc.coll.randomItems(split(
+        replace(replace(replace(valid, 'A-Z', 'ABCDEFGHIJKLMNOPQRSTUVWXYZ'), 'a-z', 'abcdefghijklmnopqrstuvwxyz'), '0-9', '0123456789'),
+        ''), length, true), '')
+
+// The same as apoc.text.distance.
+apoc.text.levenshteinDistance(text1 :: STRING, text2 :: STRING) :: INTEGER
+    apoc.text.distance(text1, text2)
+
+// From 0 to 1 for equal strings, by the Levenshtein distance.
+apoc.text.levenshteinSimilarity(text1 :: STRING, text2 :: STRING) :: FLOAT
+    [longest IN [apoc.coll.max([size(text1), size(text2), 1])] | (longest - apoc.text.distance(text1, text2)) * 1.0 / longest][0]
+
+// Whether the Levenshtein distance is at most 2, or less for a first string below five characters.
+apoc.text.fuzzyMatch(text1 :: STRING, text2 :: STRING) :: BOOLEAN
+    apoc.text.distance(text1, text2) <= CASE WHEN size(text1) < 3 THEN 0 WHEN size(text1) < 5 THEN 1 ELSE 2 END
+
+// The number of positions at which two strings of the same length differ.
+apoc.text.hammingDistance(text1 :: STRING, text2 :: STRING) :: INTEGER
+    CASE WHEN size(text1) <> size(text2) THEN `apoc.fail with`('apoc.text.hammingDistance', 'the strings must have the same length')
+    ELSE size([pair IN apoc.coll.zip(split(text1, ''), split(text2, '')) WHERE pair[0] <> pair[1]]) END
+
+// The pairs of characters that follow each other in a word, in upper case.
+`text.letter pairs`(text :: STRING) :: ANY
+    apoc.coll.flatten([word IN apoc.text.split(upper(text), '\\s+') | apoc.coll.pairsMin(split(word, ''))])
+
+// From 0 to 1 for equal strings, by the pairs of characters that both have.
+apoc.text.sorensenDiceSimilarity(text1 :: STRING, text2 :: STRING) :: FLOAT
+    CASE WHEN text1 IS NULL OR text2 IS NULL THEN null
+    WHEN apoc.text.split(upper(trim(text1)), '\\s+') = apoc.text.split(upper(trim(text2)), '\\s+') THEN 1.0
+    ELSE [pairs IN [[`text.letter pairs`(text1), `text.letter pairs`(text2)]] |
+        2.0 * reduce(common = 0, sides IN `apoc.grouped by`([one IN pairs[0] | 1] + [one IN pairs[1] | 2], pairs[0] + pairs[1]) |
+            common + apoc.coll.min([apoc.coll.occurrences(sides, 1), apoc.coll.occurrences(sides, 2)])
+        ) / size(pairs[0] + pairs[1])][0] END

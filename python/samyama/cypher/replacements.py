@@ -1,0 +1,52 @@
+"""What to write in the place of a function or procedure of APOC that does not exist here."""
+
+from __future__ import annotations
+
+from fnmatch import fnmatchcase
+
+__all__ = ["advice_for"]
+
+#: By patterns of names in lower case. The first that matches counts.
+_INSTEAD = {
+    "apoc.algo.dijkstrawithdefaultweight": "apoc.algo.dijkstra, whose fifth argument is the default",
+    "apoc.algo.astar*": "apoc.algo.dijkstra",
+    "apoc.coll.reverse": "reverse(list)",
+    "apoc.coll.sorttext": "apoc.coll.sort(list), which compares code points",
+    "apoc.convert.toboolean": "toBooleanOrNull(value)",
+    "apoc.convert.tofloat": "toFloatOrNull(value)",
+    "apoc.convert.tointeger": "toIntegerOrNull(value)",
+    "apoc.convert.tostring": "toStringOrNull(value)",
+    "apoc.convert.tointlist": "toIntegerList(list)",
+    "apoc.convert.tostringlist": "toStringList(list)",
+    "apoc.create.v*": "a map, such as {labels: ['Person'], name: 'Ada'}",
+    "apoc.cypher.runfirstcolumn": "apoc.cypher.runFirstColumnSingle or runFirstColumnMany",
+    "apoc.cypher.runfile*": "`samyama shell` with the file as its input",
+    "apoc.cypher.runmany*": "one statement for each query",
+    "apoc.cypher.runschema": "the command as a statement of its own",
+    "apoc.cypher.runtimeboxed": "apoc.cypher.run in a transaction with a timeout",
+    "apoc.export.*": "`samyama backup --logical`, or a query with apoc.convert.toJson(); a node writes no files",
+    "apoc.hashing.*": "apoc.util.md5([apoc.convert.toJson(properties(n))])",
+    "apoc.help": "SHOW PROCEDURES or SHOW FUNCTIONS",
+    "apoc.import.*": "`samyama import`, LOAD CSV or apoc.load.json",
+    "apoc.load.csv*": "LOAD CSV",
+    "apoc.lock.*": "a SET on the node: transactions take no locks, and conflict instead",
+    "apoc.math.round": "round(value, precision, mode)",
+    "apoc.meta.type*": "apoc.meta.cypher.type(value) or valueType(value)",
+    "apoc.number.parseint": "toInteger(replace(text, ',', ''))",
+    "apoc.number.parsefloat": "toFloat(replace(text, ',', ''))",
+    "apoc.number.format": "apoc.text.format('%.2f', [number])",
+    "apoc.periodic.*": "apoc.periodic.iterate, apoc.periodic.commit, or a job outside of the database",
+    "apoc.refactor.rename.label": "MATCH (n:Old) SET n:New REMOVE n:Old",
+    "apoc.trigger.*": "the change feed: db.cdc.query or `samyama changes`",
+    "apoc.warmup.*": "nothing: the whole graph is in memory",
+}
+
+
+def advice_for(name: str) -> str:
+    """Returns the end of the message about an unknown name, or an empty string.
+
+    >>> advice_for("apoc.coll.reverse")
+    '. Instead, use reverse(list)'
+    """
+    found = (instead for pattern, instead in _INSTEAD.items() if fnmatchcase(name.lower(), pattern))
+    return next((f". Instead, use {instead}" for instead in found), "")
