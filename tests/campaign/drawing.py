@@ -23,6 +23,7 @@ UPDATES = (
     "MATCH (n:Item {batch: $batch}) WITH collect(n) AS items"
     " FOREACH (n IN items | SET n += {version: n.version + 1})",
     "MATCH (n:Item {batch: $batch}) MERGE (n)-[:OF]->(n) ON MATCH SET n.version = n.version + 1 FINISH",
+    "{ MATCH (n:Item {batch: $batch}) RETURN n NEXT WHEN n IS NULL THEN FINISH ELSE SET n.version = n.version + 1 }",
     "CALL campaign.raise($batch)",
 )
 DELETE = "MATCH (n:Item {batch: $batch}) DETACH DELETE n"

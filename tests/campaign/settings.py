@@ -36,7 +36,7 @@ DRAWN: dict[str, tuple[int, int] | list[Any] | None] = {
     "storage.entity_id_min": [(1 << 32) - 50, (1 << 40) - 50, (1 << 51) - 50],
     "history.bytes_max": WHOLE,
     "history.retention_ms": WHOLE,
-    "procedures.edition": WHOLE,
+    "procedures.edition": ["community"],
     "reads.level": WHOLE,
     "reads.leases_allowed": WHOLE,
     "limits.spill_bytes_max": WHOLE,

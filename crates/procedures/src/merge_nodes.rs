@@ -9,7 +9,7 @@ use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{ExecError, Read};
 use samyama_graph::{Map, Value};
 
-use crate::native::{Native, Opened, rows};
+use crate::native::{Native, Opened, failed, rows};
 
 pub const PROCEDURES: &[Native] = &[Native {
     signature: "apoc.refactor.mergeNodes(nodes :: LIST<NODE>, config = {} :: MAP) :: (node :: NODE)",
@@ -106,14 +106,26 @@ fn merge_nodes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opene
     let options = MergeOptions::read(&arguments[1]);
     let options =
         options.map_err(|why| ExecError::call_failed("procedure", &context.declaration().name, &why))?;
-    let mut seen = BTreeSet::new();
-    let exists = |node: &&Value| match node {
-        Value::Node(id) if id.as_label().is_none() && seen.insert(*id) => {
-            context.graph_for(Read::Node(*id)).node_exists(*id)
+    if context.graph_for(Read::Schema).is_restricted() {
+        return Err(failed(context, "the user may not see everything, so hidden properties would be lost"));
+    }
+    let (mut seen, mut nodes) = (BTreeSet::new(), Vec::new());
+    for node in as_list(&arguments[0]) {
+        match node {
+            Value::Node(id) if id.as_label().is_none() && seen.insert(*id) => {
+                // As in APOC, a node that an earlier row has merged away is left out, unless it is to be kept.
+                if context.graph_for(Read::Node(*id)).node_exists(*id) {
+                    nodes.push(node.clone());
+                } else if nodes.is_empty() {
+                    return Err(failed(
+                        context,
+                        "the first node has been deleted, perhaps by the merge of an earlier row",
+                    ));
+                }
+            }
+            _ => {}
         }
-        _ => false,
-    };
-    let nodes: Vec<Value> = as_list(&arguments[0]).iter().filter(exists).cloned().collect();
+    }
     let [node @ Value::Node(id), others @ ..] = &nodes[..] else { return rows(Vec::new()) };
     if !others.is_empty() {
         let others = Value::from(others.to_vec());

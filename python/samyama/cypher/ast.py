@@ -524,6 +524,23 @@ class Batches(Node):
 
 
 @dataclass(slots=True)
+class Next(Clause):
+    """``NEXT`` between the clauses of two queries. The semantic analysis replaces it by ordinary clauses."""
+
+
+@dataclass(slots=True)
+class Operand(Clause):
+    """A whole query in the place of clauses: a UNION in braces or beside NEXT, or a part of WHEN.
+
+    It runs once on all incoming rows, or with ``per_row`` once for each. Its columns are the only variables
+    behind it. The semantic analysis replaces it by ordinary clauses.
+    """
+
+    query: Query
+    per_row: bool = False
+
+
+@dataclass(slots=True)
 class Finish(Clause):
     """``FINISH``, which ends the statement without columns."""
 

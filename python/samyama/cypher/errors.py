@@ -48,6 +48,7 @@ BAD_RELATIONSHIP_PATTERN = Problem("InvalidRelationshipPattern", "42I06")
 NESTED_TOO_DEEP = Problem("NestingTooDeep", "51N37")
 TOO_MANY_VARIABLES = Problem("TooManyVariables", "51N37")
 NOT_SUPPORTED = Problem("NotSupported", "51N26")
+BAD_OPTION = Problem("InvalidOption", "42I06", code="Neo.ClientError.Statement.ArgumentError")
 
 # Variables.
 UNDEFINED_VARIABLE = Problem("UndefinedVariable", "42N62")

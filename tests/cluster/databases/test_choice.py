@@ -55,6 +55,8 @@ def test_statements_on_system_do_not_change_the_graph_of_neo4j(cluster: Cluster)
                 ("system", "CALL apoc.periodic.iterate('MATCH (n) RETURN n', 'DELETE n', {})"),
                 ("neo4j", f"USE system {DELETE}"),
                 ("films", f"USE system {DELETE}"),
+                ("neo4j", f"{{ USE system {DELETE} }}"),
+                ("neo4j", f"WITH * USE system {DELETE}"),
             ]:
                 with pytest.raises(BoltFailure, match=SYSTEM):
                     connection.run(statement, db=database)

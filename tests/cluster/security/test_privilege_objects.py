@@ -331,3 +331,25 @@ def test_a_read_session_can_explain_a_write_and_not_profile_it(admin: Client) ->
         with pytest.raises(ClientError, match="read"):
             session.run("PROFILE CREATE (:Explained)").consume()
     assert admin.ask("MATCH (n:Explained) RETURN count(n)") == [0]
+
+
+@pytest.mark.parametrize(
+    "call",
+    [
+        "setType(r, 'S')",
+        "invert(r)",
+        "from(r, b)",
+        "to(r, a)",
+        "extractNode(r, [], 'O', 'I')",
+        "mergeNodes([a, b])",
+        "normalizeAsBoolean(b, 'secret', [1], [])",
+    ],
+)
+def test_refactoring_loses_no_property_that_is_hidden_from_the_user(
+    admin: Client, call: str
+) -> None:
+    admin.ask("MERGE (:Refactored)-[:R {secret: 1}]->({secret: 1})")
+    user = admin.user("GRANT ROLE publisher", "DENY READ {secret} ON GRAPH *")
+    end = "" if "Boolean" in call else "YIELD node" if "merge" in call else "YIELD output"
+    with pytest.raises(ClientError, match="hidden properties would be lost"):
+        user.ask(f"MATCH (a:Refactored)-[r]->(b) CALL apoc.refactor.{call} {end} RETURN 1")

@@ -165,9 +165,9 @@ def test_one_old_state_of_a_large_graph_does_not_stop_other_tenants() -> None:
                 )
         other.run("CREATE (:Small)", db="theirs")
 
-    # The history takes a sixteenth of the limit, and the allocator keeps almost as much between its segments.
-    limit_bytes = LIMIT_BYTES * 8 // 7
-    with secured(1, None, limits={"memory_bytes_max": limit_bytes}) as cluster:
+    # A history of large values leaves up to 30 MB in the allocator, differently in each run, so this one is small.
+    limit_bytes, history = LIMIT_BYTES, {"bytes_max": 1 << 20}
+    with secured(1, None, limits={"memory_bytes_max": limit_bytes}, history=history) as cluster:
         create_user(node := cluster.nodes[0], "rewriter", "publisher")
         create_user(node, "other", "publisher")
         administer(node, "CREATE DATABASE theirs WAIT")

@@ -64,7 +64,9 @@ def _is_telling(a: str, b: str) -> bool:
 def all_forms() -> list[Form]:
     forms = [Form(text, (VALUES,) * (2 if "$b" in text else 1)) for text in _OPERATORS]
     for function in FUNCTIONS:
-        if function.name not in NOT_COMPARED | SYNTAX and not function.name.startswith("apoc."):
+        if function.name not in NOT_COMPARED | SYNTAX and not (
+            function.body or function.name.startswith("apoc.")
+        ):
             forms += _calls(function)
     return [*forms, _STORED, *_temporal_fields(), *_selections()]
 

@@ -381,7 +381,11 @@ impl Translator<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::{compile, translate};
+    use super::{Matching, Translator, compile};
+
+    fn translate(java: &str) -> Result<Translator<'_>, String> {
+        super::translate(java, Matching::Whole)
+    }
 
     fn matches(text: &str, java: &str) -> Result<bool, String> {
         Ok(compile(java, Matching::Whole)?.is_match(text))

@@ -30,7 +30,18 @@ COMPARISONS = ("=", "<>", "<", "<=", ">", ">=")
 QUANTIFIERS = ("ALL", "ANY", "NONE", "SINGLE")
 #: Words at the beginning of an expression that may be more than a name.
 ATOM_WORDS = {
-    *("TRUE", "FALSE", "NULL", "CASE", "EXISTS", "COUNT", "COLLECT", "REDUCE"),
+    *(
+        "TRUE",
+        "FALSE",
+        "NULL",
+        "CASE",
+        "EXISTS",
+        "COUNT",
+        "COLLECT",
+        "REDUCE",
+        "ALLREDUCE",
+        "PROPERTY_EXISTS",
+    ),
     *("SHORTESTPATH", "ALLSHORTESTPATHS", *QUANTIFIERS),
     *("NAN", "INF", "INFINITY"),
 }
@@ -48,6 +59,22 @@ INTEGER_MAX = 2**63 - 1
 RUN_MAX = 100
 #: The function for each form of ``trim(BOTH 'x' FROM text)``.
 TRIMS = {"BOTH": "btrim", "LEADING": "ltrim", "TRAILING": "rtrim"}
+#: The functions that GQL calls by other names.
+GQL_NAMES = {
+    "ceiling": "ceil",
+    "collect_list": "collect",
+    "duration_between": "duration.between",
+    "ln": "log",
+    "local_datetime": "localdatetime",
+    "local_time": "localtime",
+    "path_length": "length",
+    "percentile_cont": "percentileCont",
+    "percentile_disc": "percentileDisc",
+    "stdev_pop": "stDevP",
+    "stdev_samp": "stDev",
+    "zoned_datetime": "datetime",
+    "zoned_time": "time",
+}
 NORMAL_FORMS = ("NFC", "NFD", "NFKC", "NFKD")
 
 
@@ -73,6 +100,32 @@ def _any_of(whens: list[_When], subject: str) -> ast.Expr:
             value = ast.Comparison(value.start, value.end, [left, value], ["="])
         tests.append(value)
     return tests[0] if len(tests) == 1 else joined("OR", tests)
+
+
+def _all_reduce(reduce: ast.Reduce, predicate: ast.Expr, state: str) -> ast.Expr:
+    """Returns the reduce() for ``allReduce(a = initial, x IN list | body, predicate)``.
+
+    The variable ``state`` is the pair of ``a`` and the answer so far. No step is computed after the first false one.
+    """
+    at, name = reduce.start, reduce.accumulator
+
+    def item(container: ast.Expr | None, index: int) -> ast.Expr:
+        return ast.Index(
+            at, reduce.end, container or ast.Variable(at, at, state), ast.Literal(at, at, index)
+        )
+
+    def with_accumulator(value: ast.Expr, body: ast.Expr) -> ast.Expr:
+        return item(
+            ast.ListComprehension(at, at, name, ast.ListLiteral(at, at, [value]), None, body), 0
+        )
+
+    answer = ast.Binary(at, at, "AND", item(None, 1), predicate)
+    pair = ast.ListLiteral(at, at, [ast.Variable(at, at, name), answer])
+    step = with_accumulator(with_accumulator(item(None, 0), reduce.body), pair)
+    has_failed = ast.Unary(at, at, "NOT", item(None, 1))
+    body = ast.Case(at, at, None, [has_failed], [ast.Variable(at, at, state)], step)
+    first = ast.ListLiteral(at, at, [reduce.initial, ast.Literal(at, at, True)])
+    return item(ast.Reduce(at, at, state, first, reduce.variable, reduce.list, body), 1)
 
 
 class Atoms(Patterns, Types):
@@ -130,8 +183,15 @@ class Atoms(Patterns, Types):
             return ast.PatternPredicate(start, self.end(), path, explicit=True)
         if word in QUANTIFIERS and self.is_op("(", 1) and self.is_name(2) and self.is_word("IN", 3):
             return self._quantifier(word)
-        if word == "REDUCE" and self.is_op("(", 1) and self.is_name(2) and self.is_op("=", 3):
-            return self._reduce()
+        if (
+            word.endswith("REDUCE")
+            and self.is_op("(", 1)
+            and self.is_name(2)
+            and self.is_op("=", 3)
+        ):
+            return self._reduce(has_predicate=word == "ALLREDUCE")
+        if word == "PROPERTY_EXISTS" and self.is_op("(", 1):
+            return self._property_exists()
         if word in ("SHORTESTPATH", "ALLSHORTESTPATHS") and self.is_op("(", 1):
             return self._shortest(start)
         return None
@@ -155,7 +215,8 @@ class Atoms(Patterns, Types):
             self.at += 2
             parts.append(str(self.values[self.at - 1]))
         if self.is_op("("):
-            return self._call(".".join(parts), start)
+            name = ".".join(parts)
+            return self._call(GQL_NAMES.get(name.lower(), name), start)
         self.at = place + 1
         return ast.Variable(start, self.end(), parts[0])
 
@@ -443,7 +504,7 @@ class Atoms(Patterns, Types):
         self.expect_op(")")
         return ast.Quantifier(start, self.end(), word.lower(), variable, source, where)
 
-    def _reduce(self) -> ast.Expr:
+    def _reduce(self, *, has_predicate: bool) -> ast.Expr:
         start = self.start()
         self.at += 2
         accumulator = self.expect_name()
@@ -455,8 +516,26 @@ class Atoms(Patterns, Types):
         source = self.expression()
         self.expect_op("|")
         body = self.expression()
+        predicate = None
+        if has_predicate:
+            self.expect_op(",")
+            predicate = self.expression()
         self.expect_op(")")
-        return ast.Reduce(start, self.end(), accumulator, initial, variable, source, body)
+        reduce = ast.Reduce(start, self.end(), accumulator, initial, variable, source, body)
+        return reduce if predicate is None else _all_reduce(reduce, predicate, self._sum_names[0])
+
+    def _property_exists(self) -> ast.Expr:
+        """Parses ``PROPERTY_EXISTS(n, key)``, which is null if ``n`` is."""
+        start = self.start()
+        self.at += 2
+        at, name = self.start(), self.expect_name("a variable")
+        self.expect_op(",")
+        value = ast.Property(at, at, ast.Variable(at, at, name), self.expect_name("a property key"))
+        self.expect_op(")")
+        tests = [
+            ast.Unary(at, at, "IS NOT NULL", one) for one in (ast.Variable(at, at, name), value)
+        ]
+        return ast.Case(start, self.end(), None, [tests[0]], [tests[1]], None)
 
     def _subquery(self, word: str) -> ast.Expr:
         start = self.start()

@@ -44,12 +44,28 @@ class Clauses(Expressions):
             return call
         optional = self.accept_word("OPTIONAL")
         self.expect_word("MATCH")
+        self._match_mode()
         paths = self.paths()
         hints: list[ast.Hint] = []
         while self.is_word("USING"):
             hints.append(self._hint())
+        if self.is_word("SEARCH"):
+            message = (
+                "SEARCH is not supported; use CALL db.index.vector.queryNodes(index, k, vector)"
+            )
+            self.fail(message, e.NOT_SUPPORTED)
         where = self.expression() if self.accept_word("WHERE") else None
         return ast.Match(0, 0, optional, paths, where, hints)
+
+    def _match_mode(self) -> None:
+        """Parses ``DIFFERENT RELATIONSHIPS``, which is what MATCH does by default."""
+        if self.is_word("REPEATABLE") and self.is_name(1):
+            message = "REPEATABLE ELEMENTS is not supported; separate MATCH clauses can repeat a relationship"
+            self.fail(message, e.NOT_SUPPORTED)
+        if self.accept_words("DIFFERENT", "RELATIONSHIP"):
+            self.at += self.is_word("BINDINGS") and not self.is_op("=", 1)
+        else:
+            self.accept_words("DIFFERENT", "RELATIONSHIPS")
 
     def _hint(self) -> ast.Hint:
         """Parses a planner hint.
@@ -97,6 +113,13 @@ class Clauses(Expressions):
         self.expect_word("AS")
         return ast.Unwind(0, 0, source, self.expect_name("a variable"))
 
+    def _for(self) -> ast.Clause:
+        """Parses ``FOR x IN list``, which means ``UNWIND list AS x``."""
+        self.expect_word("FOR")
+        variable = self.expect_name("a variable")
+        self.expect_word("IN")
+        return ast.Unwind(0, 0, self.expression(), variable)
+
     def _finish(self) -> ast.Clause:
         self.expect_word("FINISH")
         return ast.Finish(0, 0)
@@ -123,6 +146,11 @@ class Clauses(Expressions):
         is_return = self.is_word("RETURN")
         self.at += 1
         distinct = self.accept_distinct()
+        if self.is_word("ALL") and self.is_op("*", 1):
+            # `ALL * 2` is a product.
+            self.at += not (distinct or self.begins_operand(2))
+        elif not distinct:
+            self.accept_all()
         star, items = False, []
         if self.accept_op("*"):
             star = True
@@ -381,6 +409,11 @@ class Clauses(Expressions):
                 if not self.accept_word("ROW"):
                     self.expect_word("ROWS")
             elif self.accept_words("ON", "ERROR"):
+                if self.is_word("RETRY"):
+                    self.fail(
+                        "ON ERROR RETRY is not supported; use CONTINUE, BREAK or FAIL",
+                        e.NOT_SUPPORTED,
+                    )
                 for word in ("CONTINUE", "BREAK", "FAIL"):
                     if self.accept_word(word):
                         batches.on_error = word.lower()
@@ -406,6 +439,7 @@ _READERS: dict[str, Callable[[Clauses], ast.Clause]] = {
     "MATCH": Clauses._match,
     "OPTIONAL": Clauses._match,
     "UNWIND": Clauses._unwind,
+    "FOR": Clauses._for,
     "WITH": Clauses._projection,
     "RETURN": Clauses._projection,
     "CREATE": Clauses._create,

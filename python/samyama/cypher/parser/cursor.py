@@ -69,7 +69,7 @@ _FOLLOWERS = frozenset(
         *("AND", "OR", "XOR", "IN", "IS", "STARTS", "ENDS", "CONTAINS", "AS", "WHEN", "THEN"),
         *("ELSE", "END", "ASC", "ASCENDING", "DESC", "DESCENDING", "ORDER", "SKIP", "OFFSET"),
         *("LIMIT", "WHERE", "UNION", "RETURN", "WITH", "MATCH", "OPTIONAL", "UNWIND", "CREATE"),
-        *("MERGE", "SET", "REMOVE", "DELETE", "DETACH", "CALL", "FOREACH", "FROM"),
+        *("MERGE", "SET", "REMOVE", "DELETE", "DETACH", "CALL", "FOREACH", "FROM", "NEXT"),
     ]
 )
 

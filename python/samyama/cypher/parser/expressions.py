@@ -100,11 +100,11 @@ class Expressions(Atoms):
                 if operator in ("IS NULL", "IS NOT NULL"):
                     left = ast.Unary(left.start, self.end(), operator, left)
                     continue
-                if operator == "IS":
-                    left = ast.HasLabels(
-                        left.start, 0, left, self.label_expression(colon_joins=False)
-                    )
-                    left.end = self.end()
+                if operator in ("IS", "IS NOT"):
+                    labels = self.label_expression(colon_joins=False)
+                    left = ast.HasLabels(left.start, self.end(), left, labels)
+                    if operator == "IS NOT":
+                        left = ast.Unary(left.start, left.end, "NOT", left)
                     continue
                 if operator.endswith("NORMALIZED"):
                     left = self._normalized(left, operator)
@@ -158,8 +158,15 @@ class Expressions(Atoms):
             return "IS NOT NORMALIZED" if self.accept_word("NOT") else "IS NORMALIZED"
         if self.begins_label(1):
             self.at += 1
-            return "IS"
+            # NOT and LABELED can also be labels.
+            is_negated = self.is_word("NOT") and self._is_label_next()
+            self.at += is_negated
+            self.at += self.is_word("LABELED") and self._is_label_next()
+            return "IS NOT" if is_negated else "IS"
         return None
+
+    def _is_label_next(self) -> bool:
+        return self.begins_label(1) and (not self.is_name(1) or self.begins_operand(1))
 
     def _type_predicate(self, left: ast.Expr, operator: str) -> ast.Expr:
         """Parses the type after ``IS ::`` or ``IS NOT ::``."""

@@ -73,6 +73,13 @@ class Patterns(Cursor):
             self.expect_op("=")
         path = ast.PathPattern(start, 0, variable, [], [])
         path.selector = self._selector()
+        if self.is_word("ACYCLIC"):
+            message = (
+                "ACYCLIC is not supported; test size(coll.distinct(nodes(p))) = size(nodes(p))"
+            )
+            self.fail(message, e.NOT_SUPPORTED)
+        # No relationship of a MATCH is repeated, so every walk is a trail.
+        self.at += self.uppers[self.at] in ("TRAIL", "WALK")
         for word, kind in (("SHORTESTPATH", "one"), ("ALLSHORTESTPATHS", "all")):
             if self.is_word(word) and self.is_op("(", 1):
                 self.at += 2

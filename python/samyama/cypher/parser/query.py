@@ -1,4 +1,4 @@
-"""Parses whole statements: queries, unions and commands, with EXPLAIN and PROFILE."""
+"""Parses whole statements: queries, their composition by UNION, NEXT and WHEN, and commands."""
 
 from __future__ import annotations
 
@@ -8,13 +8,21 @@ from samyama.cypher import ast
 from samyama.cypher import errors as e
 from samyama.cypher.depth import with_room
 from samyama.cypher.errors import CypherError
-from samyama.cypher.lexer import EOF, tokenize
+from samyama.cypher.lexer import EOF, FLOAT, INTEGER, tokenize
 from samyama.cypher.parser.commands import Commands
 
 __all__ = ["TOO_DEEP", "parse", "parse_expression"]
 
 #: The error message if Python's recursion limit is reached before the parser's own limits.
 TOO_DEEP = "The query nests too deep; split it into several clauses"
+#: Both versions accept the additions of Cypher 25, and what it has removed.
+VERSIONS = ("5", "25")
+RUNTIMES = ("slotted", "interpreted", "legacy", "pipelined", "parallel", "default")
+#: These options tune Neo4j's planner and runtime, and cannot change an answer. In lower case.
+TUNING_OPTIONS = (
+    *("planner", "replan", "connectcomponentsplanner", "updatestrategy", "inferschemaparts"),
+    *("expressionengine", "operatorengine", "interpretedpipesfallback", "cache"),
+)
 
 
 class Parser(Commands):
@@ -23,9 +31,10 @@ class Parser(Commands):
     def statement(self) -> ast.Statement:
         """Parses one statement. Of a prefix such as ``CYPHER 5 planner=cost``, only ``runtime`` has an effect."""
         start, mode, runtime = self.start(), "run", ""
+        versions: set[str] = set()
         while True:
             if self.is_word("CYPHER") and not self.is_op("(", 1):
-                runtime = self._prefix() or runtime
+                runtime = self._prefix(versions) or runtime
             elif self.accept_word("EXPLAIN"):
                 mode = "explain"
             elif self.accept_word("PROFILE"):
@@ -36,6 +45,8 @@ class Parser(Commands):
         body: ast.Query | ast.Command | None = self.command()
         if body is None:
             body = self.query(use)
+            # It can also stand in braces, or behind `WITH *`.
+            use = body.parts[0].use
         elif use is not None and use.name is None:
             self.fail("A command needs the name of its graph behind USE", at=use.start)
         self.accept_op(";")
@@ -44,19 +55,26 @@ class Parser(Commands):
         database = None if use is None else use.name
         return ast.Statement(start, self.end(), mode, body, self.stripped, database, runtime)
 
-    def _prefix(self) -> str:
-        """Parses CYPHER with its options. Returns the runtime that they name, or an empty text."""
+    def _prefix(self, versions: set[str]) -> str:
+        """Parses CYPHER with its options, and adds its version. Returns the runtime that it names, or an empty text."""
         runtime = ""
         self.at += 1
-        if self.kinds[self.at] == 2:
+        if self.kinds[self.at] in (INTEGER, FLOAT):
+            versions.add(str(self.values[self.at]))
+            if len(versions) > 1 or not versions <= set(VERSIONS):
+                message = f"A statement has one version of Cypher, which is {' or '.join(VERSIONS)}"
+                self.fail(message, e.BAD_OPTION)
             self.at += 1
         while self.is_name() and self.is_op("=", 1):
-            is_runtime = self.is_word("RUNTIME")
-            self.at += 2
-            if is_runtime or self.kinds[self.at] == EOF:
-                runtime = self.expect_name("the value of the option").lower()
-            else:
-                self.at += 1
+            at, option = self.start(), self.expect_name().lower()
+            self.at += 1
+            value = self.expect_name("the value of the option").lower()
+            if option == "runtime":
+                if value not in RUNTIMES:
+                    self.fail(f"The runtimes are {', '.join(RUNTIMES)}", e.BAD_OPTION, at)
+                runtime = value
+            elif option not in TUNING_OPTIONS:
+                self.fail(f"Unsupported option `{option}`", e.BAD_OPTION, at)
         return runtime
 
     def _use(self) -> ast.Use | None:
@@ -79,7 +97,30 @@ class Parser(Commands):
         return ast.Use(start, self.end(), None, graph, argument)
 
     def query(self, use: ast.Use | None = None) -> ast.Query:
-        """Parses a query. ``use`` is the USE at the beginning of the statement, which was read before."""
+        """Parses a query. ``use`` is the USE at the beginning of the statement, which was read before.
+
+        Queries that are joined by NEXT become one list of clauses.
+        """
+        start, first = self.start(), self._union(use)
+        if not self.is_word("NEXT"):
+            return first
+        clauses = self._as_clauses(first)
+        while self.accept_word("NEXT"):
+            clauses.append(ast.Next(self.starts[self.at - 1], self.end()))
+            clauses += self._as_clauses(self._union())
+        return _of_clauses(start, self.end(), clauses)
+
+    def _as_clauses(self, query: ast.Query) -> list[ast.Clause]:
+        """Returns the clauses for a query that stands beside NEXT or behind THEN."""
+        if (use := _first_use(query)) is not None:
+            message = "USE is not supported beside NEXT or in WHEN; write USE name { ... } around the whole query"
+            self.fail(message, e.NOT_SUPPORTED, use.start)
+        return _unwrapped(query).clauses
+
+    def _union(self, use: ast.Use | None = None) -> ast.Query:
+        """Parses the queries that UNION joins, which may be one, or a WHEN."""
+        if use is None and self.is_word("WHEN"):
+            return self._conditional()
         start = self.start()
         parts, all_flags = [self._single_query(use)], []
         while self.accept_word("UNION"):
@@ -89,9 +130,59 @@ class Parser(Commands):
             parts.append(self._single_query())
         return ast.Query(start, self.end(), parts, all_flags)
 
+    def _conditional(self) -> ast.Query:
+        """Parses ``WHEN a THEN x WHEN b THEN y ELSE z``.
+
+        The number of the branch is computed first, so that no condition sees what a branch has written::
+
+            LET branch = CASE WHEN a THEN 0 WHEN b THEN 1 ELSE 2 END
+            { FILTER branch = 0 { x } UNION ALL FILTER branch = 1 { y } UNION ALL FILTER branch = 2 { z } }
+        """
+        start = self.start()
+        name = f"\0branch{start}"
+        choice = ast.Case(start, start, None, [], [], None)
+        parts: list[ast.SingleQuery] = []
+        while choice.otherwise is None and (self.is_word("WHEN") or self.is_word("ELSE")):
+            at = self.start()
+            number = ast.Literal(at, at, len(parts))
+            if self.accept_word("ELSE"):
+                choice.otherwise = number
+            else:
+                self.expect_word("WHEN")
+                choice.whens.append(self.expression())
+                choice.thens.append(number)
+                self.expect_word("THEN")
+            body = self._single_query()
+            clauses = self._as_clauses(ast.Query(at, body.end, [body], []))
+            test = ast.Comparison(at, at, [ast.Variable(at, at, name), number], ["="])
+            chosen = ast.Projection(at, at, False, False, True, [], [], None, None, test)
+            branch = ast.Operand(at, body.end, _of_clauses(at, body.end, clauses), per_row=True)
+            parts.append(ast.SingleQuery(at, body.end, [chosen, branch]))
+        end, item = self.end(), ast.Item(start, start, choice, name, True)
+        choose = ast.Projection(
+            start, start, False, False, True, [item], [], None, None, None, True
+        )
+        branches = ast.Query(start, end, parts, [True] * (len(parts) - 1))
+        return _of_clauses(start, end, [choose, ast.Operand(start, end, branches, per_row=True)])
+
+    def _braces(self, use: ast.Use | None) -> ast.SingleQuery:
+        start = self.start()
+        self.expect_op("{")
+        self.enter()
+        inner = self.query()
+        self.leave()
+        self.expect_op("}")
+        if use is None:
+            return _unwrapped(inner)
+        if _first_use(inner) is None:
+            return ast.SingleQuery(start, self.end(), _unwrapped(inner).clauses, use)
+        return ast.SingleQuery(start, self.end(), [ast.Operand(start, inner.end, inner)], use)
+
     def _single_query(self, use: ast.Use | None = None) -> ast.SingleQuery:
         start = self.start()
         use = use or self._use()
+        if self.is_op("{"):
+            return self._braces(use)
         clauses: list[ast.Clause] = []
         while (clause := self.clause()) is not None:
             clauses.append(clause)
@@ -115,6 +206,26 @@ class Parser(Commands):
             match = ast.Match(start, self.end(), False, paths, where)
             return ast.Query(start, self.end(), [ast.SingleQuery(start, self.end(), [match])], [])
         return self.query()
+
+
+def _of_clauses(start: int, end: int, clauses: list[ast.Clause]) -> ast.Query:
+    return ast.Query(start, end, [ast.SingleQuery(start, end, clauses)], [])
+
+
+def _unwrapped(query: ast.Query) -> ast.SingleQuery:
+    """Returns the only part of a query, or a part that has the whole UNION as its only clause."""
+    if len(query.parts) == 1:
+        return query.parts[0]
+    return ast.SingleQuery(query.start, query.end, [ast.Operand(query.start, query.end, query)])
+
+
+def _first_use(query: ast.Query) -> ast.Use | None:
+    """Returns a USE of the query itself. Those of its subqueries do not count."""
+    for part in query.parts:
+        inner = (_first_use(one.query) for one in part.clauses if isinstance(one, ast.Operand))
+        if (use := part.use or next(filter(None, inner), None)) is not None:
+            return use
+    return None
 
 
 def _names_only(clause: ast.Clause) -> bool:

@@ -5,8 +5,8 @@ call it the static pass. These are its modules:
 
 - ``analyser`` holds what the modules share, and ``scope`` the variables that a clause can use.
 - ``queries`` checks the order of clauses and UNION, and calls the module for each clause:
-  ``patterns``, ``projection``, ``updates``, ``subqueries``, ``procedures``. ``commands`` checks
-  SHOW and schema commands.
+  ``patterns``, ``projection``, ``updates``, ``subqueries``, ``composition``, ``procedures``.
+  ``commands`` checks SHOW and schema commands.
 - ``graphs`` checks where USE stands.
 - ``expressions`` resolves variables and checks the type of every operand, with the help of
   ``types``, ``arithmetic`` and ``signatures``, the table of all functions.

@@ -53,6 +53,8 @@ class Analyser:
         self.analysis = Analysis()
         self.no_aggregates = "here"
         self.no_writes = ""
+        #: The variables that an operand of a composed query gets. Its RETURN may use their names for other values.
+        self.replaceable: set[str] = set()
         self._taken: dict[str, int] = {}
         self._variables_passed = 0
 

@@ -245,7 +245,17 @@ class Expressions:
         else:
             types = [self.value(argument, scope) for argument in node.arguments]
         for place, (argument, found) in enumerate(zip(node.arguments, types, strict=True)):
-            if not fits(found, wanted := function.wanted(place)):
+            wanted = function.wanted(place)
+            if (
+                wanted == MAP
+                and function.name.startswith("apoc.")
+                and _may_be_entity(argument, found)
+            ):
+                # APOC takes a node or relationship for the map of its properties.
+                node.arguments[place] = ast.Call(
+                    argument.start, argument.end, "properties", [argument]
+                )
+            elif not fits(found, wanted):
                 message = f"Type mismatch: {function.name}() expected {wanted} but was {found}"
                 self.analyser.fail(argument, e.WRONG_TYPE, message)
         if function.name == "range" and FLOAT in types:
@@ -376,3 +386,8 @@ class Expressions:
         ast.Subquery: _subquery,
         ast.MapProjection: _map_projection,
     }
+
+
+def _may_be_entity(value: ast.Expr, kind: Type) -> bool:
+    is_possible = not kind.names.isdisjoint(("NODE", "RELATIONSHIP"))
+    return is_possible and not isinstance(value, ast.Parameter | ast.Literal | ast.Property)

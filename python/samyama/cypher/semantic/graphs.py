@@ -54,12 +54,13 @@ def find_graphs(analyser: Analyser, statement: ast.Statement, composite: str) ->
 def _on_one_graph(text: str, statement: ast.Statement) -> list[UsedGraph]:
     found = []
     if isinstance(statement.body, ast.Query):
-        first: ast.SingleQuery | None = statement.body.parts[0]
         if any(part.use is None for part in statement.body.parts):
             # A part of a UNION without USE means the database of the session, so no other part can choose another one.
-            first = statement.database = None
+            statement.database = None
         for part in _queries(statement.body):
-            if part.use is not None and (part is not first or part.use.name is None):
+            # A USE is dropped only if it names the database to which the statement is sent.
+            is_chosen = part is statement.body.parts[0] and statement.database is not None
+            if part.use is not None and not (is_chosen and part.use.name == statement.database):
                 found.append(_shown(text, part.use))
             part.use = None
     return found

@@ -125,18 +125,23 @@ class Projections:
 
     def _items(self, shape: _Shape, scope: Scope) -> list[Column]:
         types: list[Type] = []
-        with self.analyser.aggregates(""):
+        with self.analyser.aggregates(
+            "in LET or WHEN; use WITH first" if shape.clause.is_let else ""
+        ):
             types = [self.expressions.value(item.expression, scope) for item in shape.clause.items]
         if shape.is_grouped:
             self._check_grouping(shape.clause.items, scope)
         return [
-            (item.name, self._symbol(item, kind, scope))
+            (item.name, self._symbol(item, kind, scope, shape.clause.is_return))
             for item, kind in zip(shape.clause.items, types, strict=True)
         ]
 
-    def _symbol(self, item: ast.Item, kind: Type, scope: Scope) -> Symbol:
+    def _symbol(self, item: ast.Item, kind: Type, scope: Scope, is_returned: bool) -> Symbol:
         """Returns the variable of an item. A variable that is only passed on stays the same."""
         known = scope.find(item.name)
+        outer = scope.fixed.get(item.name)
+        if is_returned and outer is not None and outer.name in self.analyser.replaceable:
+            return self.analyser.symbol(item.name, kind)
         expression = item.expression
         name = expression.name if isinstance(expression, ast.Variable) else None
         if known is not None and name == known.name:

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+from functools import reduce
 from typing import TYPE_CHECKING
 
 from samyama.cypher import ast
 from samyama.cypher import errors as e
+from samyama.cypher.semantic.composition import Composition
 from samyama.cypher.semantic.expressions import Expressions
 from samyama.cypher.semantic.patterns import Patterns
 from samyama.cypher.semantic.procedures import Calls
 from samyama.cypher.semantic.projection import Column, Projections
-from samyama.cypher.semantic.scope import Scope
+from samyama.cypher.semantic.scope import Scope, Symbol
 from samyama.cypher.semantic.subqueries import Subqueries
-from samyama.cypher.semantic.types import MAP, STRING, list_of
+from samyama.cypher.semantic.types import MAP, STRING, join, list_of
 from samyama.cypher.semantic.updates import Updates
 
 if TYPE_CHECKING:
@@ -34,6 +36,7 @@ class Queries:
         self.updates = Updates(self)
         self.calls = Calls(self)
         self.subqueries = Subqueries(self)
+        self.composition = Composition(self)
 
     def query(
         self, query: ast.Query, scope: Scope, *, top: bool = False, needs_end: bool = False
@@ -47,22 +50,25 @@ class Queries:
             self.single(part, scope.copy(), top=top and len(query.parts) == 1, needs_end=needs_end)
             for part in query.parts
         ]
-        if len(parts) > 1:
-            self._check_union(query, parts)
-        return parts[0]
+        return self._union(query, parts) if len(parts) > 1 else parts[0]
 
     def single(
         self, part: ast.SingleQuery, scope: Scope, *, top: bool, needs_end: bool
     ) -> list[Column]:
         """Checks one part of a query and returns its columns."""
         columns: list[Column] = []
-        ended_by = ""
-        last = len(part.clauses) - 1
+        ended_by, done, last = "", list[ast.Clause](), len(part.clauses) - 1
         # USE stands before the first clause, or behind a WITH that imports variables.
         use_at = int(part.use is not None and part.use.start > part.clauses[0].start)
         for at, clause in enumerate(part.clauses):
             if at == use_at:
                 self._graph(part, scope)
+            if isinstance(clause, ast.Next):
+                scope, ended_by = (
+                    self.composition.next(clause, part.clauses[at - 1], scope, done),
+                    "",
+                )
+                continue
             if ended_by:
                 message = f"Nothing can stand behind {ended_by}; use WITH to go on"
                 self.analyser.fail(clause, e.BEHIND_RETURN, message)
@@ -72,11 +78,18 @@ class Queries:
                 hidden = 0 if top else len(scope.hidden)
                 self.analyser.pass_variables(clause, scope.size + hidden)
             before = scope.names
+            if isinstance(clause, ast.Operand):
+                scope, columns = self.composition.operand(clause, scope, done)
+                ended_by = "RETURN" if columns else "FINISH"
+                continue
             scope, columns = self.clause(clause, scope, is_alone=is_alone, top=top)
+            done.append(clause)
             ended_by = _ends_by(clause)
-            if at == last and needs_end and not ended_by:
+            must_end = needs_end if at == last else isinstance(part.clauses[at + 1], ast.Next)
+            if must_end and not ended_by:
                 brings = len(scope.names) > len(before)
                 self._check_end(clause, brings=brings, is_alone=is_alone)
+        part.clauses = done
         return columns if ended_by == "RETURN" or (top and last == 0) else []
 
     def _graph(self, part: ast.SingleQuery, scope: Scope) -> None:
@@ -150,22 +163,33 @@ class Queries:
         clause.variable = symbol.name
         return scope
 
-    def _check_union(self, query: ast.Query, parts: list[list[Column]]) -> None:
+    def _union(self, query: ast.Query, parts: list[list[Column]]) -> list[Column]:
+        """Returns the columns of a UNION, and puts those of each part into the order of the first."""
         names = [name for name, _ in parts[0]]
         for part, columns in zip(query.parts, parts, strict=True):
-            if [name for name, _ in columns] != names:
+            own, last = [name for name, _ in columns], part.clauses[-1]
+            if own != names and sorted(own) == sorted(names) and part.use is None:
+                assert isinstance(last, ast.Projection), "only RETURN gives columns to a UNION"
+                items = dict(zip(own, last.items, strict=True))
+                last.items = [items[name] for name in names]
+            elif own != names:
                 found = ", ".join(f"`{name}`" for name, _ in columns) or "none"
                 wanted = ", ".join(f"`{name}`" for name in names) or "none"
                 message = (
-                    "All parts of a UNION must have the same columns in the same order:"
+                    "All parts of a UNION must have the same columns, behind USE in the same order:"
                     f" the first has {wanted}, this one has {found}"
                 )
                 self.analyser.fail(part, e.OTHER_COLUMNS, message)
         if len(set(query.all)) > 1:
             message = (
-                "UNION and UNION ALL cannot be mixed in one query; put one of them into CALL { }"
+                "UNION and UNION ALL cannot be mixed in one query; put one of them into braces"
             )
             self.analyser.fail(query, e.MIXED_UNION, message)
+        by_name = [dict(columns) for columns in parts]
+        return [
+            (name, Symbol(symbol.name, reduce(join, (one[name].type for one in by_name))))
+            for name, symbol in parts[0]
+        ]
 
 
 def _ends_by(clause: ast.Clause) -> str:

@@ -388,6 +388,10 @@ def _clocks() -> list[Function]:
     return found
 
 
+#: The categories of the functions with a body, by their namespaces.
+_CATEGORIES = {"apoc.agg": "Aggregating", "coll": "List", "string": "String"}
+
+
 def _read() -> tuple[Function, ...]:
     found = _clocks()
     for line in _TABLE.strip().splitlines():
@@ -396,7 +400,7 @@ def _read() -> tuple[Function, ...]:
     for about, signature, notes, body in definitions_in(Path(__file__).parents[1] / "functions"):
         head, _, result = signature.rpartition(") :: ")
         name, _, written = head.partition("(")
-        category = "Aggregating" if name.startswith("apoc.agg.") else "Scalar"
+        category = _CATEGORIES.get(name.rpartition(".")[0], "Scalar")
         function = _function(name.strip("`"), category, written, result, about, notes)
         found.append(replace(function, body=body))
     return tuple(sorted(found, key=lambda one: one.name.lower()))

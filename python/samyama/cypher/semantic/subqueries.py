@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from samyama.cypher import ast
 from samyama.cypher import errors as e
 from samyama.cypher.lexer import tokenize
+from samyama.cypher.semantic.projection import Column
 from samyama.cypher.semantic.scope import Scope, Symbol, shown
 from samyama.cypher.semantic.types import MAP
 
@@ -27,16 +28,7 @@ class Subqueries:
         """Checks a subquery and returns the scope after it."""
         if clause.batches is not None:
             self._check_batches(clause, top=top)
-        with self.analyser.aggregates("here"):
-            columns = self.queries.query(
-                clause.query, self._imported(clause, scope), needs_end=True
-            )
-        behind = scope.copy()
-        for part in clause.query.parts:
-            self._check_aliases(part)
-            if part.use is not None:
-                part.keeps_imports = clause.import_all or clause.imports is not None
-                part.imports = self._brought(clause, part, scope)
+        columns, behind = self.columns(clause, scope), scope.copy()
         for name, symbol in columns:
             if scope.find(name) is not None:
                 message = f"Variable `{name}` already declared outside of the subquery; return it under another name"
@@ -47,6 +39,19 @@ class Subqueries:
         if clause.batches is not None and status is not None:
             clause.batches.report = self.analyser.declare(behind, status, MAP, clause).name
         return behind
+
+    def columns(self, clause: ast.CallSubquery, scope: Scope) -> list[Column]:
+        """Checks the query inside, and returns its columns."""
+        with self.analyser.aggregates("here"):
+            columns = self.queries.query(
+                clause.query, self._imported(clause, scope), needs_end=True
+            )
+        for part in clause.query.parts:
+            self._check_aliases(part)
+            if part.use is not None:
+                part.keeps_imports = clause.import_all or clause.imports is not None
+                part.imports = self._brought(clause, part, scope)
+        return columns
 
     def _brought(self, clause: ast.CallSubquery, part: ast.SingleQuery, scope: Scope) -> list[str]:
         """Returns the variables from outside that a query on another graph uses."""

@@ -24,7 +24,7 @@ apoc.algo.allSimplePaths(startNode :: NODE, endNode :: NODE, relTypesAndDirectio
     WITH 1 AS one WHERE $endNode IS NOT NULL AND $maxNodes >= 0
     CALL apoc.path.expandConfig($startNode, {relationshipFilter: $relTypesAndDirections, maxLevel: $maxNodes, bfs: false,
         uniqueness: 'NODE_PATH', terminatorNodes: [$endNode], filterStartNode: true}) YIELD path
-    RETURN path
+    RETURN DISTINCT path
 
 // All relationships between these nodes.
 apoc.algo.cover(nodes :: ANY) :: (rel :: RELATIONSHIP)

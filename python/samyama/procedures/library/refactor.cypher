@@ -1,25 +1,34 @@
 // APOC reports a failure in the column `error`, and leaves half of the change. Here the statement fails.
+// What replaces an entity is refused to a user from whom some of its properties may be hidden.
 
 // Replace a relationship by one that begins at another node.
 apoc.refactor.from(rel :: RELATIONSHIP, newNode :: NODE) :: (input :: INTEGER, output :: RELATIONSHIP, error :: STRING) -- WRITE
+    CALL samyama.seesEverything() YIELD everything
+    CALL apoc.util.validate(NOT everything, 'the user may not see everything, so hidden properties would be lost', [])
     WITH $rel AS rel WHERE rel IS NOT NULL
     WITH rel, id(rel) AS input, $newNode AS from, type(rel) AS type, endNode(rel) AS to, properties(rel) AS properties
     DELETE rel CREATE (from)-[output:$(type)]->(to) SET output = properties RETURN input, output, null AS error
 
 // Replace a relationship by one that ends at another node.
 apoc.refactor.to(rel :: RELATIONSHIP, endNode :: NODE) :: (input :: INTEGER, output :: RELATIONSHIP, error :: STRING) -- WRITE
+    CALL samyama.seesEverything() YIELD everything
+    CALL apoc.util.validate(NOT everything, 'the user may not see everything, so hidden properties would be lost', [])
     WITH $rel AS rel WHERE rel IS NOT NULL
     WITH rel, id(rel) AS input, startNode(rel) AS from, type(rel) AS type, $endNode AS to, properties(rel) AS properties
     DELETE rel CREATE (from)-[output:$(type)]->(to) SET output = properties RETURN input, output, null AS error
 
 // Replace a relationship by one in the other direction.
 apoc.refactor.invert(rel :: RELATIONSHIP) :: (input :: INTEGER, output :: RELATIONSHIP, error :: STRING) -- WRITE
+    CALL samyama.seesEverything() YIELD everything
+    CALL apoc.util.validate(NOT everything, 'the user may not see everything, so hidden properties would be lost', [])
     WITH $rel AS rel WHERE rel IS NOT NULL
     WITH rel, id(rel) AS input, endNode(rel) AS from, type(rel) AS type, startNode(rel) AS to, properties(rel) AS properties
     DELETE rel CREATE (from)-[output:$(type)]->(to) SET output = properties RETURN input, output, null AS error
 
 // Replace a relationship by one of another type.
 apoc.refactor.setType(rel :: RELATIONSHIP, newType :: STRING) :: (input :: INTEGER, output :: RELATIONSHIP, error :: STRING) -- WRITE
+    CALL samyama.seesEverything() YIELD everything
+    CALL apoc.util.validate(NOT everything, 'the user may not see everything, so hidden properties would be lost', [])
     WITH $rel AS rel WHERE rel IS NOT NULL
     WITH rel, id(rel) AS input, startNode(rel) AS from, $newType AS type, endNode(rel) AS to, properties(rel) AS properties
     DELETE rel CREATE (from)-[output:$(type)]->(to) SET output = properties RETURN input, output, null AS error
@@ -42,12 +51,16 @@ apoc.refactor.cloneNodes(nodes :: LIST<NODE>, withRelationships = false :: BOOLE
 
 // Replace each relationship by a node with its properties, between two new relationships.
 apoc.refactor.extractNode(rels :: ANY, labels :: LIST<STRING>, outType :: STRING, inType :: STRING) :: (input :: INTEGER, output :: NODE, error :: STRING) -- WRITE
-    CALL apoc.nodes.rels($rels) YIELD rel
+    CALL samyama.seesEverything() YIELD everything
+    CALL apoc.util.validate(NOT everything, 'the user may not see everything, so hidden properties would be lost', [])
+    CALL apoc.nodes.rels($rels) YIELD rel WITH DISTINCT rel
     WITH rel, id(rel) AS input, startNode(rel) AS from, endNode(rel) AS to, properties(rel) AS properties
     DELETE rel CREATE (from)-[:$($inType)]->(output:$($labels))-[:$($outType)]->(to) SET output = properties
     RETURN input, output, null AS error
 
 // Replace a property by true or false if it is among those values, and remove it otherwise.
 apoc.refactor.normalizeAsBoolean(entity :: ANY, propertyKey :: STRING, trueValues :: LIST<ANY>, falseValues :: LIST<ANY>) :: VOID -- WRITE
+    CALL samyama.seesEverything() YIELD everything
+    CALL apoc.util.validate(NOT everything, 'the user may not see everything, so hidden properties would be lost', [])
     WITH $entity AS entity WITH entity, entity[$propertyKey] IN $trueValues AS isTrue, entity[$propertyKey] IN $falseValues AS isFalse
     SET entity[$propertyKey] = CASE WHEN isTrue XOR isFalse THEN isTrue END

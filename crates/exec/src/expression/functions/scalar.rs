@@ -50,6 +50,10 @@ pub(super) static FUNCTIONS: &[Function] = &[
             )),
         }
     }),
+    // The error of a function with a body. No query can write this name.
+    lenient("fail on argument", 1..=1, |a, _| {
+        Err(ExecError::argument_error("InvalidArgumentValue", plain(&a[0])))
+    }),
     // Removes entries from a map: those with a null value, with one of the keys, or with one of the values. A
     // value also matches a string that equals its text.
     strict("apoc.map.clean", 3..=3, |a, context| {

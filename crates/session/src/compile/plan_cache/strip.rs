@@ -3,6 +3,7 @@
 //! This is a small lexer, not a parser: it knows strings, numbers, names, parameters and comments. It cuts a
 //! literal only where its value cannot matter to the plan. In doubt the literal stays. These stay:
 //! - the literals of SKIP and LIMIT, because the front end checks their sign and type
+//! - the version behind CYPHER, which it checks too
 //! - the bounds of variable-length and quantified patterns
 //! - integers that do not fit into 64 bits, because their error needs the original
 //! - hexadecimal and octal numbers
@@ -70,7 +71,7 @@ struct Lexer<'a> {
     characters: usize,
     out: Stripped,
     previous: Previous,
-    /// Whether literals stay: from SKIP, LIMIT or OFFSET until the next name.
+    /// Whether literals stay: from SKIP, LIMIT, OFFSET or CYPHER until the next name.
     keep: bool,
 }
 
@@ -170,7 +171,7 @@ impl Lexer<'_> {
         if ["INDEX", "CONSTRAINT", "SHOW", "TRANSACTIONS", "ITERATE"].into_iter().any(is) {
             return false;
         }
-        self.keep = is("SKIP") || is("LIMIT") || is("OFFSET");
+        self.keep = is("SKIP") || is("LIMIT") || is("OFFSET") || is("CYPHER");
         self.copy_as(bytes, Previous::Other);
         true
     }
@@ -380,6 +381,7 @@ mod tests {
             "MATCH (a)-[*..5]->(b)",
             "MATCH ((a)-->(b)){1,3}",
             "MATCH (n) RETURN n SKIP 5 LIMIT 10",
+            "CYPHER 25 MATCH (n) RETURN n",
             "RETURN 9223372036854775808",
             "RETURN 0x1F",
             "RETURN 017",

@@ -60,7 +60,7 @@ fn pieces(pattern: &str) -> Result<Vec<PatternToken>, ExecError> {
         } else if c.is_ascii_alphabetic() {
             if !"yuMLdDHhkKmsSaEzZXxV".contains(c) {
                 return Err(invalid(format!(
-                    "the pattern `{pattern}` is not correct: `{c}` means nothing in it"
+                    "the pattern `{pattern}` is not correct: the letter `{c}` is not supported"
                 )));
             }
             let mut count = 1;
@@ -118,7 +118,7 @@ fn offset(letter: char, count: usize, seconds: i32) -> String {
 /// The pattern contains a letter without a meaning, or the instant is out of range.
 pub(crate) fn format(ms: i64, pattern: &str, zone: &ZoneName) -> Result<String, ExecError> {
     let value = parts::at_instant(ms.div_euclid(1_000), ms.rem_euclid(1_000) as u32 * 1_000_000, zone)?;
-    format_value(&value, pattern)
+    write(&value, pattern, true)
 }
 
 /// Writes a date, a time, or both.
@@ -126,6 +126,12 @@ pub(crate) fn format(ms: i64, pattern: &str, zone: &ZoneName) -> Result<String, 
 /// # Errors
 /// The pattern contains a letter without a meaning, or one for a part that the value does not have.
 pub(super) fn format_value(value: &Value, pattern: &str) -> Result<String, ExecError> {
+    write(value, pattern, false)
+}
+
+/// `apoc.date.*` has the letters of Java's older class SimpleDateFormat. There `u` is the day of the week and not the
+/// year, and `S` is the number of milliseconds and not a fraction.
+fn write(value: &Value, pattern: &str, is_simple_date_format: bool) -> Result<String, ExecError> {
     let fields = TemporalFields::of(value).unwrap_or_default();
     let mut text = String::new();
     for piece in pieces(pattern)? {
@@ -137,6 +143,10 @@ pub(super) fn format_value(value: &Value, pattern: &str) -> Result<String, ExecE
             PatternToken::Field(letter, count) => (letter, count),
         };
         let written = match letter {
+            'u' if is_simple_date_format => fields.days.map(|days| format!("{:0count$}", day_of_week(days))),
+            'S' if is_simple_date_format => {
+                fields.nanoseconds.map(|ns| format!("{:0count$}", ns % NS_PER_SECOND / 1_000_000))
+            }
             'z' | 'Z' | 'X' | 'x' | 'V' => fields.zone.as_ref().map(|zone| zone_field(letter, count, zone)),
             'H' | 'h' | 'k' | 'K' | 'm' | 's' | 'S' | 'a' => {
                 fields.nanoseconds.map(|ns| time_field(letter, count, ns))
@@ -257,11 +267,12 @@ impl ParsedFields {
         }
         let (value, rest) = number(text, width)?;
         match letter {
-            // A year of two digits is between 1970 and 2069.
-            'y' | 'u' if count == 2 && value < 100 => {
-                self.civil.year = value + if value < 70 { 2000 } else { 1900 }
+            // A year of two digits is between 1950 and 2049.
+            'y' if count == 2 && text.len() - rest.len() == 2 => {
+                self.civil.year = value + if value < 50 { 2000 } else { 1900 }
             }
-            'y' | 'u' => self.civil.year = value,
+            'y' => self.civil.year = value,
+            'u' => {}
             'M' | 'L' => self.civil.month = value,
             'd' => self.civil.day = value,
             'D' => {

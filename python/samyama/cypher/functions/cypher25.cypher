@@ -1,0 +1,55 @@
+// Each element once, where it stood first.
+coll.distinct(list :: LIST<ANY>) :: LIST<ANY>
+    apoc.coll.toSet(list)
+
+// Replaces the lists among the elements by their elements, so many levels deep.
+coll.flatten(list :: LIST<ANY>, depth = 1 :: INTEGER) :: LIST<ANY>
+    CASE WHEN list IS NULL OR depth IS NULL THEN null
+        WHEN NOT 0 <= depth <= 2147483647 THEN `fail on argument`('The depth of coll.flatten() must be from 0 to 2147483647')
+        WHEN depth > 1000 THEN apoc.coll.flatten(list, true)
+        ELSE reduce(flat = list, level IN range(1, depth) | apoc.coll.flatten(flat)) END
+
+// The position of the first element that equals the value, from 0. It is -1 if there is none.
+coll.indexOf(list :: LIST<ANY>, value :: ANY) :: INTEGER
+    CASE WHEN list IS NOT NULL AND value IS NOT NULL
+        THEN coalesce(head([at IN range(0, size(list) - 1) WHERE list[at] = value]), -1) END
+
+// The list with a further value at a position.
+coll.insert(list :: LIST<ANY>, index :: INTEGER, value :: ANY) :: LIST<ANY>
+    CASE WHEN list IS NULL OR index IS NULL THEN null WHEN 0 <= index <= size(list) THEN list[..index] + [value] + list[index..]
+        ELSE `fail on argument`('The index of coll.insert() must be from 0 to the size of the list') END
+
+// The list without the element at a position.
+coll.remove(list :: LIST<ANY>, index :: INTEGER) :: LIST<ANY>
+    CASE WHEN list IS NULL OR index IS NULL THEN null WHEN 0 <= index < size(list) THEN list[..index] + list[index + 1..]
+        ELSE `fail on argument`('The index of coll.remove() must be the position of an element') END
+
+// The list in the order of ORDER BY.
+coll.sort(list :: LIST<ANY>) :: LIST<ANY>
+    CASE WHEN list IS NOT NULL THEN apoc.coll.sort([x IN list WHERE x IS NOT NULL]) + [x IN list WHERE x IS NULL] END
+
+// The last element in the order of ORDER BY, in which null is the greatest value.
+coll.max(list :: LIST<ANY>) :: ANY
+    CASE WHEN all(x IN list WHERE x IS NOT NULL) THEN apoc.coll.max(list) END
+
+// The first element in the order of ORDER BY.
+coll.min(list :: LIST<ANY>) :: ANY
+    apoc.coll.min([x IN list WHERE x IS NOT NULL])
+
+// The number of the elements of a list, of the keys of a map, or of the nodes and relationships of a path.
+cardinality(input :: MAP | LIST<ANY> | PATH) :: INTEGER
+    CASE WHEN input IS :: LIST<ANY> THEN size(input) WHEN input IS :: PATH THEN 2 * length(input) + 1
+        WHEN input IS :: MAP THEN size(keys(input)) ELSE `fail on argument`('cardinality() takes a list, a map or a path') END
+
+// The position at which a string first contains another one, from 0. It is -1 if there is none.
+string.indexOf(input :: STRING, value :: STRING) :: INTEGER
+    CASE WHEN input IS NULL OR value IS NULL THEN null WHEN value = '' THEN 0
+        WHEN input CONTAINS value THEN size(split(input, value)[0]) ELSE -1 END
+
+// The strings with a delimiter between them. Nulls are left out.
+string.join(input :: LIST<STRING>, delimiter :: STRING) :: STRING
+    CASE WHEN input IS NOT NULL AND delimiter IS NOT NULL THEN apoc.text.join([x IN input WHERE x IS NOT NULL], delimiter) END
+
+// Replaces each match of a regular expression. In the replacement, $1 stands for the first group.
+string.regexReplace(original :: STRING, regex :: STRING, replacement :: STRING) :: STRING
+    apoc.text.replace(original, regex, replacement)
