@@ -81,6 +81,10 @@ class Queries:
             if isinstance(clause, ast.Operand):
                 scope, columns = self.composition.operand(clause, scope, done)
                 ended_by = "RETURN" if columns else "FINISH"
+                if at == last and not (columns or needs_end):
+                    # It passes on every row, whatever its parts have found.
+                    message = "In EXISTS, COUNT or COLLECT, the parts of a composed query must end with RETURN"
+                    self.analyser.fail(clause, e.NO_END, message)
                 continue
             scope, columns = self.clause(clause, scope, is_alone=is_alone, top=top)
             done.append(clause)

@@ -107,6 +107,11 @@ class Subqueries:
         """Returns the variables that the older form imports: those that its first WITH names."""
         found: dict[str, Symbol] = {}
         for part in clause.query.parts:
+            for inner in part.clauses:
+                if isinstance(inner, ast.Next | ast.Operand):
+                    # An imported variable would end at NEXT, and a pattern with its name would match everything.
+                    message = "A composed query needs CALL (names) { }, which imports variables for all of its parts"
+                    self.analyser.fail(inner, e.BAD_IMPORT, message)
             first = part.clauses[0]
             word = self.analyser.text[first.start : first.start + 4]
             if word.upper() != "WITH" or not isinstance(first, ast.Projection):
