@@ -96,7 +96,9 @@ class Projections:
         """Replaces ``*`` by all variables of the scope, except those whose names the other items take."""
         if not clause.star:
             return
-        if not scope.names and not clause.items and clause.is_return:
+        # In a branch of WHEN, `*` does not stand for the incoming variables, although it would seem so.
+        is_branch = any(one.name in self.analyser.replaceable for one in scope.fixed.values())
+        if not scope.names and (is_branch or not clause.items) and clause.is_return:
             message = "RETURN * is not allowed when there are no variables in scope"
             self.analyser.fail(clause, e.NOTHING_TO_RETURN, message)
         for item in clause.items if clause.is_let else ():

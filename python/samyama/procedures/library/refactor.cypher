@@ -58,9 +58,9 @@ apoc.refactor.extractNode(rels :: ANY, labels :: LIST<STRING>, outType :: STRING
     DELETE rel CREATE (from)-[:$($inType)]->(output:$($labels))-[:$($outType)]->(to) SET output = properties
     RETURN input, output, null AS error
 
-// Replace a property by true or false if it is among those values, and remove it otherwise.
+// Replace a property by true or false if it is in one of the lists. It stays if it is in both, and is removed if it is in none.
 apoc.refactor.normalizeAsBoolean(entity :: ANY, propertyKey :: STRING, trueValues :: LIST<ANY>, falseValues :: LIST<ANY>) :: VOID -- WRITE
     CALL samyama.seesEverything() YIELD everything
     CALL apoc.util.validate(NOT everything, 'the user may not see everything, so hidden properties would be lost', [])
     WITH $entity AS entity WITH entity, entity[$propertyKey] IN $trueValues AS isTrue, entity[$propertyKey] IN $falseValues AS isFalse
-    SET entity[$propertyKey] = CASE WHEN isTrue XOR isFalse THEN isTrue END
+    SET entity[$propertyKey] = CASE WHEN isTrue XOR isFalse THEN isTrue WHEN isTrue THEN entity[$propertyKey] END
