@@ -254,12 +254,12 @@ def test_the_cluster_page_sees_a_leader_die_and_another_appear(
 ) -> None:
     page = console.page
     health = page.get_by_role("status", name="Health")
-    # On a busy machine the page rightly reports slow disks, for the rest of the test.
-    slow_disks = health.get_by_role("listitem").filter(has_text="p99 flush latency")
-    problems = health.get_by_role("listitem").filter(has_not_text="p99 flush latency")
+    # The page rightly reports it if the disk of this machine is slow or almost full, for the rest of the test.
+    disks = health.get_by_role("listitem").filter(has_text="The disk of node")
+    problems = health.get_by_role("listitem").filter(has_not_text="The disk of node")
 
     def expect_healthy() -> None:
-        expect(health.get_by_role("heading", name="Healthy").or_(slow_disks.first)).to_be_visible()
+        expect(health.get_by_role("heading", name="Healthy").or_(disks.first)).to_be_visible()
         expect(problems).to_have_count(0)
 
     page.get_by_role("link", name="Cluster").click()
