@@ -23,6 +23,7 @@ nav:
       - examples/*/README.md
   - How-to:
       - docs/howto/connect_an_application.md
+      - docs/howto/query_over_http.md
       - docs/howto/*.md
   - Concepts:
       - docs/concepts/*.md

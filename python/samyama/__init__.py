@@ -17,7 +17,7 @@ from samyama._summary import Counters, Summary
 from samyama.changes import Change, ChangeFeed
 from samyama.config.schema import Settings
 from samyama.errors import SamyamaError
-from samyama.types import Duration, Node, Path, Point, Relationship, Temporal
+from samyama.types import Duration, Node, Path, Point, Relationship, Temporal, Vector
 
 if TYPE_CHECKING:
     from samyama._aio import AsyncDatabase, AsyncResult, AsyncSession, AsyncTransaction
@@ -58,6 +58,7 @@ __all__ = [
     "Summary",
     "Temporal",
     "Transaction",
+    "Vector",
     "__version__",
     "open",
 ]

@@ -1,4 +1,4 @@
-"""Types for values that Python has no type for: nodes, relationships, paths, durations, points, exact times.
+"""Types for values that Python has no type for: nodes, relationships, paths, durations, points, vectors, exact times.
 
 Dates and times are returned as ``datetime`` objects if these can hold them exactly, else as
 :class:`Temporal` (nanoseconds, years beyond 9999, time zones that this machine does not know). No
@@ -13,9 +13,10 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any, Literal
+from uuid import UUID
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
-__all__ = ["Duration", "Node", "Path", "Point", "Relationship", "Temporal"]
+__all__ = ["Duration", "Node", "Path", "Point", "Relationship", "Temporal", "Vector"]
 
 _EPOCH_DAY = dt.date(1970, 1, 1).toordinal()
 _DAY_S = 86_400
@@ -194,6 +195,26 @@ class Point:
     z: float | None = None
 
 
+CoordinateType = Literal["INTEGER8", "INTEGER16", "INTEGER32", "INTEGER64", "FLOAT32", "FLOAT64"]
+
+
+@dataclass(frozen=True, slots=True)
+class Vector:
+    """A value of the type VECTOR.
+
+    Attributes:
+        coordinate_type: ``INTEGER8``, ``INTEGER16``, ``INTEGER32``, ``INTEGER64``, ``FLOAT32`` or ``FLOAT64``.
+        coordinates: 1 to 4,096 finite numbers. As a parameter, they are converted as ``vector()`` does it.
+
+    Examples:
+        >>> db.execute("RETURN vector_norm($v, EUCLIDEAN)", v=samyama.Vector("INTEGER8", (3, 4))).value()
+        [5.0]
+    """
+
+    coordinate_type: CoordinateType
+    coordinates: tuple[float, ...]
+
+
 @dataclass(frozen=True, slots=True)
 class Temporal:
     """A date or time that ``datetime`` cannot hold exactly.
@@ -283,6 +304,14 @@ def make_datetime(
     return exact
 
 
+def make_vector(coordinate_type: CoordinateType, coordinates: list[float]) -> Vector:
+    return Vector(coordinate_type, tuple(coordinates))
+
+
+def make_uuid(bits: int) -> UUID:
+    return UUID(int=bits)
+
+
 def _nanoseconds(clock: dt.time) -> int:
     seconds = clock.hour * 3600 + clock.minute * 60 + clock.second
     return seconds * _SECOND_NS + clock.microsecond * 1000
@@ -309,6 +338,10 @@ def to_parts(value: object) -> tuple[str, tuple[Any, ...]]:
                 float(value.y),
                 None if value.z is None else float(value.z),
             )
+        case Vector():
+            return "vector", (value.coordinate_type, list(value.coordinates))
+        case UUID():
+            return "uuid", (value.int,)
         case Temporal():
             return _temporal_parts(value)
         case dt.datetime():

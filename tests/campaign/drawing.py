@@ -15,7 +15,8 @@ Address = tuple[str, dict[str, Any]]
 
 CREATE = (
     "UNWIND range(1, $nodes) AS i CREATE (n:Item {batch: $batch, number: i, version: 0, text: $text,"
-    " title: 'batch' + $batch, embedding: [1.0, toFloat(i)], at: point({x: $batch, y: i})})-[:OF]->(n)"
+    " title: 'batch' + $batch, at: point({x: $batch, y: i}), key: uuid($batch, i),"
+    " embedding: CASE i % 2 WHEN 0 THEN [1.0, toFloat(i)] ELSE vector([1, i], 2, FLOAT32) END})-[:OF]->(n)"
 )
 #: Each of these raises the version of a batch by one.
 UPDATES = (

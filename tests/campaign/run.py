@@ -14,6 +14,7 @@ from typing import Any, TypeVar
 
 from tests.campaign.model import ADMIN, Model, User, Write
 from tests.campaign.settings import REFUSALS
+from tests.cluster.query_api.client import QueryConnection
 from tests.command import samyama_command
 
 from samyama.cluster.client import NodeStatus, NodeUnreachable
@@ -96,12 +97,12 @@ class Run:
 
     # ---------------------------------------------------------------------------------------------- clients
 
-    def connect(
-        self, node: Node, user: User = ADMIN, kind: type[BoltConnection] = BoltConnection
-    ) -> BoltConnection:
+    def connect(self, node: Node, user: User = ADMIN, kind: Any = BoltConnection) -> BoltConnection:
         auth = {"scheme": "basic", "principal": user.name, "credentials": user.password}
         timeout_s = FAULT_TIMEOUT_S if self.has_fault else self.timeout_s
-        return kind(node.bolt, timeout_s=timeout_s, auth=auth)
+        address = node.http if kind is QueryConnection else node.bolt
+        connection: BoltConnection = kind(address, timeout_s=timeout_s, auth=auth)
+        return connection
 
     def send(
         self,
@@ -110,7 +111,7 @@ class Run:
         user: User = ADMIN,
         expected: str | None = None,
         nodes: list[Node] | None = None,
-        kind: type[BoltConnection] = BoltConnection,
+        kind: Any = BoltConnection,
     ) -> Outcome:
         """Call ``action`` with a connection to one node after the other, as long as drivers would try again.
 

@@ -153,6 +153,11 @@ impl Failure {
         )
     }
 
+    /// Returns whether nothing was done, and the same request may succeed later.
+    pub fn is_transient(&self) -> bool {
+        self.code.starts_with("Neo.TransientError.")
+    }
+
     pub fn is_terminated(&self) -> bool {
         self.code.ends_with(".Transaction.Terminated")
     }

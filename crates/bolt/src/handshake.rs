@@ -12,10 +12,10 @@ pub const MAGIC: [u8; 4] = [0x60, 0x60, 0xB0, 0x17];
 /// The proposal that asks for the manifest, version 1.
 const MANIFEST_V1: [u8; 4] = [0x00, 0x00, 0x01, 0xFF];
 
-/// The manifest: its version, three ranges of protocol versions (5.8-5.6, 5.4-5.0, 4.4; a single range would
+/// The manifest: its version, four ranges of protocol versions (6.1-6.0, 5.8-5.6, 5.4-5.0, 4.4; a single range would
 /// offer 5.5), and no capabilities. It must be sent in one write, because two drivers fail if it arrives in
 /// pieces.
-pub const MANIFEST: [u8; 18] = [0, 0, 1, 0xFF, 3, 0, 2, 8, 5, 0, 4, 4, 5, 0, 0, 4, 4, 0];
+pub const MANIFEST: [u8; 22] = [0, 0, 1, 0xFF, 4, 0, 1, 1, 6, 0, 2, 8, 5, 0, 4, 4, 5, 0, 0, 4, 4, 0];
 
 /// The answer to a client with which the server shares no version.
 pub const NO_VERSION: [u8; 4] = [0; 4];
@@ -103,11 +103,11 @@ impl Varint {
     }
 }
 
-/// Returns the bytes with which a client asks for exactly one version.
-pub fn proposal_of(version: Version) -> [u8; 20] {
+/// Returns the bytes with which a client asks for one of up to four versions, the preferred one first.
+pub fn proposal_of(versions: &[Version]) -> [u8; 20] {
     let mut bytes = [0; 20];
-    bytes[..4].copy_from_slice(&MAGIC);
-    bytes[4..8].copy_from_slice(&confirmation(version));
+    let words = std::iter::once(MAGIC).chain(versions.iter().copied().map(confirmation));
+    bytes.as_chunks_mut().0.iter_mut().zip(words).for_each(|(place, word)| *place = word);
     bytes
 }
 
@@ -156,7 +156,7 @@ mod tests {
 
     #[test]
     fn the_manifest_offers_exactly_what_is_supported() {
-        let (entries, _) = MANIFEST[5..17].as_chunks::<4>();
+        let (entries, _) = MANIFEST[5..21].as_chunks::<4>();
         let mut offered = Vec::new();
         for [_, range, minor, major] in entries {
             offered.extend((0..=*range).map(|below| Version::new(*major, minor - below)));

@@ -1,6 +1,6 @@
 //! Protocol versions, and the differences between them.
 //!
-//! The supported versions are 5.8 to 5.6, 5.4 to 5.0 and 4.4. No Neo4j server negotiates 5.5, so neither does
+//! The supported versions are 6.1, 6.0, 5.8 to 5.6, 5.4 to 5.0 and 4.4. No Neo4j server negotiates 5.5, so neither does
 //! this one.
 
 use std::fmt;
@@ -13,7 +13,9 @@ pub struct Version {
 }
 
 /// All supported versions, newest first.
-pub const SUPPORTED: [Version; 9] = [
+pub const SUPPORTED: [Version; 11] = [
+    Version::NEWEST,
+    Version::new(6, 0),
     Version::new(5, 8),
     Version::new(5, 7),
     Version::new(5, 6),
@@ -26,6 +28,9 @@ pub const SUPPORTED: [Version; 9] = [
 ];
 
 impl Version {
+    /// The version in which every value can be sent.
+    pub const NEWEST: Self = Self::new(6, 1);
+
     pub const fn new(major: u8, minor: u8) -> Self {
         Self { major, minor }
     }
@@ -82,11 +87,24 @@ pub struct Dialect {
     /// Whether datetimes are sent with UTC seconds (`I`, `i`). If not, they are sent with the seconds of the
     /// local clock (`F`, `f`).
     pub utc_datetimes: bool,
+    /// Whether these types are sent as what they are. If not, the client gets a placeholder that names the type.
+    pub vectors: bool,
+    pub uuids: bool,
 }
 
 impl Dialect {
     /// Returns the dialect of a version. `utc_patch` matters only in 4.4.
     pub fn of(version: Version, utc_patch: bool) -> Self {
-        Self { element_ids: version.has_element_ids(), utc_datetimes: version.is_at_least(5, 0) || utc_patch }
+        Self {
+            element_ids: version.has_element_ids(),
+            utc_datetimes: version.is_at_least(5, 0) || utc_patch,
+            vectors: version.is_at_least(6, 0),
+            uuids: version.is_at_least(6, 1),
+        }
+    }
+
+    /// Returns the dialect for parameters. A server must refuse a value that it does not know, and not store its placeholder.
+    pub fn without_placeholders(self) -> Self {
+        Self { vectors: true, uuids: true, ..self }
     }
 }

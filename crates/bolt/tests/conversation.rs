@@ -31,8 +31,12 @@ async fn server() -> std::net::SocketAddr {
 
 async fn client(version: Version) -> Client {
     let stream = TcpStream::connect(server().await).await.expect("it listens");
-    let introduction =
-        Introduction { version, user_agent: Arc::from("test"), utc_patch: true, auth: Auth::none() };
+    let introduction = Introduction {
+        versions: vec![version],
+        user_agent: Arc::from("test"),
+        utc_patch: true,
+        auth: Auth::none(),
+    };
     Client::connect(stream, &introduction).await.expect("it lets us in")
 }
 
@@ -200,8 +204,12 @@ async fn requests_that_arrive_while_answers_are_stuck_are_answered() {
     let (stream, other_end) = tokio::io::duplex(256);
     let config = Arc::new(ServerConfig::new("http://127.0.0.1:7474/".into(), ProtocolLimits::default()));
     tokio::spawn(serve_stream(other_end, None, Arc::new(Script), config, None));
-    let introduction =
-        Introduction { version: NEWEST, user_agent: Arc::from("test"), utc_patch: true, auth: Auth::none() };
+    let introduction = Introduction {
+        versions: vec![NEWEST],
+        user_agent: Arc::from("test"),
+        utc_patch: true,
+        auth: Auth::none(),
+    };
     let mut client = Client::connect(stream, &introduction).await.expect("it lets us in");
     for query in ["rows 1000", "rows 1"] {
         run(&mut client, query);

@@ -12,6 +12,7 @@ pub fn value_bytes(value: &Value) -> usize {
     let heap = match value {
         Value::String(s) => s.len() + 16,
         Value::Bytes(b) => b.len() + 16,
+        Value::Vector(vector) => vector.bytes().len() + 40,
         Value::List(items) => 40 + items.iter().map(value_bytes).sum::<usize>(),
         Value::Map(map) => 40 + map_bytes(map),
         Value::Path(path) => 48 + path.steps.len() * size_of::<samyama_graph::PathStep>(),

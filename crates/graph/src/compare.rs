@@ -126,8 +126,8 @@ fn time_instant(nanoseconds: u64, offset_seconds: i32) -> i128 {
     i128::from(nanoseconds) - i128::from(offset_seconds) * 1_000_000_000
 }
 
-/// Returns the position of the value's type in the order MAP < NODE < RELATIONSHIP < LIST < PATH < POINT <
-/// DATETIME < LOCAL DATETIME < DATE < TIME < LOCAL TIME < DURATION < STRING < BOOLEAN < NUMBER < null. Cypher
+/// Returns the position of the value's type in the order MAP < NODE < RELATIONSHIP < LIST < PATH < VECTOR < POINT <
+/// DATETIME < LOCAL DATETIME < DATE < TIME < LOCAL TIME < DURATION < STRING < BOOLEAN < UUID < NUMBER < null. Cypher
 /// does not order bytes; here they come before strings.
 pub(crate) fn type_rank(value: &Value) -> u8 {
     match value {
@@ -141,18 +141,20 @@ pub(crate) fn type_rank(value: &Value) -> u8 {
             Copied::Relationship(_) => 2,
             Copied::Path(_) => 4,
         },
-        Value::Point(_) => 5,
-        Value::DateTime(_) => 6,
-        Value::LocalDateTime(_) => 7,
-        Value::Date(_) => 8,
-        Value::Time(_) => 9,
-        Value::LocalTime(_) => 10,
-        Value::Duration(_) => 11,
-        Value::Bytes(_) => 12,
-        Value::String(_) => 13,
-        Value::Boolean(_) => 14,
-        Value::Integer(_) | Value::Float(_) => 15,
-        Value::Null => 16,
+        Value::Vector(_) => 5,
+        Value::Point(_) => 6,
+        Value::DateTime(_) => 7,
+        Value::LocalDateTime(_) => 8,
+        Value::Date(_) => 9,
+        Value::Time(_) => 10,
+        Value::LocalTime(_) => 11,
+        Value::Duration(_) => 12,
+        Value::Bytes(_) => 13,
+        Value::String(_) => 14,
+        Value::Boolean(_) => 15,
+        Value::Uuid(_) => 16,
+        Value::Integer(_) | Value::Float(_) => 17,
+        Value::Null => 18,
     }
 }
 
@@ -201,6 +203,8 @@ fn order_any(a: &Value, b: &Value) -> Ordering {
             .then_with(|| order_floats(x.x, y.x))
             .then_with(|| order_floats(x.y, y.y))
             .then_with(|| order_floats(x.z.unwrap_or(0.0), y.z.unwrap_or(0.0))),
+        (Value::Vector(x), Value::Vector(y)) => x.order(y),
+        (Value::Uuid(x), Value::Uuid(y)) => x.cmp(y),
         (Value::Date(x), Value::Date(y)) => x.cmp(y),
         (Value::LocalTime(x), Value::LocalTime(y)) => x.cmp(y),
         (Value::LocalDateTime(x), Value::LocalDateTime(y)) => x.cmp(y),
@@ -324,6 +328,8 @@ pub fn hash_equivalent<H: Hasher>(value: &Value, state: &mut H) {
         Value::LocalDateTime(x) => x.hash(state),
         Value::DateTime(x) => (x.seconds, x.nanoseconds).hash(state),
         Value::Duration(x) => x.hash(state),
+        Value::Vector(x) => x.hash(state),
+        Value::Uuid(x) => x.hash(state),
         Value::Point(x) => {
             x.srid.hash(state);
             hash_float(x.x, state);

@@ -109,6 +109,8 @@ impl FactHasher {
                 .word(x.days as u64)
                 .word(x.seconds as u64)
                 .word(x.nanoseconds as u64),
+            Value::Vector(x) => self.word(20).word(x.coordinate_type() as u64).bytes(x.bytes()),
+            Value::Uuid(x) => self.word(21).bytes(x),
             Value::Point(x) => {
                 self.word(17).word(u64::from(x.srid)).word(x.x.to_bits()).word(x.y.to_bits());
                 self.word(x.z.map_or(0, f64::to_bits))

@@ -35,13 +35,13 @@ pub const PROCEDURES: &[Native] = &[
         ..Native::write(create_labels)
     },
     Native {
-        signature: "db.create.setNodeVectorProperty(node :: NODE, key :: STRING, vector :: LIST<FLOAT>)",
+        signature: "db.create.setNodeVectorProperty(node :: NODE, key :: STRING, vector :: LIST<FLOAT> | VECTOR)",
         description: "Set a vector property, rounded to 32-bit floats.",
         ..Native::write(set_vector)
     },
     Native {
         signature: "db.create.setRelationshipVectorProperty(relationship :: RELATIONSHIP, key :: STRING, \
-            vector :: LIST<FLOAT>)",
+            vector :: LIST<FLOAT> | VECTOR)",
         description: "Set a vector property, rounded to 32-bit floats.",
         ..Native::write(set_vector)
     },

@@ -33,8 +33,8 @@ use crate::panics::detached;
 use crate::session::read_options;
 use crate::signals::unless_interrupted;
 
-/// The newest version that client and server support.
-const VERSION: Version = Version::new(5, 8);
+/// The versions that the client accepts. Neo4j 5.26 has only the last one.
+const VERSIONS: [Version; 3] = [Version::NEWEST, Version::new(6, 0), Version::new(5, 8)];
 /// How long a server may take to answer RESET.
 const RESET_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -116,8 +116,12 @@ impl Connection {
             None => Box::new(stream),
             Some(trust) => encrypt(stream, address, &trust).await?,
         };
-        let introduction =
-            Introduction { version: VERSION, user_agent: Arc::from(user_agent), utc_patch: false, auth };
+        let introduction = Introduction {
+            versions: VERSIONS.into(),
+            user_agent: Arc::from(user_agent),
+            utc_patch: false,
+            auth,
+        };
         let client = BoltClient::connect(stream, &introduction).await?;
         Ok(Self { client, records: RecordReader::new(Arc::new(BundledZones)), unanswered: 0, sending: false })
     }

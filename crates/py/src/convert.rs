@@ -17,8 +17,8 @@ use samyama_bolt::packstream::Interner;
 use samyama_exec::expression::value_bytes;
 use samyama_graph::entity_records::{Entities, EntityRecords};
 use samyama_graph::{
-    Copied, CopiedNode, CopiedRelationship, Date, DateTime, Duration, LocalDateTime, LocalTime, Map, NodeId,
-    Path, Point, RelationshipId, Time, Value, Zone,
+    CoordinateType, Copied, CopiedNode, CopiedRelationship, Date, DateTime, Duration, LocalDateTime,
+    LocalTime, Map, NodeId, Path, Point, RelationshipId, Time, TypedVector, Value, Zone,
 };
 
 use crate::panics::converted;
@@ -162,6 +162,17 @@ fn other_to_rust(value: &Bound<'_, PyAny>) -> PyResult<Value> {
             let (srid, x, y, z) = parts.extract()?;
             Ok(Value::Point(Arc::new(Point { srid, x, y, z })))
         }
+        "vector" => {
+            let (name, numbers): (String, Bound<'_, PyAny>) = parts.extract()?;
+            let (Some(coordinate_type), Value::List(numbers)) =
+                (CoordinateType::from_name(&name), to_rust(&numbers, 0, other_to_rust)?)
+            else {
+                return Err(PyValueError::new_err(format!("`{name}` is no type of coordinates")));
+            };
+            let vector = TypedVector::from_numbers(coordinate_type, &numbers);
+            vector.map(Value::from).map_err(|why| PyValueError::new_err(why.to_string()))
+        }
+        "uuid" => Ok(Value::Uuid(parts.get_item(0)?.extract::<u128>()?.to_be_bytes())),
         other => Err(PyTypeError::new_err(format!("samyama.types.to_parts gave the unknown tag `{other}`"))),
     }
 }
@@ -244,6 +255,11 @@ impl<'a, 'py> Converter<'a, 'py> {
             }
             Value::Duration(d) => self.make("Duration", (d.months, d.days, d.seconds, d.nanoseconds)),
             Value::Point(point) => self.make("Point", (point.srid, point.x, point.y, point.z)),
+            Value::Vector(vector) => {
+                let numbers = self.value(&vector.coordinates().collect::<Vec<_>>().into())?;
+                self.make("make_vector", (vector.coordinate_type().name(), numbers))
+            }
+            Value::Uuid(bytes) => self.make("make_uuid", (u128::from_be_bytes(*bytes),)),
         }
     }
 

@@ -138,7 +138,7 @@ impl Node {
         self.check_process()?;
         let info = ConnectionInfo {
             peer: None,
-            version: (5, 8),
+            version: (samyama_bolt::Version::NEWEST.major, samyama_bolt::Version::NEWEST.minor),
             utc_datetimes: true,
             user_agent: Arc::from("samyama-embedded"),
             routing: None,

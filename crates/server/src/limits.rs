@@ -25,3 +25,10 @@ pub const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long the only voter of a new cluster may take to commit its first transaction.
 pub const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A transaction over HTTP is rolled back after this time without a request. Neo4j has the same limit.
+pub const HTTP_TRANSACTION_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a query over HTTP may pause within its body.
+pub const HTTP_BODY_STALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// How many statements one request of the transactional API may have.
+pub const HTTP_STATEMENTS_MAX: usize = 10_000;

@@ -21,6 +21,7 @@ use tracing::Instrument;
 
 use crate::encryption::{AcceptedStream, Encryption, Unopened, end_with};
 use crate::files;
+use crate::http::Queries;
 use crate::limits::{KEEPALIVE_AFTER, KEEPALIVE_INTERVAL};
 use crate::statements::{ConnectionBackend, MeteredBackend};
 use crate::web_pages::WebPages;
@@ -68,6 +69,15 @@ impl BoltListener {
             node_context,
             endings: LogThrottle::default(),
         }
+    }
+
+    /// Returns what queries over HTTP need. They share the sessions' backend and the limit on connections with Bolt.
+    pub fn for_http(&self) -> Queries {
+        Queries::new(
+            Arc::clone(&self.backend),
+            Arc::clone(&self.connections),
+            self.bolt.limits.message_bytes_max,
+        )
     }
 
     /// Serves a connection in a task of its own. `forwarded_by` is the member that has opened it for one of
@@ -179,7 +189,7 @@ fn why_full(is_short_of_files: bool) -> &'static str {
 
 /// Lets the system ask whether the other machine still exists when nothing comes from it. A machine that
 /// loses its power closes no connection, and everything that its client has open would stay open for ever.
-fn notice_lost_peers(stream: &TcpStream) {
+pub fn notice_lost_peers(stream: &TcpStream) {
     let asking = TcpKeepalive::new().with_time(KEEPALIVE_AFTER).with_interval(KEEPALIVE_INTERVAL);
     if let Err(error) = SockRef::from(stream).set_tcp_keepalive(&asking) {
         tracing::debug!(%error, "a connection has no keep-alive");

@@ -315,7 +315,7 @@ async fn serve(
         Arc::clone(&node_context),
         files_max,
     );
-    let bolt_listener = Arc::new(bolt_listener);
+    let (queries, bolt_listener) = (bolt_listener.for_http(), Arc::new(bolt_listener));
     tokio::spawn(Arc::clone(&encryption).follow());
     tokio::spawn(Arc::clone(&node_context).maintain_security());
     tokio::spawn(limit_old_views(Arc::clone(&node_context)));
@@ -343,6 +343,7 @@ async fn serve(
         console,
         downloads,
         repeated: http::RepeatedRequests::default(),
+        queries,
     });
     if address.is_some() && node_context.security.needs_first_user() {
         let file = config.security.initial_password_file.clone();

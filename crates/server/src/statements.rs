@@ -187,6 +187,11 @@ impl Drop for MeteredSession {
 }
 
 impl MeteredSession {
+    /// Returns the name of the user who has logged on.
+    pub fn user(&self) -> &str {
+        self.session.user()
+    }
+
     /// Drops the statements that have not ended, and no longer counts them as running.
     fn forget_all(&mut self) {
         if !self.statements.is_empty() {

@@ -106,7 +106,7 @@ async fn connect(node: &Node) -> Client {
     let address = node.addresses().bolt.expect("it listens");
     let stream = tokio::net::TcpStream::connect(address).await.expect("it accepts");
     let introduction = Introduction {
-        version: Version::new(5, 8),
+        versions: vec![Version::new(5, 8)],
         user_agent: Arc::from("test"),
         utc_patch: true,
         auth: Auth::none(),

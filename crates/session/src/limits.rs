@@ -128,3 +128,7 @@ pub const CHANGES_WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// A graph of the past stays in memory this long after its last use began, for the next statement that names it.
 pub const PAST_GRAPH_KEPT: Duration = Duration::from_secs(10);
+
+/// The first and the longest pause before a batch is tried again under ON ERROR RETRY. Each pause is twice the one before.
+pub const BATCH_RETRY_PAUSES: std::ops::RangeInclusive<Duration> =
+    Duration::from_millis(10)..=Duration::from_secs(1);

@@ -134,6 +134,7 @@ def define_database(
     capture_mode: str | None = None,
     copy_of: str | None = None,
     as_of: object = None,
+    default_language: str | None = None,
 ) -> int:
     name, cluster = name.lower(), Cluster(context)
     operation = Operation(verb_of(mode), "composite " * is_composite + "database", name)
@@ -163,6 +164,7 @@ def define_database(
         database.primaries_count, database.secondaries_count = primaries, secondaries
     if capture_mode is not None:
         database.tx_log_enrichment = _capture_mode(operation, cluster, capture_mode.upper())
+    database.default_language = default_language or database.default_language
     if uuid is not None:
         database.uuid = _unused_id(operation, cluster, "uuid", uuid)
     if seed is not None:

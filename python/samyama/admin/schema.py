@@ -13,6 +13,7 @@ VECTOR_DIMENSIONS_MAX = 4_096
 #: These settings only tune Neo4j's own indexes, and change no answer here.
 _WITHOUT_EFFECT = (
     "spatial.",
+    "vector.default_search_expansion_factor",
     "vector.hnsw.",
     "vector.quantization.",
     "fulltext.eventually_consistent",

@@ -35,6 +35,7 @@ class DatabaseRow(Row, kw_only=True):
     store: str | None = None
     last_committed_txn: int | None = None
     replication_lag: int | None
+    default_language: str
     options: Map = {}
 
 
@@ -106,6 +107,7 @@ def databases(context: Context, names: list[str], kinds: list[str]) -> Iterator[
                 last_stop_time=_time(one.changed_millis) if one.stopped else None,
                 last_committed_txn=replica.get("lastTransaction"),
                 replication_lag=replica.get("lag"),
+                default_language=one.default_language or "CYPHER 5",
                 options={"txLogEnrichment": one.tx_log_enrichment} if one.tx_log_enrichment else {},
             )
 

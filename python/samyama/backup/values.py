@@ -10,6 +10,7 @@ from __future__ import annotations
 import base64
 import math
 from typing import Any
+from uuid import UUID
 
 from samyama import types
 
@@ -23,6 +24,7 @@ _MAKE: dict[str, Any] = {
     "datetime": types.make_datetime,
     "duration": types.Duration,
     "point": types.Point,
+    "vector": types.make_vector,
 }
 
 
@@ -39,6 +41,8 @@ def encode(value: Any) -> Any:
             return value if math.isfinite(value) else {"$float": repr(value)}
         case bytes():
             return {"$bytes": base64.b64encode(value).decode("ascii")}
+        case UUID():
+            return {"$uuid": str(value)}
         case list():
             return [encode(item) for item in value]
         case _:
@@ -68,6 +72,8 @@ def _special(tag: str, parts: Any) -> Any:
         return float(parts)
     if tag == "bytes":
         return base64.b64decode(parts, validate=True)
+    if tag == "uuid":
+        return UUID(parts)
     if tag not in _MAKE:
         raise ValueError(f"`{tag}` is no type of a property")
     return _MAKE[tag](*parts)

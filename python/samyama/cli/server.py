@@ -54,7 +54,7 @@ def _parse_member(text: str) -> dict[str, object]:
 @click.option("--data", "data_directory", help="Where its log and snapshots live.")
 @click.option("--bolt", help="host:port for Bolt clients.")
 @click.option("--peer", help="host:port for the other nodes.")
-@click.option("--http", help="host:port for metrics, health and status.")
+@click.option("--http", help="host:port for metrics, health, status and queries over HTTP.")
 @click.option(
     "--member",
     "members",

@@ -80,9 +80,9 @@ class Listen(_Section, frozen=True):
             " open it."
         ),
     ] = "127.0.0.1:7688"
-    http: Annotated[Address, Meta(description="host:port for /metrics, /health and /status.")] = (
-        "127.0.0.1:7474"
-    )
+    http: Annotated[
+        Address, Meta(description="host:port for /metrics, /health, /status and queries.")
+    ] = "127.0.0.1:7474"
     insecure: Annotated[
         bool,
         Meta(

@@ -33,11 +33,12 @@ class Expr(Node):
 class StrippedLiterals:
     """What the compilation of one statement found out about the literals that the plan cache stripped.
 
-    ``are_compared``: two of them were taken for the same expression because their values are equal, as in
-    ``RETURN sum(x * 2), sum(x * 2)``. The plan is then wrong for other values, such as ``sum(x * 2), sum(x * 3)``.
+    ``is_value_used``: the plan is wrong for other values of them.
+    This is so if one is the dimension in a type, or if two were
+    taken for the same expression because their values are equal, as in ``RETURN sum(x * 2), sum(x * 2)``.
     """
 
-    are_compared: bool = False
+    is_value_used: bool = False
 
 
 @dataclass(slots=True)
@@ -318,7 +319,8 @@ class PathPattern(Node):
     """A path: nodes, and the relationships between them.
 
     ``shortest`` is ``one`` for ``shortestPath()``, ``all`` for ``allShortestPaths()``, and None
-    otherwise.
+    otherwise. ``mode`` says what the path can contain twice: a ``trail`` no relationship, an ``acyclic`` path no node
+    either, and a ``walk`` both. All paths of a MATCH have the same mode.
     """
 
     variable: str | None
@@ -327,6 +329,7 @@ class PathPattern(Node):
     shortest: str | None = None
     selector: Selector | None = None
     where: Expr | None = None
+    mode: str = "trail"
 
 
 # ------------------------------------------------------------------------------------------------------ clauses
@@ -343,6 +346,29 @@ class Match(Clause):
     paths: list[PathPattern]
     where: Expr | None
     hints: list[Hint] = field(default_factory=list)
+    search: Search | None = None
+
+
+@dataclass(slots=True)
+class SearchCondition(Node):
+    """A condition on one property. ``operator`` is one of those that the option ``filter`` of a vector search has."""
+
+    key: str
+    operator: str
+    operand: Expr
+
+
+@dataclass(slots=True)
+class Search(Node):
+    """``SEARCH variable IN (VECTOR INDEX index FOR vector WHERE conditions LIMIT limit) SCORE AS score``."""
+
+    variable: str
+    is_node: bool
+    index: str
+    vector: Expr
+    conditions: list[SearchCondition]
+    limit: Expr
+    score: str | None
 
 
 @dataclass(slots=True)
@@ -521,6 +547,8 @@ class Batches(Node):
     rows: Expr | None = None
     on_error: str = "fail"
     report: str | None = None
+    #: How long a batch is tried again after transient errors, before ``on_error`` applies.
+    retry_seconds: Expr | None = None
 
 
 @dataclass(slots=True)
@@ -777,6 +805,8 @@ class DefineDatabase(Administration):
     #: The database with whose graph the new one begins, and the moment of that graph.
     copy_of: Expr | None = None
     as_of: Expr | None = None
+    #: ``CYPHER 5`` or ``CYPHER 25``.
+    default_language: str | None = None
 
 
 @dataclass(slots=True)

@@ -46,6 +46,8 @@ __all__ = [
 #: The version of the document. The executor refuses every other version.
 IR_VERSION = 1
 
+#: What a path may contain more than once: nodes, both nodes and relationships, or neither.
+PathMode = Lit["trail", "walk", "acyclic"]
 Direction = Lit["out", "in", "both"]
 
 
@@ -487,7 +489,8 @@ class Repeat(Operator_, tag="Repeat", frozen=True):
     The number of repetitions is between ``min`` and ``max``. Before each one the operator writes
     the current node into ``inner_start``.
     A row of ``body`` has the next node in ``inner_end`` and the relationships it followed
-    in ``inner_relationships``. No path uses a relationship twice.
+    in ``inner_relationships``. With the mode ``acyclic``, only the nodes at which repetitions begin and end are
+    compared.
 
     Afterwards each slot of ``groups`` holds a list of values. These are the values that the slot at
     the same place in ``inner`` had, one for each repetition.
@@ -506,6 +509,7 @@ class Repeat(Operator_, tag="Repeat", frozen=True):
     groups: list[int]
     min: int
     max: int | None
+    mode: PathMode = "trail"
 
 
 class SelectPaths(Operator_, tag="SelectPaths", frozen=True):
@@ -551,7 +555,7 @@ class StatefulShortestPath(Operator_, tag="StatefulShortestPath", frozen=True):
     """Finds the shortest paths of a pattern from one node to each other one, for selectors such as ``SHORTEST 3``.
 
     For each end node it returns ``count`` paths or, with ``groups``, all paths of ``count`` lengths. Paths for which
-    ``predicate`` is not true do not count. No path uses a relationship twice.
+    ``predicate`` is not true do not count.
     """
 
     input: Operator
@@ -570,6 +574,7 @@ class StatefulShortestPath(Operator_, tag="StatefulShortestPath", frozen=True):
     predicate: Expression | None = None
     #: Upper limits for the length of a path, which all apply.
     longest: list[Expression] = []
+    mode: PathMode = "trail"
 
 
 class ShortestPath(Operator_, tag="ShortestPath", frozen=True):
@@ -1152,6 +1157,8 @@ class Batched(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     #: error.
     on_error: Lit["fail", "continue", "break"]
     status: bool
+    #: How long a batch is tried again after transient errors, before ``on_error`` applies.
+    retry_seconds: Expression | None = None
 
 
 class UsedGraph(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -39,10 +39,6 @@ _INSTEAD = {
     "apoc.refactor.rename.label": "MATCH (n:Old) SET n:New REMOVE n:Old",
     "apoc.trigger.*": "the change feed: db.cdc.query or `samyama changes`",
     "apoc.warmup.*": "nothing: the whole graph is in memory",
-    "format": "toString(value) or apoc.temporal.format(value, pattern)",
-    "uuid*": "randomUUID(), which returns a string",
-    "vector": "a list of numbers, which vector indexes and vector.similarity.* take",
-    "vector_*": "a list of numbers with size() or vector.similarity.*",
 }
 
 

@@ -72,7 +72,7 @@ class _LiteralKey:
         if one.auto != two.auto:
             for stripped in (one.stripped, two.stripped):
                 if stripped is not None:
-                    stripped.are_compared = True
+                    stripped.is_value_used = True
         return True
 
 

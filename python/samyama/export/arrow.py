@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from samyama._record import Record
 from samyama.export import require
-from samyama.types import Duration, Node, Path, Point, Relationship, Temporal
+from samyama.types import Duration, Node, Path, Point, Relationship, Temporal, Vector
 
 if TYPE_CHECKING:
     import pyarrow
@@ -47,6 +47,8 @@ def _value(arrow: Any, key: str, value: Any) -> Any:
             return arrow.MonthDayNano([value.months, value.days, nanoseconds])
         case Point():
             return {"srid": value.srid, "x": value.x, "y": value.y, "z": value.z}
+        case Vector():
+            return list(value.coordinates)
         case list():
             return [_value(arrow, key, item) for item in value]
         case dict():

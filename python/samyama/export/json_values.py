@@ -10,7 +10,7 @@ import msgspec
 
 from samyama._record import Record
 from samyama.export.literals import display, iso
-from samyama.types import Duration, Node, Path, Point, Relationship, Temporal
+from samyama.types import Duration, Node, Path, Point, Relationship, Temporal, Vector
 
 __all__ = ["encode_json"]
 
@@ -43,6 +43,8 @@ def _json_value(value: Any) -> Any:
         case Point():
             z = {} if value.z is None else {"z": value.z}
             return {"srid": value.srid, "x": value.x, "y": value.y, **z}
+        case Vector():
+            return value.coordinates
         case dt.date() | dt.time() | Temporal() | Duration():
             return iso(value)
         case bytes():

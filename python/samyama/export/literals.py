@@ -7,9 +7,10 @@ import math
 import re
 from collections.abc import Mapping
 from typing import Any
+from uuid import UUID
 
 from samyama._escaping import quoted_name
-from samyama.types import Duration, Node, Path, Point, Relationship, Temporal
+from samyama.types import Duration, Node, Path, Point, Relationship, Temporal, Vector
 
 __all__ = ["display", "iso", "literal", "quote_name"]
 
@@ -100,6 +101,10 @@ def _written(value: Any, inner: Any) -> str:
             return f"0x{value.hex()}"
         case Point():
             return _point(value)
+        case Vector(coordinate_type=name, coordinates=numbers):
+            return f"vector({_written(list(numbers), inner)}, {len(numbers)}, {name})"
+        case UUID():
+            return f"uuid('{value}')"
         case list():
             return f"[{', '.join(map(inner, value))}]"
         case Mapping():

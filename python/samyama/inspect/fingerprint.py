@@ -8,6 +8,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterable, Iterator
 from enum import IntEnum
+from uuid import UUID
 
 from samyama.inspect.values import (
     Date,
@@ -21,6 +22,7 @@ from samyama.inspect.values import (
     RelationshipReference,
     Time,
     Value,
+    Vector,
 )
 
 __all__ = ["MODULUS", "Fact", "hash_fact", "words_of_text", "words_of_value"]
@@ -138,5 +140,9 @@ def _words(value: Value) -> Iterator[int]:
             yield from map(_bits, coordinates)
             if len(coordinates) == 2:
                 yield 0
+        case Vector(coordinate_type=number, content=content):
+            yield from (20, number, *words_of_bytes(content))
+        case UUID():
+            yield from (21, *words_of_bytes(value.bytes))
         case _:
             raise AssertionError(f"no fingerprint for a {type(value).__name__}")

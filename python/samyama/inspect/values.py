@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import struct
 from typing import Any
+from uuid import UUID
 
 import msgspec
 
@@ -24,13 +25,14 @@ __all__ = [
     "RelationshipReference",
     "Time",
     "Value",
+    "Vector",
     "read_value",
     "show_value",
 ]
 
 DEPTH_MAX = 64
 
-#: None, bool, int, float, str, bytes, list, dict (sorted by the UTF-8 of its keys), or one of the
+#: None, bool, int, float, str, bytes, UUID, list, dict (sorted by the UTF-8 of its keys), or one of the
 #: classes below.
 Value = Any
 
@@ -91,6 +93,13 @@ class Point(_Fields, frozen=True):
     coordinates: tuple[float, ...]
 
 
+class Vector(_Fields, frozen=True):
+    #: The position of the type in the list: integers of 8, 16, 32 and 64 bits, floats of 32 and 64 bits.
+    coordinate_type: int
+    #: The coordinates in big-endian byte order.
+    content: bytes
+
+
 def read_value(cursor: Cursor, depth: int = 0) -> Value:
     """Read one value. Raises: Damage."""
     if depth > DEPTH_MAX:
@@ -145,6 +154,10 @@ def read_value(cursor: Cursor, depth: int = 0) -> Value:
             return [
                 number for (number,) in struct.iter_unpack("<f", cursor.take(4 * cursor.count()))
             ]
+        case 21:
+            return Vector(cursor.u8(), cursor.take(cursor.count()))
+        case 22:
+            return UUID(bytes=cursor.take(16))
     raise cursor.damage(f"unknown value tag {tag}")
 
 
@@ -176,5 +189,10 @@ def show_value(value: Value) -> str:
             )
         case int() | float():
             return repr(value)
+        case UUID():
+            return f"uuid('{value}')"
+        case Vector(coordinate_type=number, content=content) if number < 6:
+            numbers = [one for (one,) in struct.iter_unpack(">" + "bhiqfd"[number], content)]
+            return f"vector({numbers})"
     name = type(value).__name__
     return f"{name}({', '.join(f'{field}={getattr(value, field)!r}' for field in value.__struct_fields__)})"

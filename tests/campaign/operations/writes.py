@@ -12,6 +12,7 @@ from tests.campaign.drawing import CREATE, draw_address, draw_batch, draw_write,
 from tests.campaign.model import ADMIN, CONTENT, Batch, Write
 from tests.campaign.registry import operation
 from tests.campaign.run import Run, Skip
+from tests.cluster.query_api.client import QueryConnection
 from tests.cluster.sockets.web_socket import WebConnection
 
 from samyama.testing import told_by
@@ -53,7 +54,9 @@ def write_in_a_transaction(run: Run) -> None:
             run.statement(one.query, one.parameters)(connection)
         connection.commit() if commits else connection.rollback()
 
-    outcome = run.send(transaction)
+    outcome = run.send(
+        transaction, kind=run.pick([BoltConnection, BoltConnection, QueryConnection])
+    )
     for one in writes:
         one.note(outcome.told if commits else "refused")
 
@@ -85,7 +88,7 @@ def write_in_batches(run: Run) -> None:
     writes = [new_batch(run, database, batch, address) for _ in range(run.magnitude(2, 10))]
     inner = CREATE.replace("$batch", "batch")
     write = f"CALL (batch) {{ WITH batch WHERE NOT EXISTS {{ (:Item {{batch: batch}}) }} {inner} }}"
-    batched = f"{write} IN TRANSACTIONS OF 1 ROW"
+    batched = f"{write} IN TRANSACTIONS OF 1 ROW" + run.pick(["", " ON ERROR RETRY FOR 1 SECOND"])
     # The first stage writes one batch, and the second one finds it and writes the others.
     rest = "WITH count(*) AS done UNWIND $batches AS batch"
     query = run.pick(
@@ -139,6 +142,11 @@ def load_csv(run: Run) -> None:
 @operation(0.5)
 def write_from_a_web_page(run: Run) -> None:
     run.write(draw_write(run), kind=WebConnection)
+
+
+@operation()
+def write_over_http(run: Run) -> None:
+    run.write(draw_write(run), kind=QueryConnection)
 
 
 @operation()

@@ -11,6 +11,7 @@ from typing import Any
 
 from tests.cluster.equivalence.outcomes import Outcome, failed, from_bolt, succeeded
 from tests.cluster.equivalence.scripts import Statement
+from tests.cluster.query_api.client import QueryConnection
 
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import PULL, RUN
@@ -42,7 +43,7 @@ _ADDRESSES: dict[str, tuple[dict[str, str], str]] = {
     "use": ({"db": "neo4j"}, f"USE {SUBJECT} "),
     "composite": ({"db": "whole"}, "USE whole.part "),
 }
-_DELIVERIES = ["auto-commit", "pipelined", "transaction"]
+_DELIVERIES = ["auto-commit", "pipelined", "transaction", "http", "http-transaction"]
 _NODES = ["leader", "system-leader", "follower"]
 
 #: One USE at the beginning does not cover these statements, or cannot stand there.
@@ -62,6 +63,7 @@ class AccessPath:
         address: How the database is named: by its name, by an alias, as the user's home database, with USE, or as
             the part of a composite database.
         delivery: One auto-commit statement after the other, all in one write, or each in an explicit transaction.
+            The first and the last also go over HTTP, by the Query API.
         node: To which node the client connects: the leader of the database, the leader of ``system``,
             or a follower of both.
     """
@@ -73,11 +75,18 @@ class AccessPath:
     def __str__(self) -> str:
         return f"{self.address}/{self.delivery}/{self.node}"
 
+    @property
+    def is_http(self) -> bool:
+        return self.delivery.startswith("http")
+
     def request(self, statement: Statement) -> tuple[str, dict[str, str]]:
         """Return the text and the options. A statement that this path cannot carry names its database plainly."""
         if not statement.is_for_subject:
             return statement.text, {"db": "neo4j"}
         options, use = _ADDRESSES[self.address]
+        if self.is_http:
+            # A URL always names its database.
+            options = {"db": SUBJECT} | options
         text = statement.whole()
         is_refused = self.address == "composite" and (
             _NOT_ON_COMPOSITES.search(text) or _BATCHES.search(text)
@@ -93,7 +102,7 @@ _Request = tuple[str, dict[str, Any], dict[str, str]]
 
 
 def send(
-    connection: BoltConnection, path: AccessPath, statements: list[Statement]
+    connection: BoltConnection | QueryConnection, path: AccessPath, statements: list[Statement]
 ) -> Iterator[Outcome]:
     """Send statements along a path, and yield the outcome of each.
 
@@ -107,12 +116,12 @@ def send(
             for name, expression in statement.parameters.items()
         }
         requests.append((text, values, options))
-    if path.delivery == "pipelined":
+    if path.delivery == "pipelined" and isinstance(connection, BoltConnection):
         yield from _pipelined(connection, requests)
         return
     for text, values, options in requests:
         try:
-            if path.delivery == "transaction" and not _BATCHES.search(text):
+            if path.delivery.endswith("transaction") and not _BATCHES.search(text):
                 connection.begin(**options)
                 reply = connection.run(text, values)
                 connection.commit()

@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from tests.cluster.equivalence.access import SET_UP, SUBJECT, TEAR_DOWN, AccessPath, send
 from tests.cluster.equivalence.outcomes import Outcome, failed, from_bolt, succeeded
 from tests.cluster.equivalence.scripts import Script, Statement
+from tests.cluster.query_api.client import QueryConnection
 from tests.cluster.steady import STEADY
 from tests.language.features.scripts import SETTINGS
 
@@ -122,6 +123,11 @@ class Comparison(ExitStack):
             if found:
                 yield Difference(script.name, path, *found)
 
+    def _connect(self, node: Node, path: AccessPath) -> BoltConnection | QueryConnection:
+        if path.is_http:
+            return QueryConnection(node.http, timeout_s=self._timeout_s)
+        return BoltConnection(node.bolt, timeout_s=self._timeout_s, version=(6, 1))
+
     def _first_difference(
         self,
         cluster: Cluster,
@@ -135,7 +141,7 @@ class Comparison(ExitStack):
                 admin.run(text)
             # Every node has to know the user's home database.
             cluster.wait_equal()
-            with BoltConnection(_node(cluster, path).bolt, timeout_s=self._timeout_s) as connection:
+            with self._connect(_node(cluster, path), path) as connection:
                 answers = send(connection, path, script.statements)
                 for statement, expected in zip(script.statements, outcomes, strict=True):
                     text = path.request(statement)[0]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime as dt
 import re
+import struct
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -68,12 +69,25 @@ def _from_structure(tag: str, fields: list[Any]) -> Any:
             return _path(nodes, relationships, steps)
         case "i", [seconds, nanoseconds, zone]:
             return types.make_datetime(seconds, nanoseconds, _offset_seconds(seconds, zone), zone)
+        case "V", [marker, content]:
+            name, letter = _COORDINATES[marker[0]]
+            return types.make_vector(
+                name, [one for (one,) in struct.iter_unpack(f">{letter}", content)]
+            )
         case "I", _:
             return types.make_datetime(fields[0], fields[1], fields[2], None)
         case _:
             return _MAKERS[tag](*fields)
 
 
+_COORDINATES: dict[int, tuple[types.CoordinateType, str]] = {
+    0xC8: ("INTEGER8", "b"),
+    0xC9: ("INTEGER16", "h"),
+    0xCA: ("INTEGER32", "i"),
+    0xCB: ("INTEGER64", "q"),
+    0xC6: ("FLOAT32", "f"),
+    0xC1: ("FLOAT64", "d"),
+}
 _MAKERS: dict[str, Callable[..., Any]] = {
     "D": types.make_date,
     "t": types.make_local_time,

@@ -19,10 +19,11 @@ SLICE = {
         "composite/auto-commit/follower",
         "composite/transaction/leader",
     ],
-    "call_in_transactions": ["alias/auto-commit/follower"],
+    "call_in_transactions": ["alias/http/follower"],
     "constraints": ["name/transaction/follower"],
     "fulltext": ["alias/pipelined/follower"],
     "vector": ["name/auto-commit/follower"],
+    "vector_type": ["name/http-transaction/follower", "composite/auto-commit/follower"],
     "schema_procedures": ["use/transaction/follower"],
     "roles": ["name/auto-commit/follower"],
 }

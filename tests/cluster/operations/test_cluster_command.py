@@ -115,7 +115,7 @@ def test_the_commands_need_no_neo4j() -> None:
         assert data("verify", node.http)["equal"] is True
 
 
-def test_graphs_are_compared_while_writes_go_on() -> None:
+def test_graphs_is_value_used_while_writes_go_on() -> None:
     with Cluster(3) as cluster, cluster.driver() as driver:
         stop = threading.Event()
         written = [0]

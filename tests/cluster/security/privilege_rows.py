@@ -267,6 +267,10 @@ GET /console/{*file} | GET /console/settings.json
 GET /metrics | ...
 GET /health/live | ...
 GET /health/ready | ...
+GET /db/{database}/cluster/available | GET /db/neo4j/cluster/available
+GET /db/{database}/cluster/writable | GET /db/neo4j/cluster/writable
+GET /db/{database}/cluster/read-only | GET /db/neo4j/cluster/read-only
+GET /db/{database}/cluster/status | GET /db/neo4j/cluster/status | SHOW SERVERS
 GET /status | ... | SHOW SERVERS
 GET /fingerprints | ... | SHOW SERVERS
 GET /log/{index} | GET /log/1 | SHOW SERVERS

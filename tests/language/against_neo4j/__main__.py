@@ -36,7 +36,7 @@ from samyama.testing.bolt import BoltConnection
 JOBS = 2
 Asked = dict[Combination, str]
 Task, Sides, Result = TypeVar("Task"), TypeVar("Sides"), TypeVar("Result")
-PARTS = ("expressions", "queries", "stories", "cases")
+PARTS = ("expressions", "queries", "queries25", "stories", "cases")
 _CLUSTER = {
     "load": {"csv_directory": SETTINGS.load.csv_directory},
     "procedures": {"file": SETTINGS.procedures.file},
@@ -78,7 +78,9 @@ def main(
             forms = [form for form in all_forms() if fnmatch.fnmatchcase(form.text, only)]
             compare_expressions(forms, ours, neo4j(LTS), report, keep=keep)
         if "queries" in parts:
-            compare_queries(seed, queries, ours, neo4j(LTS), report)
+            compare_queries(seed, queries, ours, neo4j(LTS), report, 5)
+        if "queries25" in parts:
+            compare_queries(seed, queries, ours, neo4j(CURRENT), report, 25)
         if "stories" in parts:
             compare_stories(ours, neo4j(LTS), report)
         if "cases" in parts:
@@ -115,17 +117,18 @@ def compare_expressions(
 
 
 def compare_queries(
-    seed: int, count: int, ours: str, theirs: str, report: DifferenceReport
+    seed: int, count: int, ours: str, theirs: str, report: DifferenceReport, cypher: int
 ) -> None:
+    kind = f"queries in Cypher {cypher}"
     empty(ours)
     empty(theirs)
 
     def ask(
         graph: int, benches: tuple[ComparedServer, ComparedServer]
     ) -> tuple[int, list[Difference]]:
-        if report.compared["queries"] >= count:
+        if report.compared[kind] >= count:
             return 0, []
-        return random_queries.compare_on_graph(seed, graph, *benches, report.known)
+        return random_queries.compare_on_graph(seed, graph, *benches, report.known, cypher)
 
     # Some queries end without a verdict, and others take their place.
     graphs = range(2 * count // random_queries.QUERIES_PER_GRAPH + 1)
@@ -135,7 +138,7 @@ def compare_queries(
         return ComparedServer(ours, alone=turns), ComparedServer(theirs, alone=nullcontext())
 
     for compared, found in _side_by_side(ask, graphs, connect):
-        report.add("queries", compared, found)
+        report.add(kind, compared, found)
 
 
 def _side_by_side(

@@ -12,6 +12,7 @@ from tests.language.differential.answers import Answer, TooSlow
 from tests.language.differential.compare import compare
 from tests.language.differential.render import table
 from tests.language.generators.choices import Choices, Seeded
+from tests.language.generators.cypher25 import generate_cypher25
 from tests.language.generators.graphs import generate_graph
 from tests.language.generators.queries import Query, generate_query
 from tests.language.generators.writes import generate_write
@@ -30,7 +31,12 @@ _NO_VERDICT = (
 
 
 def compare_on_graph(
-    seed: int, graph: int, samyama: ComparedServer, neo4j: ComparedServer, known: KnownDifferences
+    seed: int,
+    graph: int,
+    samyama: ComparedServer,
+    neo4j: ComparedServer,
+    known: KnownDifferences,
+    cypher: int,
 ) -> tuple[int, list[Difference]]:
     """One graph, and queries on it: how many there was a verdict on, and where the answers differ."""
     first = seed * 1_000_003 + graph * (QUERIES_PER_GRAPH + 1)
@@ -38,7 +44,7 @@ def compare_on_graph(
     samyama.create = neo4j.create = _without_nan(spec.create(ids=True))
     compared, differences = 0, []
     for number in range(1, QUERIES_PER_GRAPH + 1):
-        query = _query(Choices(Seeded(first + number)))
+        query = _query(Choices(Seeded(first + number)), cypher)
         try:
             found = _difference(query, samyama, neo4j)
         except TooSlow:
@@ -54,8 +60,11 @@ def compare_on_graph(
     return compared, differences
 
 
-def _query(choices: Choices) -> Query:
-    if choices.chance(35):
+def _query(choices: Choices, cypher: int) -> Query:
+    if cypher == 25:
+        query = generate_cypher25(choices)
+        query.clauses.insert(0, "CYPHER 25")
+    elif choices.chance(35):
         query = generate_write(choices)
     else:
         query = generate_query(choices, risky=choices.chance(10))

@@ -5,6 +5,7 @@ from __future__ import annotations
 from tests.language.differential.answers import Answer
 from tests.language.differential.compare import compare
 from tests.language.generators.choices import Choices
+from tests.language.generators.cypher25 import generate_cypher25
 from tests.language.generators.queries import Query, generate_query
 from tests.language.generators.writes import generate_write
 from tests.language.metamorphic.bench import Bench
@@ -40,6 +41,15 @@ class Risky(Reads):
         return generate_query(choices, risky=True)
 
 
+class Cypher25(Reads):
+    """As above, for queries with the clauses and modes that Cypher 25 has added."""
+
+    name, weight = "differential_cypher25", 12
+
+    def make(self, choices: Choices) -> Query:
+        return generate_cypher25(choices)
+
+
 class Writes:
     """Rows, counters, and the graph afterwards; in a transaction that is rolled back, or by the writer."""
 
@@ -62,4 +72,4 @@ class Writes:
         return _judge(query, answer, reference)
 
 
-CHECKS = (Reads(), Risky(), Writes())
+CHECKS = (Reads(), Risky(), Cypher25(), Writes())

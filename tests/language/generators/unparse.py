@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from samyama.cypher import ast
@@ -279,15 +279,14 @@ def path(node: ast.PathPattern, *, named: bool = True) -> str:
         text = f"{'allShortestPaths' if node.shortest == 'all' else 'shortestPath'}({text})"
     if node.where is not None:
         text = f"({text} WHERE {unparse_expression(node.where)})"
-    if node.selector is not None:
-        text = f"{_selector(node.selector)} {text}"
+    mode = "ACYCLIC " if node.mode == "acyclic" else ""
+    text = mode + text if node.selector is None else f"{_selector(node.selector, mode)} {text}"
     return f"{name(node.variable)} = {text}" if node.variable is not None and named else text
 
 
-def _selector(node: ast.Selector) -> str:
-    if not node.shortest:
-        return f"ANY {unparse_expression(node.count)}"
-    return f"SHORTEST {unparse_expression(node.count)}{' GROUPS' if node.groups else ''}"
+def _selector(node: ast.Selector, mode: str) -> str:
+    words = f"{'SHORTEST' if node.shortest else 'ANY'} {unparse_expression(node.count)} {mode}"
+    return words + "GROUPS" if node.groups else words.rstrip()
 
 
 # ------------------------------------------------------------------------------------------------------ clauses
@@ -300,6 +299,7 @@ def _where(node: ast.Expr | None) -> str:
 def _match(node: ast.Match) -> str:
     hints = "".join(f" {_hint(hint)}" for hint in node.hints)
     paths = ", ".join(map(path, node.paths))
+    paths = f"REPEATABLE ELEMENTS {paths}" if node.paths[0].mode == "walk" else paths
     return f"{'OPTIONAL ' if node.optional else ''}MATCH {paths}{hints}{_where(node.where)}"
 
 
@@ -431,6 +431,8 @@ _CLAUSES: dict[type, Callable[[Any], str]] = {
     ast.CallSubquery: _call_subquery,
     ast.Finish: lambda _: "FINISH",
     ast.LoadCsv: _load_csv,
+    ast.Next: lambda _: "NEXT",
+    ast.Operand: lambda node: f"{{ {query(node.query)} }}",
 }
 
 
@@ -444,6 +446,24 @@ def _use(node: ast.Use) -> str:
     return "USE " + ".".join(name(part) for part in (node.name or "").split("."))
 
 
+def _clauses(clauses: list[ast.Clause]) -> Iterator[str]:
+    """The parser makes two clauses of WHEN: one that chooses the branch by CASE, and one with the branches."""
+    rest = iter(clauses)
+    for one in rest:
+        match one:
+            case ast.Projection(items=[ast.Item(expression=ast.Case() as choice) as item]) if (
+                item.name[0] == "\0"
+            ):
+                words = [f"WHEN {_inner(when)} THEN" for when in choice.whens] + ["ELSE"]
+                parts = getattr(next(rest, None), "query", ast.Query(0, 0, [], [])).parts
+                yield from (
+                    f"{word} {clause(part.clauses[-1])}"
+                    for word, part in zip(words, parts, strict=False)
+                )
+            case _:
+                yield clause(one)
+
+
 def query(node: ast.Query, joint: str = " ") -> str:
     pieces = []
     for number, part in enumerate(node.parts):
@@ -451,7 +471,7 @@ def query(node: ast.Query, joint: str = " ") -> str:
             pieces.append("UNION ALL" if node.all[number - 1] else "UNION")
         if part.use is not None:
             pieces.append(_use(part.use))
-        pieces += [clause(one) for one in part.clauses]
+        pieces += _clauses(part.clauses)
     return joint.join(pieces)
 
 

@@ -15,6 +15,7 @@ from tests.language.metamorphic.relations.lengths import Lengths
 from tests.language.metamorphic.relations.nodes import Nodes
 from tests.language.metamorphic.relations.optional import Optional
 from tests.language.metamorphic.relations.partition import Partition
+from tests.language.metamorphic.relations.path_modes import PathModes
 from tests.language.metamorphic.relations.permuted_parts import PermutedParts
 from tests.language.metamorphic.relations.plan_cache import PlanCache
 from tests.language.metamorphic.relations.replanned import Replanned
@@ -44,6 +45,7 @@ RELATIONS: tuple[Check, ...] = (
     Nodes(),
     Optional(),
     Partition(),
+    PathModes(),
     PermutedParts(),
     PlanCache(),
     Replanned(),

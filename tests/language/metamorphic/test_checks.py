@@ -18,7 +18,9 @@ SEED = 20_261_126
 PLANTED = {
     "differential_reads": "drops a row",
     "differential_writes": "counts wrong",
+    "differential_cypher25": "drops a row",
     "partition": "drops a row",
+    "path_modes": "drops a row",
     "reversed_paths": "drops a row",
     "windows": "drops a row",
     "lengths": "drops a row",

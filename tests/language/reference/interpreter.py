@@ -12,7 +12,8 @@ Where to look: ``static/`` what is wrong before anything runs; ``matching`` patt
 WITH and RETURN; ``writes`` and ``merging``; ``expressions`` and ``functions/``; ``equality``, ``comparability``,
 ``equivalence``, ``order``: the four ways in which values are alike; ``temporal/``.
 
-Not here: LOAD CSV, CALL { } IN TRANSACTIONS, schema and administration commands, procedures other than test tables.
+Not here: SEARCH, LOAD CSV, CALL { } IN TRANSACTIONS, schema and administration commands, procedures other than test
+tables.
 """
 
 from __future__ import annotations
@@ -103,13 +104,34 @@ def _run_query(context: Context, query: ast.Query, table: Table, *, top: bool) -
     return Table(names, rows if query.all[0] else distinct(names, rows))
 
 
+def _operand(context: Context, clause: ast.Operand, table: Table) -> Table:
+    """A query in braces sees all rows at once.
+
+    A branch of WHEN runs for each row, whose variables it sees throughout.
+    """
+    if not clause.per_row:
+        whole = _run_query(context, clause.query, table, top=False)
+        return Table(whole.names, whole.rows, table.outer)
+    names = returned_names(clause.query)
+    found = (new for row in table.rows for new in _run_subquery(context, clause.query, row).rows)
+    return Table(
+        names, [table.outer | {name: row[name] for name in names} for row in found], table.outer
+    )
+
+
 def _run_part(context: Context, part: ast.SingleQuery, table: Table, *, top: bool) -> Table:
     """All clauses; a part that does not end with RETURN has no columns."""
     returned = False
     for clause in part.clauses:
         alone = top and len(part.clauses) == 1
+        if isinstance(clause, ast.Next):
+            # The columns of the query before are the variables of the next one (Neo4j Cypher manual, "Sequential
+            # queries").
+            table = table if returned else Table([], [dict(table.outer)], table.outer)
+            continue
         table = _run_clause(context, clause, table, alone=alone)
         returned = isinstance(clause, ast.Projection) and clause.is_return
+        returned = returned or (isinstance(clause, ast.Operand) and bool(table.names))
         returned = returned or (alone and isinstance(clause, ast.ProcedureCall))
     return table if returned else Table([], table.rows)
 
@@ -124,7 +146,9 @@ def _run_subquery(context: Context, query: ast.Query, env: Env) -> Table:
 
 def _run_clause(context: Context, clause: ast.Clause, table: Table, *, alone: bool) -> Table:
     match clause:
-        case ast.Match():
+        case ast.Operand():
+            return _operand(context, clause, table)
+        case ast.Match() if clause.search is None:
             return _match(context, clause, table)
         case ast.Unwind():
             return _unwind(context, clause, table)
@@ -234,6 +258,8 @@ def _run_inside(context: Context, clause: ast.CallSubquery, row: Env) -> Table:
 def returned_names(query: ast.Query) -> list[str]:
     """Columns of a subquery; none if it does not return."""
     last = query.parts[0].clauses[-1]
+    if isinstance(last, ast.Operand):
+        return returned_names(last.query)
     if not isinstance(last, ast.Projection) or not last.is_return:
         return []
     if last.star:

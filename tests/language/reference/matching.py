@@ -1,7 +1,9 @@
 """Pattern matching by enumeration (openCypher 9, section 4.1 "MATCH"; CIP2017-02-06 for quantified patterns).
 
 A match binds every node and relationship of all paths of one clause, such that labels, types, directions, properties
-and predicates hold and **no relationship is used twice**, hops of variable length included (TCK Match4, Match6). It is
+and predicates hold and **no relationship is used twice**, hops of variable length included (TCK Match4, Match6). With
+REPEATABLE ELEMENTS relationships may be used again, and an ACYCLIC path has no node twice (Neo4j Cypher manual,
+"Match modes"). It is
 found by trying every node and every relationship of the graph at every place. A predicate is asked as soon as all its
 variables are bound, or at the end.
 """
@@ -31,10 +33,13 @@ Pending = tuple[frozenset[str], Callable[[Env], bool]]
 
 @dataclass(frozen=True)
 class State:
-    """A part of a match. ``walk``: what the path at work has walked so far."""
+    """A part of a match.
+
+    ``walk``: what the path at work has walked so far. ``used`` is None if relationships may repeat.
+    """
 
     env: Env
-    used: frozenset[int] = frozenset()
+    used: frozenset[int] | None = frozenset()
     pending: tuple[Pending, ...] = ()
     walk: tuple[Node | Relationship, ...] = ()
 
@@ -50,6 +55,8 @@ class State:
         return State(self.env, self.used, self.pending, (*self.walk, *entities))
 
     def uses(self, relationship: Relationship) -> State | None:
+        if self.used is None:
+            return self
         if relationship.id in self.used:
             return None
         return State(self.env, self.used | {relationship.id}, self.pending, self.walk)
@@ -94,7 +101,7 @@ def match_paths(
     context: Context, paths: list[ast.PathPattern], where: ast.Expr | None, env: Env
 ) -> list[Env]:
     """All matches, each as the row with the new variables bound."""
-    states = [State(env)]
+    states = [State(env, None if paths[0].mode == "walk" else frozenset())]
     for number, path in enumerate(paths):
         states = [after for state in states for after in _match_path(context, path, number, state)]
     rows = [state.env for state in states if all(ask(state.env) for _, ask in state.pending)]
@@ -115,6 +122,8 @@ def _match_path(
         after: State | None = found
         nodes = [e for e in found.walk if isinstance(e, Node)]
         relationships = [e for e in found.walk if isinstance(e, Relationship)]
+        if path.mode == "acyclic" and len({node.id for node in nodes}) < len(nodes):
+            continue
         after = found.bind(path.variable, Path(nodes, relationships)) if path.variable else found
         if after is not None and (path.shortest or path.selector):
             # What paths are told apart by when some of them are selected: where they start and end.

@@ -48,7 +48,7 @@ public class OrdinaryUse {
             driver.verifyConnectivity();
             try (Session session = driver.session()) {
                 var server = session.run("RETURN 1").consume().server();
-                expect(server.agent().startsWith("Neo4j/5.") && server.protocolVersion().equals("5.8"), server);
+                expect(server.agent().startsWith("Neo4j/5.") && server.protocolVersion().startsWith("6."), server);
             }
         });
         CHECKS.put("managed_transactions", driver -> {

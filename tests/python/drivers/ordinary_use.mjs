@@ -25,7 +25,7 @@ async function one (driver, query, parameters) {
 checks.connectivity_and_server_info = async driver => {
   const info = await driver.getServerInfo()
   assert.match(info.agent, /^Neo4j\/5\./)
-  assert.equal(String(info.protocolVersion?.toString?.() ?? info.protocolVersion), '5.8')
+  assert.match(String(info.protocolVersion?.toString?.() ?? info.protocolVersion), /^6\.[01]$/)
   const direct = neo4j.driver(`bolt://${address}`)
   await direct.verifyConnectivity()
   assert.equal((await one(direct, 'RETURN 1')).toNumber(), 1)

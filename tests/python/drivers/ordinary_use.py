@@ -52,6 +52,9 @@ def check(function: Callable[[Driver, str], None]) -> Callable[[Driver, str], No
     return function
 
 
+HAS_BOLT_6 = not neo4j.__version__.startswith("5.")
+
+
 def label() -> str:
     """One that nobody else uses."""
     return "L" + uuid.uuid4().hex
@@ -65,10 +68,25 @@ def connectivity_and_server_info(driver: Driver, address: str) -> None:
     driver.verify_connectivity()
     info = driver.get_server_info()
     assert info.agent.startswith("Neo4j/5."), info.agent
-    assert tuple(info.protocol_version) == (5, 8), info.protocol_version
+    assert tuple(info.protocol_version) == ((6, 1) if HAS_BOLT_6 else (5, 8)), info.protocol_version
     with GraphDatabase.driver(f"bolt://{address}") as direct:
         direct.verify_connectivity()
         assert direct.execute_query("RETURN 1 AS one").records[0]["one"] == 1
+
+
+@check
+def vectors_and_uuids(driver: Driver, _: str) -> None:
+    """An older driver gets placeholders, also from a member that forwards the write."""
+    create = (
+        f"CREATE (n:{label()} {{v: vector([1, -2], 2, INT16), id: uuid(0, 7)}}) RETURN n.v, n.id"
+    )
+    vector, id = driver.execute_query(create).records[0]
+    if not HAS_BOLT_6:
+        assert vector == {"originalType": "VECTOR(2, INTEGER16)", "reason": "UNKNOWN_TYPE"}, vector
+        return
+    assert (vector.to_native(), str(vector.dtype), id) == ([1, -2], "i16", uuid.UUID(int=7))
+    again = driver.execute_query("RETURN [$v, $id]", v=vector, id=id).records[0][0]
+    assert again == [vector, id], again
 
 
 @check

@@ -55,7 +55,8 @@ pub enum Response<'a> {
 /// What a client says about itself at the start of a connection.
 #[derive(Clone, Debug)]
 pub struct Introduction {
-    pub version: Version,
+    /// The versions that the client accepts, at most four. The preferred one comes first.
+    pub versions: Vec<Version>,
     pub user_agent: Arc<str>,
     /// Whether to ask for datetimes with UTC seconds. This matters only in 4.4.
     pub utc_patch: bool,
@@ -89,8 +90,7 @@ fn credentials(introduction: &Introduction) -> Vec<(&'static str, Value)> {
 impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     /// Performs the handshake and logs on.
     pub async fn connect(mut stream: S, introduction: &Introduction) -> Result<Self, ClientError> {
-        let version = introduction.version;
-        stream.write_all(&handshake::proposal_of(version)).await?;
+        stream.write_all(&handshake::proposal_of(&introduction.versions)).await?;
         stream.flush().await?;
         let mut answer = [0; 4];
         stream.read_exact(&mut answer).await.map_err(|error| match error.kind() {
@@ -106,13 +106,18 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
                 "this is an HTTP port; Bolt is another one (listen.bolt)".into(),
             ));
         }
-        if answer != handshake::confirmation(version) {
-            return Err(ClientError::Protocol(format!("the server does not speak Bolt {version}")));
-        }
+        let Some(version) = handshake::chosen(answer).filter(|one| introduction.versions.contains(one))
+        else {
+            let versions: Vec<_> = introduction.versions.iter().map(Version::to_string).collect();
+            return Err(ClientError::Protocol(format!(
+                "the server does not speak Bolt {}",
+                versions.join(" or ")
+            )));
+        };
         let mut client = Client {
             stream,
             version,
-            dialect: Dialect::of(version, introduction.utc_patch),
+            dialect: Dialect::of(version, introduction.utc_patch).without_placeholders(),
             dechunker: Dechunker::new(),
             interner: Interner::new(),
             out: Vec::new(),

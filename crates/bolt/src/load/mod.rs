@@ -143,7 +143,7 @@ async fn connect_all<C: Connect>(
         let failed = |error| LoadError::Connect { address: address.clone(), error };
         let stream = connect.connect(address).await.map_err(|error| failed(error.into()))?;
         let introduction = Introduction {
-            version: Version::new(5, 8),
+            versions: vec![Version::new(5, 8)],
             user_agent: Arc::from("samyama-load/0.1"),
             utc_patch: false,
             auth: spec.auth(),

@@ -139,6 +139,7 @@ impl<'a, 'c> Decoder<'a, 'c> {
                 self.deeper(|decoder| decoder.structure_value(tag, usize::from(first & 0x0F)))?
             }
             marker::NULL => Value::Null,
+            marker::UUID => Value::Uuid(self.array()?),
             marker::FLOAT_64 => Value::Float(f64::from_be_bytes(self.array()?)),
             marker::FALSE => Value::Boolean(false),
             marker::TRUE => Value::Boolean(true),

@@ -24,6 +24,10 @@ pub const LIST_32: u8 = 0xD6;
 pub const DICTIONARY_8: u8 = 0xD8;
 pub const DICTIONARY_16: u8 = 0xD9;
 pub const DICTIONARY_32: u8 = 0xDA;
+pub const UUID: u8 = 0xE0;
+
+/// The markers by which a vector names the type of its coordinates, in the order of `CoordinateType::ALL`. 0xC6 is a float of 32 bits.
+pub const COORDINATES: [u8; 6] = [INTEGER_8, INTEGER_16, INTEGER_32, INTEGER_64, 0xC6, FLOAT_64];
 
 /// The tags of the structures that represent values.
 pub mod tag {
@@ -42,4 +46,6 @@ pub mod tag {
     pub const DURATION: u8 = b'E';
     pub const POINT_2D: u8 = b'X';
     pub const POINT_3D: u8 = b'Y';
+    pub const VECTOR: u8 = b'V';
+    pub const UNSUPPORTED_TYPE: u8 = b'?';
 }

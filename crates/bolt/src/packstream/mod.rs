@@ -1,8 +1,8 @@
-//! PackStream version 1: the encoding of values in messages.
+//! PackStream: the encoding of values in messages.
 //!
 //! [`Encoder`] appends to a byte buffer. [`Decoder`] reads from a slice and allocates only what the result
 //! needs. `write_values` encodes the structures of the Bolt protocol (nodes, paths, temporal values, points),
-//! and `read_values` decodes them. Vectors and the other structures of Bolt 6 are not supported.
+//! and `read_values` decodes them.
 
 mod decode;
 mod encode;

@@ -1,18 +1,18 @@
 //! Decodes the structures of the Bolt protocol into values.
 //!
-//! A server accepts temporal values, durations and points. A client also accepts nodes, relationships and
+//! A server accepts temporal values, durations, points and vectors. A client also accepts nodes, relationships and
 //! paths, as copies ([`Copied`]). Datetimes are accepted in both forms, with UTC seconds and with local seconds,
 //! whatever was negotiated.
 
 use std::sync::Arc;
 
 use samyama_graph::{
-    Copied, CopiedNode, CopiedRelationship, Date, DateTime, Duration, LocalDateTime, LocalTime, Map, Point,
-    Time, Value, Zone,
+    CoordinateType, Copied, CopiedNode, CopiedRelationship, Date, DateTime, Duration, LocalDateTime,
+    LocalTime, Map, Point, Time, TypedVector, Value, Zone,
 };
 
 use super::decode::{DecodeError, Decoder};
-use super::marker::tag;
+use super::marker::{COORDINATES, tag};
 
 const NANOSECONDS_PER_SECOND: i64 = 1_000_000_000;
 const NANOSECONDS_PER_DAY: i64 = 86_400 * NANOSECONDS_PER_SECOND;
@@ -45,6 +45,7 @@ impl Decoder<'_, '_> {
             (tag::DURATION, 4) => self.duration()?,
             (tag::POINT_2D, 3) => self.point(&[7203, 4326], false)?,
             (tag::POINT_3D, 4) => self.point(&[9157, 4979], true)?,
+            (tag::VECTOR, 2) => self.vector()?,
             _ if self.takes_entities => self.entity(tag, fields)?.into(),
             _ => return Err(DecodeError::UnknownStructure { tag, fields }),
         })
@@ -103,6 +104,18 @@ impl Decoder<'_, '_> {
         let y = self.float()?;
         let z = if has_z { Some(self.float()?) } else { None };
         Ok(Value::Point(Arc::new(Point { srid: srid as u32, x, y, z })))
+    }
+
+    fn vector(&mut self) -> Result<Value, DecodeError> {
+        let (Value::Bytes(marker), Value::Bytes(bytes)) = (self.value()?, self.value()?) else {
+            return Err(DecodeError::InvalidValue("both fields of a vector are bytes".to_owned()));
+        };
+        let known = COORDINATES.iter().position(|known| [*known] == *marker);
+        let at = known.ok_or_else(|| {
+            DecodeError::InvalidValue("a vector has an unknown type of coordinates".to_owned())
+        })?;
+        let vector = TypedVector::from_bytes(CoordinateType::ALL[at], &bytes);
+        vector.map(Value::from).map_err(|why| DecodeError::InvalidValue(why.to_string()))
     }
 
     fn entity(&mut self, tag: u8, fields: usize) -> Result<Copied, DecodeError> {

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use samyama_graph::entity_records::Entities;
 use samyama_graph::{
-    Copied, CopiedNode, CopiedRelationship, DateTime, Map, NodeId, Path, Point, RelationshipId, Value,
-    VirtualRelationship, Zone,
+    Copied, CopiedNode, CopiedRelationship, DateTime, Map, NodeId, Path, Point, RelationshipId, TypedVector,
+    Value, VirtualRelationship, Zone,
 };
 use thiserror::Error;
 
 use super::encode::Encoder;
-use super::marker::tag;
+use super::marker::{COORDINATES, UUID, tag};
 use crate::limits::RESULT_NESTING_DEPTH_MAX;
 use crate::version::Dialect;
 
@@ -100,8 +100,45 @@ impl ValueWriter<'_> {
                 self.encoder.integer(i64::from(duration.nanoseconds));
             }
             Value::Point(point) => self.point(point),
+            Value::Vector(vector) => self.vector(vector),
+            Value::Uuid(bytes) => self.uuid(bytes),
         }
         Ok(())
+    }
+
+    fn vector(&mut self, vector: &TypedVector) {
+        if !self.dialect.vectors {
+            return self.unknown_type(&format!(
+                "VECTOR({}, {})",
+                vector.dimension(),
+                vector.coordinate_type().name()
+            ));
+        }
+        self.encoder.structure(tag::VECTOR, 2);
+        self.encoder.bytes(&[COORDINATES[vector.coordinate_type() as usize]]);
+        self.encoder.bytes(vector.bytes());
+    }
+
+    fn uuid(&mut self, bytes: &[u8; 16]) {
+        if self.dialect.uuids {
+            self.encoder.raw(&[UUID]);
+            self.encoder.raw(bytes);
+        } else if self.dialect.vectors {
+            // Bolt 6.0 has a placeholder of its own: the name of the type, the version that has it, and further facts.
+            self.encoder.structure(tag::UNSUPPORTED_TYPE, 4);
+            self.encoder.string("UUID");
+            self.encoder.integer(6);
+            self.encoder.integer(1);
+            self.encoder.dictionary(0);
+        } else {
+            self.unknown_type("UUID");
+        }
+    }
+
+    /// Writes the map that Neo4j sends before Bolt 6 in the place of a newer type.
+    fn unknown_type(&mut self, name: &str) {
+        self.encoder.dictionary(2);
+        ["originalType", name, "reason", "UNKNOWN_TYPE"].iter().for_each(|text| self.encoder.string(text));
     }
 
     fn deeper(&mut self) -> Result<(), EncodeError> {

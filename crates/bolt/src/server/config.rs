@@ -74,7 +74,7 @@ pub enum ConnectionError {
     Io(#[from] io::Error),
     #[error("{0}")]
     NotBolt(&'static str),
-    #[error("no common protocol version; this server speaks Bolt 5.8 to 5.6, 5.4 to 5.0 and 4.4")]
+    #[error("no common protocol version; this server speaks Bolt 6.1, 6.0, 5.8 to 5.6, 5.4 to 5.0 and 4.4")]
     NoCommonVersion,
     #[error("a web page was turned away: {0}")]
     Page(String),

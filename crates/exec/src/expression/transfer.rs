@@ -48,7 +48,9 @@ fn deep_copy(value: &Value) -> Value {
         }
         Value::Duration(duration) => Value::Duration(Arc::new(**duration)),
         Value::Point(point) => Value::Point(Arc::new(**point)),
+        Value::Vector(vector) => Value::Vector(Arc::new((**vector).clone())),
         Value::Null
+        | Value::Uuid(_)
         | Value::Boolean(_)
         | Value::Integer(_)
         | Value::Float(_)

@@ -25,6 +25,7 @@ mod write;
 
 use std::num::NonZeroUsize;
 use std::sync::Arc;
+use std::time::Duration;
 
 use samyama_graph::{Action, Requirement};
 use serde::Deserialize;
@@ -203,6 +204,7 @@ struct BatchedDocument {
     inner: Option<Document>,
     rows: Expression,
     on_error: OnError,
+    retry_seconds: Option<Expression>,
     status: bool,
 }
 
@@ -231,6 +233,8 @@ pub struct Batched {
     /// The number of rows per batch: a literal or a parameter.
     rows: Expression,
     pub on_error: OnError,
+    /// How long a batch is tried again after transient errors: a literal or a parameter.
+    retry_seconds: Option<Expression>,
     /// Whether the rows get one more column, after those of `inner`: a map that says
     /// what became of the batch.
     pub status: bool,
@@ -240,6 +244,25 @@ pub struct Batched {
 pub const ROWS: &str = "\0rows";
 
 impl Batched {
+    /// Returns how long a batch is tried again after transient errors, which is zero without ON ERROR RETRY.
+    ///
+    /// # Errors
+    /// The given value is not a number, or is negative.
+    pub fn retry_time(&self, parameters: &Parameters) -> Result<Duration, ExecError> {
+        let seconds = match self.retry_seconds.as_ref().map(|seconds| seconds.given(parameters)) {
+            None => 0.0,
+            Some(Some(samyama_graph::Value::Integer(seconds))) => *seconds as f64,
+            Some(Some(samyama_graph::Value::Float(seconds))) => *seconds,
+            Some(_) => f64::NAN,
+        };
+        Duration::try_from_secs_f64(seconds).map_err(|_| {
+            ExecError::syntax_error(
+                "InvalidArgumentType",
+                "The time of RETRY is a number of seconds that is not negative",
+            )
+        })
+    }
+
     /// Returns the number of rows per batch.
     ///
     /// # Errors
@@ -347,13 +370,13 @@ impl Plan {
     }
 
     fn batched_from(document: BatchedDocument) -> Result<Batched, ExecError> {
-        let BatchedDocument { outer, inner, rows, on_error, status } = document;
+        let BatchedDocument { outer, inner, rows, on_error, retry_seconds, status } = document;
         let outer = Arc::new(Self::from_document(outer)?);
         let inner = inner.map(Self::from_document).transpose()?.map(Arc::new);
         if inner.as_ref().is_some_and(|inner| inner.columns.len() < outer.columns.len()) {
             return Err(refused("the inner plan of batches gives fewer columns than it takes".to_owned()));
         }
-        Ok(Batched { outer, inner, rows, on_error, status })
+        Ok(Batched { outer, inner, rows, on_error, retry_seconds, status })
     }
 
     /// Fails if a parameter that the plan uses is not given.

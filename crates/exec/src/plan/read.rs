@@ -265,8 +265,21 @@ pub struct ShortestPath {
     pub longest: Vec<Expression>,
 }
 
+/// What a path may contain more than once.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum PathMode {
+    /// Nodes, but no relationship.
+    #[default]
+    Trail,
+    /// Nodes and relationships.
+    Walk,
+    /// Neither nodes nor relationships.
+    Acyclic,
+}
+
 /// Matches a quantified path pattern such as `((a)-[r]->(b)){1,3}`: starts at the node in `from` and repeats
-/// `body` `min` to `max` times. No relationship occurs twice in a path.
+/// `body` `min` to `max` times.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Repeat {
@@ -291,6 +304,8 @@ pub struct Repeat {
     pub groups: Vec<u32>,
     pub min: u64,
     pub max: Option<u64>,
+    /// With [`PathMode::Acyclic`], only the nodes at which repetitions begin and end are compared.
+    pub mode: PathMode,
 }
 
 /// Returns the rows up to the first one whose `length` differs from that of the first row. The input is ordered by length.
@@ -326,6 +341,7 @@ pub struct StatefulShortestPath {
     pub predicate: Option<Expression>,
     /// Upper bounds for the length of a path.
     pub longest: Vec<Expression>,
+    pub mode: PathMode,
 }
 
 /// A sequence of steps that is repeated `min` to `max` times, and the node behind it.

@@ -9,8 +9,8 @@ use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
 
 use crate::limits::VALUE_DEPTH_MAX;
 use crate::{
-    Date, DateTime, Duration, LocalDateTime, LocalTime, Map, NodeId, Path, PathStep, Point, RelationshipId,
-    Time, Value, VirtualRelationship, Zone,
+    CoordinateType, Date, DateTime, Duration, LocalDateTime, LocalTime, Map, NodeId, Path, PathStep, Point,
+    RelationshipId, Time, TypedVector, Value, VirtualRelationship, Zone,
 };
 
 /// A list of at least this many floats that all fit into 32 bits, such as an embedding, has four bytes for each.
@@ -73,6 +73,11 @@ pub fn encode_value(value: &Value, out: &mut Vec<u8>) {
                 .for_each(|part| out.put_int(part));
         }),
         Value::Point(x) => tagged(out, 18, |out| encode_point(x, out)),
+        Value::Vector(x) => tagged(out, 21, |out| {
+            out.push(x.coordinate_type() as u8);
+            out.put_bytes(x.bytes());
+        }),
+        Value::Uuid(x) => tagged(out, 22, |out| out.extend(x)),
     }
 }
 
@@ -180,8 +185,18 @@ fn decode_at(bytes: &mut &[u8], depth: usize) -> Result<Value, FormatError> {
                 numbers.map(|number| Value::Float(f32::from_le_bytes(*number).into())).collect::<Vec<_>>(),
             )
         }
+        21 => decode_vector(bytes)?.into(),
+        22 => Value::Uuid(bytes.take_slice(16)?.as_chunks().0[0]),
         tag => return malformed(format!("unknown value tag {tag}")),
     })
+}
+
+fn decode_vector(bytes: &mut &[u8]) -> Result<TypedVector, FormatError> {
+    let number = bytes.take_u8()?;
+    let Some(coordinate_type) = CoordinateType::ALL.get(usize::from(number)) else {
+        return malformed(format!("unknown type of coordinates {number}"));
+    };
+    TypedVector::from_bytes(*coordinate_type, bytes.take_bytes()?).or_else(|why| malformed(why.to_string()))
 }
 
 fn decode_virtual(bytes: &mut &[u8], depth: usize) -> Result<VirtualRelationship, FormatError> {

@@ -121,6 +121,7 @@ fn value_bytes(kind: &IndexKind, value: &Value) -> usize {
             ENTRY_BYTES + TRIGRAM_BYTES * text.len()
         }
         (IndexKind::Vector { .. }, Value::List(numbers)) => VECTOR_BYTES + numbers.len(),
+        (IndexKind::Vector { .. }, Value::Vector(vector)) => VECTOR_BYTES + 5 * vector.dimension(),
         (_, Value::Integer(_)) => INTEGER_ENTRY_BYTES,
         (_, Value::Point(_)) => 2 * ENTRY_BYTES,
         _ => ENTRY_BYTES,

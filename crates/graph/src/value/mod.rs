@@ -5,11 +5,12 @@ pub(crate) mod borrowed;
 pub(crate) mod copied;
 pub(crate) mod float_list;
 pub(crate) mod interned;
+pub(crate) mod typed_vector;
 pub(crate) mod types;
 
 use std::sync::Arc;
 
-use crate::{Copied, NodeId, RelationshipId};
+use crate::{Copied, NodeId, RelationshipId, TypedVector};
 
 /// A Cypher value. `Node`, `Relationship` and `Path` are references into the graph of the statement, not copies.
 // With a tag of one byte, the compiler moves a value in pieces that are not aligned, for which the processor stalls.
@@ -38,6 +39,9 @@ pub enum Value {
     DateTime(Arc<DateTime>),
     Duration(Arc<Duration>),
     Point(Arc<Point>),
+    Vector(Arc<TypedVector>),
+    /// The most significant byte comes first.
+    Uuid([u8; 16]),
 }
 
 const _: () = assert!(size_of::<Option<Value>>() == 24, "rows and columns are sized for values of 24 bytes");
@@ -247,6 +251,8 @@ impl Value {
             Value::DateTime(_) => "DateTime",
             Value::Duration(_) => "Duration",
             Value::Point(_) => "Point",
+            Value::Vector(_) => "Vector",
+            Value::Uuid(_) => "UUID",
         }
     }
 }

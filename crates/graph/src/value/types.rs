@@ -4,7 +4,7 @@
 //! Every type that is not `NOT NULL` includes null. The front end passes types on in one spelling
 //! (`ZONED DATETIME`, with ` | ` between alternatives), so the parser needs no synonyms.
 
-use crate::{Copied, Value};
+use crate::{CoordinateType, Copied, Value};
 
 /// Bounds the depth of the recursion, and the number of alternatives that are tried for each element of a list. The front end refuses
 /// longer types with a message.
@@ -30,6 +30,8 @@ enum TypeKind {
     /// A type without parts, in the spelling of `valueType()`.
     Simple(&'static str),
     List(ValueType),
+    /// `VECTOR<INTEGER8>(3)`. The type of the coordinates, the dimension, or both can be left out.
+    Vector(Option<CoordinateType>, Option<usize>),
 }
 
 const SIMPLE: [&str; 17] = [
@@ -49,7 +51,7 @@ const SIMPLE: [&str; 17] = [
     "ZONED DATETIME",
     "DURATION",
     "POINT",
-    "VECTOR",
+    "UUID",
 ];
 
 impl ValueType {
@@ -98,6 +100,7 @@ impl Alternative {
             list if list.starts_with("LIST<") => {
                 TypeKind::List(ValueType::parse(list.strip_prefix("LIST<")?.strip_suffix('>')?)?)
             }
+            vector if let Some(rest) = vector.strip_prefix("VECTOR") => vector_kind(rest)?,
             simple => TypeKind::Simple(SIMPLE.iter().find(|known| **known == simple)?),
         };
         Some(Alternative { kind, nullable })
@@ -112,11 +115,27 @@ impl Alternative {
             TypeKind::Any => true,
             TypeKind::PropertyValue => is_storable(value),
             TypeKind::Simple(name) => simple_type(value) == Some(*name),
+            TypeKind::Vector(coordinate_type, dimension) => matches!(value, Value::Vector(vector)
+                if coordinate_type.is_none_or(|wanted| wanted == vector.coordinate_type())
+                    && dimension.is_none_or(|wanted| wanted == vector.dimension())),
             TypeKind::List(element) => {
                 matches!(value, Value::List(items) if items.iter().all(|item| element.includes(item)))
             }
         }
     }
+}
+
+/// Parses what follows the word VECTOR.
+fn vector_kind(text: &str) -> Option<TypeKind> {
+    let (coordinate_type, rest) = match text.strip_prefix('<').and_then(|rest| rest.split_once('>')) {
+        Some((name, rest)) => (Some(CoordinateType::from_name(name)?), rest),
+        None => (None, text),
+    };
+    let dimension = match rest {
+        "" => None,
+        _ => Some(rest.strip_prefix('(')?.strip_suffix(')')?.parse().ok()?),
+    };
+    Some(TypeKind::Vector(coordinate_type, dimension))
 }
 
 /// Returns true if the value can be stored as a property.
@@ -134,7 +153,8 @@ fn is_storable(value: &Value) -> bool {
             let is_number = |value: &Value| matches!(value, Value::Integer(_) | Value::Float(_));
             let same =
                 |a: &Value, b: &Value| simple_type(a) == simple_type(b) || (is_number(a) && is_number(b));
-            items.iter().all(|item| simple_type(item).is_some() && is_storable(item) && same(&items[0], item))
+            let is_element = |item: &Value| simple_type(item).is_some_and(|name| name != "VECTOR");
+            items.iter().all(|item| is_element(item) && is_storable(item) && same(&items[0], item))
         }
         _ => true,
     }
@@ -165,6 +185,8 @@ pub fn simple_type(value: &Value) -> Option<&'static str> {
         Value::DateTime(_) => "ZONED DATETIME",
         Value::Duration(_) => "DURATION",
         Value::Point(_) => "POINT",
+        Value::Vector(_) => "VECTOR",
+        Value::Uuid(_) => "UUID",
     })
 }
 

@@ -14,13 +14,13 @@ use crate::native::{Native, Opened, rows};
 pub const PROCEDURES: &[Native] = &[
     Native {
         signature: "db.index.vector.queryNodes(indexName :: STRING, numberOfNearestNeighbours :: INTEGER, \
-            query :: LIST<FLOAT>, options = {} :: MAP) :: (node :: NODE, score :: FLOAT)",
+            query :: LIST<FLOAT> | VECTOR, options = {} :: MAP) :: (node :: NODE, score :: FLOAT)",
         description: "The nodes with the nearest vectors, nearest first. Options: exact, candidates, filter, among.",
         ..Native::read(|arguments, context| nearest(arguments, true, context))
     },
     Native {
         signature: "db.index.vector.queryRelationships(indexName :: STRING, numberOfNearestNeighbours :: INTEGER, \
-            query :: LIST<FLOAT>, options = {} :: MAP) :: (relationship :: RELATIONSHIP, score :: FLOAT)",
+            query :: LIST<FLOAT> | VECTOR, options = {} :: MAP) :: (relationship :: RELATIONSHIP, score :: FLOAT)",
         description: "The relationships with the nearest vectors, nearest first. Options: exact, candidates, filter, \
             among.",
         ..Native::read(|arguments, context| nearest(arguments, false, context))
@@ -75,7 +75,7 @@ fn nearest(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext)
 }
 
 pub(crate) fn vector_of(value: &Value) -> Result<Vector, ExecError> {
-    Vector::from_value(value).ok_or_else(|| invalid("the vector is a list of finite numbers"))
+    Vector::from_value(value).ok_or_else(|| invalid("the vector is a VECTOR or a list of finite numbers"))
 }
 
 /// `db.awaitIndex(name, seconds)` and `db.awaitIndexes(seconds)`. Only vector indexes have work to wait for.

@@ -66,7 +66,7 @@ impl Options {
     /// Returns whether an entity passes the filter.
     pub(super) fn accepts(&self, graph: &Graph, entity: EntityKind, id: u64) -> bool {
         self.conditions.iter().all(|(key, test, operand)| {
-            key.is_some_and(|key| test(&graph.entity_property(entity, id, key), operand))
+            test(&key.map_or(Value::Null, |key| graph.entity_property(entity, id, key)), operand)
         })
     }
 }
@@ -87,11 +87,12 @@ fn test(operator: &str, operand: &Value) -> Result<Test, ExecError> {
         ("lte", _) => |a, b| is_less(a, b) || is_equal(a, b),
         ("gt", _) => |a, b| is_less(b, a),
         ("gte", _) => |a, b| is_less(b, a) || is_equal(a, b),
-        ("in", Value::List(_)) => {
+        ("isNull", Value::Boolean(_)) => |a, b| is_equal(&Value::Boolean(a.is_null()), b),
+        ("in", Value::List(_) | Value::Null) => {
             |a, b| matches!(b, Value::List(items) if items.iter().any(|b| is_equal(a, b)))
         }
         _ => {
-            let known = "eq, ne, lt, lte, gt, gte, and in with a List";
+            let known = "eq, ne, lt, lte, gt, gte, in with a List, and isNull with a Boolean";
             return Err(invalid(format!("a filter cannot compare by `{operator}` here: there are {known}")));
         }
     })

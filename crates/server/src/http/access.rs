@@ -6,6 +6,7 @@
 //! - Metrics, health and the console's files are for everybody. If clients have to log on, everything else needs a
 //!   user (HTTP Basic, or Bearer with a token) with the privilege SHOW SERVERS, changes need SERVER MANAGEMENT, and copies of
 //!   databases need BACKUP.
+//! - A query logs on in its own session (`query`). If it needs a password, it may name any host, such as a load balancer.
 //! - A node whose lease on its copy of `system` has ended shows users only `/status`, which operators need to repair the cluster.
 
 use std::net::SocketAddr;
@@ -29,9 +30,13 @@ use super::routes::{GetRoute, Route};
 use super::{Handlers, text};
 use crate::web_pages::is_own_name;
 
+pub const BASIC_CHALLENGE: &str = "Basic realm=\"samyama\", charset=\"UTF-8\"";
+
 /// The parts of a request that tell who asks.
 pub struct RequestOrigin {
     is_change: bool,
+    /// Whether the client may have reached this node by another name than its own.
+    may_name_any_host: bool,
     needs_lease: bool,
     /// None if no user is needed.
     action: Option<Action>,
@@ -78,7 +83,11 @@ impl RequestOrigin {
             Some(String::from_utf8_lossy(value.as_bytes()).into_owned())
         };
         Self {
-            is_change: matches!(route, Route::Post(_)),
+            is_change: matches!(route, Route::Post(_) | Route::Query(_)),
+            may_name_any_host: matches!(
+                route,
+                Route::Query(_) | Route::Get(Some(GetRoute::Root | GetRoute::Probe(_)))
+            ),
             needs_lease: !matches!(route, Route::Get(Some(GetRoute::Status))),
             action: route.action(),
             host: header(HOST),
@@ -94,10 +103,7 @@ impl RequestOrigin {
         let audit = |event, user: &str, why: &str| {
             security.audit.note(event, Actor::new(user, self.peer), &format!("HTTP: {why}"))
         };
-        if let Some(why) = self.not_trusted(handlers) {
-            audit(Event::LogonFailed, "", why);
-            return Err(text(StatusCode::FORBIDDEN, format!("{why}\n")));
-        }
+        self.check_trust(handlers).map_err(|why| text(StatusCode::FORBIDDEN, format!("{why}\n")))?;
         let requires_logon = security.requires_logon();
         // A node that waits to be added to a cluster knows no users. It has no data either, and whoever adds it has
         // to read its status.
@@ -105,12 +111,12 @@ impl RequestOrigin {
         let Some(action) = self.action.filter(|_| requires_logon && (self.is_change || !is_waiting)) else {
             return Ok(Permission(None));
         };
-        let header = self.authorization.as_deref();
-        let Some(auth) = header.and_then(|header| basic(header).or_else(|| bearer(header))) else {
+        let auth = self.credentials();
+        if auth.credentials.is_none() {
             let why = "this page needs the name and the password of a user, or a token";
             audit(Event::LogonFailed, "", why);
             return Err(log_on(why));
-        };
+        }
         let client = LogonOrigin { address: self.peer, is_forwarded: false };
         let logged_on = security.log_on(&auth, client).await;
         let principal = logged_on.map_err(|failure| log_on(&failure.message))?;
@@ -133,6 +139,20 @@ impl RequestOrigin {
         Err(text(status, format!("{message}\n")))
     }
 
+    /// Returns what the client has sent to log on.
+    pub fn credentials(&self) -> Auth {
+        let header = self.authorization.as_deref();
+        header.and_then(|header| basic(header).or_else(|| bearer(header))).unwrap_or_else(Auth::none)
+    }
+
+    /// Fails with the reason if the request is not trusted, and writes that into the audit log.
+    pub fn check_trust(&self, handlers: &Handlers) -> Result<(), &'static str> {
+        let Some(why) = self.not_trusted(handlers) else { return Ok(()) };
+        let audit = &handlers.node_context.security.audit;
+        audit.note(Event::LogonFailed, Actor::new("", self.peer), &format!("HTTP: {why}"));
+        Err(why)
+    }
+
     /// Returns why the request is not trusted, whoever asks. Returns None if it is.
     fn not_trusted(&self, handlers: &Handlers) -> Option<&'static str> {
         let named = match &self.host {
@@ -141,7 +161,11 @@ impl RequestOrigin {
             None if !self.is_change => return None,
             None => "",
         };
-        if !is_own_name(named, &handlers.node_context.system().raft.status().address.http) {
+        // A page whose name was made to point to this node has no password.
+        let is_any_name_safe = self.may_name_any_host && handlers.node_context.security.requires_logon();
+        if !is_any_name_safe
+            && !is_own_name(named, &handlers.node_context.system().raft.status().address.http)
+        {
             return Some("the request names another host: use this node's IP address or its advertise.http");
         }
         let is_own = |origin: &String| origin.split_once("://").is_some_and(|(_, host)| host == named);
@@ -154,8 +178,7 @@ impl RequestOrigin {
 
 fn log_on(why: &str) -> Response<Full<Bytes>> {
     let mut response = text(StatusCode::UNAUTHORIZED, format!("{why}\n"));
-    let scheme = HeaderValue::from_static("Basic realm=\"samyama\", charset=\"UTF-8\"");
-    response.headers_mut().insert(WWW_AUTHENTICATE, scheme);
+    response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static(BASIC_CHALLENGE));
     response
 }
 

@@ -10,7 +10,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use http_body_util::{Either, Full};
+use http_body_util::{BodyExt, Either, Full};
 use hyper::body::Incoming;
 use hyper::{Request, Response, StatusCode};
 use samyama_base::failpoints;
@@ -40,11 +40,17 @@ pub async fn answer(
     }
     let response = match route {
         Some(PostRoute::Backup) => match backup::answer(handlers, permission, variable).await {
-            Ok(download) => return download.map(Either::Right),
+            Ok(download) => {
+                return download
+                    .map(|body| Either::Right(body.map_err(|never| match never {}).boxed_unsync()));
+            }
             Err(refusal) => refusal,
         },
         Some(PostRoute::History) => match archive::history(handlers, permission, variable) {
-            Ok(download) => return download.map(Either::Right),
+            Ok(download) => {
+                return download
+                    .map(|body| Either::Right(body.map_err(|never| match never {}).boxed_unsync()));
+            }
             Err(refusal) => refusal,
         },
         Some(PostRoute::Archive) => archive::exchange(handlers, origin, request.into_body()).await,

@@ -16,7 +16,7 @@ use hyper::{Request, Response, StatusCode};
 use samyama_config::TlsUse;
 use serde_json::json;
 
-use super::{Handlers, json, text};
+use super::{Handlers, discovery, header, json, text};
 use crate::web_pages::host_of;
 
 const SETTINGS: &str = "settings.json";
@@ -56,14 +56,13 @@ PyPI and an npm registry.</p>
 </html>
 ";
 
-/// Answers `GET /`. Leads browsers to the console. Programs get a line of text.
-pub fn entrance(request: &Request<Incoming>) -> Response<Full<Bytes>> {
-    let accepted = header(request, ACCEPT);
+/// Answers `GET /`. Leads browsers to the console. Programs get the discovery document.
+pub fn entrance(handlers: &Handlers, request: &Request<Incoming>) -> Response<Full<Bytes>> {
+    let accepted = header(request.headers(), ACCEPT);
     let mut response = if accepted.contains("text/html") {
         redirect()
     } else {
-        let handlers = "/console/ /status /metrics /health/live /health/ready /fingerprints /log/INDEX";
-        text(StatusCode::OK, format!("Samyama. Pages: {handlers}; Bolt is on another port.\n"))
+        discovery::document(handlers, header(request.headers(), HOST))
     };
     response.headers_mut().insert(VARY, HeaderValue::from_static("accept"));
     response
@@ -79,12 +78,12 @@ pub fn redirect() -> Response<Full<Bytes>> {
 /// Answers a request for a path below `/console/`.
 pub async fn answer(handlers: &Handlers, request: &Request<Incoming>, name: &str) -> Response<Full<Bytes>> {
     if name == SETTINGS {
-        return json(settings(handlers, header(request, HOST)));
+        return json(settings(handlers, header(request.headers(), HOST)));
     }
     let name = if name.is_empty() { INDEX } else { name };
     let mut response = match &handlers.console {
         Some(directory) if is_file_name(name) => {
-            file(directory, name, header(request, ACCEPT_ENCODING)).await
+            file(directory, name, header(request.headers(), ACCEPT_ENCODING)).await
         }
         _ => None,
     }
@@ -98,7 +97,7 @@ pub async fn answer(handlers: &Handlers, request: &Request<Incoming>, name: &str
         "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data: blob:; \
          font-src 'self' data:; worker-src 'self' blob:; manifest-src 'self'; connect-src 'self' {}; \
          base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
-        bolt_sources(handlers, header(request, HOST))
+        bolt_sources(handlers, header(request.headers(), HOST))
     );
     if let Ok(policy) = HeaderValue::from_str(&policy) {
         headers.insert(CONTENT_SECURITY_POLICY, policy);
@@ -129,7 +128,7 @@ fn settings(handlers: &Handlers, host: &str) -> String {
 
 /// Returns the address of Bolt on the host by which the page was reached. That host works for this browser, which is
 /// not certain of the address that the node has among its members.
-fn bolt_address(handlers: &Handlers, host: &str) -> String {
+pub fn bolt_address(handlers: &Handlers, host: &str) -> String {
     let own = handlers.node_context.system().raft.status().address.bolt;
     match (host_of(host), own.rsplit_once(':')) {
         (host, Some((_, port))) if !host.is_empty() => format!("{host}:{port}"),
@@ -149,10 +148,6 @@ fn bolt_sources(handlers: &Handlers, host: &str) -> String {
     addresses.sort();
     addresses.dedup();
     addresses.iter().map(|address| format!("ws://{address} wss://{address}")).collect::<Vec<_>>().join(" ")
-}
-
-fn header(request: &Request<Incoming>, name: HeaderName) -> &str {
-    request.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
 /// Returns true if this can only name a file of the console. Nothing leads out of the directory: a part may not begin

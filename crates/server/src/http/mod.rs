@@ -1,33 +1,35 @@
-//! The HTTP server of a node. `routes.rs` lists what it answers, and `access.rs` decides who may ask for it. It has no state of
-//! its own.
+//! The HTTP server of a node. `routes.rs` lists what it answers, and `access.rs` decides who may ask for it. Its only
+//! state are the open transactions of `query`.
 
 mod access;
 mod admin;
 mod archive;
 mod backup;
 mod console;
+mod discovery;
 mod exposition;
 mod members;
 mod metrics;
+mod query;
 mod routes;
 mod seed;
 mod status;
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
+use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{Either, Full};
 use hyper::body::Incoming;
-use hyper::header::{CONTENT_TYPE, HeaderValue};
+use hyper::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper::{Request, Response, StatusCode};
+use hyper::{HeaderMap, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use samyama_base::failpoints::{self, Place};
 use samyama_base::log_throttle::LogThrottle;
@@ -50,12 +52,15 @@ use self::access::RequestOrigin;
 pub use self::archive::RepeatedRequests;
 pub use self::backup::DOWNLOADS_MAX;
 use self::exposition::Exposition;
+use self::query::HttpClient;
+pub use self::query::Queries;
 use self::routes::{GetRoute, PostRoute, Route};
 use crate::encryption::{AcceptedStream, Encryption, Unopened, end_with};
+use crate::listen::notice_lost_peers;
 use crate::starting::Starting;
 use crate::statements::StatementMetrics;
 
-/// The largest number of HTTP connections at a time. A further one takes the place of another, so that a
+/// The largest number of HTTP connections on which no query has logged on. A further one takes the place of another, so that a
 /// health probe always gets through. What a request has begun goes on without its connection.
 const CONNECTIONS_MAX: u64 = 64;
 
@@ -71,8 +76,8 @@ const TLS_REQUIRED: &str = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain
 
 const NOT_SERVED: &str = "this node does not serve that database\n";
 
-/// An answer whose body is complete, or is the copy of a database.
-type Answer = Response<Either<Full<Bytes>, backup::Download>>;
+/// An answer whose body is complete, or is sent while it is made.
+type Answer = Response<Either<Full<Bytes>, UnsyncBoxBody<Bytes, std::io::Error>>>;
 
 /// What the pages need.
 pub struct Handlers {
@@ -84,6 +89,13 @@ pub struct Handlers {
     /// Has a permit for each further copy of a database that may be sent.
     pub downloads: Arc<Semaphore>,
     pub repeated: RepeatedRequests,
+    pub queries: Queries,
+}
+
+impl Handlers {
+    fn scheme(&self) -> &'static str {
+        if self.encryption.is_off() { "http" } else { "https" }
+    }
 }
 
 /// What HTTP shows: first how the node starts, then its pages.
@@ -117,10 +129,17 @@ pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
     let slots = Arc::new(AddressSlots::default());
     loop {
         let stream = acceptor.next().await;
-        let slot = slots.arrive(stream.peer_addr().ok(), CONNECTIONS_MAX);
+        // The last chunk of an answer must not wait until there is more to send.
+        drop(stream.set_nodelay(true));
+        notice_lost_peers(&stream);
+        let peer = stream.peer_addr().ok();
+        let client =
+            HttpClient { peer, slot: slots.arrive(peer, CONNECTIONS_MAX), logged_on: Default::default() };
         let (http_state, refusals) = (Arc::clone(&http_state), Arc::clone(&refusals));
         let serving = async move {
-            if let Some(Err(error)) = slot.unless_closed(serve_client(stream, &http_state)).await {
+            if let Some(Err(error)) =
+                client.slot.unless_closed(serve_client(stream, &client, &http_state)).await
+            {
                 let suppressed = matches!(error, Unopened::Refused(_)).then(|| refusals.due()).flatten();
                 match suppressed {
                     Some(suppressed) => tracing::info!(suppressed, %error, "an HTTP connection was ended"),
@@ -133,14 +152,18 @@ pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
 }
 
 /// Answers the requests of one client, inside TLS if the client begins it.
-async fn serve_client(stream: TcpStream, http_state: &Arc<HttpState>) -> Result<(), Unopened> {
-    let peer = stream.peer_addr().ok();
+async fn serve_client(
+    stream: TcpStream,
+    client: &HttpClient,
+    http_state: &Arc<HttpState>,
+) -> Result<(), Unopened> {
+    let peer = client.peer;
     // While the node starts, nobody is slowed.
     let throttle = http_state.handlers.get().map(|handlers| &handlers.node_context.security.throttle);
     if let Some(throttle) = throttle {
         throttle.pause(peer).await;
     }
-    let served = converse(stream, peer, http_state).await;
+    let served = converse(stream, client, http_state).await;
     if let (Some(throttle), Ok(false) | Err(_)) = (throttle, &served) {
         throttle.note(peer);
     }
@@ -150,12 +173,12 @@ async fn serve_client(stream: TcpStream, http_state: &Arc<HttpState>) -> Result<
 /// Returns whether the client has spoken HTTP.
 async fn converse(
     stream: TcpStream,
-    peer: Option<SocketAddr>,
+    client: &HttpClient,
     http_state: &Arc<HttpState>,
 ) -> Result<bool, Unopened> {
     match http_state.encryption.open(stream, HEAD_TIMEOUT).await? {
-        AcceptedStream::Plain(stream) => Ok(serve_requests(stream, peer, http_state).await),
-        AcceptedStream::Encrypted(stream) => Ok(serve_requests(stream, peer, http_state).await),
+        AcceptedStream::Plain(stream) => Ok(serve_requests(stream, client, http_state).await),
+        AcceptedStream::Encrypted(stream) => Ok(serve_requests(stream, client, http_state).await),
         AcceptedStream::NoTls(stream) => {
             end_with(stream, &TLS_ALERT).await?;
             Err(Unopened::Refused("a client began TLS, and this node has none; use http://".into()))
@@ -171,7 +194,7 @@ async fn converse(
 /// Answers requests until the client leaves. Returns false if it has sent something that is not HTTP.
 async fn serve_requests(
     stream: impl AsyncRead + AsyncWrite + Unpin,
-    peer: Option<SocketAddr>,
+    client: &HttpClient,
     http_state: &Arc<HttpState>,
 ) -> bool {
     let service = service_fn(|request| {
@@ -179,7 +202,7 @@ async fn serve_requests(
         async move {
             let answering = pin!(async {
                 failpoints::pass(Place::Http);
-                answer(&http_state, request, peer).await
+                answer(&http_state, request, client).await
             });
             // A panic can be contained here, because a page has no state of its own.
             let answered = panics::contained_future(answering).await;
@@ -195,11 +218,15 @@ async fn serve_requests(
     served.err().is_none_or(|error| !error.is_parse())
 }
 
-async fn answer(http_state: &HttpState, request: Request<Incoming>, peer: Option<SocketAddr>) -> Answer {
+async fn answer(http_state: &HttpState, request: Request<Incoming>, client: &HttpClient) -> Answer {
     let (route, variable) = Route::of(request.method(), request.uri().path());
     let Some(handlers) = http_state.handlers.get() else {
         return while_starting(http_state, route).map(Either::Left);
     };
+    if let Route::Query(endpoint) = route {
+        return Box::pin(query::answer(handlers, client, endpoint, &variable, request)).await;
+    }
+    let peer = client.peer;
     let origin = RequestOrigin::of(&request, route, peer);
     let permission = match origin.check(handlers).await {
         Ok(permission) => permission,
@@ -230,9 +257,10 @@ async fn answer(http_state: &HttpState, request: Request<Incoming>, peer: Option
             );
             return response;
         }
-        Route::OtherMethod => {
-            text(StatusCode::METHOD_NOT_ALLOWED, "GET, HEAD and POST are answered here\n".into())
-        }
+        Route::Query(_) | Route::OtherMethod => text(
+            StatusCode::METHOD_NOT_ALLOWED,
+            "pages are read with GET or HEAD, and queries and changes are sent with POST\n".into(),
+        ),
     };
     response.map(Either::Left)
 }
@@ -275,7 +303,9 @@ async fn get(
             served(handlers, request).and_then(|one| status::trace(&one, variable)),
             "this node knows nothing of that entry: ask the leader of its term, for a recent index\n",
         ),
-        GetRoute::Root => console::entrance(request),
+        GetRoute::Probe(probe) => discovery::probe(handlers, probe, variable).await,
+        GetRoute::ClusterStatus => discovery::cluster_status(handlers, variable).await,
+        GetRoute::Root => console::entrance(handlers, request),
         GetRoute::ConsoleRedirect => console::redirect(),
         GetRoute::Console => console::answer(handlers, request, variable).await,
     }
@@ -290,6 +320,11 @@ fn database_name(request: &Request<Incoming>) -> Option<&str> {
 fn served(handlers: &Handlers, request: &Request<Incoming>) -> Option<Arc<Database>> {
     let found = handlers.node_context.database(database_name(request).unwrap_or(DEFAULT_DATABASE));
     if let DatabaseLookup::Open(database) = found { Some(database) } else { None }
+}
+
+/// Returns the value of a header, which is empty if there is none.
+fn header(headers: &HeaderMap, name: HeaderName) -> &str {
+    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
 fn metrics_text(page: String) -> Response<Full<Bytes>> {

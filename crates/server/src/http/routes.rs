@@ -18,6 +18,46 @@ pub enum GetRoute {
     Status,
     Fingerprints,
     LogEntry,
+    Probe(Probe),
+    ClusterStatus,
+}
+
+/// What a load balancer asks about this node's copy of a database.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Probe {
+    Available,
+    Writable,
+    ReadOnly,
+}
+
+/// Neo4j's two APIs for Cypher over HTTP. The transactional one is older.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Api {
+    Query,
+    Transactional,
+}
+
+/// What a request does to its transaction, beside running statements.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TransactionStep {
+    AutoCommit,
+    Begin,
+    Continue,
+    Commit,
+    Rollback,
+}
+
+impl TransactionStep {
+    pub fn begins(self) -> bool {
+        matches!(self, Self::AutoCommit | Self::Begin)
+    }
+}
+
+/// A route for Cypher.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Endpoint {
+    pub api: Api,
+    pub step: TransactionStep,
 }
 
 /// What POST can ask for.
@@ -38,6 +78,7 @@ pub enum PostRoute {
 pub enum Route {
     Get(Option<GetRoute>),
     Post(Option<PostRoute>),
+    Query(Endpoint),
     OtherMethod,
 }
 
@@ -53,6 +94,27 @@ static GET: LazyLock<Router<GetRoute>> = LazyLock::new(|| {
         ("/status", GetRoute::Status),
         ("/fingerprints", GetRoute::Fingerprints),
         ("/log/{index}", GetRoute::LogEntry),
+        ("/db/{database}/cluster/available", GetRoute::Probe(Probe::Available)),
+        ("/db/{database}/cluster/writable", GetRoute::Probe(Probe::Writable)),
+        ("/db/{database}/cluster/read-only", GetRoute::Probe(Probe::ReadOnly)),
+        ("/db/{database}/cluster/status", GetRoute::ClusterStatus),
+    ])
+});
+
+/// The routes for Cypher, with POST. DELETE on a transaction rolls it back.
+static QUERIES: LazyLock<Router<Endpoint>> = LazyLock::new(|| {
+    use TransactionStep::{AutoCommit, Begin, Commit, Continue};
+    let query = |step| Endpoint { api: Api::Query, step };
+    let transactional = |step| Endpoint { api: Api::Transactional, step };
+    router(&[
+        ("/db/{database}/query/v2", query(AutoCommit)),
+        ("/db/{database}/query/v2/tx", query(Begin)),
+        ("/db/{database}/query/v2/tx/{id}", query(Continue)),
+        ("/db/{database}/query/v2/tx/{id}/commit", query(Commit)),
+        ("/db/{database}/tx/commit", transactional(AutoCommit)),
+        ("/db/{database}/tx", transactional(Begin)),
+        ("/db/{database}/tx/{id}", transactional(Continue)),
+        ("/db/{database}/tx/{id}/commit", transactional(Commit)),
     ])
 });
 
@@ -79,29 +141,43 @@ fn router<T: Copy>(routes: &[(&str, T)]) -> Router<T> {
     router
 }
 
-fn find<T: Copy>(router: &Router<T>, path: &str, wrap: fn(Option<T>) -> Route) -> (Route, String) {
+/// Returns what a path stands for, and its variable parts with slashes between them.
+fn find<T: Copy>(router: &Router<T>, path: &str) -> (Option<T>, String) {
     match router.at(path) {
-        Ok(found) => (wrap(Some(*found.value)), found.params.iter().map(|(_, value)| value).collect()),
-        Err(_) => (wrap(None), String::new()),
+        Ok(found) => {
+            (Some(*found.value), found.params.iter().map(|(_, value)| value).collect::<Vec<_>>().join("/"))
+        }
+        Err(_) => (None, String::new()),
     }
 }
 
 impl Route {
     /// Returns the route of a request, and the variable part of its path, which may be empty.
     pub fn of(method: &Method, path: &str) -> (Self, String) {
-        match *method {
-            Method::GET | Method::HEAD => find(&GET, path, Self::Get),
-            Method::POST => find(&POST, path, Self::Post),
+        match (method, find(&QUERIES, path.trim_end_matches('/'))) {
+            (&Method::POST, (Some(endpoint), variable)) => (Self::Query(endpoint), variable),
+            (&Method::DELETE, (Some(Endpoint { api, step: TransactionStep::Continue }), variable)) => {
+                (Self::Query(Endpoint { api, step: TransactionStep::Rollback }), variable)
+            }
+            (&Method::GET | &Method::HEAD, (None, _)) => {
+                let (route, variable) = find(&GET, path);
+                (Self::Get(route), variable)
+            }
+            (&Method::POST, (None, _)) => {
+                let (route, variable) = find(&POST, path);
+                (Self::Post(route), variable)
+            }
             _ => (Self::OtherMethod, String::new()),
         }
     }
 
     /// Returns the action for which a user needs the privilege, or None if no user is needed. The users of the console log on
-    /// over Bolt.
+    /// over Bolt, and a query logs on in its own session.
     pub fn action(self) -> Option<Action> {
-        use GetRoute::{Console, ConsoleRedirect, Live, Metrics, Ready, Root};
+        use GetRoute::{Console, ConsoleRedirect, Live, Metrics, Probe, Ready, Root};
         match self {
-            Self::Get(Some(Root | ConsoleRedirect | Console | Metrics | Live | Ready))
+            Self::Get(Some(Root | ConsoleRedirect | Console | Metrics | Live | Ready | Probe(_)))
+            | Self::Query(_)
             | Self::OtherMethod => None,
             Self::Get(_) => Some(Action::ShowServer),
             Self::Post(Some(PostRoute::Backup | PostRoute::Archive | PostRoute::History)) => {

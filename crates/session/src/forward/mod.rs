@@ -100,7 +100,7 @@ impl Forwarder {
             return Err(ForwardError::Lost("a database in memory has no other members".into()));
         };
         let introduction = Introduction {
-            version,
+            versions: vec![version],
             user_agent: Arc::from("samyama-forward"),
             utc_patch: utc_datetimes,
             auth: credentials(&key.principal),

@@ -20,6 +20,9 @@ use samyama_procedures::native::{Native, Opened, rows};
 use crate::node::Row;
 use crate::resources::SessionState;
 
+/// The version of Neo4j that this server names, by which tools choose the Cypher that they send.
+pub const NEO4J_VERSION: &str = "5.26.0";
+
 /// Returns all procedures that are written in Rust.
 pub fn native() -> Vec<Arc<dyn Procedure>> {
     let own =

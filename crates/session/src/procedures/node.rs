@@ -105,7 +105,7 @@ fn info(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
 /// Tools choose their syntax by this version, so it is Neo4j's.
 fn components(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let edition = session(context)?.node_context.settings.edition.as_str();
-    rows(vec![vec!["Neo4j Kernel".into(), vec![Value::from("5.26.0")].into(), edition.into()]])
+    rows(vec![vec!["Neo4j Kernel".into(), vec![Value::from(super::NEO4J_VERSION)].into(), edition.into()]])
 }
 
 fn settings(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {

@@ -40,6 +40,7 @@ use crate::admit::client::ClientContext;
 use crate::admit::options::from_now;
 use crate::failures::{self, of_execution, of_read, of_refusal};
 use crate::forward::ForwardConnection;
+use crate::limits::BATCH_RETRY_PAUSES;
 use crate::node::sessions::transaction_id;
 use crate::shares::memory::Charge;
 
@@ -91,8 +92,7 @@ impl InnerTransactions for CommitRequests {
 /// Changes a failure that follows committed batches. Its code must not be one after which drivers send the
 /// query again, because then these batches would run twice. Nor may it be `Terminated`, which says that nothing was done.
 pub(super) fn after_some(mut failure: Failure) -> Failure {
-    let is_retried =
-        failure.code.starts_with("Neo.TransientError.") || failure.code == failures::NOT_A_LEADER;
+    let is_retried = failure.is_transient() || failure.code == failures::NOT_A_LEADER;
     if is_retried || failure.is_terminated() {
         failure.code = "Neo.DatabaseError.Statement.ExecutionFailed".into();
     }
@@ -268,8 +268,19 @@ impl ClientSession {
         if *is_broken {
             return Ok(self.keep_failed(pending, batched, rows, None, done)?);
         }
-        let statement = self.part(pending, Arc::clone(inner), Some(rows.clone()), &done.cancel);
-        let outcome = self.commit_batch(pending, Arc::new(statement), done).await?;
+        let retry_time =
+            batched.retry_time(&self.parameters(pending)).map_err(|error| of_execution(&error, false))?;
+        let (began, mut pause) = (Instant::now(), *BATCH_RETRY_PAUSES.start());
+        let outcome = loop {
+            let statement = self.part(pending, Arc::clone(inner), Some(rows.clone()), &done.cancel);
+            let outcome = self.commit_batch(pending, Arc::new(statement), done).await?;
+            let is_transient = matches!(&outcome, BatchOutcome::Failed(failure) if failure.is_transient());
+            if !is_transient || began.elapsed() + pause > retry_time {
+                break outcome;
+            }
+            self.client.interrupt.guard(Box::pin(tokio::time::sleep(pause))).await?;
+            pause = (2 * pause).min(*BATCH_RETRY_PAUSES.end());
+        };
         match (outcome, batched.on_error) {
             (BatchOutcome::Committed(result, index, _), _) => {
                 let id = transaction_id(&pending.admitted.settings.database.name, index);

@@ -83,7 +83,7 @@ impl AddressSlot {
     }
 
     /// Gives the place back while the connection stays open.
-    pub(super) fn release(&self) {
+    pub fn release(&self) {
         self.slots.0.lock().remove(self.address, self.number);
     }
 }

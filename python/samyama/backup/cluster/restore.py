@@ -188,7 +188,8 @@ class Restore:
             seed, lambda text: self._progress(f"{name}: {text}"), self._keeper(new)
         )
         options = "seed: $seed, txLogEnrichment: $mode" + ", uuid: $uuid" * keeps_uuid
-        statement = f"CREATE DATABASE $name {_topology(new)} OPTIONS {{{options}}}"
+        language = "DEFAULT LANGUAGE CYPHER 25" * (saved.default_language == "CYPHER 25")
+        statement = f"CREATE DATABASE $name {language} {_topology(new)} OPTIONS {{{options}}}"
         parameters = {
             "name": name,
             "seed": id,

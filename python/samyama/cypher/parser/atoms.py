@@ -128,6 +128,20 @@ def _all_reduce(reduce: ast.Reduce, predicate: ast.Expr, state: str) -> ast.Expr
     return item(ast.Reduce(at, at, state, first, reduce.variable, reduce.list, body), 1)
 
 
+#: The words that functions on vectors take, by the function and the place of the argument.
+_METRICS = {
+    ("vector_distance", 2): (
+        "EUCLIDEAN",
+        "EUCLIDEAN_SQUARED",
+        "MANHATTAN",
+        "COSINE",
+        "DOT",
+        "HAMMING",
+    ),
+    ("vector_norm", 1): ("EUCLIDEAN", "MANHATTAN"),
+}
+
+
 class Atoms(Patterns, Types):
     """The part of the parser for expressions without their operators."""
 
@@ -238,6 +252,25 @@ class Atoms(Patterns, Types):
                 return ast.Literal(start, self.end(), name)
         return None
 
+    def _keyword(self, function: str, place: int) -> ast.Expr | None:
+        """Parses an argument that is a word, such as FLOAT32, as a string.
+
+        Returns None if an expression stands at this place.
+        """
+        start = self.start()
+        if function == "normalize" and self.is_op(")", 1):
+            return self._normal_form()
+        if (function, place) == ("vector", 2):
+            name = self.coordinate_type()
+            return ast.Literal(start, self.end(), name)
+        metrics = _METRICS.get((function, place), ())
+        for metric in metrics:
+            if self.accept_word(metric):
+                return ast.Literal(start, self.end(), metric)
+        if metrics:
+            self.fail_expected(f"one of {', '.join(metrics)}")
+        return None
+
     def _call(self, name: str, start: int) -> ast.Expr:
         self.expect_op("(")
         if self.accept_op("*"):
@@ -256,9 +289,7 @@ class Atoms(Patterns, Types):
                 self.expect_op(")")
                 return ast.Call(start, self.end(), TRIMS["BOTH"], [text, *arguments])
             while self.accept_op(","):
-                is_form = name.lower() == "normalize" and self.is_op(")", 1)
-                form = self._normal_form() if is_form else None
-                arguments.append(form or self.expression())
+                arguments.append(self._keyword(name.lower(), len(arguments)) or self.expression())
         self.expect_op(")")
         return ast.Call(start, self.end(), name, arguments, distinct)
 

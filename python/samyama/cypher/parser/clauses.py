@@ -6,11 +6,15 @@ from collections.abc import Callable
 
 from samyama.cypher import ast
 from samyama.cypher import errors as e
-from samyama.cypher.lexer import NAME
-from samyama.cypher.parser.expressions import MAP_FROM_PAIRS, Expressions
+from samyama.cypher.lexer import FLOAT, INTEGER, NAME, PARAMETER
+from samyama.cypher.parser.expressions import MAP_FROM_PAIRS
+from samyama.cypher.parser.matching import Matching
 from samyama.cypher.tree import label_parts
 
 __all__ = ["Clauses"]
+
+#: How long ON ERROR RETRY tries a batch again if the query does not say, as in Neo4j.
+RETRY_SECONDS_DEFAULT = 30
 
 
 def _pair(target: ast.Index, value: ast.Expr) -> ast.Expr:
@@ -20,7 +24,7 @@ def _pair(target: ast.Index, value: ast.Expr) -> ast.Expr:
     return ast.Call(start, end, MAP_FROM_PAIRS, [ast.ListLiteral(start, end, [pair])])
 
 
-class Clauses(Expressions):
+class Clauses(Matching):
     """The part of the parser for clauses."""
 
     def clause(self) -> ast.Clause | None:
@@ -44,28 +48,13 @@ class Clauses(Expressions):
             return call
         optional = self.accept_word("OPTIONAL")
         self.expect_word("MATCH")
-        self._match_mode()
-        paths = self.paths()
+        paths = self.graph_pattern()
         hints: list[ast.Hint] = []
         while self.is_word("USING"):
             hints.append(self._hint())
-        if self.is_word("SEARCH"):
-            message = (
-                "SEARCH is not supported; use CALL db.index.vector.queryNodes(index, k, vector)"
-            )
-            self.fail(message, e.NOT_SUPPORTED)
+        search = self.search(paths)
         where = self.expression() if self.accept_word("WHERE") else None
-        return ast.Match(0, 0, optional, paths, where, hints)
-
-    def _match_mode(self) -> None:
-        """Parses ``DIFFERENT RELATIONSHIPS``, which is what MATCH does by default."""
-        if self.is_word("REPEATABLE") and self.is_name(1):
-            message = "REPEATABLE ELEMENTS is not supported; separate MATCH clauses can repeat a relationship"
-            self.fail(message, e.NOT_SUPPORTED)
-        if self.accept_words("DIFFERENT", "RELATIONSHIP"):
-            self.at += self.is_word("BINDINGS") and not self.is_op("=", 1)
-        else:
-            self.accept_words("DIFFERENT", "RELATIONSHIPS")
+        return ast.Match(0, 0, optional, paths, where, hints, search or self.search(paths))
 
     def _hint(self) -> ast.Hint:
         """Parses a planner hint.
@@ -409,26 +398,35 @@ class Clauses(Expressions):
                 if not self.accept_word("ROW"):
                     self.expect_word("ROWS")
             elif self.accept_words("ON", "ERROR"):
-                if self.is_word("RETRY"):
-                    self.fail(
-                        "ON ERROR RETRY is not supported; use CONTINUE, BREAK or FAIL",
-                        e.NOT_SUPPORTED,
-                    )
-                for word in ("CONTINUE", "BREAK", "FAIL"):
-                    if self.accept_word(word):
-                        batches.on_error = word.lower()
-                        break
-                else:
-                    self.fail_expected("CONTINUE, BREAK or FAIL")
+                self._on_error(batches)
             elif self.accept_word("REPORT"):
                 self.expect_word("STATUS", "AS")
                 batches.report = self.expect_name("a variable")
             else:
                 break
-        if batches.report is not None and batches.on_error == "fail":
+        if batches.report is not None and (batches.on_error, batches.retry_seconds) == (
+            "fail",
+            None,
+        ):
             message = "REPORT STATUS can only be used with ON ERROR CONTINUE or ON ERROR BREAK"
             self.fail(message, e.STATUS_WITHOUT_ERROR_MODE)
         return batches
+
+    def _on_error(self, batches: ast.Batches) -> None:
+        """Parses ``[RETRY [[FOR] n SECONDS] [THEN]] CONTINUE | BREAK | FAIL``. Behind RETRY, the default is FAIL."""
+        if self.accept_word("RETRY"):
+            batches.retry_seconds = ast.Literal(self.end(), self.end(), RETRY_SECONDS_DEFAULT)
+            if self.accept_word("FOR") or self.kinds[self.at] in (INTEGER, FLOAT, PARAMETER):
+                batches.retry_seconds = self.atom()
+                if not any(map(self.accept_word, ("SEC", "SECOND", "SECONDS"))):
+                    self.fail_expected("SECONDS")
+            if not self.accept_word("THEN"):
+                return
+        for word in ("CONTINUE", "BREAK", "FAIL"):
+            if self.accept_word(word):
+                batches.on_error = word.lower()
+                return
+        self.fail_expected("CONTINUE, BREAK or FAIL")
 
     def query(self) -> ast.Query:
         raise AssertionError("the query parser brings this")

@@ -71,6 +71,9 @@ class Commands(Databases):
             keys = self._keys(variable, "[", "]")
         else:
             keys = self._keys(variable)
+        if kind == "vector" and self.accept_word("WITH"):
+            # SEARCH can filter by every property, so the index needs no list of them.
+            self._keys(variable, "[", "]")
         if len(labels) > 1 and kind != "fulltext":
             self.fail("Only a full-text index covers several labels or types", at=start)
         options = self._options()

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from samyama.cypher import ast
 from samyama.cypher import errors as e
-from samyama.cypher.lexer import EOF, PARAMETER
+from samyama.cypher.lexer import EOF, INTEGER, PARAMETER
 from samyama.cypher.parser.accounts import Accounts
 
 __all__ = ["Databases"]
 
+#: Both versions accept the additions of Cypher 25, and what it has removed.
+VERSIONS = ("5", "25")
 #: How long WAIT waits if the command does not say it, in seconds.
 WAIT_SECONDS = 300
 #: The OPTIONS of a database, each with its field of the command. ``samyama import`` and ``restore`` write a seed.
@@ -80,6 +82,9 @@ class Databases(Accounts):
                 break
             if self.accept_word("TOPOLOGY"):
                 self._topology(command)
+            elif self.accept_words("DEFAULT", "LANGUAGE"):
+                self.expect_word("CYPHER")
+                command.default_language = f"CYPHER {self.version()}"
             elif is_altered and self.accept_word("ACCESS"):
                 self.expect_word("READ")
                 command.is_read_only = self.accept_word("ONLY")
@@ -88,7 +93,7 @@ class Databases(Accounts):
             elif is_altered and self.accept_word("OPTION"):
                 self._capture_mode(command, is_removed=False)
             elif is_altered:
-                self.fail_expected("ACCESS, OPTION or TOPOLOGY")
+                self.fail_expected("ACCESS, DEFAULT LANGUAGE, OPTION or TOPOLOGY")
             else:
                 break
         if is_altered and self.start() == at:
@@ -98,6 +103,14 @@ class Databases(Accounts):
         command.wait_seconds = self._wait()
         command.end = self.end()
         return command
+
+    def version(self) -> str:
+        """Parses the number behind CYPHER."""
+        version = str(self.values[self.at]) if self.kinds[self.at] == INTEGER else ""
+        if version not in VERSIONS:
+            self.fail(f"The version of Cypher is {' or '.join(VERSIONS)}", e.BAD_OPTION)
+        self.at += 1
+        return version
 
     def _capture_mode(self, command: ast.DefineDatabase, *, is_removed: bool) -> None:
         """Parses what follows SET OPTION or REMOVE OPTION."""

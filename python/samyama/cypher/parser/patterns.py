@@ -64,8 +64,13 @@ class Patterns(Cursor):
             and self.kinds[behind] != OPERATOR
         )
 
-    def path_pattern(self, allow_variable: bool = True) -> ast.PathPattern:
-        """Parses a path, with its selector or shortestPath(). ``allow_variable`` accepts ``p =`` before it."""
+    def path_pattern(
+        self, allow_variable: bool = True, allow_mode: bool = False
+    ) -> ast.PathPattern:
+        """Parses a path, with its selector or shortestPath(). ``allow_variable`` accepts ``p =`` before it.
+
+        ``allow_mode`` accepts a path mode. The mode of the result is then the one that was written, or empty.
+        """
         start = self.start()
         variable = None
         if allow_variable and self.is_name() and self.is_op("=", 1):
@@ -73,13 +78,16 @@ class Patterns(Cursor):
             self.expect_op("=")
         path = ast.PathPattern(start, 0, variable, [], [])
         path.selector = self._selector()
-        if self.is_word("ACYCLIC"):
-            message = (
-                "ACYCLIC is not supported; test size(coll.distinct(nodes(p))) = size(nodes(p))"
-            )
-            self.fail(message, e.NOT_SUPPORTED)
-        # No relationship of a MATCH is repeated, so every walk is a trail.
-        self.at += self.uppers[self.at] in ("TRAIL", "WALK")
+        if allow_mode:
+            path.mode = self._path_mode()
+        if (
+            path.selector is not None
+            or (allow_mode and path.mode)
+            or self.uppers[self.at - 1] == "ALL"
+        ):
+            self.accept_word("PATH") or self.accept_word("PATHS")
+        if path.selector is not None and (self.accept_word("GROUP") or self.accept_word("GROUPS")):
+            path.selector.groups = True
         for word, kind in (("SHORTESTPATH", "one"), ("ALLSHORTESTPATHS", "all")):
             if self.is_word(word) and self.is_op("(", 1):
                 self.at += 2
@@ -95,8 +103,8 @@ class Patterns(Cursor):
     def _selector(self) -> ast.Selector | None:
         """Parses a path selector, and returns None if there is none.
 
-        The forms are ``[ALL|ANY] SHORTEST``, ``SHORTEST k [PATHS] [GROUPS]`` and
-        ``ANY [k] [PATHS]``. ``ALL`` alone is the default, so it also gives None.
+        The forms are ``[ALL|ANY] SHORTEST``, ``SHORTEST k`` and ``ANY [k]``.
+        ``ALL`` alone is the default, so it also gives None.
         """
         if self.uppers[self.at] not in ("ALL", "ANY", "SHORTEST"):
             return None
@@ -112,11 +120,14 @@ class Patterns(Cursor):
             count = self.atom()
         elif is_shortest and not (is_all or is_any):
             self.fail_expected("the number of paths")
-        self.accept_word("PATH") or self.accept_word("PATHS")
-        groups = self.accept_word("GROUP") or self.accept_word("GROUPS")
         if is_all and not is_shortest:
             return None
-        return ast.Selector(start, self.end(), is_shortest, count, groups or is_all)
+        return ast.Selector(start, self.end(), is_shortest, count, is_all)
+
+    def _path_mode(self) -> str:
+        return next(
+            (word.lower() for word in ("WALK", "TRAIL", "ACYCLIC") if self.accept_word(word)), ""
+        )
 
     def atom(self) -> ast.Expr:
         raise AssertionError("the expression parser brings this")

@@ -15,8 +15,6 @@ __all__ = ["TOO_DEEP", "parse", "parse_expression"]
 
 #: The error message if Python's recursion limit is reached before the parser's own limits.
 TOO_DEEP = "The query nests too deep; split it into several clauses"
-#: Both versions accept the additions of Cypher 25, and what it has removed.
-VERSIONS = ("5", "25")
 RUNTIMES = ("slotted", "interpreted", "legacy", "pipelined", "parallel", "default")
 #: These options tune Neo4j's planner and runtime, and cannot change an answer. In lower case.
 TUNING_OPTIONS = (
@@ -60,11 +58,10 @@ class Parser(Commands):
         runtime = ""
         self.at += 1
         if self.kinds[self.at] in (INTEGER, FLOAT):
-            versions.add(str(self.values[self.at]))
-            if len(versions) > 1 or not versions <= set(VERSIONS):
-                message = f"A statement has one version of Cypher, which is {' or '.join(VERSIONS)}"
-                self.fail(message, e.BAD_OPTION)
-            self.at += 1
+            at = self.start()
+            versions.add(self.version())
+            if len(versions) > 1:
+                self.fail("A statement has one version of Cypher", e.BAD_OPTION, at)
         while self.is_name() and self.is_op("=", 1):
             at, option = self.start(), self.expect_name().lower()
             self.at += 1
@@ -200,8 +197,8 @@ class Parser(Commands):
     def subquery_body(self) -> ast.Query:
         """Parses the inside of EXISTS, COUNT or COLLECT, which is a query, or only patterns with WHERE."""
         start = self.start()
-        if self.is_op("(") or (self.is_name() and self.is_op("=", 1)):
-            paths = self.paths()
+        if self.is_op("(") or (self.is_name() and self.is_op("=", 1)) or self.begins_match_mode():
+            paths = self.graph_pattern()
             where = self.expression() if self.accept_word("WHERE") else None
             match = ast.Match(start, self.end(), False, paths, where)
             return ast.Query(start, self.end(), [ast.SingleQuery(start, self.end(), [match])], [])

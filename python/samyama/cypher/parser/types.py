@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from samyama.cypher.errors import did_you_mean
+from samyama.cypher.lexer import INTEGER
 from samyama.cypher.parser.cursor import Cursor
 
 __all__ = ["Types"]
@@ -45,6 +46,7 @@ NAMES: dict[str, str] = {
     "DATE": "DATE",
     "DURATION": "DURATION",
     "POINT": "POINT",
+    "UUID": "UUID",
     "NODE": "NODE",
     "VERTEX": "NODE",
     "RELATIONSHIP": "RELATIONSHIP",
@@ -54,6 +56,17 @@ NAMES: dict[str, str] = {
     "NOTHING": "NOTHING",
     "NULL": "NULL",
     "ANY": "ANY",
+}
+#: The accepted spellings of the types of a vector's coordinates.
+_COORDINATES = {
+    **{
+        f"{word}{bits}": f"INTEGER{bits}" for word in ("INT", "INTEGER") for bits in (8, 16, 32, 64)
+    },
+    "INT": "INTEGER64",
+    "INTEGER": "INTEGER64",
+    "FLOAT": "FLOAT64",
+    "FLOAT32": "FLOAT32",
+    "FLOAT64": "FLOAT64",
 }
 #: The greatest number of words of a type.
 _LONGEST = max(len(name.split()) for name in NAMES)
@@ -81,6 +94,8 @@ class Types(Cursor):
             inner = self.type_text()
             self._close()
             return inner
+        if self.accept_word("VECTOR"):
+            return self._postfix_list(self._vector() + self._not_null())
         for length in range(_LONGEST, 0, -1):
             written = " ".join(self.uppers[self.at : self.at + length])
             if all(self.is_name(ahead) for ahead in range(length)) and written in NAMES:
@@ -92,6 +107,34 @@ class Types(Cursor):
             else ""
         )
         self.fail(f"Invalid type: expected a type such as INTEGER, STRING or LIST<FLOAT>{hint}")
+
+    def coordinate_type(self) -> str:
+        """Parses the type of the coordinates of a vector."""
+        self.at += self.is_words("SIGNED", "INTEGER")
+        name = _COORDINATES.get(self.uppers[self.at]) if self.is_name() else None
+        if name is None:
+            self.fail_expected("INTEGER64, INTEGER32, INTEGER16, INTEGER8, FLOAT64 or FLOAT32")
+        self.at += 1
+        self._not_null()
+        return name
+
+    def _vector(self) -> str:
+        """Parses what can follow VECTOR: ``<INT8>``, ``(3)``, both, or ``(3, INT8)``."""
+        coordinates = dimension = ""
+        if self.accept_op("<"):
+            coordinates = f"<{self.coordinate_type()}>"
+            self._close()
+        if self.accept_op("("):
+            if self.kinds[self.at] != INTEGER or int(str(self.values[self.at])) >= 2**31:
+                self.fail_expected("the dimension of the vector")
+            dimension = f"({self.values[self.at]})"
+            # The number becomes a part of the plan, which therefore fits no other one.
+            self.stripped.is_value_used |= self.start() in self.literals
+            self.at += 1
+            if not coordinates and self.accept_op(","):
+                coordinates = f"<{self.coordinate_type()}>"
+            self.expect_op(")")
+        return f"VECTOR{coordinates}{dimension}"
 
     def _list(self) -> str:
         self.at += 2

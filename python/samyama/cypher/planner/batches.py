@@ -142,7 +142,10 @@ class _Stages:
         status, rows = call.batches.report, _rows(self.context, call.batches)
         self.names = names if status is None else [*names, status]
         on_error: Any = call.batches.on_error
-        self.found.append(p.Batched(outer, inner, rows, on_error, status=status is not None))
+        retry_seconds = Lowering(self.context, {}, Patterns).optional(call.batches.retry_seconds)
+        self.found.append(
+            p.Batched(outer, inner, rows, on_error, status is not None, retry_seconds)
+        )
 
     def add_last(self, clauses: list[ast.Clause]) -> list[Column]:
         """Adds the clauses with which the statement ends, and returns its columns."""

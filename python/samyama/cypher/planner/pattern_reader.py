@@ -96,9 +96,15 @@ class PatternReader:
             self.context.has_long_paths |= relationship.length is not None
             between.append(relationship)
             slots += [relationship.slot, right]
-        if path.variable is not None:
-            slot = names[path.variable] = self.context.new_slot()
+        # A selector tests this while it searches.
+        tests_cycles = path.mode == "acyclic" and not path.selector
+        if path.variable is not None or tests_cycles:
+            slot = self.context.new_slot()
             self.graph.paths.append((slot, slots))
+            if path.variable is not None:
+                names[path.variable] = slot
+            if tests_cycles:
+                self.add_predicate(p.Function("is acyclic", [p.Slot(slot)]))
             for relationship in between:
                 relationship.is_seen = True
         return slots[::2], between
@@ -156,6 +162,19 @@ class PatternReader:
             pattern.length,
             name is not None,
         )
+        if (
+            name is not None
+            and name in names
+            and any(
+                one.slot == names[name] and not one.is_bound for one in self.graph.relationships
+            )
+        ):
+            # With REPEATABLE ELEMENTS, a variable can stand twice.
+            relationship.slot = self.context.new_slot()
+            self.add_predicate(
+                p.Comparison([p.Slot(names[name]), p.Slot(relationship.slot)], ["="])
+            )
+            return relationship
         if name is not None and name in names:
             relationship.slot, relationship.is_bound = names[name], True
             relationship.is_list = bool(pattern.length)

@@ -14,6 +14,7 @@ carries out their decisions.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Any
 
 from samyama.cypher import ast
 from samyama.cypher import plan as p
@@ -67,6 +68,7 @@ class Patterns:
         self.walked: list[Relationship] = []  # relationships that were used before this pattern
         self.rows = 1.0  # the estimated rows so far
         self.cuts: list[p.Expression] = []  # the equalities that join a cut pattern
+        self.mode: Any = "trail"  # what the paths may contain twice
         self.is_first = False  # no operator but Argument is below this pattern
 
     def plan(
@@ -82,6 +84,7 @@ class Patterns:
         Returns the operator, and the slots of all variables after the clause.
         """
         assert len(paths) == 1 or not any(path.selector for path in paths), "a selector is alone"
+        self.mode = paths[0].mode
         if paths[0].selector and paths[0].relationships:
             return plan_selected(self, source, outer, paths[0], where)
         names, graph = dict(outer), QueryGraph()
@@ -245,7 +248,7 @@ class Patterns:
             start, end, _ = expand_direction.way(relationship, bound)
             self.rows *= self.estimates.fan_out(relationship, start)
             self.rows *= self.estimates.share_at(relationship, end)
-        exclude = [other.slot for other in used if may_be_same(other, relationship)]
+        exclude = [other.slot for other in self._must_differ(relationship, used)]
         if relationship.is_bound:
             return bound_step(self.context, source, relationship, exclude, bound)
         if relationship.quantified is not None:
@@ -259,7 +262,13 @@ class Patterns:
                 bound,
                 lambda right: self._filter(right, graph, bound),
             )
-        return step(self.context, source, graph, relationship, exclude, bound)
+        return step(self.context, source, graph, relationship, exclude, bound, self.mode)
+
+    def _must_differ(
+        self, relationship: Relationship, used: list[Relationship]
+    ) -> list[Relationship]:
+        """Returns the earlier relationships that could match the same one, but may not."""
+        return [one for one in used if self.mode != "walk" and may_be_same(one, relationship)]
 
     # --------------------------------------------------------------------------------------------------- starting
 
@@ -305,9 +314,8 @@ class Patterns:
         used: list[Relationship],
     ) -> None:
         """Notes that a relationship and both its nodes are bound in one step."""
-        for other in used:
-            if may_be_same(other, relationship):
-                graph.predicates.append(Predicate(differs(relationship, other), set()))
+        for other in self._must_differ(relationship, used):
+            graph.predicates.append(Predicate(differs(relationship, other), set()))
         pending.remove(relationship)
         used.append(relationship)
         graph.walked.add(relationship.slot)
@@ -389,7 +397,7 @@ class Patterns:
         ):
             return None
         inner = Patterns(self.context)
-        inner.starts, inner.estimates = self.starts, estimates
+        inner.starts, inner.estimates, inner.mode = self.starts, estimates, self.mode
         right = inner._join(p.Argument(), alone, set())
         for predicate in [*taken, *own]:
             graph.predicates.remove(predicate)

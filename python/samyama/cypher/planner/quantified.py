@@ -82,6 +82,7 @@ def plan_repeat(
         groups=[relationship.groups[name] for name in groups],
         min=low,
         max=high,
+        mode=patterns.mode,
     )
     if not is_forward:
         graph.backwards += [relationship.slot, *search.groups]

@@ -21,6 +21,7 @@ from samyama.cypher.planner.procedures import is_write as is_write_call
 from samyama.cypher.planner.procedures import plan_call
 from samyama.cypher.planner.projection import Column, plan_projection
 from samyama.cypher.planner.rules import early_filter
+from samyama.cypher.planner.search import plan_search
 from samyama.cypher.planner.visibility import reads_graph, writes_conflict
 from samyama.cypher.planner.writes import plan_write
 from samyama.cypher.privileges import COMMANDS
@@ -148,7 +149,14 @@ class Part:
         source = p.Argument() if clause.optional else self.source
         # An optional match runs once for each row.
         patterns.rows = 1.0 if clause.optional else self.rows
-        found, names = patterns.plan(source, self.names, clause.paths, clause.where, clause.hints)
+        names = self.names
+        if clause.search is not None:
+            source, names = plan_search(
+                Lowering(self.context, names, Patterns), source, clause.search
+            )
+            patterns.single = False
+            patterns.rows *= LIST_GUESS
+        found, names = patterns.plan(source, names, clause.paths, clause.where, clause.hints)
         if clause.optional:
             slots = sorted(set(names.values()) - set(self.names.values()))
             found = p.OptionalApply(input=self.source, right=found, slots=slots)

@@ -59,7 +59,7 @@ def plan_selected(
     source = _bind_ends(patterns, source, graph, nodes, bound)
     count = lowering.lower(path.selector.count)
     search = _search(source, graph, nodes, bound, lowering, count)
-    source = replace(search, groups=path.selector.groups)
+    source = replace(search, groups=path.selector.groups, mode=patterns.mode)
     for slot, slots in graph.paths:
         source = p.Projection(input=source, slots=[slot], expressions=[p.PathBuild(slots)])
     patterns.single = False

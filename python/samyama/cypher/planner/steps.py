@@ -54,6 +54,7 @@ def step(
     relationship: Relationship,
     exclude: list[int],
     bound: set[int],
+    mode: p.PathMode,
 ) -> p.Operator:
     """Follows a relationship or a variable-length path.
 
@@ -81,6 +82,7 @@ def step(
             exclude,
             guide(context, graph, relationship, bound),
         )
+        hop = hop if mode == "trail" else _repeated(context, hop, mode)
     if end != to:
         hop = _into(hop, end, to, context.without)
     if relationship.length is not None and from_ != relationship.left and relationship.is_seen:
@@ -102,7 +104,7 @@ def _var_length(
     way: tuple[int, int, str],
     exclude: list[int],
     found: Guide,
-) -> p.Operator:
+) -> p.VarLengthExpand:
     from_, to, direction = way
     low, high = relationship.length or (1, 1)
     return p.VarLengthExpand(
@@ -118,6 +120,29 @@ def _var_length(
         hop=found.hop,
         predicate=conjunction([relationship.hop_predicate, *found.every]),
         longest=found.longest,
+    )
+
+
+def _repeated(context: Context, walk: p.VarLengthExpand, mode: p.PathMode) -> p.Repeat:
+    """Returns the same search as a quantified path pattern, because VarLengthExpand finds only trails."""
+    start, end = context.new_slot(), context.new_slot()
+    hop = context.new_slot() if walk.hop is None else walk.hop
+    one = p.Expand(p.Argument(), start, hop, end, walk.types, walk.direction, exclude=walk.exclude)
+    return p.Repeat(
+        input=walk.input,
+        body=one if walk.predicate is None else p.Filter(one, walk.predicate),
+        from_=walk.from_,
+        to=walk.to,
+        into=False,
+        inner_start=start,
+        inner_end=end,
+        inner_relationships=[hop],
+        relationships=walk.relationships,
+        inner=[],
+        groups=[],
+        min=walk.min,
+        max=walk.max,
+        mode=mode,
     )
 
 

@@ -21,6 +21,7 @@ __all__ = ["operands", "result"]
 
 _TEMPORAL = of("DATE", "LOCAL_TIME", "ZONED_TIME", "LOCAL_DATETIME", "ZONED_DATETIME")
 _DURATION = of("DURATION")
+_VECTOR = of("VECTOR")
 _SCALED = of("INTEGER", "FLOAT", "DURATION")
 _ADDED = of("INTEGER", "FLOAT", "STRING", "BOOLEAN", "LIST", "DURATION", *sorted(_TEMPORAL.names))
 _WITH_TEXT = of("INTEGER", "FLOAT", "STRING", "LIST")
@@ -46,6 +47,8 @@ def operands(operator: str, left: Type, right: Type) -> tuple[Type, Type]:
         return with_number, with_number
     # A string can be joined with every value that has a text. If both types are known already,
     # fewer types are accepted, as in Neo4j.
+    if {left.names, right.names} == {STRING.names, _VECTOR.names}:
+        return left, right
     return (
         _WITH_TEXT if right.names == STRING.names else _ADDED,
         _WITH_TEXT if left.names == STRING.names else _ADDED,

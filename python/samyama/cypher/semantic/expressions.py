@@ -59,6 +59,8 @@ _HAS_PROPERTIES = of(
     "LOCAL_DATETIME",
     "ZONED_DATETIME",
 )
+#: The executor's version of uuid() with arguments. It gives no new value for each row, so an index can look it up.
+UUID_OF_PARTS = "uuid of parts"
 #: The executor's version of range() that refuses floats.
 RANGE_OF_INTEGERS = "range of integers"
 _SIGNED = of("INTEGER", "FLOAT", "DURATION")
@@ -262,6 +264,8 @@ class Expressions:
             # range() truncates a float that comes from the data. The TCK expects a float in the
             # text to fail.
             node.name = RANGE_OF_INTEGERS
+        if function.name == "uuid" and types:
+            node.name = UUID_OF_PARTS
         return function.result_of(types)
 
     def _check_form(self, node: ast.Call, function: Function) -> None:

@@ -14,11 +14,13 @@ from samyama.cypher import ast
 from samyama.cypher import errors as e
 from samyama.cypher.semantic.scope import Scope, Symbol, inside
 from samyama.cypher.semantic.types import (
+    FLOAT,
     INTEGER,
     NODE,
     PATH,
     RELATIONSHIP,
     Type,
+    accepting,
     fits,
     list_of,
 )
@@ -52,6 +54,17 @@ class Patterns:
         for path in paths:
             self._conditions(path, scope, before)
 
+    def search(self, search: ast.Search, before: Scope, scope: Scope) -> None:
+        """Checks SEARCH, which sees the variables from before its MATCH, and declares its score in ``scope``."""
+        search.variable = self.analyser.resolve(scope, search.variable, search).name
+        with self.analyser.aggregates("in SEARCH; use WITH first"):
+            self.expressions.expect(search.vector, before, accepting("LIST<FLOAT> | VECTOR"))
+            self.expressions.expect(search.limit, Scope(), INTEGER)
+            for condition in search.conditions:
+                self.expressions.value(condition.operand, before)
+        if search.score is not None:
+            search.score = self.analyser.declare(scope, search.score, FLOAT, search).name
+
     def exist(self, path: ast.PathPattern, scope: Scope) -> None:
         """Checks a pattern that is only tested for existence. It cannot introduce variables."""
         for part in path_parts(path):
@@ -76,7 +89,7 @@ class Patterns:
             elif isinstance(part, ast.NodePattern):
                 self.node(part, scope)
             else:
-                self._relationship(part, scope, before)
+                self._relationship(part, scope, before, may_repeat=path.mode == "walk")
         if path.variable is not None:
             path.variable = self.analyser.declare(scope, path.variable, PATH, path).name
 
@@ -90,7 +103,9 @@ class Patterns:
         self.check_kind(node, node.variable, known, NODE)
         node.variable = known.name
 
-    def _relationship(self, pattern: ast.RelationshipPattern, scope: Scope, before: Scope) -> None:
+    def _relationship(
+        self, pattern: ast.RelationshipPattern, scope: Scope, before: Scope, *, may_repeat: bool
+    ) -> None:
         name = pattern.variable
         if name is None:
             return
@@ -98,11 +113,18 @@ class Patterns:
         known = scope.find(name)
         if known is None:
             known = self.analyser.declare(scope, name, kind, pattern)
-        elif before.find(name) is None and known.type in (RELATIONSHIP, _RELATIONSHIPS):
+        elif (
+            before.find(name) is None
+            and known.type in (RELATIONSHIP, _RELATIONSHIPS)
+            and not may_repeat
+        ):
             message = f"Cannot use the same relationship variable `{name}` twice in a pattern"
             self.analyser.fail(
                 self.analyser.spot(pattern, name), e.SAME_RELATIONSHIP_TWICE, message
             )
+        elif may_repeat and pattern.length and before.find(name) is not None:
+            message = f"With REPEATABLE ELEMENTS, the list `{name}` cannot stand in a pattern; compare it in WHERE"
+            self.analyser.fail(self.analyser.spot(pattern, name), e.NOT_SUPPORTED, message)
         self.check_kind(pattern, name, known, kind)
         pattern.variable = known.name
 

@@ -146,8 +146,10 @@ class Queries:
                     return self.updates.run(clause, scope), []
 
     def _match(self, clause: ast.Match, scope: Scope) -> Scope:
-        scope = scope.copy()
+        before, scope = scope, scope.copy()
         self.patterns.match(clause.paths, scope)
+        if clause.search is not None:
+            self.patterns.search(clause.search, before, scope)
         if clause.where is not None:
             with self.analyser.aggregates("in WHERE; use WITH first"):
                 self.expressions.predicate(clause.where, scope)

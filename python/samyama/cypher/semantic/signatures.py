@@ -73,8 +73,8 @@ range | List | start :: INTEGER, end :: INTEGER, step = 1 :: INTEGER | LIST<INTE
 reverse | List | input :: LIST<ANY> or STRING | LIST<ANY> or STRING | The same in reverse order.
 tail | List | input :: LIST<ANY> | LIST<ANY> | All but the first element.
 toBooleanList | List | input :: LIST<ANY> | LIST<BOOLEAN> | Each as Boolean; null where that is not possible.
-toFloatList | List | input :: LIST<ANY> | LIST<FLOAT> | Each as Float; null where that is not possible.
-toIntegerList | List | input :: LIST<ANY> | LIST<INTEGER> | Each as Integer; null where that is not possible.
+toFloatList | List | input :: LIST<ANY> or VECTOR | LIST<FLOAT> | Each as Float; null where that is not possible.
+toIntegerList | List | input :: LIST<ANY> or VECTOR | LIST<INTEGER> | Each as Integer; null where that is not possible.
 toStringList | List | input :: LIST<ANY> | LIST<STRING> | Each as String; null where that is not possible.
 e | Logarithmic | | FLOAT | Base of the natural logarithm.
 exp | Logarithmic | input :: FLOAT | FLOAT | e to the power of a number.
@@ -124,7 +124,7 @@ graph.names | Graph | | LIST<STRING> | The graphs of a composite database that t
 graph.propertiesByName | Graph | graphName :: STRING | MAP | The properties of the alias that stands for a graph of a composite database. | STATEMENT
 randomUUID | Scalar | | STRING | A random version 4 UUID. | ROW
 reduce | Scalar | accumulator = initial, variable IN list \| expression | ANY | Folds a list into one value.
-size | Scalar | input :: LIST<ANY> or STRING | INTEGER | Number of elements or characters.
+size | Scalar | input :: LIST<ANY>, STRING or VECTOR | INTEGER | Number of elements, characters or coordinates.
 startNode | Scalar | input :: RELATIONSHIP | NODE | Where a relationship begins.
 timestamp | Scalar | | INTEGER | Milliseconds since 1970-01-01, the same within a statement. | STATEMENT
 toBoolean | Scalar | input :: ANY | BOOLEAN | As Boolean.
@@ -179,18 +179,19 @@ upper | String | original :: STRING | STRING | In upper case.
 apoc.date.convertFormat | Temporal | temporal :: STRING, currentFormat :: STRING, convertTo = 'yyyy-MM-dd' :: STRING | STRING | Temporal text from one ISO format into another, such as iso_zoned_date_time and iso_offset_date_time.
 apoc.date.format | Temporal | time :: INTEGER, unit = 'ms' :: STRING, format = 'yyyy-MM-dd HH:mm:ss' :: STRING, timezone = '' :: STRING | STRING | Time since 1970, by a pattern of Java's letters.
 apoc.date.parse | Temporal | time :: STRING, unit = 'ms' :: STRING, format = 'yyyy-MM-dd HH:mm:ss' :: STRING, timezone = '' :: STRING | INTEGER | The time since 1970 that a text says.
-date | Temporal | input = now :: ANY | DATE | A date, from a text, a map or another temporal value.
-datetime | Temporal | input = now :: ANY | ZONED DATETIME | A date and time with a zone.
+date | Temporal | input = now :: ANY, pattern = null :: STRING | DATE | A date, from a text, a map or another temporal value.
+datetime | Temporal | input = now :: ANY, pattern = null :: STRING | ZONED DATETIME | A date and time with a zone.
 datetime.fromEpoch | Temporal | seconds :: INTEGER, nanoseconds :: INTEGER | ZONED DATETIME | So long after 1970.
 datetime.fromEpochMillis | Temporal | milliseconds :: INTEGER | ZONED DATETIME | So long after 1970.
-duration | Temporal | input :: ANY | DURATION | A duration, from a text or a map.
+format | Temporal | value :: DATE, LOCAL TIME, ZONED TIME, LOCAL DATETIME, ZONED DATETIME or DURATION, pattern = null :: STRING | STRING | As text, by a pattern such as dd.MM.yyyy.
+duration | Temporal | input :: ANY, pattern = null :: STRING | DURATION | A duration, from a text or a map.
 duration.between | Temporal | from :: ANY, to :: ANY | DURATION | From one instant to the other.
 duration.inDays | Temporal | from :: ANY, to :: ANY | DURATION | The same in whole days.
 duration.inMonths | Temporal | from :: ANY, to :: ANY | DURATION | The same in whole months.
 duration.inSeconds | Temporal | from :: ANY, to :: ANY | DURATION | The same in seconds.
-localdatetime | Temporal | input = now :: ANY | LOCAL DATETIME | A date and time without a zone.
-localtime | Temporal | input = now :: ANY | LOCAL TIME | A time of day without a zone.
-time | Temporal | input = now :: ANY | ZONED TIME | A time of day with an offset.
+localdatetime | Temporal | input = now :: ANY, pattern = null :: STRING | LOCAL DATETIME | A date and time without a zone.
+localtime | Temporal | input = now :: ANY, pattern = null :: STRING | LOCAL TIME | A time of day without a zone.
+time | Temporal | input = now :: ANY, pattern = null :: STRING | ZONED TIME | A time of day with an offset.
 acos | Trigonometric | input :: FLOAT | FLOAT | Arc cosine, in radians.
 asin | Trigonometric | input :: FLOAT | FLOAT | Arc sine, in radians.
 atan | Trigonometric | input :: FLOAT | FLOAT | Arc tangent, in radians.
@@ -207,8 +208,15 @@ sin | Trigonometric | input :: FLOAT | FLOAT | Sine.
 sinh | Trigonometric | input :: FLOAT | FLOAT | Hyperbolic sine.
 tan | Trigonometric | input :: FLOAT | FLOAT | Tangent.
 tanh | Trigonometric | input :: FLOAT | FLOAT | Hyperbolic tangent.
-vector.similarity.cosine | Vector | a :: LIST<FLOAT>, b :: LIST<FLOAT> | FLOAT | Cosine similarity, 0 to 1.
-vector.similarity.euclidean | Vector | a :: LIST<FLOAT>, b :: LIST<FLOAT> | FLOAT | From the distance, from 0 to 1.
+vector.similarity.cosine | Vector | a :: LIST<FLOAT> or VECTOR, b :: LIST<FLOAT> or VECTOR | FLOAT | Cosine similarity, 0 to 1.
+vector.similarity.euclidean | Vector | a :: LIST<FLOAT> or VECTOR, b :: LIST<FLOAT> or VECTOR | FLOAT | From the distance, from 0 to 1.
+vector | Vector | vectorValue :: LIST<FLOAT> or STRING, dimension :: INTEGER, coordinateType :: ANY | VECTOR | A vector; the type is a word such as FLOAT32 or INTEGER8.
+vector_dimension_count | Vector | input :: VECTOR | INTEGER | Number of coordinates.
+vector_distance | Vector | a :: VECTOR, b :: VECTOR, metric :: ANY | FLOAT | Distance by EUCLIDEAN, EUCLIDEAN_SQUARED, MANHATTAN, COSINE, DOT or HAMMING.
+vector_norm | Vector | input :: VECTOR, metric :: ANY | FLOAT | Length by EUCLIDEAN or MANHATTAN.
+uuid | Scalar | input = null :: STRING or INTEGER, leastSignificantBits = null :: INTEGER | UUID | A new UUID of version 7, or one from its text or its two halves. | ROW
+uuid.leastSignificantBits | Scalar | uuid :: UUID | INTEGER | The last 64 bits.
+uuid.mostSignificantBits | Scalar | uuid :: UUID | INTEGER | The first 64 bits.
 file | Load CSV | | STRING | The file that LOAD CSV reads. | INPUT
 linenumber | Load CSV | | INTEGER | The line that LOAD CSV has read last. | INPUT
 """

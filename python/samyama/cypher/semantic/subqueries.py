@@ -152,6 +152,9 @@ class Subqueries:
         if not top:
             message = "CALL { } IN TRANSACTIONS can only stand at the top of a query, not in a subquery or a UNION"
             self.analyser.fail(clause, e.BATCHES_NOT_ON_TOP, message)
+        if not isinstance(batches.retry_seconds, ast.Literal | ast.Parameter | None):
+            message = "The time of RETRY is a number or a parameter"
+            self.analyser.fail(batches.retry_seconds, e.UNEXPECTED_SYNTAX, message)
         rows = batches.rows
         if rows is None or isinstance(rows, ast.Parameter):
             return

@@ -51,10 +51,12 @@ _PLAIN = [
     "DURATION",
     "POINT",
     "BYTES",
+    "VECTOR",
+    "UUID",
 ]
 _ALL = frozenset([*_PLAIN, "LIST"])
 #: Names of types in error messages that differ from the usual spelling.
-_SHOWN = {"ZONED_TIME": "Time", "ZONED_DATETIME": "DateTime"}
+_SHOWN = {"ZONED_TIME": "Time", "ZONED_DATETIME": "DateTime", "UUID": "UUID"}
 
 
 @dataclass(frozen=True, slots=True)

@@ -39,6 +39,8 @@ _JAVA_TYPES = {
     "ZONED TIME": "Time",
     "LOCAL TIME": "LocalTime",
     "DURATION": "Duration",
+    "VECTOR": "Vector",
+    "UUID": "UUID",
 }
 
 
@@ -48,7 +50,7 @@ def _java_type(value_type: str) -> str:
     >>> _java_type("LIST<INTEGER NOT NULL> NOT NULL"), _java_type("ZONED TIME NOT NULL")
     ('LongArray', 'Time')
     """
-    name = re.split(" NOT NULL|>", value_type.removeprefix("LIST<"))[0]
+    name = re.split(" NOT NULL|[<>]", value_type.removeprefix("LIST<"))[0]
     if value_type.startswith("LIST<"):
         return _JAVA_TYPES.get(name, "Any") + "Array"
     return _JAVA_TYPES.get(name, "ByteArray")

@@ -9,6 +9,7 @@ from __future__ import annotations
 import struct
 from dataclasses import dataclass, field
 from typing import Any
+from uuid import UUID
 
 __all__ = ["Malformed", "Structure", "pack", "unpack"]
 
@@ -83,6 +84,8 @@ def _pack(out: bytearray, value: Any) -> None:
             for key, item in value.items():
                 _pack(out, key)
                 _pack(out, item)
+        case UUID():
+            out += b"\xe0" + value.bytes
         case Structure(tag, fields):
             assert len(fields) < 16, "a structure has at most fifteen fields"
             out += bytes((0xB0 | len(fields), tag))
@@ -194,6 +197,8 @@ class _PackStreamReader:
                 return [self.value() for _ in range(self._length(marker - 0xD4))]
             case 0xD8 | 0xD9 | 0xDA:
                 return self._map(self._length(marker - 0xD8))
+            case 0xE0:
+                return UUID(bytes=bytes(self._take(16)))
             case _:
                 raise Malformed(f"at byte {self.at - 1}: no value begins with {marker:#04x}")
 

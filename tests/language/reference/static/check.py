@@ -62,6 +62,15 @@ class Statement:
         columns: Scope = {}
         ended = False
         for clause in part.clauses:
+            if isinstance(clause, ast.Next):
+                scope, columns, ended = {**outer, **columns}, {}, False
+                continue
+            if isinstance(clause, ast.Operand):
+                columns = self.query(
+                    clause.query, scope, scope if clause.per_row else outer, top=False
+                )
+                ended = True
+                continue
             if ended:
                 fail_static("InvalidClauseComposition", "a clause behind RETURN")
             alone = top and len(part.clauses) == 1

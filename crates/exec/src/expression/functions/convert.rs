@@ -42,6 +42,9 @@ fn each(
     convert: fn(&Value) -> Result<Value, ()>,
     context: &Context<'_>,
 ) -> Result<Value, ExecError> {
+    if let (Value::Vector(vector), "toIntegerList" | "toFloatList") = (list, function) {
+        return each(function, &vector.coordinates().collect::<Vec<_>>().into(), convert, context);
+    }
     let Value::List(items) = list else { return Err(wrong_type(function, "a List", list)) };
     context.memory.ensure_list(items.len())?;
     Ok(Value::from(items.iter().map(|item| convert(item).unwrap_or_default()).collect::<Vec<_>>()))

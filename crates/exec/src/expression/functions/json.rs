@@ -105,6 +105,7 @@ fn write(value: &Value, out: &mut String, context: &mut Context<'_>) -> Result<(
             }
             write_list(&parts, out, context)?;
         }
+        Value::Vector(vector) => write_list(&vector.coordinates().collect::<Vec<_>>(), out, context)?,
         Value::Point(point) => write_point(point, out),
         other => quoted(&plain(other), out),
     }

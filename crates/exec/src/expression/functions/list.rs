@@ -11,6 +11,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     strict("size", 1..=1, |a, _| match &a[0] {
         Value::List(items) => Ok(Value::Integer(items.len() as i64)),
         Value::String(text) => Ok(Value::Integer(text.chars().count() as i64)),
+        Value::Vector(vector) => Ok(Value::Integer(vector.dimension() as i64)),
         other => Err(wrong_type("size", "a List or String", other)),
     }),
     strict("isempty", 1..=1, |a, _| match &a[0] {

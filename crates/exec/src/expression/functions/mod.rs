@@ -20,6 +20,7 @@ mod string;
 pub(crate) mod sum;
 pub(crate) mod temporal;
 pub(crate) mod text;
+mod uuids;
 pub mod validate;
 mod vector;
 
@@ -35,10 +36,11 @@ use crate::ExecError;
 pub(crate) use self::entity::ids_in;
 pub use self::entity::{element_id, names_in};
 pub(crate) use self::list::{Range, range_of};
-pub use self::space::point as point_of_map;
+pub use self::space::{crs_name, point as point_of_map};
 pub(crate) use self::string::SplitPieces;
 pub use self::temporal::{temporal_of_text, zone_offset_at_instant, zone_offset_at_local};
-pub use self::text::to_text;
+pub use self::text::{coordinate_texts, to_text};
+pub use self::uuids::uuid_of_text;
 
 pub(crate) use self::space::point_component;
 
@@ -93,7 +95,7 @@ const fn lenient(name: &'static str, arity: RangeInclusive<usize>, body: Body) -
 }
 
 static TABLE: LazyLock<FxHashMap<&'static str, &'static Function>> = LazyLock::new(|| {
-    let families: [&'static [Function]; 14] = [
+    let families: [&'static [Function]; 15] = [
         apoc::FUNCTIONS,
         apoc_regex::FUNCTIONS,
         apoc_text::FUNCTIONS,
@@ -107,6 +109,7 @@ static TABLE: LazyLock<FxHashMap<&'static str, &'static Function>> = LazyLock::n
         string::FUNCTIONS,
         temporal::FUNCTIONS,
         validate::FUNCTIONS,
+        uuids::FUNCTIONS,
         vector::FUNCTIONS,
     ];
     families.into_iter().flatten().map(|function| (function.name, function)).collect()

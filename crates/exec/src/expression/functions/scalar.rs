@@ -1,4 +1,4 @@
-//! Functions that belong to no other family: null checks, `timestamp`, UUIDs, maps, types.
+//! Functions that belong to no other family: null checks, `timestamp`, maps, types.
 
 use rustc_hash::FxHashSet;
 use samyama_graph::compare::{equals, equivalent};
@@ -17,7 +17,6 @@ pub(super) static FUNCTIONS: &[Function] = &[
     lenient("timestamp", 0..=0, |_, c| {
         Ok(Value::Integer((c.clock_and_seed.statement_ns / 1_000_000) as i64))
     }),
-    lenient("randomuuid", 0..=0, |_, c| Ok(Value::from(uuid(c.random_u128())))),
     // A map projection. The result is null if the first argument is null. Otherwise it is one map with the
     // entries of all other arguments; for equal keys, the last one counts.
     lenient("map projection", 2..=usize::MAX, |a, _| {
@@ -49,6 +48,12 @@ pub(super) static FUNCTIONS: &[Function] = &[
                 ),
             )),
         }
+    }),
+    // Whether a path has no node twice, for the path mode ACYCLIC.
+    strict("is acyclic", 1..=1, |a, _| {
+        let Value::Path(path) = &a[0] else { return Err(wrong_type("ACYCLIC", "a Path", &a[0])) };
+        let mut seen = FxHashSet::from_iter([path.start]);
+        Ok(Value::Boolean(path.steps.iter().all(|step| seen.insert(step.node))))
     }),
     // The error of a function with a body. No query can write this name.
     lenient("fail on argument", 1..=1, |a, _| {
@@ -125,16 +130,12 @@ fn graphs(context: &Context<'_>) -> Result<Vec<(Value, Value)>, ExecError> {
     Ok(graphs.into_iter().map(|(name, properties)| (Value::String(name), Value::Map(properties))).collect())
 }
 
-/// Returns a version 4 UUID made of these bits.
-fn uuid(bits: u128) -> String {
-    uuid::Builder::from_random_bytes(bits.to_be_bytes()).into_uuid().to_string()
-}
-
 /// The order in which `valueType` names the types that a list holds.
-const TYPE_ORDER: [&str; 18] = [
+const TYPE_ORDER: [&str; 20] = [
     "BOOLEAN",
     "STRING",
     "BYTES",
+    "UUID",
     "INTEGER",
     "FLOAT",
     "DATE",
@@ -144,6 +145,7 @@ const TYPE_ORDER: [&str; 18] = [
     "ZONED DATETIME",
     "DURATION",
     "POINT",
+    "VECTOR",
     "NODE",
     "RELATIONSHIP",
     "MAP",
@@ -172,6 +174,10 @@ fn type_text(value: &Value) -> String {
                 types.iter_mut().for_each(|name| *name = name.trim_end_matches(" NOT NULL").to_owned());
             }
             format!("LIST<{}> NOT NULL", types.join(" | "))
+        }
+        Value::Vector(vector) => {
+            let name = vector.coordinate_type().name().trim_end_matches("64");
+            format!("VECTOR<{name} NOT NULL>({}) NOT NULL", vector.dimension())
         }
         other => format!("{} NOT NULL", simple_type(other).unwrap_or("ANY")),
     }

@@ -173,7 +173,7 @@ pub(crate) fn point_component(point: &Point, name: &str) -> Value {
 }
 
 /// Returns the name of a coordinate reference system.
-pub(super) fn crs_name(srid: u32) -> &'static str {
+pub fn crs_name(srid: u32) -> &'static str {
     match srid {
         WGS_84 => "wgs-84",
         WGS_84_3D => "wgs-84-3d",

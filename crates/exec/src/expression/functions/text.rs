@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use samyama_graph::{Copied, Point, Value};
+use samyama_graph::{CoordinateType, Copied, Point, TypedVector, Value};
 
 use super::space::crs_name;
 use super::temporal;
@@ -70,6 +70,12 @@ fn write(value: &Value, out: &mut String) {
             }
         }
         Value::Point(point) => out.push_str(&point_text(point)),
+        Value::Vector(vector) => {
+            let numbers = coordinate_texts(vector).collect::<Vec<_>>().join(", ");
+            let (dimension, name) = (vector.dimension(), vector.coordinate_type().name());
+            out.push_str(&format!("vector([{numbers}], {dimension}, {name})"));
+        }
+        Value::Uuid(bytes) => out.push_str(&uuid::Uuid::from_bytes(*bytes).to_string()),
         Value::Date(_)
         | Value::LocalTime(_)
         | Value::Time(_)
@@ -111,6 +117,16 @@ pub(crate) fn float(f: f64) -> String {
         };
     }
     format!("{f:?}")
+}
+
+/// Yields the shortest text of each coordinate from which the same coordinate can be read.
+pub fn coordinate_texts(vector: &TypedVector) -> impl Iterator<Item = String> {
+    vector.coordinates().map(|coordinate| match coordinate {
+        Value::Float(wide) if vector.coordinate_type() == CoordinateType::Float32 => {
+            float(format!("{:E}", wide as f32).parse().unwrap_or(wide))
+        }
+        other => to_text(&other),
+    })
 }
 
 fn point_text(point: &Point) -> String {

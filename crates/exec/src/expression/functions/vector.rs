@@ -1,8 +1,8 @@
-//! Similarity of two vectors. A vector is a list of numbers.
+//! The functions of the type VECTOR. Those for the similarity also take lists of numbers.
 
-use samyama_graph::{Value, vector};
+use samyama_graph::{CoordinateType, InvalidVector, TypedVector, VECTOR_DIMENSIONS, Value, vector};
 
-use super::{Function, strict, wrong_type};
+use super::{Function, integer_argument, strict, string_argument, wrong_type};
 use crate::ExecError;
 
 pub(super) static FUNCTIONS: &[Function] = &[
@@ -12,7 +12,87 @@ pub(super) static FUNCTIONS: &[Function] = &[
     strict("vector.similarity.euclidean", 2..=2, |a, _| {
         similarity("vector.similarity.euclidean", a, vector::Similarity::Euclidean)
     }),
+    // The parser passes the type of the coordinates and the metric as strings.
+    strict("vector", 3..=3, |a, _| construct(a)),
+    strict("vector_dimension_count", 1..=1, |a, _| {
+        Ok(Value::Integer(vector_argument("vector_dimension_count", &a[0])?.dimension() as i64))
+    }),
+    strict("vector_distance", 3..=3, |a, _| {
+        let name = "vector_distance";
+        let (one, other) = (vector_argument(name, &a[0])?, vector_argument(name, &a[1])?);
+        check_dimensions(name, one.dimension(), other.dimension())?;
+        distance(string_argument(name, &a[2])?, &one.floats().zip(other.floats()).collect::<Vec<_>>())
+    }),
+    strict("vector_norm", 2..=2, |a, _| {
+        let pairs: Vec<_> = vector_argument("vector_norm", &a[0])?.floats().map(|x| (x, 0.0)).collect();
+        distance(string_argument("vector_norm", &a[1])?, &pairs)
+    }),
 ];
+
+fn invalid(message: String) -> ExecError {
+    ExecError::argument_error("InvalidArgumentValue", message)
+}
+
+fn vector_argument<'v>(function: &str, value: &'v Value) -> Result<&'v TypedVector, ExecError> {
+    if let Value::Vector(vector) = value { Ok(vector) } else { Err(wrong_type(function, "a Vector", value)) }
+}
+
+fn check_dimensions(name: &str, one: usize, other: usize) -> Result<(), ExecError> {
+    if one == other {
+        return Ok(());
+    }
+    Err(invalid(format!("{name}() takes vectors of one length, got {one} and {other}")))
+}
+
+/// Computes `vector(numbers, dimension, coordinateType)`.
+fn construct(a: &[Value]) -> Result<Value, ExecError> {
+    let (dimension, name) = (integer_argument("vector", &a[1])?, string_argument("vector", &a[2])?);
+    let coordinate_type = CoordinateType::from_name(name)
+        .ok_or_else(|| invalid(format!("{name} is no type of coordinates")))?;
+    if !usize::try_from(dimension).is_ok_and(|dimension| VECTOR_DIMENSIONS.contains(&dimension)) {
+        return Err(invalid(format!("The dimension of a vector is between 1 and 4096, not {dimension}")));
+    }
+    let numbers = match &a[0] {
+        Value::List(items) => items,
+        Value::String(text) => &numbers_in(text)?,
+        other => return Err(wrong_type("vector", "a List of numbers or a String", other)),
+    };
+    if numbers.len() as i64 != dimension {
+        let message = format!("vector() expected {dimension} coordinates, and did not get as many");
+        return Err(ExecError::type_error("InvalidArgumentValue", message));
+    }
+    TypedVector::from_numbers(coordinate_type, numbers).map(Value::from).map_err(|why| match why {
+        InvalidVector::OutOfRange(_) => ExecError::integer_overflow(why.to_string()),
+        InvalidVector::NotANumber(_) => ExecError::type_error("InvalidArgumentValue", why.to_string()),
+        _ => invalid(why.to_string()),
+    })
+}
+
+/// Reads a text such as `[1, 2.5e1]`, up to the first number that no vector has room for.
+fn numbers_in(text: &str) -> Result<Vec<Value>, ExecError> {
+    let wrong = || {
+        let message = format!("vector() expected a list of numbers such as '[1, 2.5]', got '{text:.80}'");
+        ExecError::type_error("InvalidArgumentValue", message)
+    };
+    let inside = text.trim().strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).ok_or_else(wrong)?;
+    let float = |text: &str| text.parse().ok().filter(|float: &f64| float.is_finite()).map(Value::Float);
+    let number = |text: &str| text.parse().ok().map(Value::Integer).or_else(|| float(text)).ok_or_else(wrong);
+    inside.split(',').take(VECTOR_DIMENSIONS.end() + 1).map(str::trim).map(number).collect()
+}
+
+/// Returns the distance of two vectors, which are given as the pairs of their coordinates.
+fn distance(metric: &str, pairs: &[(f64, f64)]) -> Result<Value, ExecError> {
+    let sum = |term: fn(f64, f64) -> f64| pairs.iter().map(|(x, y)| term(*x, *y)).sum::<f64>();
+    Ok(Value::Float(match metric {
+        "EUCLIDEAN" => sum(|x, y| (x - y).powi(2)).sqrt(),
+        "EUCLIDEAN_SQUARED" => sum(|x, y| (x - y).powi(2)),
+        "MANHATTAN" => sum(|x, y| (x - y).abs()),
+        "COSINE" => 1.0 - sum(|x, y| x * y) / (sum(|x, _| x * x) * sum(|_, y| y * y)).sqrt(),
+        "DOT" => -sum(|x, y| x * y),
+        "HAMMING" => sum(|x, y| f64::from(x != y)),
+        _ => return Err(invalid(format!("{metric} is no metric for vectors"))),
+    }))
+}
 
 fn similarity(name: &str, a: &[Value], kind: vector::Similarity) -> Result<Value, ExecError> {
     let read = |value: &Value| {
@@ -20,11 +100,6 @@ fn similarity(name: &str, a: &[Value], kind: vector::Similarity) -> Result<Value
             .ok_or_else(|| wrong_type(name, "a List of finite numbers that are not all 0", value))
     };
     let (one, other) = (read(&a[0])?, read(&a[1])?);
-    if one.len() != other.len() {
-        return Err(ExecError::argument_error(
-            "InvalidArgumentValue",
-            format!("{name}() takes vectors of one length, got {} and {}", one.len(), other.len()),
-        ));
-    }
+    check_dimensions(name, one.len(), other.len())?;
     Ok(kind.score(&one, &other).map_or(Value::Null, Value::Float))
 }

@@ -62,6 +62,7 @@ impl OperatorBuilder<'_> {
                     groups: slots(&o.groups),
                     min: o.min,
                     max: o.max.unwrap_or(u64::MAX),
+                    mode: o.mode,
                     search: Default::default(),
                 })
             }
@@ -109,6 +110,7 @@ impl OperatorBuilder<'_> {
             predicate: self.optional(&o.predicate)?,
             longest: self.compile_all(&o.longest)?,
             lengths_only: o.lengths_only,
+            mode: o.mode,
             search: None,
             input: self.build(&o.input)?,
         }))

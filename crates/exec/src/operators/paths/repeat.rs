@@ -1,12 +1,13 @@
-//! Quantified path patterns: repeats a pattern, by a depth-first search. No
-//! relationship occurs twice in a path.
+//! Quantified path patterns: repeats a pattern, by a depth-first search.
 
+use rustc_hash::FxHashSet;
 use samyama_graph::{NodeId, RelationshipId, Value};
 
 use super::trail::{ListStack, Trail};
 use crate::expression::Context;
 use crate::operators::walk::{add_relationships, node_at};
 use crate::operators::{RowOperator, Source};
+use crate::plan::PathMode;
 use crate::{ExecError, Read};
 
 /// Runs [`crate::plan::Repeat`].
@@ -24,6 +25,7 @@ pub(crate) struct Repeat {
     pub(crate) groups: Vec<usize>,
     pub(crate) min: u64,
     pub(crate) max: u64,
+    pub(crate) mode: PathMode,
     pub(crate) search: RepeatSearch,
 }
 
@@ -34,6 +36,9 @@ pub(crate) struct RepeatSearch {
     trail: Trail,
     /// The values of the pattern's variables along the current path.
     groups: Vec<ListStack<Value>>,
+    /// For an acyclic path, its start and the ends of its repetitions: in order, and as a set.
+    nodes: Vec<NodeId>,
+    visited: FxHashSet<NodeId>,
 }
 
 struct Repetition {
@@ -49,8 +54,13 @@ struct Repetition {
 
 impl RepeatSearch {
     /// Makes the current path end with the next repetition. Returns its node and its number.
-    fn advance(&mut self) -> Option<(NodeId, u64)> {
+    fn advance(&mut self, mode: PathMode) -> Option<(NodeId, u64)> {
         let next = self.waiting.pop()?;
+        if mode == PathMode::Acyclic {
+            self.nodes.drain(next.rounds as usize..).for_each(|node| _ = self.visited.remove(&node));
+            self.nodes.push(next.node);
+            self.visited.insert(next.node);
+        }
         self.trail.truncate(next.after);
         next.relationships.into_iter().for_each(|id| self.trail.push(id));
         self.groups.iter_mut().for_each(|group| group.truncate(next.rounds.saturating_sub(1) as usize));
@@ -78,7 +88,9 @@ impl Repeat {
             self.inner_relationships
                 .iter()
                 .for_each(|slot| add_relationships(&row[*slot], &mut relationships));
-            if !relationships.iter().any(|id| self.search.trail.contains(*id)) {
+            let repeats = self.search.visited.contains(&node)
+                || relationships.iter().any(|id| self.search.trail.contains(*id));
+            if self.mode == PathMode::Walk || !repeats {
                 let (values, after) =
                     (self.inner.iter().map(|slot| row[*slot].clone()).collect(), self.search.trail.len());
                 self.search.waiting.push(Repetition {
@@ -105,7 +117,7 @@ impl RowOperator for Repeat {
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
         loop {
-            while let Some((node, rounds)) = self.search.advance() {
+            while let Some((node, rounds)) = self.search.advance(self.mode) {
                 context.step()?;
                 // `extend` runs the body, which writes to the shared row. So `to` is read before that, and
                 // the results are written afterwards.

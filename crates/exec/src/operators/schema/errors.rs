@@ -203,6 +203,9 @@ fn rule_text(graph: &Graph, constraint: &ConstraintDefinition, violation: &Viola
             let found = match simple_type(&value) {
                 // A missing property violates no type, so this one is hidden from the user.
                 _ if value.is_null() => "another type".to_owned(),
+                _ if let Value::Vector(vector) = &value => {
+                    format!("type `VECTOR<{}>({})`", vector.coordinate_type().name(), vector.dimension())
+                }
                 Some(name) => format!("type `{name}`"),
                 None => format!("type `{}`", value.type_name().to_uppercase()),
             };

@@ -235,7 +235,8 @@ pub(crate) fn check_storable(value: &Value) -> Result<(), ExecError> {
     match value {
         Value::Null => Ok(()),
         Value::List(items) => {
-            if let Some(bad) = items.iter().find(|item| !is_simple(item)) {
+            if let Some(bad) = items.iter().find(|item| !is_simple(item) || matches!(item, Value::Vector(_)))
+            {
                 return refuse(format!(
                     "Property values can only be of primitive types or arrays thereof. Encountered: a list with a {}",
                     bad.type_name()

@@ -26,6 +26,7 @@ fn unshare(value: &mut Value) {
         Value::Bytes(bytes) => _ = Arc::make_mut(bytes),
         Value::Duration(duration) => _ = Arc::make_mut(duration),
         Value::Point(point) => _ = Arc::make_mut(point),
+        Value::Vector(vector) => _ = Arc::make_mut(vector),
         Value::List(items) => Arc::make_mut(items).iter_mut().for_each(unshare),
         Value::DateTime(time) => {
             if let Zone::Named { name, .. } = &mut Arc::make_mut(time).zone {

@@ -25,9 +25,12 @@ use crate::Value;
 /// A search among fewer vectors than this compares all of them, and is exact.
 pub const APPROXIMATE_MIN: usize = 4_096;
 
-/// Returns the numbers of a list. Returns None if the value is not a list, if the list is empty, or if it
+/// Returns the numbers of a list or VECTOR. Returns None if the value is neither, if the list is empty, or if it
 /// contains anything but finite numbers.
 pub fn components(value: &Value) -> Option<Vec<f64>> {
+    if let Value::Vector(vector) = value {
+        return Some(vector.floats().collect());
+    }
     let Value::List(items) = value else { return None };
     let number = |item: &Value| match item {
         Value::Integer(integer) => Some(*integer as f64),

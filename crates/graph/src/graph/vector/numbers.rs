@@ -33,9 +33,12 @@ impl PartialEq for Vector {
 }
 
 impl Vector {
-    /// Rounds the numbers of a list to 32 bits. Returns None if the value is no list, is empty, or contains
+    /// Rounds the numbers of a list or VECTOR to 32 bits. Returns None if the value is neither, is empty, or contains
     /// anything but numbers that are finite in 32 bits.
     pub fn from_value(value: &Value) -> Option<Self> {
+        if let Value::Vector(vector) = value {
+            return Self::new(vector.floats().map(|number| number as f32).collect());
+        }
         let Value::List(items) = value else { return None };
         let number = |item: &Value| match item {
             Value::Integer(integer) => *integer as f32,

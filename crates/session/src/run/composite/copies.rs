@@ -7,7 +7,7 @@ use samyama_graph::entity_records::Entities;
 use samyama_graph::{Copied, CopiedNode, CopiedRelationship, Map, NodeId, RelationshipId, Value};
 
 /// Returns a value with copies in the place of references to the graph of `entities`.
-pub(super) fn copied(value: &Value, entities: &dyn Entities) -> Value {
+pub fn copied(value: &Value, entities: &dyn Entities) -> Value {
     match value {
         Value::Node(id) => node(*id, entities).into(),
         Value::Relationship(id) => relationship(*id, entities).into(),

@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use samyama_api::{ConnectionInfo, Failure, TransactionOptions};
 use samyama_base::clock::now_ns;
+use samyama_bolt::Version;
 use samyama_config::ReadLevel;
 use samyama_exec::{PlanKind, Resources};
 use samyama_replica::engine::Statement;
@@ -25,6 +26,7 @@ use crate::admit::options::TransactionSettings;
 use crate::failures::{invalid, of_execution};
 use crate::node::databases::DatabaseLookup;
 
+pub use self::copies::copied;
 pub use self::transaction::CompositeTransaction;
 
 impl ClientSession {
@@ -37,9 +39,9 @@ impl ClientSession {
         let client = PartClient {
             node_context: Arc::clone(&self.client.node_context),
             forwarder: Arc::clone(&self.forwarder),
-            // Nodes and date-times that other members send have to be complete, whatever the client speaks.
+            // The values that other members send have to be complete, whatever the client speaks.
             info: Arc::new(ConnectionInfo {
-                version: (5, 8),
+                version: (Version::NEWEST.major, Version::NEWEST.minor),
                 utc_datetimes: true,
                 ..(*self.client.info).clone()
             }),

@@ -94,7 +94,10 @@ def _all(conditions: list[ast.Expr]) -> ast.Expr | None:
 
 def _is_plain_match(clause: ast.Clause) -> TypeGuard[ast.Match]:
     return isinstance(clause, ast.Match) and not (
-        clause.optional or clause.hints or any(path.shortest for path in clause.paths)
+        clause.optional
+        or clause.hints
+        or clause.search
+        or any(path.shortest for path in clause.paths)
     )
 
 
@@ -131,7 +134,7 @@ def _keeps_every_row(match: ast.Match) -> bool:
 
 def _can_merge(first: ast.Match, second: ast.Match) -> bool:
     paths = first.paths + second.paths
-    if len(paths) > PATHS_MAX or any(path.selector for path in paths):
+    if len(paths) > PATHS_MAX or any(path.selector or path.mode != "trail" for path in paths):
         return False
     if not (_only_compares(first) and _only_compares(second)):
         return False

@@ -4,7 +4,7 @@
 The search for the second form keeps no lists for unfinished paths, and ``pruned_search`` applies to it.
 
 The rule does not apply if the pattern has more than one relationship, or if one of its nodes has a
-name or a condition.
+name or a condition, or to other paths than trails.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ def apply(
     """
     result, renamed = list(paths), {}
     for number, path in enumerate([] if "plain_repeat" in without else paths):
-        parts = [_plain(part) for part in path.relationships]
+        parts = [_plain(part) if path.mode == "trail" else part for part in path.relationships]
         for old, new in zip(path.relationships, parts, strict=True):
             if new is not old:
                 result[number] = replace(path, relationships=parts)

@@ -123,6 +123,8 @@ def _searched(
     walk: p.VarLengthExpand | p.Repeat, seen: set[int], least: list[p.Expression], context: Context
 ) -> p.Operator | None:
     """Returns a search that finds each end once, or None if the rule does not apply."""
+    if isinstance(walk, p.Repeat) and walk.mode != "trail":
+        return None
     length = p.Function("size", [p.Slot(walk.relationships)])
     used = seen | slots_read([one for one in least if one != length])
     if used & {walk.relationships, *getattr(walk, "groups", ())} or walk.max == 1:

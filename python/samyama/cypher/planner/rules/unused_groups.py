@@ -33,7 +33,7 @@ def apply(root: p.ProduceResults) -> p.ProduceResults:
         pairs = zip(part.groups, part.inner, strict=True)
         kept = {group: inner for group, inner in pairs if group not in unused}
         repeat = replace(part, groups=list(kept), inner=list(kept.values()))
-        return repeat if kept else _variable_length(repeat) or repeat
+        return repeat if kept or repeat.mode != "trail" else _variable_length(repeat) or repeat
 
     result: p.ProduceResults = transformed(root, without_unused) if unused else root
     return result

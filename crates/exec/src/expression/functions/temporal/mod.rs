@@ -12,8 +12,10 @@ mod civil;
 mod component;
 mod convert_format;
 mod duration;
+mod duration_pattern;
 mod duration_text;
 mod format;
+mod formatter;
 mod parse;
 mod parts;
 pub(crate) mod pattern;
@@ -79,7 +81,10 @@ pub(crate) fn negate(duration: &Duration) -> Result<Value, ExecError> {
 macro_rules! instants {
     ($($name:literal $kind:expr, $statement:literal, $transaction:literal, $realtime:literal, $truncate:literal;)*) => {
         [$(
-            lenient($name, 0..=1, |a, c| build::construct($kind, a, c)),
+            lenient($name, 0..=2, |a, c| match a {
+                [_, _] => by_pattern($name, a, |text, pattern| formatter::parse($kind, text, pattern, c)),
+                _ => build::construct($kind, a, c),
+            }),
             strict($statement, 0..=1, |a, c| build::from_clock($kind, c.clock_and_seed.statement_ns, a)),
             strict($transaction, 0..=1, |a, c| build::from_clock($kind, c.clock_and_seed.transaction_ns, a)),
             strict($realtime, 0..=1, |a, c| build::from_clock($kind, c.clock_and_seed.statement_ns, a)),
@@ -115,7 +120,9 @@ macro_rules! instants {
             strict("apoc.format temporal", 2..=2, |a, _| {
                 Ok(pattern::format_value(&a[0], string_argument("apoc.temporal.format", &a[1])?)?.into())
             }),
-            strict("duration", 1..=1, |a, _| match &a[0] {
+            strict("format", 1..=2, |a, _| format_function(a)),
+            strict("duration", 1..=2, |a, _| match &a[0] {
+                _ if a.len() == 2 => by_pattern("duration", a, duration_pattern::parse),
                 Value::Duration(_) => Ok(a[0].clone()),
                 Value::String(text) => duration_text::parse(text),
                 Value::Map(map) => duration::from_map(map),
@@ -138,6 +145,35 @@ pub(super) static FUNCTIONS: &[Function] = &instants! {
         "localdatetime.realtime", "localdatetime.truncate";
     "datetime" TemporalKind::DateTime, "datetime.statement", "datetime.transaction", "datetime.realtime", "datetime.truncate";
 };
+
+/// Computes `format(value)` and `format(value, pattern)`.
+fn format_function(arguments: &[Value]) -> Result<Value, ExecError> {
+    let pattern = arguments.get(1).map(|pattern| string_argument("format", pattern)).transpose()?;
+    Ok(Value::from(match (&arguments[0], parts::TemporalFields::of(&arguments[0]), pattern) {
+        (Value::Duration(duration), _, Some(pattern)) => duration_pattern::format(duration, pattern)?,
+        (value, Some(_), Some(pattern)) => formatter::format(value, pattern)?,
+        (value @ Value::Duration(_), _, None) | (value, Some(_), None) => format(value),
+        (other, ..) => return Err(wrong_type("format", "a temporal value", other)),
+    }))
+}
+
+/// Computes a call such as `date(text, pattern)`.
+fn by_pattern(
+    function: &str,
+    arguments: &[Value],
+    parse: impl FnOnce(&str, &str) -> Result<Value, ExecError>,
+) -> Result<Value, ExecError> {
+    if arguments.iter().any(Value::is_null) {
+        return Ok(Value::Null);
+    }
+    parse(string_argument(function, &arguments[0])?, string_argument(function, &arguments[1])?)
+}
+
+/// The text does not match the pattern, or lacks a part that the type needs.
+fn mismatch(text: &str, pattern: &str, type_name: &str) -> ExecError {
+    let message = format!("The pattern `{pattern}` does not read a {type_name} from '{text:.200}'");
+    ExecError::syntax_error("InvalidArgumentValue", message)
+}
 
 /// Returns the unit, the pattern and the time zone, or their defaults if they are not given.
 fn pattern_arguments<'v>(

@@ -18,7 +18,7 @@ pub(super) const DEFAULT: &str = "yyyy-MM-dd HH:mm:ss";
 /// How often a letter may be repeated. No number has more digits, and Java has the same limit.
 const LETTERS_MAX: usize = 19;
 
-const MONTHS: [&str; 12] = [
+pub(super) const MONTHS: [&str; 12] = [
     "January",
     "February",
     "March",
@@ -32,16 +32,20 @@ const MONTHS: [&str; 12] = [
     "November",
     "December",
 ];
-const DAYS: [&str; 7] = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
+pub(super) const DAYS: [&str; 7] =
+    ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 
 /// A piece of a pattern: fixed text, or a letter and how often it is repeated.
-enum PatternToken {
+pub(super) enum PatternToken {
     Text(String),
     Field(char, usize),
 }
 
-/// Splits a pattern into its pieces. Fails if a letter has no meaning.
-fn pieces(pattern: &str) -> Result<Vec<PatternToken>, ExecError> {
+/// The letters of APOC's functions.
+const LETTERS: &str = "yuMLdDHhkKmsSaEzZXxV";
+
+/// Splits a pattern into its pieces. Fails if it has another letter than one of `letters`.
+pub(super) fn pieces(pattern: &str, letters: &str) -> Result<Vec<PatternToken>, ExecError> {
     if pattern.len() > DATE_PATTERN_BYTES_MAX {
         return Err(invalid(format!("A pattern for dates may have {DATE_PATTERN_BYTES_MAX} bytes")));
     }
@@ -54,11 +58,15 @@ fn pieces(pattern: &str) -> Result<Vec<PatternToken>, ExecError> {
             if characters.next_if_eq(&'\'').is_some() {
                 text.push('\'');
             } else {
-                text.extend(characters.by_ref().take_while(|c| *c != '\''));
+                while let Some(c) =
+                    characters.next().filter(|c| *c != '\'' || characters.next_if_eq(c).is_some())
+                {
+                    text.push(c);
+                }
             }
             pieces.push(PatternToken::Text(text));
         } else if c.is_ascii_alphabetic() {
-            if !"yuMLdDHhkKmsSaEzZXxV".contains(c) {
+            if !letters.contains(c) {
                 return Err(invalid(format!(
                     "the pattern `{pattern}` is not correct: the letter `{c}` is not supported"
                 )));
@@ -74,6 +82,10 @@ fn pieces(pattern: &str) -> Result<Vec<PatternToken>, ExecError> {
                 return Err(invalid(what));
             }
             pieces.push(PatternToken::Field(c, count));
+        } else if "[]{}#".contains(c) && letters != LETTERS {
+            return Err(invalid(format!(
+                "the pattern `{pattern}` is not correct: `{c}` must stand in quotes"
+            )));
         } else {
             pieces.push(PatternToken::Text(c.to_string()));
         }
@@ -94,13 +106,13 @@ pub(super) fn unit_ms(unit: &str) -> Result<i64, ExecError> {
 }
 
 /// Returns the full name, or its first three letters if the pattern has at most three.
-fn short(name: &str, count: usize) -> &str {
+pub(super) fn short(name: &str, count: usize) -> &str {
     if count > 3 { name } else { &name[..3] }
 }
 
 /// Returns an offset from UTC in the form for a letter: `+0100`, `+01` or `+01:00`. With the letter `X`, an
 /// offset of zero is written as `Z`.
-fn offset(letter: char, count: usize, seconds: i32) -> String {
+pub(super) fn offset(letter: char, count: usize, seconds: i32) -> String {
     if letter == 'X' && seconds == 0 {
         return "Z".to_owned();
     }
@@ -134,7 +146,7 @@ pub(super) fn format_value(value: &Value, pattern: &str) -> Result<String, ExecE
 fn write(value: &Value, pattern: &str, is_simple_date_format: bool) -> Result<String, ExecError> {
     let fields = TemporalFields::of(value).unwrap_or_default();
     let mut text = String::new();
-    for piece in pieces(pattern)? {
+    for piece in pieces(pattern, LETTERS)? {
         let (letter, count) = match piece {
             PatternToken::Text(fixed) => {
                 text.push_str(&fixed);
@@ -164,7 +176,7 @@ fn write(value: &Value, pattern: &str, is_simple_date_format: bool) -> Result<St
     Ok(text)
 }
 
-fn date_field(letter: char, count: usize, days: i64) -> String {
+pub(super) fn date_field(letter: char, count: usize, days: i64) -> String {
     let Civil { year, month, day } = civil_of(days);
     let number = match letter {
         'y' | 'u' if count == 2 => year.rem_euclid(100),
@@ -178,7 +190,7 @@ fn date_field(letter: char, count: usize, days: i64) -> String {
     format!("{number:0count$}")
 }
 
-fn time_field(letter: char, count: usize, nanoseconds: u64) -> String {
+pub(super) fn time_field(letter: char, count: usize, nanoseconds: u64) -> String {
     let second = nanoseconds / NS_PER_SECOND;
     let hour = second / 3600;
     let number = match letter {
@@ -315,7 +327,7 @@ pub(crate) fn parse(text: &str, pattern: &str, zone: &ZoneName) -> Result<i64, E
         is_afternoon: None,
         offset: None,
     };
-    let (pieces, mut rest) = (pieces(pattern)?, text);
+    let (pieces, mut rest) = (pieces(pattern, LETTERS)?, text);
     for (place, piece) in pieces.iter().enumerate() {
         rest = match piece {
             PatternToken::Text(fixed) => rest.strip_prefix(fixed.as_str()),

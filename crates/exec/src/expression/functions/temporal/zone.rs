@@ -63,15 +63,22 @@ pub(super) fn parse_offset(text: &str) -> Option<i32> {
     (minutes < 60 && seconds < 60 && offset <= OFFSET_SECONDS_MAX).then_some(sign * offset)
 }
 
+/// Returns a day with the same rules within the years that the data covers. The calendar repeats itself after 400 years, and no zone
+/// changes its rules more than 7,000 years from now.
+fn within_data(days: i64) -> i64 {
+    const CYCLE_DAYS: i64 = 146_097;
+    const DAYS_MAX: i64 = 19 * CYCLE_DAYS;
+    if days.abs() <= DAYS_MAX { days } else { days.signum() * (DAYS_MAX - CYCLE_DAYS) + days % CYCLE_DAYS }
+}
+
 /// Returns the time zone with its offset at an instant.
 pub(super) fn at_instant(zone: &ZoneName, utc_seconds: i64) -> Result<Zone, ExecError> {
     match zone {
         ZoneName::Offset(seconds) => Ok(Zone::Offset(*seconds)),
         ZoneName::Named(name) => {
-            // Outside the years that the data covers, use the first or the last rule.
-            let clamped =
-                utc_seconds.clamp(Timestamp::MIN.as_second() + 86_400, Timestamp::MAX.as_second() - 86_400);
-            let timestamp = Timestamp::from_second(clamped).map_err(|error| invalid(error.to_string()))?;
+            let covered =
+                within_data(utc_seconds.div_euclid(86_400)) * 86_400 + utc_seconds.rem_euclid(86_400);
+            let timestamp = Timestamp::from_second(covered).map_err(|error| invalid(error.to_string()))?;
             Ok(Zone::Named { name: name.clone(), offset_seconds: find(name)?.to_offset(timestamp).seconds() })
         }
     }
@@ -85,19 +92,11 @@ pub(super) fn instant_of(zone: &ZoneName, days: i64, second_of_day: i64) -> Resu
     match zone {
         ZoneName::Offset(seconds) => Ok(local - i64::from(*seconds)),
         ZoneName::Named(name) => {
-            let Civil { year, month, day } = civil_of(days);
+            let Civil { year, month, day } = civil_of(within_data(days));
             let time =
                 [second_of_day / 3600, second_of_day / 60 % 60, second_of_day % 60].map(|part| part as i8);
-            let civil = CivilDateTime::new(
-                year.clamp(-9998, 9998) as i16,
-                month as i8,
-                if year.abs() > 9998 { day.min(28) as i8 } else { day as i8 },
-                time[0],
-                time[1],
-                time[2],
-                0,
-            )
-            .map_err(|error| invalid(error.to_string()))?;
+            let civil = CivilDateTime::new(year as i16, month as i8, day as i8, time[0], time[1], time[2], 0)
+                .map_err(|error| invalid(error.to_string()))?;
             let offset = match find(name)?.to_ambiguous_timestamp(civil).offset() {
                 AmbiguousOffset::Unambiguous { offset } => offset,
                 AmbiguousOffset::Gap { before, .. } | AmbiguousOffset::Fold { before, .. } => before,

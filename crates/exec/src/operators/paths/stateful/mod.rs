@@ -17,6 +17,7 @@ use super::trail::length_max;
 use crate::expression::{Context, Expression};
 use crate::operators::walk::node_at;
 use crate::operators::{RowOperator, Source, row_count};
+use crate::plan::PathMode;
 use crate::{ExecError, Read};
 
 /// Runs [`crate::plan::StatefulShortestPath`].
@@ -29,6 +30,7 @@ pub(crate) struct StatefulShortest {
     pub(crate) count: Expression,
     pub(crate) groups: bool,
     pub(crate) lengths_only: bool,
+    pub(crate) mode: PathMode,
     pub(crate) predicate: Option<Expression>,
     pub(crate) longest: Vec<Expression>,
     pub(crate) search: Option<SelectorSearch>,
@@ -75,7 +77,7 @@ impl StatefulShortest {
         };
         let Some(longest) = self.automaton.length_max else { return Ok(None) };
         let longest = length_max(longest, &self.longest, row, context)?;
-        let graph = ProductGraph::new(from, to.flatten(), longest, &self.automaton, row, context)?;
+        let graph = ProductGraph::new(from, to.flatten(), longest, self.mode, &self.automaton, row, context)?;
         Ok(Some(SelectorSearch { graph, count, targets: Vec::new(), at: 0, paths: None, length_min: 0 }))
     }
 

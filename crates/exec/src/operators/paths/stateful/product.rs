@@ -11,6 +11,7 @@ use samyama_graph::{NodeId, RelationshipId, Value};
 use super::automaton::{Automaton, AutomatonState, PathMove};
 use crate::ExecError;
 use crate::expression::Context;
+use crate::plan::PathMode;
 
 const FORWARD: usize = 0;
 const BACKWARD: usize = 1;
@@ -65,6 +66,7 @@ pub(super) struct ProductGraph {
     /// All paths up to this length are known. None before the first `grow`.
     pub(super) horizon: Option<u64>,
     pub(super) length_max: u64,
+    pub(super) mode: PathMode,
 }
 
 fn linked(edge: u32) -> Option<usize> {
@@ -76,11 +78,12 @@ impl ProductGraph {
         from: NodeId,
         to: Option<NodeId>,
         length_max: u64,
+        mode: PathMode,
         automaton: &Automaton,
         row: &mut [Value],
         context: &mut Context<'_>,
     ) -> Result<Self, ExecError> {
-        let mut graph = Self { to, length_max, ..Self::default() };
+        let mut graph = Self { to, length_max, mode, ..Self::default() };
         for (side, (node, segment)) in
             std::iter::once(from).chain(to).zip([0, automaton.segments.len()]).enumerate()
         {
@@ -258,7 +261,7 @@ impl ProductGraph {
                 context.step()?;
                 let own = std::mem::replace(&mut next, self.edges[edge].next_out);
                 // At a hub, each leaf would otherwise offer a detour to the search for every other leaf.
-                if self.relationship(edge).is_some_and(|id| entrances[from] == Entrance::Only(id)) {
+                if self.unique_relationship(edge).is_some_and(|id| entrances[from] == Entrance::Only(id)) {
                     continue;
                 }
                 let (to, has_length) =
@@ -319,6 +322,22 @@ impl ProductGraph {
 
     pub(super) fn relationship(&self, edge: usize) -> Option<RelationshipId> {
         self.edges[edge].relationship
+    }
+
+    /// Returns the relationship of an edge, unless a path may repeat it.
+    pub(super) fn unique_relationship(&self, edge: usize) -> Option<RelationshipId> {
+        self.relationship(edge).filter(|_| self.mode != PathMode::Walk)
+    }
+
+    /// Returns the position of the first edge with which a path repeats a node, or can no longer avoid that. The edges are listed
+    /// from the end of the path.
+    pub(super) fn first_cycle(&self, edges: &[usize]) -> Option<usize> {
+        let (source, end) = (self.vertices[SOURCE].node, self.edges[*edges.first()?].to);
+        let mut seen = FxHashSet::from_iter([self.vertices[end as usize].node]);
+        edges.iter().position(|edge| {
+            self.relationship(*edge).is_some()
+                && (seen.contains(&source) || !seen.insert(self.vertices[self.tail(*edge)].node))
+        })
     }
 
     pub(super) fn length(&self, edge: usize) -> u64 {

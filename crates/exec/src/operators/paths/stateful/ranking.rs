@@ -16,6 +16,7 @@ use super::product::{ProductGraph, SOURCE};
 use crate::ExecError;
 use crate::expression::Context;
 use crate::operators::paths::trail::Trail;
+use crate::plan::PathMode;
 
 type Edges = Rc<[usize]>;
 
@@ -108,7 +109,7 @@ impl RankedPaths {
         graph: &ProductGraph,
     ) {
         // Turning back over the last relationship is the most frequent dead end.
-        let last = base[..shared].last().and_then(|edge| graph.relationship(*edge));
+        let last = base[..shared].last().and_then(|edge| graph.unique_relationship(*edge));
         let is_open = |edge: &usize| {
             base.get(shared) != Some(edge) && (last.is_none() || graph.relationship(*edge) != last)
         };
@@ -125,10 +126,15 @@ fn length_of(edges: &[usize], graph: &ProductGraph) -> u64 {
     edges.iter().map(|edge| graph.length(*edge)).sum()
 }
 
-/// Returns the relationships of a walk, or the position of the first edge that repeats one.
+/// Returns the relationships that the rest of a path may not use, or the position of the first edge that the path mode forbids.
 fn trail_of(edges: &[usize], graph: &ProductGraph) -> Result<Trail, usize> {
+    if let Some(at) = (graph.mode == PathMode::Acyclic).then(|| graph.first_cycle(edges)).flatten() {
+        return Err(at);
+    }
     let mut trail = Trail::default();
-    for (at, id) in edges.iter().enumerate().filter_map(|(at, edge)| Some((at, graph.relationship(*edge)?))) {
+    for (at, id) in
+        edges.iter().enumerate().filter_map(|(at, edge)| Some((at, graph.unique_relationship(*edge)?)))
+    {
         if trail.contains(id) {
             return Err(at);
         }

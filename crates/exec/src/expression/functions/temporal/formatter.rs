@@ -1,0 +1,252 @@
+//! The patterns of `format(value, pattern)` and of calls such as `date(text, pattern)`. They follow Java's class
+//! DateTimeFormatter in English. Letters whose meaning depends on a country, such as the number of the week, are refused.
+
+use std::collections::BTreeMap;
+
+use samyama_graph::{Value, Zone};
+
+use super::civil::{
+    Civil, NS_PER_SECOND, YEAR_MAX, civil_of, day_of_week, days_in_month, days_in_year, days_of, quarter_of,
+};
+use super::parts::{TemporalFields, TemporalKind, assemble};
+use super::pattern::{DAYS, MONTHS, PatternToken, date_field, offset, pieces, short, time_field};
+use super::zone::{self, ZoneName, offset_seconds, offset_text, parse_offset};
+use super::{invalid, mismatch};
+use crate::ExecError;
+use crate::expression::Context;
+
+const LETTERS: &str = "yuQqMLdDEaHhkKmsSnNAVXxZ";
+
+/// Splits a pattern, and refuses a letter that is repeated more often than is supported.
+fn tokens(pattern: &str) -> Result<Vec<PatternToken>, ExecError> {
+    let tokens = pieces(pattern, LETTERS)?;
+    for token in &tokens {
+        let PatternToken::Field(letter, count) = *token else { continue };
+        let is_supported = match letter {
+            'y' | 'u' | 'n' | 'N' | 'A' => true,
+            'S' => count <= 9,
+            'M' | 'L' | 'E' => count <= 4,
+            'D' | 'X' | 'x' | 'Z' => count <= 3,
+            'V' => count == 2,
+            'a' => count == 1,
+            _ => count <= 2,
+        };
+        if !is_supported {
+            return Err(invalid(format!(
+                "`{}` is not supported in a pattern",
+                letter.to_string().repeat(count)
+            )));
+        }
+    }
+    Ok(tokens)
+}
+
+/// Writes a date, a time, or both.
+pub(super) fn format(value: &Value, pattern: &str) -> Result<String, ExecError> {
+    let fields = TemporalFields::of(value).unwrap_or_default();
+    let write = |token| match token {
+        PatternToken::Text(text) => Ok(text),
+        PatternToken::Field(letter, count) => field(&fields, letter, count).ok_or_else(|| {
+            invalid(format!(
+                "a {} has nothing for the `{letter}` of the pattern `{pattern}`",
+                value.type_name()
+            ))
+        }),
+    };
+    tokens(pattern)?.into_iter().map(write).collect()
+}
+
+fn field(fields: &TemporalFields, letter: char, count: usize) -> Option<String> {
+    Some(match letter {
+        'y' | 'u' => {
+            let year = civil_of(fields.days?).year;
+            let year = if letter == 'y' && year < 1 { 1 - year } else { year };
+            match (count, year.abs()) {
+                (2, digits) => format!("{:02}", digits % 100),
+                (_, digits) if year < 0 => format!("-{digits:0count$}"),
+                (4.., digits) if digits.to_string().len() > count => format!("+{digits}"),
+                (_, digits) => format!("{digits:0count$}"),
+            }
+        }
+        'Q' | 'q' => format!("{:0count$}", quarter_of(civil_of(fields.days?).month)),
+        'M' | 'L' | 'd' | 'D' | 'E' => date_field(letter, count, fields.days?),
+        'n' => format!("{:0count$}", fields.nanoseconds? % NS_PER_SECOND),
+        'N' => format!("{:0count$}", fields.nanoseconds?),
+        'A' => format!("{:0count$}", fields.nanoseconds? / 1_000_000),
+        'V' => match fields.days.and(fields.zone.as_ref())? {
+            Zone::Named { name, .. } => name.to_string(),
+            Zone::Offset(seconds) => offset_text(*seconds),
+        },
+        'X' | 'x' | 'Z' => {
+            let seconds = offset_seconds(fields.zone.as_ref()?) / 60 * 60;
+            offset(letter, if seconds % 3600 == 0 { count } else { count.max(2) }, seconds)
+        }
+        _ => time_field(letter, count, fields.nanoseconds?),
+    })
+}
+
+/// What has been read from a text, by the letter of the pattern.
+#[derive(Default)]
+struct ReadFields {
+    numbers: BTreeMap<char, i64>,
+    zone: Option<ZoneName>,
+}
+
+/// Reads a value. The whole text must match the pattern.
+pub(super) fn parse(
+    kind: TemporalKind,
+    text: &str,
+    pattern: &str,
+    context: &Context<'_>,
+) -> Result<Value, ExecError> {
+    let wrong = || mismatch(text, pattern, kind.name());
+    let read = ReadFields::of(text, &tokens(pattern)?).ok_or_else(wrong)?;
+    let today = (context.clock_and_seed.statement_ns / 1_000_000_000 / 86_400) as i64;
+    let (days, nanoseconds) = (read.days().ok_or_else(wrong)?, read.nanoseconds().ok_or_else(wrong)?);
+    let days = days.or((!kind.has_date()).then_some(today)).ok_or_else(wrong)?;
+    let nanoseconds = nanoseconds.or(kind.has_date().then_some(0)).ok_or_else(wrong)?;
+    let offset = read.numbers.get(&'X').map(|seconds| ZoneName::Offset(*seconds as i32));
+    match (offset, read.zone) {
+        // The offset says which instant is meant, also in the hour that a zone has twice.
+        (Some(offset), Some(zone)) if kind == TemporalKind::DateTime => {
+            let at_offset =
+                TemporalFields::of(&assemble(kind, days, nanoseconds, &offset)?).unwrap_or_default();
+            super::parts::at_instant(at_offset.instant()?, (nanoseconds % NS_PER_SECOND) as u32, &zone)
+        }
+        (offset, zone) => assemble(kind, days, nanoseconds, &offset.or(zone).unwrap_or(ZoneName::Offset(0))),
+    }
+}
+
+/// Returns the least and the greatest number of digits of a field, or None if it is no number.
+fn digits(token: &PatternToken) -> Option<(usize, usize)> {
+    let PatternToken::Field(letter, count) = *token else { return None };
+    match (letter, count) {
+        ('E' | 'a' | 'V' | 'X' | 'x' | 'Z', _) | ('M' | 'L', 3..) => None,
+        ('y' | 'u', 2 | 4..) | ('S', _) => Some((count, count)),
+        ('y' | 'u' | 'n' | 'N' | 'A', _) | (_, 1) => Some((count, count.max(18))),
+        ('D', _) => Some((count, 3)),
+        _ => Some((count, count)),
+    }
+}
+
+impl ReadFields {
+    fn of(mut text: &str, tokens: &[PatternToken]) -> Option<Self> {
+        let mut read = Self::default();
+        for (at, token) in tokens.iter().enumerate() {
+            text = match (token, digits(token)) {
+                (PatternToken::Text(fixed), _) => text.strip_prefix(fixed.as_str())?,
+                (&PatternToken::Field(letter, count), None) => read.take_word(letter, count, text)?,
+                (&PatternToken::Field(letter, count), Some((least, most))) => {
+                    // Numbers that follow without a separator keep their digits.
+                    let reserved: usize =
+                        tokens[at + 1..].iter().map_while(digits).map(|(least, _)| least).sum();
+                    let available = text.bytes().take(most + reserved).take_while(u8::is_ascii_digit).count();
+                    let length = available.checked_sub(reserved).filter(|length| *length >= least)?;
+                    read.note_number(letter, count, text[..length].parse().ok()?)?;
+                    &text[length..]
+                }
+            };
+        }
+        text.is_empty().then_some(read)
+    }
+
+    /// Returns None if the field has been read before with another value.
+    fn note(&mut self, letter: char, number: i64) -> Option<()> {
+        (*self.numbers.entry(letter).or_insert(number) == number).then_some(())
+    }
+
+    fn note_number(&mut self, letter: char, count: usize, number: i64) -> Option<()> {
+        let within = |low, high| (low..=high).contains(&number).then_some(number);
+        match letter {
+            'y' | 'u' if count == 2 => self.note('u', 2000 + number),
+            'y' | 'u' => self.note('u', within(i64::from(letter == 'y'), YEAR_MAX)?),
+            'M' | 'L' => self.note('M', within(1, 12)?),
+            'Q' | 'q' => self.note('Q', within(1, 4)?),
+            'd' => self.note('d', within(1, 31)?),
+            'H' => self.note('H', within(0, 23)?),
+            'k' => self.note('H', within(1, 24)? % 24),
+            'K' => self.note('K', within(0, 11)?),
+            'h' => self.note('K', within(1, 12)? % 12),
+            'm' | 's' => self.note(letter, within(0, 59)?),
+            'S' => self.note('n', number * 10_i64.pow(9 - count as u32)),
+            'n' => self.note('n', within(0, 999_999_999)?),
+            'A' => self.note('N', within(0, 86_399_999)? * 1_000_000),
+            'N' => self.note('N', within(0, 86_399_999_999_999)?),
+            _ => self.note(letter, number),
+        }
+    }
+
+    /// Reads a name, an offset or a zone, and returns the rest of the text.
+    fn take_word<'t>(&mut self, letter: char, count: usize, text: &'t str) -> Option<&'t str> {
+        let (letter, names): (char, Vec<&str>) = match letter {
+            'M' | 'L' => ('M', MONTHS.iter().map(|name| short(name, count)).collect()),
+            'E' => ('E', DAYS.iter().map(|name| short(name, count)).collect()),
+            'a' => ('a', vec!["AM", "PM"]),
+            'V' => {
+                let is_of_zone = |c: char| c.is_ascii_alphanumeric() || "/_+-:".contains(c);
+                let (name, rest) = text.split_at(text.find(|c| !is_of_zone(c)).unwrap_or(text.len()));
+                self.zone = Some(zone::parse(name).ok()?);
+                return Some(rest);
+            }
+            _ => return self.take_offset(letter, count, text),
+        };
+        let (number, name) = (1..).zip(names).find(|(_, name)| text.starts_with(name))?;
+        self.note(letter, number)?;
+        Some(&text[name.len()..])
+    }
+
+    fn take_offset<'t>(&mut self, letter: char, count: usize, text: &'t str) -> Option<&'t str> {
+        if let ('X', Some(rest)) = (letter, text.strip_prefix('Z')) {
+            return self.note('X', 0).map(|()| rest);
+        }
+        let lengths: &[usize] = match (letter, count) {
+            ('X' | 'x', 1) => &[5, 3],
+            ('X' | 'x', 3) => &[6],
+            _ => &[5],
+        };
+        let offset = |length: &usize| Some((parse_offset(text.get(..*length)?)?, &text[*length..]));
+        let (seconds, rest) = lengths.iter().filter(|_| text.starts_with(['+', '-'])).find_map(offset)?;
+        self.note('X', seconds.into()).map(|()| rest)
+    }
+
+    fn get(&self, letter: char) -> Option<i64> {
+        self.numbers.get(&letter).copied()
+    }
+
+    /// Returns the date, if the text has a whole one. The outer None means that its parts contradict each other.
+    fn days(&self) -> Option<Option<i64>> {
+        let days = match (self.get('u'), self.get('M'), self.get('d'), self.get('D')) {
+            (Some(year), _, _, Some(day)) => {
+                let first = days_of(Civil { year, month: 1, day: 1 });
+                let days = (1..=days_in_year(year)).contains(&day).then(|| first + day - 1)?;
+                self.get('d').is_none_or(|day| day == civil_of(days).day).then_some(days)?
+            }
+            // As in Java, the 30th of February is the last day of that month.
+            (Some(year), Some(month), Some(day), None) => {
+                days_of(Civil { year, month, day: day.min(days_in_month(year, month)) })
+            }
+            _ => return Some(None),
+        };
+        let month = civil_of(days).month;
+        let implied = [('M', month), ('Q', quarter_of(month)), ('E', day_of_week(days))];
+        implied
+            .iter()
+            .all(|(letter, own)| self.get(*letter).is_none_or(|read| read == *own))
+            .then_some(Some(days))
+    }
+
+    /// Returns the time of day, if the text has one. The outer None means that it is incomplete or contradicts itself.
+    fn nanoseconds(&self) -> Option<Option<u64>> {
+        let of_half_day = self.get('K').zip(self.get('a')).map(|(hour, half)| hour + 12 * (half - 1));
+        let has_any = |letters: &str| letters.chars().any(|letter| self.get(letter).is_some());
+        let Some(hour) = self.get('H').or(of_half_day) else {
+            return (!has_any("Kamsn")).then(|| self.get('N').map(i64::cast_unsigned));
+        };
+        let [minute, second, fraction] = ['m', 's', 'n'].map(|letter| self.get(letter).unwrap_or(0));
+        let nanoseconds = ((hour * 60 + minute) * 60 + second) * 1_000_000_000 + fraction;
+        let implied = [('K', hour % 12), ('a', hour / 12 + 1), ('N', nanoseconds)];
+        let agrees = implied.iter().all(|(letter, own)| self.get(*letter).is_none_or(|read| read == *own));
+        let has_gap = (!has_any("m") && has_any("sn")) || (!has_any("s") && has_any("n"));
+        (agrees && !has_gap).then_some(Some(nanoseconds.cast_unsigned()))
+    }
+}

@@ -1,0 +1,60 @@
+//! What tools for Neo4j ask before they send queries: the discovery document at `/`, and the probes `/db/NAME/cluster/*` for load
+//! balancers.
+
+use bytes::Bytes;
+use http_body_util::Full;
+use hyper::{Response, StatusCode};
+use samyama_session::node::databases::DatabaseLookup;
+use samyama_session::procedures::NEO4J_VERSION;
+use serde_json::json;
+
+use super::routes::Probe;
+use super::{Handlers, NOT_SERVED, console, json, status, text};
+
+/// Returns the addresses of this node under the name by which the client has reached it.
+pub fn document(handlers: &Handlers, host: &str) -> Response<Full<Bytes>> {
+    let bolt = console::bolt_address(handlers, host);
+    let own = handlers.node_context.system().raft.status().address.http;
+    let http = format!("{}://{}", handlers.scheme(), if host.is_empty() { &own } else { host });
+    let document = json!({
+        "bolt_direct": format!("bolt://{bolt}"),
+        "bolt_routing": format!("neo4j://{bolt}"),
+        "query": format!("{http}/db/{{databaseName}}/query/v2"),
+        "transaction": format!("{http}/db/{{databaseName}}/tx"),
+        "neo4j_version": NEO4J_VERSION,
+        "neo4j_edition": handlers.node_context.settings.edition,
+        "samyama_version": env!("CARGO_PKG_VERSION"),
+        "console": format!("{http}/console/"),
+    });
+    json(document.to_string())
+}
+
+/// Answers `true` if this node can serve the database in the role that is asked for, and else `false` with the status 404.
+pub async fn probe(handlers: &Handlers, probe: Probe, name: &str) -> Response<Full<Bytes>> {
+    let is_ready = status::not_ready(handlers, Some(name)).await.is_none();
+    let leads = matches!(handlers.node_context.database(name), DatabaseLookup::Open(database)
+        if database.raft.status().leader == Some(handlers.node_context.settings.node));
+    let holds = is_ready && (probe == Probe::Available || leads == (probe == Probe::Writable));
+    text(if holds { StatusCode::OK } else { StatusCode::NOT_FOUND }, holds.to_string())
+}
+
+/// Returns the page `/db/NAME/cluster/status`.
+pub async fn cluster_status(handlers: &Handlers, name: &str) -> Response<Full<Bytes>> {
+    let DatabaseLookup::Open(database) = handlers.node_context.database(name) else {
+        return text(StatusCode::NOT_FOUND, NOT_SERVED.into());
+    };
+    let raft = database.raft.status();
+    let voters: Vec<_> =
+        raft.members.iter().filter(|member| member.voter).map(|member| member.id.to_string()).collect();
+    let is_voter = voters.contains(&raft.id.to_string());
+    let page = json!({
+        "core": is_voter,
+        "healthy": status::not_ready(handlers, Some(name)).await.is_none(),
+        "lastAppliedRaftIndex": database.published().index,
+        "leader": raft.leader.map(|id| id.to_string()),
+        "memberId": raft.id.to_string(),
+        "participatingInRaftGroup": is_voter && raft.leader.is_some(),
+        "votingMembers": voters,
+    });
+    json(page.to_string())
+}

@@ -1,0 +1,232 @@
+//! Writes the body of an answer piece by piece, so that its beginning can be sent before its end is known.
+
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use hyper::StatusCode;
+use samyama_api::{Failure, RunReply};
+use samyama_exec::expression::functions::to_text;
+use samyama_graph::{DateTime, Map, Value, Zone};
+
+use super::media::Format;
+use super::request::ResultContents;
+use super::summary::{self, object};
+use super::values::{JsonWriter, Notation};
+use crate::http::routes::TransactionStep;
+
+/// How a request has ended.
+pub enum Ending {
+    Committed { bookmark: Option<Value> },
+    StillOpen { id: u64, expires: SystemTime },
+    RolledBack,
+    Failed(Failure),
+}
+
+pub struct Document {
+    pub format: Format,
+    step: TransactionStep,
+    /// The URL of the transaction, in the transactional API.
+    pub url: Option<String>,
+    /// What has been written and not been sent.
+    pub buffer: Vec<u8>,
+    results: usize,
+    open: Option<ResultInProgress>,
+    /// The keys that follow the results.
+    last_keys: Map,
+    notifications: Vec<Value>,
+}
+
+struct ResultInProgress {
+    contents: ResultContents,
+    first_ms: Option<Value>,
+    has_records: bool,
+}
+
+/// Returns the status of an answer that has nothing but this failure.
+pub fn status_of(failure: &Failure) -> StatusCode {
+    let mut parts = failure.code.split('.').skip(1);
+    match (parts.next(), parts.next(), parts.next()) {
+        (_, _, Some("AuthenticationRateLimit")) => StatusCode::TOO_MANY_REQUESTS,
+        (_, _, Some("Forbidden" | "CredentialsExpired")) => StatusCode::FORBIDDEN,
+        (_, _, Some("DatabaseNotFound" | "TransactionNotFound")) => StatusCode::NOT_FOUND,
+        (Some("ClientError"), Some("Security"), _) => StatusCode::UNAUTHORIZED,
+        (Some("ClientError"), ..) => StatusCode::BAD_REQUEST,
+        (Some("TransientError"), ..) => StatusCode::SERVICE_UNAVAILABLE,
+        _ => StatusCode::INTERNAL_SERVER_ERROR,
+    }
+}
+
+impl Document {
+    pub fn new(format: Format, step: TransactionStep, url: Option<String>) -> Self {
+        Self {
+            format,
+            step,
+            url,
+            buffer: Vec::new(),
+            results: 0,
+            open: None,
+            last_keys: Map::new(),
+            notifications: Vec::new(),
+        }
+    }
+
+    fn is_transactional(&self) -> bool {
+        self.format.notation == Notation::Transactional
+    }
+
+    fn writer(&mut self) -> JsonWriter<'_> {
+        JsonWriter { out: &mut self.buffer, notation: self.format.notation }
+    }
+
+    /// Returns the status of an answer that begins without a failure.
+    pub fn status(&self) -> StatusCode {
+        match self.step {
+            TransactionStep::Rollback => StatusCode::OK,
+            _ if !self.is_transactional() => StatusCode::ACCEPTED,
+            TransactionStep::Begin => StatusCode::CREATED,
+            _ => StatusCode::OK,
+        }
+    }
+
+    /// Prepares for a failure while nothing has been sent, and returns the status. The Query API leaves out the rows before the
+    /// failure. The transactional API keeps them, and reports the failure of a statement with a status of success.
+    pub fn fail_unsent(&mut self, failure: &Failure) -> StatusCode {
+        self.url = None;
+        match status_of(failure) {
+            status @ (StatusCode::NOT_FOUND | StatusCode::UNAUTHORIZED) if self.is_transactional() => status,
+            _ if self.is_transactional() => StatusCode::OK,
+            status => {
+                *self = Self::new(self.format, self.step, None);
+                status
+            }
+        }
+    }
+
+    pub fn begin_result(&mut self, reply: &RunReply, contents: ResultContents) {
+        let (before, after) = match (self.is_transactional(), self.results) {
+            (true, 0) => (r#"{"results":[{"columns":"#, r#","data":["#),
+            (true, _) => (r#",{"columns":"#, r#","data":["#),
+            _ if self.format.has_lines => (r#"{"$event":"Header","_body":{"fields":"#, "}}\n"),
+            _ => (r#"{"data":{"fields":"#, r#","values":["#),
+        };
+        self.writer().raw(before).strings(reply.fields.iter()).raw(after);
+        self.results += 1;
+        self.open = Some(ResultInProgress {
+            contents,
+            first_ms: reply.extra.get("t_first").cloned(),
+            has_records: false,
+        });
+    }
+
+    pub fn record(&mut self, row: &[Value]) {
+        let Some(open) = &mut self.open else { return };
+        let comma = if std::mem::replace(&mut open.has_records, true) { "," } else { "" };
+        let ResultContents { rows, graph, .. } = open.contents;
+        if self.format.has_lines {
+            self.writer().raw(r#"{"$event":"Record","_body":"#).list(row).raw("}\n");
+        } else if !self.is_transactional() {
+            self.writer().raw(comma).list(row);
+        } else {
+            self.writer().raw(comma).raw("{");
+            if rows {
+                self.writer().raw(r#""row":"#).list(row).raw(r#","meta":"#).meta(row).raw(if graph {
+                    ","
+                } else {
+                    ""
+                });
+            }
+            if graph {
+                self.writer().raw(r#""graph":"#).graph(row);
+            }
+            self.writer().raw("}");
+        }
+    }
+
+    /// Ends the result that is being written. It has no summary if it has failed.
+    pub fn end_result(&mut self, summary: Option<&Map>) {
+        let Some(ResultInProgress { contents, first_ms, .. }) = self.open.take() else { return };
+        if self.is_transactional() {
+            let keys = summary.map(|summary| summary::of_transactional_api(summary, contents.counters));
+            self.notifications.extend_from_slice(summary.map_or(&[], summary::notifications));
+            self.writer().raw("]");
+            self.write_keys(",", &keys.unwrap_or_default());
+        } else {
+            let keys = summary.map(|summary| summary::of_query_api(summary, first_ms, contents.counters));
+            self.last_keys = keys.unwrap_or_default();
+            let end = if self.format.has_lines { "" } else { "]}" };
+            self.writer().raw(end);
+        }
+    }
+
+    /// Writes the last keys of an object and its closing brace. `separator` stands before the first key.
+    fn write_keys(&mut self, separator: &str, keys: &Map) {
+        let mut writer = JsonWriter { out: &mut self.buffer, notation: Notation::Plain };
+        for (at, (key, value)) in keys.iter().enumerate() {
+            writer.raw(if at == 0 { separator } else { "," }).string(key).raw(":").value(value);
+        }
+        writer.raw("}");
+    }
+
+    pub fn finish(&mut self, ending: &Ending) {
+        self.end_result(None);
+        let keys = self.keys_of(ending);
+        let (start, separator, end) = match (self.is_transactional(), self.format.has_lines, self.results) {
+            (true, _, 0) => (r#"{"results":[]"#, ",", ""),
+            (true, ..) => ("]", ",", ""),
+            (_, true, _) if let Some(errors) = keys.get("errors") => {
+                let mut writer = JsonWriter { out: &mut self.buffer, notation: Notation::Plain };
+                writer.raw(r#"{"$event":"Error","_body":"#).value(errors).raw("}\n");
+                return;
+            }
+            (_, true, _) => (r#"{"$event":"Summary","_body":{"#, "", "}\n"),
+            (_, _, 0) => ("{", "", ""),
+            _ => ("", ",", ""),
+        };
+        self.writer().raw(start);
+        self.write_keys(separator, &keys);
+        self.writer().raw(end);
+    }
+
+    fn keys_of(&mut self, ending: &Ending) -> Map {
+        let mut keys = std::mem::take(&mut self.last_keys);
+        let mut put = |key: &str, value: Value| keys.insert(key.into(), value);
+        if self.is_transactional() {
+            put("errors", Vec::new().into());
+        }
+        if !self.notifications.is_empty() {
+            put("notifications", std::mem::take(&mut self.notifications).into());
+        }
+        if let Some(url) = self.url.as_ref().filter(|_| self.step != TransactionStep::Rollback) {
+            put("commit", format!("{url}/commit").into());
+        }
+        match (ending, &self.url) {
+            (Ending::Committed { bookmark }, _) => {
+                let key = if self.is_transactional() { "lastBookmarks" } else { "bookmarks" };
+                put(key, Vec::from_iter(bookmark.clone()).into());
+            }
+            (Ending::StillOpen { expires, .. }, Some(_)) => {
+                put("transaction", object([("expires", httpdate::fmt_http_date(*expires).into())]));
+            }
+            (Ending::StillOpen { id, expires }, None) => {
+                put(
+                    "transaction",
+                    object([("id", id.to_string().into()), ("expires", iso_8601(*expires).into())]),
+                );
+            }
+            (Ending::RolledBack, _) => {}
+            (Ending::Failed(Failure { code, message, .. }), _) => {
+                put(
+                    "errors",
+                    vec![object([("code", code.as_str().into()), ("message", message.as_str().into())])]
+                        .into(),
+                );
+            }
+        }
+        keys
+    }
+}
+
+fn iso_8601(time: SystemTime) -> String {
+    let seconds = time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs().cast_signed();
+    to_text(&Value::DateTime(Arc::new(DateTime { seconds, nanoseconds: 0, zone: Zone::Offset(0) })))
+}

@@ -1,0 +1,167 @@
+//! Cypher over HTTP: Neo4j's Query API (`/db/NAME/query/v2`) and its older transactional API (`/db/NAME/tx`).
+//!
+//! Each request logs on in a session of the same kind as a Bolt connection has, so privileges, limits, forwarding and metrics
+//! are those of Bolt. This folder only translates:
+//!
+//! 1. `media.rs` chooses the formats, `request.rs` reads the body, and `parameters.rs` the values in it.
+//! 2. `run.rs` calls the session, in a task of its own. `transactions.rs` keeps a transaction between its requests.
+//! 3. `document.rs` and `summary.rs` write the answer, `values.rs` the values in it, and `output.rs` sends it while it grows.
+
+mod document;
+mod media;
+mod output;
+mod parameters;
+mod request;
+mod run;
+mod summary;
+mod transactions;
+mod values;
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use hyper::body::Incoming;
+use hyper::header::{CONNECTION, HOST, HeaderValue, USER_AGENT};
+use hyper::http::request::Parts;
+use hyper::{Request, StatusCode};
+use parking_lot::Mutex;
+use percent_encoding::percent_decode_str;
+use samyama_api::{Auth, Backend, ConnectionInfo, Failure, Session};
+use samyama_bolt::Version;
+use samyama_session::shares::address_slots::AddressSlot;
+use samyama_session::shares::connections::{ClientConnection, Connections};
+
+use self::document::Document;
+use self::media::Format;
+use self::output::{Output, RequestMemory, refusal};
+use self::request::QueryRequest;
+use self::run::{Exchange, QuerySession};
+use self::transactions::{OpenTransactions, Owner};
+use super::access::RequestOrigin;
+use super::routes::{Api, Endpoint, Route, TransactionStep};
+use super::{Answer, Handlers, header};
+use crate::statements::{ConnectionBackend, MeteredBackend};
+
+/// What all queries over HTTP share.
+pub struct Queries {
+    backend: Arc<MeteredBackend>,
+    connections: Arc<Connections>,
+    body_bytes_max: usize,
+    transactions: Arc<OpenTransactions>,
+}
+
+/// One HTTP connection. It counts for its address until a query has logged on, and then for that user, as a Bolt connection does.
+pub struct HttpClient {
+    pub peer: Option<SocketAddr>,
+    pub slot: AddressSlot,
+    pub logged_on: Mutex<Option<Arc<ClientConnection>>>,
+}
+
+/// A request that is answered with an error before anything has run.
+struct Rejection {
+    status: StatusCode,
+    failure: Failure,
+}
+
+impl Rejection {
+    fn invalid(status: StatusCode, message: impl Into<String>) -> Self {
+        Self { status, failure: Failure::invalid_request(message) }
+    }
+}
+
+impl From<Failure> for Rejection {
+    fn from(failure: Failure) -> Self {
+        Self { status: document::status_of(&failure), failure }
+    }
+}
+
+impl Queries {
+    pub fn new(backend: Arc<MeteredBackend>, connections: Arc<Connections>, body_bytes_max: usize) -> Self {
+        Self { backend, connections, body_bytes_max, transactions: Arc::default() }
+    }
+
+    async fn log_on(&self, client: &HttpClient, head: &Parts, auth: Auth) -> Result<QuerySession, Failure> {
+        client.logged_on.lock().take();
+        let connection = self.connections.arrive(client.peer);
+        let backend =
+            ConnectionBackend { shared: Arc::clone(&self.backend), connection: Arc::clone(&connection) };
+        let mut session = backend.connect(ConnectionInfo {
+            peer: client.peer,
+            version: (Version::NEWEST.major, Version::NEWEST.minor),
+            utc_datetimes: true,
+            user_agent: header(&head.headers, USER_AGENT).into(),
+            routing: None,
+            forwarded_by: None,
+        });
+        let logged_on = connection.slot.unless_closed(Box::pin(session.authenticate(auth))).await;
+        logged_on.unwrap_or_else(|| {
+            let why = "Too many clients are logging on. Send the request again.";
+            Err(Failure::new("Neo.TransientError.Request.NoThreadsAvailable", "51N73", why))
+        })?;
+        *client.logged_on.lock() = Some(Arc::clone(&connection));
+        client.slot.release();
+        Ok(QuerySession { session, connection })
+    }
+}
+
+/// Answers a request. `variables` is the name of the database, followed by a slash and the id of the transaction if there is one.
+pub async fn answer(
+    handlers: &Handlers,
+    client: &HttpClient,
+    endpoint: Endpoint,
+    variables: &str,
+    request: Request<Incoming>,
+) -> Answer {
+    let format = Format::accepted(endpoint.api, request.headers());
+    let fallback = Format::plain(endpoint.api);
+    let format_of_errors = *format.as_ref().unwrap_or(&fallback);
+    let (database, id) = variables.split_once('/').unwrap_or((variables, ""));
+    let begun = async { begin(handlers, client, (endpoint, format?), (database, id), request).await };
+    match begun.await {
+        Ok(answer) => answer,
+        Err(Rejection { status, failure }) => {
+            let mut answer = refusal(format_of_errors, status, &failure);
+            // The connection may no longer count for its address, and does not count for a user.
+            if client.logged_on.lock().is_none() {
+                answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+            }
+            answer
+        }
+    }
+}
+
+/// Checks a request, and starts the task that runs it. Returns the answer as soon as its status is known.
+async fn begin(
+    handlers: &Handlers,
+    client: &HttpClient,
+    (endpoint, format): (Endpoint, Format),
+    (database, id): (&str, &str),
+    request: Request<Incoming>,
+) -> Result<Answer, Rejection> {
+    let origin = RequestOrigin::of(&request, Route::Query(endpoint), client.peer);
+    origin.check_trust(handlers).map_err(|why| Rejection::invalid(StatusCode::FORBIDDEN, why))?;
+    let (queries, (head, body), auth) = (&handlers.queries, request.into_parts(), origin.credentials());
+    let scheme = Arc::clone(&auth.scheme);
+    let own = queries.log_on(client, &head, auth).await?;
+    let name = percent_decode_str(database).decode_utf8();
+    let name: Arc<str> =
+        name.map_err(|_| Failure::invalid_request("The name of the database is not UTF-8."))?.into();
+    let owner =
+        Owner { scheme, user: own.session.user().to_owned(), database: Arc::clone(&name), api: endpoint.api };
+
+    let mut memory = RequestMemory::new(&own.connection);
+    let body = request::read_body(body, queries.body_bytes_max, &mut memory).await?;
+    let mut request = QueryRequest::parse(endpoint, &head.headers, &body)?;
+    request.options.database = Some(name);
+    let (session, transaction) = match endpoint.step {
+        TransactionStep::AutoCommit => (own, None),
+        TransactionStep::Begin => (own, Some(queries.transactions.add(owner))),
+        _ => queries.transactions.claim(id, &owner).await.map(|(session, handle)| (session, Some(handle)))?,
+    };
+    let url = transaction.as_ref().filter(|_| endpoint.api == Api::Transactional).map(|handle| {
+        format!("{}://{}/db/{database}/tx/{}", handlers.scheme(), header(&head.headers, HOST), handle.id)
+    });
+    let (output, answer) = Output::new(Document::new(format, endpoint.step, url), memory);
+    tokio::spawn(Exchange { step: endpoint.step, request, transaction, output }.run(session));
+    Ok(answer.await)
+}

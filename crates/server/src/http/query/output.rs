@@ -1,0 +1,202 @@
+//! Sends an answer. A short one is sent whole, with a status that says how the request has ended. A long one is sent in chunks
+//! while the client reads them, and reports a later failure at its end.
+
+use std::io;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::stream;
+use http_body_util::{BodyExt, Either, Full, StreamBody};
+use hyper::body::Frame;
+use hyper::header::{CONTENT_TYPE, HeaderValue, LOCATION, WWW_AUTHENTICATE};
+use hyper::{Response, StatusCode};
+use samyama_api::{Failure, ReceiveMemory, RecordSink};
+use samyama_bolt::client::RecordReader;
+use samyama_bolt::limits::{FLUSH_BYTES, WRITE_STALL_TIMEOUT};
+use samyama_graph::Value;
+use samyama_graph::entity_records::Entities;
+use samyama_session::forward::zones::BundledZones;
+use samyama_session::run::copied;
+use samyama_session::shares::connections::ClientConnection;
+use tokio::sync::{mpsc, oneshot};
+
+use super::document::{Document, Ending};
+use super::media::Format;
+use crate::http::Answer;
+use crate::http::access::BASIC_CHALLENGE;
+use crate::http::routes::TransactionStep;
+
+/// The memory of a request's body and of the part of its answer that waits. It counts for the user.
+pub struct RequestMemory {
+    connection: Arc<ClientConnection>,
+    received_bytes: usize,
+}
+
+impl RequestMemory {
+    pub fn new(connection: &Arc<ClientConnection>) -> Self {
+        Self { connection: Arc::clone(connection), received_bytes: 0 }
+    }
+
+    /// Returns false if the memory is not left.
+    pub fn add(&mut self, bytes: usize) -> bool {
+        self.received_bytes += bytes;
+        self.connection.hold(self.received_bytes)
+    }
+}
+
+impl Drop for RequestMemory {
+    fn drop(&mut self) {
+        self.connection.hold(0);
+    }
+}
+
+/// The status and the headers of an answer, with its body if that is complete.
+type Head = Response<Option<Bytes>>;
+
+pub struct Output {
+    pub document: Document,
+    /// None once the first chunk has been sent.
+    head: Option<oneshot::Sender<Head>>,
+    /// The chunks, and then None.
+    chunks: mpsc::Sender<Option<Bytes>>,
+    memory: RequestMemory,
+    reader: RecordReader,
+    /// Whether a part of the answer is lost, so that the answer must not be completed.
+    is_broken: bool,
+}
+
+fn head(document: &Document, status: StatusCode, body: Option<Bytes>) -> Head {
+    let mut head = Response::new(body);
+    *head.status_mut() = status;
+    head.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(document.format.media_type));
+    if status == StatusCode::UNAUTHORIZED {
+        head.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static(BASIC_CHALLENGE));
+    }
+    if let (StatusCode::CREATED, Some(Ok(url))) = (status, document.url.as_deref().map(HeaderValue::from_str))
+    {
+        head.headers_mut().insert(LOCATION, url);
+    }
+    head
+}
+
+/// Returns an answer that has nothing but a failure.
+pub fn refusal(format: Format, status: StatusCode, failure: &Failure) -> Answer {
+    let mut document = Document::new(format, TransactionStep::AutoCommit, None);
+    document.finish(&Ending::Failed(failure.clone()));
+    head(&document, status, None).map(|_| Either::Left(Full::from(document.buffer)))
+}
+
+fn cut_off() -> Failure {
+    let why = "The request was cut off: its connection was closed by an operator, or no memory was left for its answer. It may or \
+        may not have been committed.";
+    Failure::new("Neo.DatabaseError.Transaction.TransactionCommitFailed", "08007", why)
+}
+
+impl Output {
+    /// Returns the output for the task that runs a request, and the answer that comes of it.
+    pub fn new(document: Document, memory: RequestMemory) -> (Self, impl Future<Output = Answer>) {
+        let ((head, sent_head), (chunks, sent_chunks)) = (oneshot::channel::<Head>(), mpsc::channel(1));
+        let format = document.format;
+        let answer = async move {
+            let Ok(head) = sent_head.await else {
+                return refusal(format, StatusCode::INTERNAL_SERVER_ERROR, &cut_off());
+            };
+            head.map(|whole| match whole {
+                Some(whole) => Either::Left(Full::new(whole)),
+                None => {
+                    Either::Right(StreamBody::new(stream::try_unfold(sent_chunks, next_frame)).boxed_unsync())
+                }
+            })
+        };
+        let reader = RecordReader::new(Arc::new(BundledZones));
+        (Self { document, head: Some(head), chunks, memory, reader, is_broken: false }, answer)
+    }
+
+    /// Returns a future that ends when the client has gone.
+    pub fn closed(&self) -> impl Future<Output = ()> + use<> {
+        let chunks = self.chunks.clone();
+        async move { chunks.closed().await }
+    }
+
+    pub fn is_broken(&self) -> bool {
+        self.is_broken || self.chunks.is_closed()
+    }
+
+    /// Takes the memory for a large buffer, and gives back that for the one before.
+    fn hold_buffer(&mut self) {
+        let bytes = Some(self.document.buffer.len()).filter(|bytes| *bytes > 3 * FLUSH_BYTES).unwrap_or(0);
+        self.is_broken |= !self.memory.connection.hold(self.memory.received_bytes + bytes);
+    }
+
+    async fn send(&mut self, chunk: Option<Bytes>) {
+        self.is_broken |= self.chunks.send_timeout(chunk, WRITE_STALL_TIMEOUT).await.is_err();
+    }
+
+    /// Sends the buffer in small chunks, so that its memory counts until the client has read nearly all of it.
+    async fn flush(&mut self) {
+        self.hold_buffer();
+        let buffer = std::mem::take(&mut self.document.buffer);
+        for chunk in buffer.chunks(2 * FLUSH_BYTES) {
+            if self.is_broken {
+                return;
+            }
+            if let Some(sender) = self.head.take() {
+                // If the client has gone, sending the chunk fails, too.
+                drop(sender.send(head(&self.document, self.document.status(), None)));
+            }
+            self.send(Some(Bytes::copy_from_slice(chunk))).await;
+        }
+    }
+
+    pub async fn finish(mut self, ending: Ending) {
+        if self.is_broken {
+            return;
+        }
+        let status = match &ending {
+            Ending::Failed(failure) if self.head.is_some() => self.document.fail_unsent(failure),
+            _ => self.document.status(),
+        };
+        self.document.finish(&ending);
+        let is_whole = matches!(ending, Ending::Failed(_)) || !self.is_full();
+        if let Some(sender) = self.head.take_if(|_| is_whole) {
+            let body = std::mem::take(&mut self.document.buffer).into();
+            return drop(sender.send(head(&self.document, status, Some(body))));
+        }
+        self.flush().await;
+        if !self.is_broken {
+            self.send(None).await;
+        }
+    }
+}
+
+type Chunks = mpsc::Receiver<Option<Bytes>>;
+
+/// Returns the next part of a body. If the chunks break off, so does the connection, and the client cannot take them for all.
+async fn next_frame(mut chunks: Chunks) -> io::Result<Option<(Frame<Bytes>, Chunks)>> {
+    let chunk = chunks.recv().await.ok_or(io::ErrorKind::ConnectionAborted)?;
+    Ok(chunk.map(|chunk| (Frame::data(chunk), chunks)))
+}
+
+impl RecordSink for Output {
+    fn record(&mut self, values: &[Value], entities: &dyn Entities) {
+        self.document.record(&values.iter().map(|value| copied(value, entities)).collect::<Vec<_>>());
+    }
+
+    fn raw(&mut self, record: &[u8]) {
+        match self.reader.read(record) {
+            Ok(row) => self.document.record(&row),
+            Err(_) => self.is_broken = true,
+        }
+    }
+
+    fn is_full(&self) -> bool {
+        self.document.buffer.len() >= FLUSH_BYTES
+    }
+
+    async fn flush_if_full(&mut self) -> io::Result<()> {
+        if self.is_full() {
+            self.flush().await;
+        }
+        if self.is_broken { Err(io::ErrorKind::BrokenPipe.into()) } else { Ok(()) }
+    }
+}

@@ -1,0 +1,270 @@
+//! Reads the body of a request. A key that is unknown, or that cannot be obeyed at this step of a transaction, is refused.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
+use hyper::header::HeaderName;
+use hyper::{HeaderMap, StatusCode};
+use samyama_api::{Failure, TransactionOptions};
+use samyama_bolt::limits::{PARAMETERS_MAX, QUERY_BYTES_MAX};
+use samyama_exec::expression::functions::json::parsed_bytes;
+use samyama_graph::Map;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+
+use super::Rejection;
+use super::media::Format;
+use super::output::RequestMemory;
+use super::parameters::{JsonObject, read_map};
+use super::values::Notation;
+use crate::http::header;
+use crate::http::routes::{Api, Endpoint, TransactionStep};
+use crate::limits::{HTTP_BODY_STALL_TIMEOUT, HTTP_STATEMENTS_MAX};
+
+/// What a request asks for, in either API.
+#[derive(Default)]
+pub struct QueryRequest {
+    pub statements: Vec<RequestedStatement>,
+    pub options: TransactionOptions,
+}
+
+pub struct RequestedStatement {
+    pub query: Arc<str>,
+    pub parameters: Arc<Map>,
+    pub contents: ResultContents,
+}
+
+/// What the result of a statement contains.
+#[derive(Clone, Copy, Default)]
+pub struct ResultContents {
+    pub counters: bool,
+    /// The transactional API can send each record as a row, as its nodes and relationships, or as both.
+    pub rows: bool,
+    pub graph: bool,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct QueryBody {
+    statement: Option<String>,
+    parameters: Option<JsonObject>,
+    include_counters: Option<bool>,
+    access_mode: Option<String>,
+    bookmarks: Option<Vec<String>>,
+    impersonated_user: Option<String>,
+    /// In seconds.
+    max_execution_time: Option<u32>,
+    tx_metadata: Option<JsonObject>,
+    notifications_filter: Option<NotificationsBody>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct NotificationsBody {
+    minimum_severity_level: Option<String>,
+    disabled_categories: Option<Vec<String>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct TransactionalBody {
+    statements: Option<Vec<StatementBody>>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct StatementBody {
+    statement: String,
+    parameters: Option<JsonObject>,
+    include_stats: Option<bool>,
+    result_data_contents: Option<Vec<String>>,
+}
+
+/// Receives a body, and takes the memory for it and for its values.
+pub(super) async fn read_body(
+    mut body: Incoming,
+    bytes_max: usize,
+    memory: &mut RequestMemory,
+) -> Result<Vec<u8>, Rejection> {
+    let mut bytes = Vec::new();
+    loop {
+        let frame = match tokio::time::timeout(HTTP_BODY_STALL_TIMEOUT, body.frame()).await {
+            Ok(None) => return Ok(bytes),
+            Ok(Some(Ok(frame))) => frame,
+            Ok(Some(Err(_))) => {
+                return Err(Rejection::invalid(StatusCode::BAD_REQUEST, "The body broke off."));
+            }
+            Err(_) => {
+                return Err(Rejection::invalid(
+                    StatusCode::REQUEST_TIMEOUT,
+                    "The rest of the body did not arrive.",
+                ));
+            }
+        };
+        let Some(data) = frame.data_ref() else { continue };
+        if bytes.len() + data.len() > bytes_max {
+            let why = format!(
+                "The body has more than {bytes_max} bytes (limits.message_bytes_max). Send less at a time."
+            );
+            return Err(Rejection::invalid(StatusCode::PAYLOAD_TOO_LARGE, why));
+        }
+        if !memory.add(data.len() + parsed_bytes(data)) {
+            return Err(Failure::out_of_memory().into());
+        }
+        bytes.extend_from_slice(data);
+    }
+}
+
+fn decode<T: DeserializeOwned + Default>(body: &[u8]) -> Result<T, String> {
+    if body.is_empty() {
+        return Ok(T::default());
+    }
+    // Serde would also take an array for an object.
+    if !body.trim_ascii_start().starts_with(b"{") {
+        return Err("The body is no JSON object.".into());
+    }
+    serde_json::from_slice(body).map_err(|error| format!("The body cannot be read: {error}."))
+}
+
+fn is_read_only(access_mode: &str) -> Result<bool, String> {
+    match access_mode.to_ascii_uppercase().as_str() {
+        "READ" => Ok(true),
+        "WRITE" => Ok(false),
+        _ => Err(format!("The access mode is READ or WRITE, not `{access_mode}`.")),
+    }
+}
+
+fn shared(strings: Option<Vec<String>>) -> Vec<Arc<str>> {
+    strings.into_iter().flatten().map(Arc::from).collect()
+}
+
+impl QueryRequest {
+    pub(super) fn parse(endpoint: Endpoint, headers: &HeaderMap, body: &[u8]) -> Result<Self, Rejection> {
+        let format = if body.is_empty() {
+            Format::plain(endpoint.api)
+        } else {
+            Format::of_body(endpoint.api, headers)?
+        };
+        let mut request = match endpoint.api {
+            Api::Query => {
+                Self::of_query_api(endpoint.step, format.notation, body).map_err(Failure::invalid_request)?
+            }
+            Api::Transactional => Self::of_transactional_api(endpoint.step, headers, body)
+                .map_err(|why| Failure::new("Neo.ClientError.Request.InvalidFormat", "08N06", why))?,
+        };
+        if endpoint.step == TransactionStep::Rollback && !request.statements.is_empty() {
+            return Err(Failure::invalid_request("A rollback runs no statement.").into());
+        }
+        request.options.received = Some(Instant::now());
+        Ok(request)
+    }
+
+    fn of_query_api(step: TransactionStep, notation: Notation, body: &[u8]) -> Result<Self, String> {
+        let body: QueryBody = decode(body)?;
+        let of_transaction = [
+            ("accessMode", body.access_mode.is_some()),
+            ("bookmarks", body.bookmarks.is_some()),
+            ("impersonatedUser", body.impersonated_user.is_some()),
+            ("maxExecutionTime", body.max_execution_time.is_some()),
+            ("txMetadata", body.tx_metadata.is_some()),
+            ("notificationsFilter", body.notifications_filter.is_some()),
+        ];
+        if let Some((key, _)) = of_transaction.iter().find(|(_, is_given)| *is_given && !step.begins()) {
+            return Err(format!(
+                "`{key}` holds for a whole transaction. Send it with the request that begins one."
+            ));
+        }
+        let contents =
+            ResultContents { counters: body.include_counters == Some(true), rows: true, graph: false };
+        let statements = match body.statement.filter(|text| !text.is_empty()) {
+            Some(text) => vec![RequestedStatement::new(text, body.parameters, notation, contents)?],
+            None if step == TransactionStep::AutoCommit => return Err("The body has no `statement`.".into()),
+            None => Vec::new(),
+        };
+        let filter = body.notifications_filter.unwrap_or_default();
+        let severity = filter.minimum_severity_level.map(|level| level.to_ascii_uppercase());
+        if severity.as_ref().is_some_and(|level| !["OFF", "WARNING", "INFORMATION"].contains(&level.as_str()))
+        {
+            return Err("`minimumSeverityLevel` is OFF, WARNING or INFORMATION.".into());
+        }
+        let options = TransactionOptions {
+            bookmarks: shared(body.bookmarks),
+            timeout_ms: body.max_execution_time.map(|seconds| 1_000 * u64::from(seconds)),
+            metadata: Arc::new(read_map(body.tx_metadata.unwrap_or_default(), notation)?),
+            read_only: body.access_mode.as_deref().map_or(Ok(false), is_read_only)?,
+            impersonated_user: body.impersonated_user.map(Arc::from),
+            notifications_minimum_severity: severity.map(Arc::from),
+            notifications_disabled: shared(filter.disabled_categories),
+            ..TransactionOptions::default()
+        };
+        Ok(Self { statements, options })
+    }
+
+    /// Reads a request of the transactional API, which has the options of a transaction in headers. Its clients send the same
+    /// headers with each request.
+    fn of_transactional_api(step: TransactionStep, headers: &HeaderMap, body: &[u8]) -> Result<Self, String> {
+        let given = decode::<TransactionalBody>(body)?.statements.unwrap_or_default();
+        if given.len() > HTTP_STATEMENTS_MAX {
+            return Err(format!(
+                "A request may have {HTTP_STATEMENTS_MAX} statements. Pass a list as a parameter instead."
+            ));
+        }
+        let mut request = Self::default();
+        for one in given {
+            let names = one
+                .result_data_contents
+                .filter(|names| !names.is_empty())
+                .unwrap_or_else(|| vec!["row".into()]);
+            let mut contents =
+                ResultContents { counters: one.include_stats == Some(true), ..Default::default() };
+            for name in names {
+                match name.to_ascii_lowercase().as_str() {
+                    "row" => contents.rows = true,
+                    "graph" => contents.graph = true,
+                    _ => {
+                        return Err(format!(
+                            "`resultDataContents` can have row and graph, but not `{name}`."
+                        ));
+                    }
+                }
+            }
+            request.statements.push(RequestedStatement::new(
+                one.statement,
+                one.parameters,
+                Notation::Plain,
+                contents,
+            )?);
+        }
+        let option = |name| {
+            Some(header(headers, HeaderName::from_static(name)))
+                .filter(|text| step.begins() && !text.is_empty())
+        };
+        let options = &mut request.options;
+        options.read_only = option("access-mode").map_or(Ok(false), is_read_only)?;
+        let bookmarks = option("bookmarks").map(serde_json::from_str).transpose();
+        options.bookmarks = shared(bookmarks.map_err(|_| "The header Bookmarks is a JSON list of strings.")?);
+        let timeout_ms = option("max-execution-time").map(str::parse).transpose();
+        options.timeout_ms =
+            timeout_ms.map_err(|_| "The header Max-Execution-Time is a number of milliseconds.")?;
+        Ok(request)
+    }
+}
+
+impl RequestedStatement {
+    fn new(
+        query: String,
+        parameters: Option<JsonObject>,
+        notation: Notation,
+        contents: ResultContents,
+    ) -> Result<Self, String> {
+        let parameters = parameters.unwrap_or_default();
+        if query.len() > QUERY_BYTES_MAX || parameters.len() > PARAMETERS_MAX {
+            return Err(format!(
+                "A statement may have {QUERY_BYTES_MAX} bytes and {PARAMETERS_MAX} parameters."
+            ));
+        }
+        Ok(Self { query: query.into(), parameters: Arc::new(read_map(parameters, notation)?), contents })
+    }
+}

@@ -1,0 +1,116 @@
+//! Runs the statements of one request in a session.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use samyama_api::{Failure, PullReply, RecordSink, Session, TransactionOptions};
+use samyama_base::panics::contained_future;
+use samyama_graph::Value;
+use samyama_session::shares::connections::ClientConnection;
+
+use super::document::Ending;
+use super::output::Output;
+use super::request::{QueryRequest, RequestedStatement};
+use super::transactions::TransactionHandle;
+use crate::http::routes::TransactionStep;
+use crate::limits::HTTP_TRANSACTION_IDLE_TIMEOUT;
+use crate::statements::MeteredSession;
+
+/// A session in which a client has logged on, and what counts it among the connections.
+pub struct QuerySession {
+    pub session: MeteredSession,
+    pub connection: Arc<ClientConnection>,
+}
+
+/// One request and its answer.
+pub struct Exchange {
+    pub step: TransactionStep,
+    pub request: QueryRequest,
+    /// None if the transaction begins and ends with this request.
+    pub transaction: Option<TransactionHandle>,
+    pub output: Output,
+}
+
+impl Exchange {
+    /// Runs the request and sends its answer. If the connection is closed or a panic happens, the session is dropped, which rolls
+    /// its transaction back, and the answer breaks off.
+    pub async fn run(self, session: QuerySession) {
+        let connection = Arc::clone(&session.connection);
+        let answering = pin!(self.answer(session));
+        connection.slot.unless_closed(contained_future(answering)).await;
+    }
+
+    async fn answer(mut self, mut session: QuerySession) {
+        let (interrupt, closed) = (session.session.interrupter(), self.output.closed());
+        let outcome = {
+            let mut calls = pin!(self.call(&mut session.session));
+            tokio::select! {
+                outcome = &mut calls => outcome,
+                () = closed => {
+                    interrupt();
+                    calls.await
+                }
+            }
+        };
+        // A transaction waits for its next request, or is gone, before the client hears of that.
+        let ending = match (outcome, self.transaction.take()) {
+            (Ok(None), Some(handle)) if !self.output.is_broken() => {
+                let (id, expires) = (handle.id, SystemTime::now() + HTTP_TRANSACTION_IDLE_TIMEOUT);
+                handle.keep(session);
+                Ending::StillOpen { id, expires }
+            }
+            (outcome, _handle) => {
+                session.session.reset().await;
+                drop(session);
+                outcome.map_or_else(Ending::Failed, |ending| ending.unwrap_or(Ending::RolledBack))
+            }
+        };
+        self.output.finish(ending).await;
+    }
+
+    /// Makes the calls of the session. Returns None if the transaction stays open.
+    async fn call(&mut self, session: &mut MeteredSession) -> Result<Option<Ending>, Failure> {
+        let QueryRequest { statements, options } = std::mem::take(&mut self.request);
+        if let (TransactionStep::AutoCommit, [statement]) = (self.step, &statements[..]) {
+            let bookmark = self.statement(session, statement, Some(options)).await?;
+            return Ok(Some(Ending::Committed { bookmark }));
+        }
+        if self.step.begins() {
+            session.begin(options).await?;
+        }
+        for statement in &statements {
+            self.statement(session, statement, None).await?;
+            self.output.flush_if_full().await.map_err(|_| Failure::terminated())?;
+        }
+        match self.step {
+            TransactionStep::Begin | TransactionStep::Continue => Ok(None),
+            TransactionStep::Rollback => session.rollback().await.map(|()| Some(Ending::RolledBack)),
+            _ if self.output.is_broken() => Err(Failure::terminated()),
+            TransactionStep::AutoCommit | TransactionStep::Commit => {
+                let bookmark = Some(Value::String(session.commit(Value::Null).await?.bookmark));
+                Ok(Some(Ending::Committed { bookmark }))
+            }
+        }
+    }
+
+    /// Runs a statement and writes its result. With `options` it is a transaction of its own, whose bookmark is returned.
+    async fn statement(
+        &mut self,
+        session: &mut MeteredSession,
+        statement: &RequestedStatement,
+        options: Option<TransactionOptions>,
+    ) -> Result<Option<Value>, Failure> {
+        let reply =
+            session.run(Arc::clone(&statement.query), Arc::clone(&statement.parameters), options).await?;
+        self.output.document.begin_result(&reply, statement.contents);
+        loop {
+            if let PullReply::Done(summary) = session.pull(reply.qid, None, false, &mut self.output).await? {
+                self.output.document.end_result(Some(&summary));
+                // Short reads never wait, so many of them would keep this thread from all other connections.
+                tokio::task::consume_budget().await;
+                return Ok(summary.get("bookmark").cloned());
+            }
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! Translates the summary of a result, which a session gives in the form of Bolt, into the keys of the two APIs.
+
+use samyama_graph::{Map, Value};
+
+/// The name of each counter in Bolt, in the Query API, and in the transactional API.
+const COUNTERS: [[&str; 3]; 14] = [
+    ["contains-updates", "containsUpdates", "contains_updates"],
+    ["nodes-created", "nodesCreated", "nodes_created"],
+    ["nodes-deleted", "nodesDeleted", "nodes_deleted"],
+    ["properties-set", "propertiesSet", "properties_set"],
+    ["relationships-created", "relationshipsCreated", "relationships_created"],
+    // Neo4j has this name without the plural.
+    ["relationships-deleted", "relationshipsDeleted", "relationship_deleted"],
+    ["labels-added", "labelsAdded", "labels_added"],
+    ["labels-removed", "labelsRemoved", "labels_removed"],
+    ["indexes-added", "indexesAdded", "indexes_added"],
+    ["indexes-removed", "indexesRemoved", "indexes_removed"],
+    ["constraints-added", "constraintsAdded", "constraints_added"],
+    ["constraints-removed", "constraintsRemoved", "constraints_removed"],
+    ["contains-system-updates", "containsSystemUpdates", "contains_system_updates"],
+    ["system-updates", "systemUpdates", "system_updates"],
+];
+
+pub fn object<const N: usize>(entries: [(&str, Value); N]) -> Value {
+    Map::from_pairs(entries.map(|(key, value)| (key.into(), value))).into()
+}
+
+fn entry(value: Option<&Value>, key: &str) -> Option<Value> {
+    if let Some(Value::Map(map)) = value { map.get(key).cloned() } else { None }
+}
+
+fn items(value: Option<&Value>) -> &[Value] {
+    if let Some(Value::List(items)) = value { items } else { &[] }
+}
+
+/// Returns all counters, under the names in this column of [`COUNTERS`].
+fn counters(summary: &Map, column: usize) -> Value {
+    let counter = |names: &[&str; 3]| {
+        let nothing = if names[0].starts_with("contains") { false.into() } else { Value::Integer(0) };
+        (names[column].into(), entry(summary.get("stats"), names[0]).unwrap_or(nothing))
+    };
+    Map::from_pairs(COUNTERS.iter().map(counter)).into()
+}
+
+pub fn notifications(summary: &Map) -> &[Value] {
+    items(summary.get("notifications"))
+}
+
+/// Returns the keys that the Query API has beside the data. `first_ms` is the time that RUN has taken.
+pub fn of_query_api(summary: &Map, first_ms: Option<Value>, with_counters: bool) -> Map {
+    let entries = [
+        ("counters", with_counters.then(|| counters(summary, 1))),
+        ("notifications", summary.get("notifications").cloned()),
+        ("queryPlan", summary.get("plan").map(query_plan)),
+        ("profiledQueryPlan", summary.get("profile").map(query_plan)),
+        ("queryType", summary.get("type").cloned()),
+        ("resultAvailableAfter", first_ms),
+        ("resultConsumedAfter", summary.get("t_last").cloned()),
+    ];
+    Map::from_pairs(entries.into_iter().filter_map(|(key, value)| Some((key.into(), value?))))
+}
+
+/// Returns the keys that a result of the transactional API has beside its data.
+pub fn of_transactional_api(summary: &Map, with_counters: bool) -> Map {
+    let plan = summary.get("plan").or_else(|| summary.get("profile"));
+    let entries = [
+        ("stats", with_counters.then(|| counters(summary, 2))),
+        ("plan", plan.map(|plan| object([("root", flat_plan(plan))]))),
+    ];
+    Map::from_pairs(entries.into_iter().filter_map(|(key, value)| Some((key.into(), value?))))
+}
+
+fn children(operator: &Value, translate: fn(&Value) -> Value) -> Value {
+    items(entry(Some(operator), "children").as_ref()).iter().map(translate).collect::<Vec<_>>().into()
+}
+
+fn query_plan(operator: &Value) -> Value {
+    let Value::Map(entries) = operator else { return operator.clone() };
+    let mut plan = Map::clone(entries);
+    for (old, new) in [("args", "arguments"), ("rows", "records")] {
+        if let Some(value) = plan.remove(old) {
+            plan.insert(new.into(), value);
+        }
+    }
+    plan.insert("children".into(), children(operator, query_plan));
+    plan.into()
+}
+
+/// Returns a plan in which each operator has its arguments among its own keys.
+fn flat_plan(operator: &Value) -> Value {
+    let mut plan = if let Some(Value::Map(arguments)) = entry(Some(operator), "args") {
+        Map::clone(&arguments)
+    } else {
+        Map::new()
+    };
+    for key in ["operatorType", "identifiers"] {
+        plan.insert(key.into(), entry(Some(operator), key).unwrap_or_default());
+    }
+    plan.insert("children".into(), children(operator, flat_plan));
+    plan.into()
+}

@@ -1,0 +1,117 @@
+//! Keeps explicit transactions between their requests. A transaction lives on the node on which it began.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use hyper::StatusCode;
+use parking_lot::Mutex;
+use samyama_api::{Failure, Session};
+use tokio::sync::oneshot;
+
+use super::Rejection;
+use super::run::QuerySession;
+use crate::http::routes::Api;
+use crate::limits::HTTP_TRANSACTION_IDLE_TIMEOUT;
+
+/// Who has begun a transaction, and where. Only a request that agrees in all of this can go on with it.
+#[derive(PartialEq, Eq)]
+pub struct Owner {
+    /// How the user has logged on. A token and a password can stand for different users of the same name.
+    pub scheme: Arc<str>,
+    pub user: String,
+    pub database: Arc<str>,
+    pub api: Api,
+}
+
+/// Asks the task that keeps a transaction to hand it over.
+type Claim = oneshot::Sender<oneshot::Sender<(QuerySession, TransactionHandle)>>;
+
+/// The transactions by their ids. One without a claim is in use. Each counts as a connection, which bounds their number.
+#[derive(Default)]
+pub struct OpenTransactions(Mutex<HashMap<u64, (Owner, Option<Claim>)>>);
+
+/// The entry of one transaction. Dropping the handle removes it.
+pub struct TransactionHandle {
+    pub id: u64,
+    all: Arc<OpenTransactions>,
+}
+
+impl OpenTransactions {
+    pub fn add(self: &Arc<Self>, owner: Owner) -> TransactionHandle {
+        let mut open = self.0.lock();
+        // Clients of the transactional API read the id as a signed integer.
+        let mut ids = std::iter::repeat_with(|| rand::random::<u64>() >> 1);
+        let id = ids.find(|id| !open.contains_key(id)).unwrap_or_default();
+        open.insert(id, (owner, None));
+        TransactionHandle { id, all: Arc::clone(self) }
+    }
+
+    /// Takes a transaction for the time of one request.
+    pub(super) async fn claim(
+        &self,
+        id: &str,
+        owner: &Owner,
+    ) -> Result<(QuerySession, TransactionHandle), Rejection> {
+        let claim = {
+            let mut open = self.0.lock();
+            let entry = id.parse().ok().and_then(|id| open.get_mut(&id)).filter(|(known, _)| known == owner);
+            entry.ok_or_else(|| not_found(id, owner.api))?.1.take().ok_or_else(in_use)?
+        };
+        let (sender, handed_over) = oneshot::channel();
+        // If the transaction has ended meanwhile, the sender is dropped.
+        drop(claim.send(sender));
+        handed_over.await.map_err(|_| not_found(id, owner.api))
+    }
+}
+
+fn not_found(id: &str, api: Api) -> Rejection {
+    let why = format!(
+        "Transaction with Id: \"{id:.40}\" was not found. It has ended, was rolled back after {} seconds without a request, or belongs \
+         to another user, database or node. All requests of a transaction must go to the same node.",
+        HTTP_TRANSACTION_IDLE_TIMEOUT.as_secs()
+    );
+    match api {
+        Api::Query => Rejection::invalid(StatusCode::NOT_FOUND, why),
+        Api::Transactional => {
+            Failure::new("Neo.ClientError.Transaction.TransactionNotFound", "25N14", why).into()
+        }
+    }
+}
+
+fn in_use() -> Rejection {
+    let why = "Another request is using this transaction. Wait for its answer.";
+    let failure = Failure::new("Neo.ClientError.Transaction.TransactionAccessedConcurrently", "25N11", why);
+    Rejection { status: StatusCode::CONFLICT, failure }
+}
+
+impl TransactionHandle {
+    /// Keeps the session in a task of its own until a request claims it, and rolls it back if none does in time.
+    pub fn keep(self, mut kept: QuerySession) {
+        let (claim, claimed) = oneshot::channel();
+        if let Some(entry) = self.all.0.lock().get_mut(&self.id) {
+            entry.1 = Some(claim);
+        }
+        tokio::spawn(async move {
+            let waiting = async {
+                tokio::select! {
+                    biased;
+                    claimed = tokio::time::timeout(HTTP_TRANSACTION_IDLE_TIMEOUT, claimed) => claimed,
+                    never = kept.session.rest() => match never {},
+                }
+            };
+            let unclaimed = match kept.connection.slot.unless_closed(waiting).await {
+                Some(Ok(Ok(request))) => request.send((kept, self)).err(),
+                _ => Some((kept, self)),
+            };
+            if let Some((mut kept, _handle)) = unclaimed {
+                kept.session.reset().await;
+            }
+        });
+    }
+}
+
+impl Drop for TransactionHandle {
+    fn drop(&mut self) {
+        self.all.0.lock().remove(&self.id);
+    }
+}

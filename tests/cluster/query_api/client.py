@@ -1,0 +1,129 @@
+"""Clients of the Query API: single requests, and one that stands in for a Bolt connection in the checks of other
+folders.
+"""
+
+from __future__ import annotations
+
+import base64
+import http.client
+import json
+import re
+from collections.abc import Mapping
+from contextlib import closing
+from dataclasses import dataclass
+from typing import Any
+
+from tests.cluster.query_api.typed_json import TypedJson
+
+from samyama.testing.bolt import BoltFailure, ConnectionLost, Reply
+
+__all__ = ["QUERY", "Answer", "QueryConnection", "request"]
+
+QUERY = "/db/neo4j/query/v2"
+_TYPED = "application/vnd.neo4j.query.v1.2"
+
+
+@dataclass(frozen=True)
+class Answer:
+    status: int
+    headers: http.client.HTTPMessage
+    text: str
+
+    @property
+    def json(self) -> Any:
+        return json.loads(self.text)
+
+    @property
+    def values(self) -> Any:
+        assert "errors" not in self.json, self.text
+        return self.json["data"]["values"]
+
+    @property
+    def error(self) -> tuple[int, str]:
+        """The status, and the last word of the code."""
+        return self.status, self.json["errors"][0]["code"].rpartition(".")[2]
+
+
+def request(
+    via: str | http.client.HTTPConnection,
+    path: str,
+    body: Any = None,
+    method: str = "POST",
+    **headers: str,
+) -> Answer:
+    """Send a request to an address, or over a connection. A body that is no string is sent as JSON."""
+    if isinstance(via, str):
+        with closing(http.client.HTTPConnection(via, timeout=120)) as connection:
+            return request(connection, path, body, method, **headers)
+    text = body if body is None or isinstance(body, str) else json.dumps(body)
+    named = {"Content-Type": "application/json"} | {
+        key.replace("_", "-"): one for key, one in headers.items()
+    }
+    via.request(method, path, text, {key: one for key, one in named.items() if one})
+    response = via.getresponse()
+    return Answer(response.status, response.headers, response.read().decode())
+
+
+class QueryConnection:
+    """Has the methods, values and errors of ``BoltConnection``, but sends typed JSON over HTTP."""
+
+    def __init__(
+        self, address: str, *, timeout_s: float = 60.0, auth: Mapping[str, str] | None = None
+    ) -> None:
+        self._connection = http.client.HTTPConnection(address, timeout=timeout_s)
+        self._headers = {"Content_Type": _TYPED, "Accept": _TYPED}
+        if auth is not None:
+            pair = f"{auth['principal']}:{auth['credentials']}"
+            self._headers["Authorization"] = f"Basic {base64.b64encode(pair.encode()).decode()}"
+        self._values = TypedJson()
+        #: The path of the open transaction.
+        self._transaction: str | None = None
+
+    def __enter__(self) -> QueryConnection:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._connection.close()
+
+    def _send(self, path: str, body: dict[str, Any], method: str = "POST") -> Any:
+        try:
+            self._connection.close()
+            self._connection.connect()
+        except OSError as error:
+            raise ConnectionLost(str(error), asked=False) from None
+        try:
+            answer = request(self._connection, path, body, method, **self._headers).json
+        except (OSError, http.client.HTTPException) as error:
+            raise ConnectionLost(str(error), asked=True) from None
+        if "errors" in answer:
+            self._transaction = None
+            raise BoltFailure(answer["errors"][0])
+        return answer
+
+    def run(self, query: str, parameters: dict[str, Any] | None = None, **extra: Any) -> Reply:
+        path, options = (self._transaction, {}) if self._transaction else _addressed(**extra)
+        written = {name: self._values.write(value) for name, value in (parameters or {}).items()}
+        answer = self._send(
+            path, {"statement": query, "parameters": written, "includeCounters": True, **options}
+        )
+        rows = [[self._values.read(value) for value in row] for row in answer["data"]["values"]]
+        counters = {
+            re.sub("([A-Z])", r"-\1", name).lower(): n for name, n in answer["counters"].items()
+        }
+        return Reply(answer["data"]["fields"], rows, {"stats": counters})
+
+    def begin(self, **extra: Any) -> None:
+        path, options = _addressed(**extra)
+        self._transaction = f"{path}/tx/{self._send(f'{path}/tx', options)['transaction']['id']}"
+
+    def commit(self) -> None:
+        path, self._transaction = self._transaction, None
+        self._send(f"{path}/commit", {})
+
+    def rollback(self) -> None:
+        path, self._transaction = self._transaction, None
+        self._send(str(path), {}, "DELETE")
+
+
+def _addressed(db: str = "neo4j", imp_user: str | None = None) -> tuple[str, dict[str, str]]:
+    return f"/db/{db}/query/v2", {} if imp_user is None else {"impersonatedUser": imp_user}

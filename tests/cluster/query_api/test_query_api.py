@@ -1,0 +1,180 @@
+"""Queries over HTTP have Neo4j's answers, and the privileges, limits and durability of those over Bolt."""
+
+from __future__ import annotations
+
+import http.client
+import json
+from collections.abc import Iterator
+from contextlib import ExitStack, closing
+from typing import Any
+
+import pytest
+from tests.cluster.query_api.client import QUERY, Answer, request
+from tests.cluster.query_api.like_neo4j import ANSWERS, transcript
+from tests.cluster.security.tenants import PASSWORD, administer, basic_auth, create_user, secured
+from tests.cluster.steady import STEADY
+
+from samyama.testing import Cluster, Node, wait_until
+
+pytestmark = pytest.mark.cluster
+
+BODY_BYTES_MAX = 1 << 20
+ENDLESS = "UNWIND range(1, 4000000000000) AS i"
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    directory = tmp_path_factory.mktemp("query-api")
+    cluster = secured(3, directory, limits={"message_bytes_max": BODY_BYTES_MAX}, **STEADY)
+    with pytest.MonkeyPatch.context() as patch, cluster:
+        patch.setenv("SAMYAMA_PASSWORD", PASSWORD)
+        create_user(cluster.leader(), "ada", "publisher")
+        create_user(cluster.leader(), "bob", "reader")
+        yield cluster
+
+
+def ask(
+    node: Node, statement: str | None, user: str = "ada", path: str = QUERY, **keys: Any
+) -> Answer:
+    return request(
+        node.http, path, {"statement": statement, **keys}, Authorization=basic_auth(user)
+    )
+
+
+def begin(node: Node, statement: str, **keys: Any) -> str:
+    """Return the path of a new transaction."""
+    return (
+        f"{QUERY}/tx/{ask(node, statement, path=f'{QUERY}/tx', **keys).json['transaction']['id']}"
+    )
+
+
+def running(node: Node, text: str) -> list[list[Any]]:
+    show = f"SHOW TRANSACTIONS YIELD transactionId, currentQuery WHERE currentQuery STARTS WITH '{text}'"
+    return administer(node, show).rows
+
+
+def test_the_answers_are_those_of_neo4j_and_pages_of_other_sites_get_none() -> None:
+    with Cluster(1) as cluster:
+        address, body = cluster.nodes[0].http, {"statement": "CREATE (:Forged)"}
+        assert transcript(address).splitlines() == ANSWERS.read_text("utf-8").splitlines()
+        assert request(address, QUERY, body, Origin="http://evil.example").status == 403
+        assert request(address, QUERY, body, Host="evil.example").status == 403
+        assert request(address, QUERY, {"statement": "MATCH (n:Forged) RETURN n"}).values == []
+
+
+def test_a_user_has_the_same_privileges_as_over_bolt(cluster: Cluster) -> None:
+    node, body = cluster.followers()[0], {"statement": "RETURN 1"}
+    for path in (QUERY, f"{QUERY}/tx", "/db/neo4j/tx/commit"):
+        for credentials in ("", "Basic bm9ib2R5Ong=", "Bearer x", "samyama-forwarded ada"):
+            answer = request(node.http, path, body, Authorization=credentials)
+            assert (answer.status, answer.headers["Connection"]) == (401, "close")
+    assert ask(node, "CREATE ()", "bob").error == (403, "Forbidden")
+    assert ask(node, "CREATE ()", "neo4j", impersonatedUser="bob").error == (403, "Forbidden")
+    assert ask(node, "RETURN 1", "bob", impersonatedUser="neo4j").error == (403, "Forbidden")
+    assert request(
+        node.http, QUERY, body, Authorization=basic_auth("bob"), Host="balancer.example"
+    ).values == [[1]]
+
+
+def test_a_transaction_belongs_to_its_user_and_its_database(cluster: Cluster) -> None:
+    node, other = cluster.followers()
+    path = begin(node, "CREATE (:Owned)")
+    assert ask(node, None, "neo4j", f"{path}/commit").status == 404
+    assert ask(node, "CREATE (:Owned)", path=path.replace("neo4j", "system")).status == 404
+    assert ask(other, None, path=f"{path}/commit").status == 404
+    # Bad input changes nothing, so the transaction stays open.
+    assert ask(node, "CREATE (:Owned)", path=path, accessMode="READ").error == (400, "Invalid")
+    bookmarks = ask(node, None, path=f"{path}/commit").json["bookmarks"]
+    assert ask(other, "MATCH (n:Owned) RETURN count(n)", bookmarks=bookmarks).values == [[1]]
+
+
+def test_a_failure_or_an_operator_ends_a_transaction(cluster: Cluster) -> None:
+    node = cluster.leader()
+    path = begin(node, "CREATE (:Lost)")
+    assert ask(node, "UNWIND [1, 0] AS x RETURN 1 / x", path=path).error == (400, "ArithmeticError")
+    assert ask(node, None, path=f"{path}/commit").status == 404
+    path = begin(node, "CREATE (:Lost)", txMetadata={"mine": True})
+    ((id,),) = administer(
+        node,
+        "SHOW TRANSACTIONS YIELD transactionId, metaData WHERE metaData.mine RETURN transactionId",
+    ).rows
+    administer(node, f"TERMINATE TRANSACTION '{id}'")
+    assert ask(node, None, path=f"{path}/commit").error == (400, "Terminated")
+    assert ask(node, "MATCH (n:Lost) RETURN n").values == []
+
+
+def test_a_long_answer_streams_and_ends_with_its_client(cluster: Cluster) -> None:
+    node = cluster.followers()[0]
+    headers = {
+        "Authorization": basic_auth("ada"),
+        "Content-Type": "application/json",
+        "Accept": "application/jsonl",
+    }
+    for end in ("RETURN i", "WITH i WHERE i < 0 RETURN i"):
+        with closing(http.client.HTTPConnection(node.http, timeout=120)) as connection:
+            connection.request(
+                "POST", QUERY, json.dumps({"statement": f"{ENDLESS} {end}"}), headers
+            )
+            wait_until("the query to run", lambda: running(node, ENDLESS), 120)
+            if end == "RETURN i":
+                with connection.getresponse() as response:
+                    lines = [json.loads(response.readline())["_body"] for _ in range(3)]
+                assert lines == [{"fields": ["i"]}, [1], [2]]
+        wait_until("the query to end", lambda: not running(node, ENDLESS), 120)
+
+
+def test_a_failure_behind_the_first_rows_stands_at_the_end(cluster: Cluster) -> None:
+    answer = ask(cluster.leader(), "UNWIND range(100000, 0, -1) AS i RETURN i, 1 / i")
+    assert answer.error == (202, "ArithmeticError")
+    assert answer.json["data"]["values"][0] == [100_000, 0]
+    assert "bookmarks" not in answer.json
+
+
+def test_large_and_deep_requests_are_refused(cluster: Cluster) -> None:
+    node, deep = cluster.leader(), json.loads("[" * 100 + "]" * 100)
+    assert ask(node, "RETURN $p", parameters={"p": deep}).error == (400, "Invalid")
+    assert ask(node, "RETURN 1" + " " * BODY_BYTES_MAX).error == (413, "Invalid")
+
+
+def test_connections_of_users_do_not_push_each_other_out(cluster: Cluster) -> None:
+    node = cluster.leader()
+    with ExitStack() as stack:
+        slow = stack.enter_context(closing(http.client.HTTPConnection(node.http, timeout=120)))
+        headers = {"Authorization": basic_auth("ada"), "Content-Type": "application/json"}
+        slow.request("POST", QUERY, json.dumps({"statement": f"{ENDLESS} RETURN sum(0)"}), headers)
+        ((id, _),) = wait_until("the query to run", lambda: running(node, ENDLESS), 120)
+        for _ in range(100):
+            stranger = stack.enter_context(
+                closing(http.client.HTTPConnection(node.http, timeout=120))
+            )
+            assert request(stranger, "/health/live", method="GET").status == 200
+        administer(node, f"TERMINATE TRANSACTION '{id}'")
+        assert b"Terminated" in slow.getresponse().read()
+
+
+def test_probes_find_the_leader_and_a_transaction_outlives_it(cluster: Cluster) -> None:
+    def roles(node: Node) -> list[str]:
+        names = ("available", "writable", "read-only")
+        return [
+            name
+            for name in names
+            if request(node.http, f"/db/neo4j/cluster/{name}", method="GET").status == 200
+        ]
+
+    leader, node = cluster.leader(), cluster.followers()[0]
+    wait_until(
+        "the probes",
+        lambda: (
+            [roles(leader), roles(node)] == [["available", "writable"], ["available", "read-only"]]
+        ),
+        120,
+    )
+    assert request(node.http, "/", method="GET").json["bolt_direct"] == node.bolt_uri
+    path = begin(node, "CREATE (:Survivor)")
+    leader.kill()
+    cluster.wait_for_leader(other_than=leader.id)
+    cluster.wait_for_leader(other_than=leader.id, database="system")
+    wait_until("logons to work again", lambda: ask(node, "RETURN 1").status == 202, 120)
+    assert ask(node, None, path=f"{path}/commit").status == 202
+    assert ask(node, "MATCH (n:Survivor) RETURN count(n)").values == [[1]]
+    leader.restart()
