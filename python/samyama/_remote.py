@@ -8,7 +8,7 @@ the new leader when a connection is lost. Each :class:`Remote` is one connection
 from __future__ import annotations
 
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from urllib.parse import urlsplit
 
 from samyama import _core, _credentials
@@ -17,7 +17,7 @@ from samyama._results import FETCH_ROWS, Result
 from samyama._session import AccessMode, Query, Session
 from samyama.errors import SamyamaError
 
-__all__ = ["Address", "Remote", "Unreachable"]
+__all__ = ["Address", "Logon", "Remote", "Unreachable"]
 
 PORT = 7687
 CONNECT_TIMEOUT_S = 5.0
@@ -29,6 +29,14 @@ ENCRYPTION = {"": None, "+s": True, "+ssc": False}
 
 class Unreachable(ConnectionError):
     """No member of the cluster answers. The message gives the error of each."""
+
+
+@dataclass(frozen=True)
+class Logon:
+    """How to log on to a server, and the PEM file with its authority. None means as nobody, and the system's."""
+
+    credentials: _credentials.Credentials | None = field(repr=False)
+    authority_file: str | None = None
 
 
 @dataclass(frozen=True)
@@ -60,7 +68,7 @@ class Address:
         if "@" in rest:
             # The message does not repeat the URI, which may contain a password.
             raise ValueError(
-                "a URI holds no user and password: there is no authentication yet; leave them out"
+                "a URI holds no user and password: leave them out; --help says how to give them"
             )
         protocol, plus, encryption = scheme.partition("+")
         if protocol not in ("bolt", "neo4j") or plus + encryption not in ENCRYPTION:
@@ -95,6 +103,7 @@ class Remote:
         uri: See :meth:`Address.parse`.
         user_agent: Shown by ``dbms.listConnections``.
         connect_timeout_s: Limit for each member that is tried.
+        logon: Takes the place of the credentials and the authority of the process.
 
     Raises:
         ValueError: the URI is wrong.
@@ -103,8 +112,13 @@ class Remote:
     """
 
     def __init__(
-        self, uri: str, user_agent: str, connect_timeout_s: float = CONNECT_TIMEOUT_S
+        self,
+        uri: str,
+        user_agent: str,
+        connect_timeout_s: float = CONNECT_TIMEOUT_S,
+        logon: Logon | None = None,
     ) -> None:
+        self._logon = logon
         self._given = Address.parse(uri)
         self.uri = uri
         self._user_agent = user_agent
@@ -180,13 +194,14 @@ class Remote:
         return session.run(Query(text, metadata={"samyama.read": "stale"}))
 
     def _open(self, address: str) -> _core.Client:
+        logon = self._logon or Logon(_credentials.current(), authority_file())
         return _core.Client.connect(
             address,
             self._user_agent,
             self._timeout_s,
-            _credentials.current(),
+            logon.credentials,
             self._given.verify,
-            authority_file(),
+            logon.authority_file,
         )
 
     def _connect(self) -> _core.Client:

@@ -369,6 +369,14 @@ class Result:
         self._next += 1
         return Record(self._keys, row)
 
+    def _take_rows(self, n: int) -> list[tuple[Any, ...]]:
+        """Return the fetched rows as plain tuples, or else up to ``n`` new ones. None are left if the list is empty."""
+        self._fetch_rows = n
+        if not self._has_row():
+            return []
+        rows, self._rows, self._next = self._rows[self._next :], [], 0
+        return rows
+
     def _take_buffered(self) -> Record | None:
         """Return the next row if it has been fetched already, else None."""
         return self._take() if not self._consumed and self._next < len(self._rows) else None

@@ -2,48 +2,21 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any
 
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from samyama.importer.encoder import Buffers
 from samyama.importer.header import BadInput, Field
 
-__all__ = ["Batch", "Buffers", "distinct_names", "key_buffers", "to_buffers", "trimmed"]
+__all__ = ["distinct_names", "key_buffers", "to_buffers", "trimmed"]
 
 _TICKS_PER_SECOND = {"s": 1, "ms": 10**3, "us": 10**6, "ns": 10**9}
 _STRINGS = (pa.string(), pa.large_string(), pa.string_view(), pa.null())
 _BINARIES = (pa.binary(), pa.large_binary(), pa.binary_view())
 _LISTS = (pa.ListType, pa.LargeListType, pa.FixedSizeListType)
-
-
-@dataclass(frozen=True)
-class Buffers:
-    """One column. ``Column`` in ``crates/import/src/column.rs`` describes the fields."""
-
-    name: str
-    kind: str
-    valid: bytes | None
-    data: bytes = b""
-    offsets: bytes | None = None
-    #: For a list, the one column of its items.
-    items: tuple[Buffers, ...] = ()
-    dimensions: int | None = None
-    default: str | None = None
-    ticks_per_second: int = 1
-
-
-@dataclass(frozen=True)
-class Batch:
-    """Some rows. ``Rows`` in ``crates/import/src/lib.rs`` describes the fields."""
-
-    of_nodes: bool
-    count: int
-    names: list[list[int]]
-    name_positions: Buffers | None
-    keys: list[tuple[int, bool, Buffers]]
-    properties: list[tuple[int, Buffers]]
 
 
 def to_buffers(array: Any, field: Field, array_delimiter: str, *, trims: bool = False) -> Buffers:

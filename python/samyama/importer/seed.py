@@ -1,4 +1,4 @@
-"""Builds a seed: a whole graph in the format of a snapshot's content.
+"""Builds a seed from files.
 
 One thread reads and writes the files while another encodes.
 """
@@ -12,45 +12,13 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import IO, Any
 
-from samyama import _core
-from samyama.importer.columns import (
-    Batch,
-    Buffers,
-    distinct_names,
-    key_buffers,
-    to_buffers,
-    trimmed,
-)
+from samyama.importer.columns import distinct_names, key_buffers, to_buffers, trimmed
+from samyama.importer.encoder import Batch, Buffers, Seed, SeedEncoder
 from samyama.importer.files import Dialect, about, is_csv, read_batches, read_csv
-from samyama.importer.header import BadInput
 from samyama.importer.rejects import Rejects
 from samyama.importer.sources import Key, Source, connect
 
-__all__ = ["Seed", "build_seed"]
-
-PIECE_BYTES = 1 << 20
-#: The limits of ``crates/graph/src/limits.rs``, in the order in which a snapshot has the tokens.
-TOKENS_MAX = {"labels": 1 << 16, "relationship types": 1 << 16, "property keys": 1 << 20}
-
-
-@dataclass
-class Seed:
-    """An encoded graph. Its nodes and relationships are in the file ``records``."""
-
-    records: IO[bytes]
-    start: bytes = b""
-    end: bytes = b""
-    fingerprint: str = ""
-    size_bytes: int = 0
-    nodes: int = 0
-    relationships: int = 0
-
-    def pieces(self) -> Iterator[bytes]:
-        yield self.start
-        self.records.seek(0)
-        while piece := self.records.read(PIECE_BYTES):
-            yield piece
-        yield self.end
+__all__ = ["build_seed"]
 
 
 def build_seed(
@@ -63,8 +31,8 @@ def build_seed(
     """Read all files, and write their rows into the empty file ``records``. Raises: BadInput."""
     nodes = [source for source in sources if source.of_nodes]
     relationships = [source for source in sources if not source.of_nodes]
-    encoder = _core.GraphEncoder(connect(nodes, relationships))
-    reader, seed = _Reader(dialect, rejects), Seed(records)
+    encoder = SeedEncoder(connect(nodes, relationships), records)
+    reader, seed = _Reader(dialect, rejects, encoder), encoder.seed
     parts = reader.read(nodes + relationships)
     sections = b""
 
@@ -83,20 +51,12 @@ def build_seed(
                     part.file.path, part.file.row_number(part.first + row), reason, cells, kind
                 ):
                     rejects.check()
-            if part.batch.of_nodes:
-                seed.nodes += part.batch.count - len(rejected)
-            else:
-                seed.relationships += part.batch.count - len(rejected)
             progress(
                 f"{seed.nodes:,} nodes, {seed.relationships:,} relationships: {part.file.path.name}"
             )
     records.write(sections)
     rejects.check()
-    seed.start, seed.end, seed.fingerprint = encoder.finish(
-        [list(names) for names in reader.tokens.values()]
-    )
-    seed.size_bytes = len(seed.start) + records.tell() + len(seed.end)
-    return seed
+    return encoder.finish()
 
 
 def _cell(scalar: Any) -> Any:
@@ -140,9 +100,8 @@ class _Part:
 
 
 class _Reader:
-    def __init__(self, dialect: Dialect, rejects: Rejects) -> None:
-        self._dialect, self._rejects = dialect, rejects
-        self.tokens: dict[str, dict[str, int]] = {kind: {} for kind in TOKENS_MAX}
+    def __init__(self, dialect: Dialect, rejects: Rejects, encoder: SeedEncoder) -> None:
+        self._dialect, self._rejects, self._token = dialect, rejects, encoder.token
 
     def read(self, sources: list[Source]) -> Iterator[_Part]:
         for source in sources:
@@ -205,9 +164,3 @@ class _Reader:
             [(key.index, key.is_id, of_key(key)) for key in source.keys],
             [(key, buffers[at]) for key, at in stored],
         )
-
-    def _token(self, kind: str, name: str) -> int:
-        ids = self.tokens[kind]
-        if ids.setdefault(name, len(ids)) >= TOKENS_MAX[kind]:
-            raise BadInput(f"a graph may have at most {TOKENS_MAX[kind]:,} {kind}")
-        return ids[name]

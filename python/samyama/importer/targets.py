@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from samyama._database import Database
@@ -28,6 +29,12 @@ class NewDirectory:
 
     def fill(self, seed: Seed, progress: Callable[[str], None]) -> str:
         """Make the database, and return where it is."""
+        with self.staged(seed, progress):
+            return str(self._path)
+
+    @contextmanager
+    def staged(self, seed: Seed, progress: Callable[[str], None]) -> Iterator[Database]:
+        """Give the open database in a temporary directory. It gets its name only if the block succeeds."""
         progress("checking the graph and writing its snapshot")
         parent = self._path.parent
         with tempfile.TemporaryDirectory(".part", f"{self._path.name}.", parent) as temporary:
@@ -38,39 +45,64 @@ class NewDirectory:
             with Database(data) as database:
                 # This waits until the node leads, and so has begun its log.
                 database.execute("MATCH (n) RETURN count(n)").consume()
+                yield database
             (data / "SEED").unlink()
             sync_directory(data)
             data.rename(self._path)
         sync_directory(parent)
-        return str(self._path)
 
 
 class NewDatabase:
     """A database in a running cluster. The constructor checks what it can, before any time is spent on the files."""
 
-    def __init__(self, uri: str, name: str, timeout_s: float) -> None:
+    def __init__(
+        self, uri: str, name: str, timeout_s: float, program: str = "samyama import"
+    ) -> None:
         self._name = name.lower()
         check_database_name(self._name)
-        self._cluster = RemoteCluster(uri, "samyama import", timeout_s)
+        self._cluster = RemoteCluster(uri, program, timeout_s)
         query = "SHOW DATABASES YIELD name WHERE name = $name RETURN name"
         if self._cluster.run(query, name=self._name):
             raise Refused(f"the database `{name}` exists; an import makes a new one")
         self._seeder = Seeder(self._cluster)
+        #: Whether this object has created the database. None means that CREATE DATABASE has an unknown outcome.
+        self.is_created: bool | None = False
 
     def fill(self, seed: Seed, progress: Callable[[str], None]) -> str:
         """Make the database, wait until every member has it, and return where it is."""
-        id, name, is_created = self._seeder.send(seed, progress), self._name, False
+        name = self._name
         try:
-            self._cluster.run("CREATE DATABASE $name OPTIONS {seed: $seed}", name=name, seed=id)
-            is_created = True
-            self._seeder.wait_for_copies(name, seed.fingerprint, progress)
-            self._cluster.run("ALTER DATABASE $name SET ACCESS READ WRITE WAIT", name=name)
+            self.create(seed, progress)
+            self.allow_writes()
         except (SamyamaError, OSError, KeyboardInterrupt) as error:
-            if isinstance(error, ClientError) and not is_created:
+            if self.is_created is False:
                 raise
             raise Unfinished(
                 f"{str(error) or 'interrupted'}\nIf `{name}` was created, the cluster goes on copying it. When"
                 f" SHOW DATABASES lists it on all members, run: ALTER DATABASE `{name}` SET ACCESS READ WRITE"
             ) from None
+        return self.place
+
+    @property
+    def place(self) -> str:
         count = len(self._seeder.members)
-        return f"the database {name}" + (f" on all {count} members" if count > 1 else "")
+        return f"the database {self._name}" + (f" on all {count} members" if count > 1 else "")
+
+    def create(self, seed: Seed, progress: Callable[[str], None]) -> None:
+        """Make the database read-only, and wait until every member has it."""
+        id, name = self._seeder.send(seed, progress), self._name
+        self.is_created = None
+        try:
+            self._cluster.run("CREATE DATABASE $name OPTIONS {seed: $seed}", name=name, seed=id)
+        except ClientError:
+            self.is_created = False
+            raise
+        self.is_created = True
+        self._seeder.wait_for_copies(name, seed.fingerprint, progress)
+
+    def allow_writes(self) -> None:
+        self._cluster.run("ALTER DATABASE $name SET ACCESS READ WRITE WAIT", name=self._name)
+
+    def drop(self) -> None:
+        assert self.is_created, "only a database that this object has created may be dropped"
+        self._cluster.run("DROP DATABASE $name IF EXISTS", name=self._name)

@@ -16,9 +16,10 @@ from tools.bench_neo4j import network
 import samyama
 from samyama.cluster.client import Refused, send_seed
 from samyama.cluster.seeding import Unfinished
+from samyama.importer.encoder import Seed
 from samyama.importer.files import Dialect
 from samyama.importer.rejects import Rejects
-from samyama.importer.seed import Seed, build_seed
+from samyama.importer.seed import build_seed
 from samyama.importer.sources import parse_source
 from samyama.importer.targets import NewDatabase, NewDirectory
 from samyama.testing import Cluster, Node, wait_until

@@ -56,7 +56,7 @@ def test_the_first_failure_stops_and_says_where() -> None:
         (("bolt://127.0.0.1:1", "-c", "RETURN 1"), 3, "127.0.0.1:1"),
         (("http://127.0.0.1", "-c", "RETURN 1"), 2, "neo4j:// or bolt://"),
         (("bolt+tls://127.0.0.1", "-c", "RETURN 1"), 2, "for TLS with neo4j+s://"),
-        (("bolt://me:secret@127.0.0.1",), 2, "no authentication yet"),
+        (("bolt://me:secret@127.0.0.1",), 2, "holds no user and password"),
         (("bolt://127.0.0.1,127.0.0.2",), 2, "bolt:// is one server"),
         (("neo4j://127.0.0.1:x",), 2, "Port could not be cast"),
         (("neo4j://127.0.0.1:1,127.0.0.1:2",), 3, "127.0.0.1:2: Connection refused"),
