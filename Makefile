@@ -105,6 +105,12 @@ chart: ## draw the README's chart from docs/against_neo4j.md; REPORTS='target/be
 bench-import: shipped ## long: 10 M relationships are imported into three nodes: time, memory, and the copies
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m tools.bench_neo4j.importing
 
+bench-migrate: shipped ## long: 10 M relationships with values of all types are migrated from Neo4j: time, and the comparison (needs mvn, Java 21)
+	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m tools.bench_neo4j.migrating
+
+migration: build ## long: every type of value and index goes from Neo4j 5.26 and 2026 into Samyama, and back (needs mvn, Java 21)
+	@$(BIN)/python -m pytest -m long tests/cluster/migration
+
 bench-restore: shipped ## long: 10 M relationships are backed up and restored, as a cluster backup and as a logical one
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m tools.bench_neo4j.restoring
 

@@ -33,6 +33,7 @@ COMMANDS = {
     "changes": "changes",
     "dump": "logical_backup:dump",
     "import": "import_command",
+    "migrate": "migrate",
     "log": "log",
     "snapshot": "snapshot",
 }
@@ -88,7 +89,7 @@ class _Lazy(click.Group):
 def main(context: click.Context) -> None:
     """Samyama: a graph database that stays up, answers correctly and speaks to every Neo4j driver."""
     if (
-        context.invoked_subcommand in ("server", "bench", "import", "demo")
+        context.invoked_subcommand in ("server", "bench", "import", "migrate", "demo")
         and not _core.is_optimized()
     ):
         echo(

@@ -1,0 +1,36 @@
+"""What a check reports, and the error that ends a migration."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+__all__ = ["CannotMigrate", "Finding", "has_problems", "note", "problem"]
+
+
+class CannotMigrate(Exception):
+    """The copy would not be right. The message says why, and what to do."""
+
+
+@dataclass(frozen=True)
+class Finding:
+    """A problem is something that will not work. A note is something that will be different."""
+
+    is_problem: bool
+    subject: str
+    message: str
+
+    def __str__(self) -> str:
+        return f"{'problem' if self.is_problem else 'note'}: {self.subject}: {self.message}"
+
+
+def problem(subject: str, message: str) -> Finding:
+    return Finding(True, subject, message)
+
+
+def note(subject: str, message: str) -> Finding:
+    return Finding(False, subject, message)
+
+
+def has_problems(findings: Iterable[Finding]) -> bool:
+    return any(finding.is_problem for finding in findings)

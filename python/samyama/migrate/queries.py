@@ -1,0 +1,129 @@
+"""Finds the queries and procedures of an application that Samyama does not have. No query is run on any data."""
+
+from __future__ import annotations
+
+import json
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+from samyama.cypher import CypherError, ast
+from samyama.cypher.compile import compile_plan
+from samyama.cypher.parser import parse
+from samyama.cypher.passwords import may_set_password
+from samyama.errors import ClientError
+from samyama.migrate.endpoint import Endpoint
+from samyama.migrate.findings import Finding, note, problem
+from samyama.procedures.defined import built_in
+from samyama.shell.statements import Splitter
+
+__all__ = ["check_queries", "missing_extensions", "queries_in", "recent_queries"]
+
+#: The suffixes of files with one JSON object in each line, as in Neo4j's query log.
+LOG_SUFFIXES = (".log", ".json", ".jsonl")
+EXCERPT_CHARACTERS = 100
+#: So many names of a namespace are listed.
+NAMES_SHOWN = 5
+#: Neo4j's own procedures begin like this. A missing one matters only if a query calls it.
+_OWN_NAMESPACES = ("db", "dbms", "tx", "cdc")
+#: Neo4j's record of recent queries cuts a text off at this length.
+_RECENT_CHARACTERS_MAX = 10_000
+
+
+def queries_in(path: Path) -> Iterator[tuple[str, str]]:
+    """Yield the place and the text of each query in a script or a query log. Raises: ValueError: it is neither."""
+    try:
+        with path.open(encoding="utf-8-sig") as lines:
+            read = _logged if path.suffix in LOG_SUFFIXES else _scripted
+            yield from ((f"{path}:{line}", text) for line, text in read(lines))
+    except ValueError as error:
+        raise ValueError(f"{path}: {error}") from None
+
+
+def _scripted(lines: Iterable[str]) -> Iterator[tuple[int, str]]:
+    splitter = Splitter()
+    statements = [one for line in lines for one in splitter.feed(line)]
+    for statement in filter(None, [*statements, splitter.finish()]):
+        if statement.text.startswith(":auto"):
+            yield statement.line, statement.text.removeprefix(":auto")
+        elif not statement.is_command:
+            yield statement.line, statement.text
+
+
+def _logged(lines: Iterable[str]) -> Iterator[tuple[int, str]]:
+    for number, line in enumerate(lines, 1):
+        try:
+            entry = json.loads(line) if line.strip() else {}
+        except ValueError:
+            entry = None
+        if not isinstance(entry, dict):
+            raise ValueError(
+                f"line {number} is no JSON object; a query log must have the JSON format"
+            )
+        if isinstance(entry.get("query"), str):
+            yield number, entry["query"]
+
+
+def recent_queries(source: Endpoint) -> tuple[list[tuple[str, str]], list[Finding]]:
+    """Return the queries that Neo4j remembers, each with a description."""
+    try:
+        rows = source.read("CALL db.stats.retrieve('QUERIES') YIELD data RETURN data.query AS text")
+    except ClientError:
+        return [], [note("recent queries", "the source does not tell them; give files of queries")]
+    texts = sorted({row["text"] for row in rows if "db.stats.retrieve" not in row["text"]})
+    whole = [text for text in texts if len(text) < _RECENT_CHARACTERS_MAX]
+    cut = len(texts) - len(whole)
+    findings = [note("recent queries", f"{cut} are cut off, and were not checked")] if cut else []
+    return [(f"recent query {_excerpt(text)}", text) for text in whole], findings
+
+
+def _excerpt(text: str) -> str:
+    if may_set_password(text):
+        return "with a password"
+    line = " ".join(text.split())
+    return f'"{line[:EXCERPT_CHARACTERS]}{"..." * (len(line) > EXCERPT_CHARACTERS)}"'
+
+
+def check_queries(queries: Iterable[tuple[str, str]], trial: Endpoint) -> tuple[int, list[Finding]]:
+    """Return the number of different queries, and a problem for each that Samyama refuses."""
+    seen, findings = set(), []
+    for place, text in queries:
+        if text not in seen:
+            seen.add(text)
+            if (failure := _failure(text, trial)) is not None:
+                is_secret = may_set_password(text)
+                findings.append(problem(place, "it is refused" if is_secret else failure))
+    return len(seen), findings
+
+
+def _failure(text: str, trial: Endpoint) -> str | None:
+    try:
+        compile_plan(text, registry=built_in())
+        statement = parse(text)
+        if isinstance(statement.body, ast.CreateSchema) and statement.database is None:
+            # The options of an index are only checked when it is created.
+            trial.try_out(text)
+    except CypherError as error:
+        return error.summary
+    except ClientError as error:
+        if not error.code.endswith(".ParameterMissing"):
+            return error.message.partition("\n")[0]
+    return None
+
+
+def missing_extensions(source: Endpoint, trial: Endpoint) -> list[Finding]:
+    """Return a note for each namespace with procedures or functions that only the source has."""
+    missing = defaultdict(list)
+    for query in ("SHOW PROCEDURES YIELD name", "SHOW USER DEFINED FUNCTIONS YIELD name"):
+        present = {row["name"].lower() for row in trial.read(query.replace("USER DEFINED ", ""))}
+        for name in sorted({row["name"] for row in source.read(query)}):
+            if name.lower() not in present and name.partition(".")[0] not in _OWN_NAMESPACES:
+                missing[".".join(name.split(".")[:-1][:2])].append(name)
+    return [
+        note(
+            f"{namespace}.*" if namespace else "procedures and functions",
+            f"Samyama lacks {', '.join(names[:NAMES_SHOWN])}"
+            + (f" and {len(names) - NAMES_SHOWN} more" if len(names) > NAMES_SHOWN else ""),
+        )
+        for namespace, names in sorted(missing.items())
+    ]

@@ -1,0 +1,96 @@
+"""The way in from a real Neo4j, and the way back. It needs Maven and a JDK."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from tests.cluster.migration import graphs
+from tests.command import samyama_command
+from tests.language.against_neo4j.neo4j import CURRENT, LTS, Neo4j
+
+import samyama
+from samyama._remote import Logon, Remote
+from samyama._session import Session
+from samyama.exits import Exit
+from samyama.migrate.endpoint import SOURCE, Endpoint
+from samyama.migrate.migration import Migration
+from samyama.migrate.plan import Choices
+from samyama.migrate.seed import SourceChanged
+from samyama.testing import Cluster
+
+pytestmark = [pytest.mark.cluster, pytest.mark.long]
+
+
+@pytest.fixture(scope="module", params=[LTS, CURRENT])
+def server(request: pytest.FixtureRequest) -> Iterator[str]:
+    with Neo4j(version=request.param) as neo4j:
+        yield f"neo4j://{neo4j.address}"
+
+
+def empty(session: Session) -> None:
+    session.run("MATCH (n) DETACH DELETE n")
+    for what, listing in [
+        ("CONSTRAINT", "SHOW CONSTRAINTS"),
+        ("INDEX", "SHOW INDEXES WHERE type <> 'LOOKUP'"),
+    ]:
+        for name in session.run(listing).value("name"):
+            session.run(f"DROP {what} $name", name=name)
+
+
+@pytest.fixture
+def neo4j(server: str) -> Iterator[Session]:
+    with closing(Remote(server, "test")) as remote:
+        session = remote.session()
+        empty(session)
+        graphs.fill(session)
+        yield session
+
+
+def run(*arguments: object, code: Exit = Exit.DONE) -> str:
+    done = samyama_command(*map(str, arguments))
+    assert done.returncode == code, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+def test_there_and_back(server: str, neo4j: Session, tmp_path: Path) -> None:
+    with Cluster(3) as cluster, samyama.open() as expected:
+        uri = cluster.nodes[0].neo4j_uri
+        sides = [server, "--to", uri, "--database", "people"]
+        assert "Both sides are equal" in run("migrate", *sides)
+        graphs.fill(expected.session())
+        with closing(Remote(uri, "test")) as remote:
+            copy = remote.session(database="people")
+            assert graphs.contents(copy) == graphs.contents(expected.session())
+            # A script cannot contain byte arrays.
+            for bytes_ in graphs.PARAMETERS.values():
+                match = "MATCH (n:Value)-[r]->() WHERE n.value = $bytes"
+                copy.run(f"{match} REMOVE n.value, r.value", bytes=bytes_)
+        assert "(:`Value`)" in run("migrate", "compare", *sides, code=Exit.NO)
+
+        empty(neo4j)
+        run("dump", uri, "--database", "people", "--to", tmp_path / "people.cypher")
+        run("shell", server.replace("neo4j:", "bolt:"), "--file", tmp_path / "people.cypher")
+        assert "Both sides are equal" in run("migrate", "compare", *sides)
+
+
+def test_a_write_during_the_copy_is_noticed(server: str, neo4j: Session, tmp_path: Path) -> None:
+    source = Endpoint.remote(SOURCE, server, None, Logon(None))
+    migration = Migration(source, str(tmp_path / "data"), None, Choices(), 600)
+    with pytest.raises(SourceChanged):
+        migration.run(lambda _: neo4j.run("MATCH (n:Other) SET n.id = n.id - 10").consume())
+    assert not list(tmp_path.iterdir())
+
+
+def test_what_will_not_work_is_said_beforehand(server: str, neo4j: Session, tmp_path: Path) -> None:
+    options = "OPTIONS {indexConfig: {`fulltext.analyzer`: 'url'}}"
+    neo4j.run(f"CREATE FULLTEXT INDEX links FOR (n:Page) ON EACH [n.link] {options}")
+    neo4j.run("CALL db.stats.status()").consume()
+    said = run("migrate", "check", server, code=Exit.NO)
+    assert "problem: index `links`" in said
+    assert 'problem: recent query "CALL db.stats.status()"' in said
+    assert "problem: index `links`" in run("migrate", server, "--to", tmp_path / "a", code=Exit.NO)
+    assert not list(tmp_path.iterdir())
+    run("migrate", server, "--to", tmp_path / "a", "--skip", "links")

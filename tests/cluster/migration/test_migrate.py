@@ -1,0 +1,198 @@
+"""``samyama migrate`` with Samyama as the source, which answers as Neo4j Enterprise does."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterator
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+from tests.cluster.migration import graphs
+from tests.cluster.security.tenants import PASSWORD, administer, create_user, secured
+from tests.command import samyama_command
+
+import samyama
+from samyama._credentials import Credentials
+from samyama._remote import Logon, Remote
+from samyama.exits import Exit
+from samyama.migrate import columns
+from samyama.migrate.endpoint import SOURCE, Endpoint
+from samyama.migrate.findings import CannotMigrate
+from samyama.migrate.migration import Migration
+from samyama.migrate.plan import Choices, require_complete_view
+from samyama.migrate.seed import SourceChanged
+from samyama.testing import Cluster, Node
+
+pytestmark = pytest.mark.cluster
+
+ROLES = [
+    "CREATE DATABASE other WAIT",
+    "CREATE ROLE support",
+    "GRANT MATCH {*} ON GRAPH * TO support",
+    "GRANT WRITE ON GRAPH other TO support",
+    "GRANT CREATE USER ON DBMS TO support",
+    "DENY READ {value} ON GRAPH neo4j NODES Value TO support",
+]
+
+
+def logon(user: str = "neo4j") -> Logon:
+    return Logon(Credentials(user, PASSWORD))
+
+
+@pytest.fixture(scope="module")
+def source(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
+    with secured(1, tmp_path_factory.mktemp("source")) as cluster:
+        node = cluster.nodes[0]
+        with closing(Remote(node.bolt_uri, "test", logon=logon())) as remote:
+            graphs.fill(remote.session())
+        administer(node, *ROLES)
+        yield node
+
+
+@pytest.fixture(scope="module")
+def target() -> Iterator[Node]:
+    with Cluster(1) as cluster:
+        yield cluster.nodes[0]
+
+
+def rows(node: Node, query: str, database: str = "system") -> list[Any]:
+    with closing(Remote(node.bolt_uri, "test")) as remote:
+        return remote.session(database=database).run(query).value()
+
+
+def migrate(*arguments: object) -> Any:
+    done = samyama_command("migrate", *map(str, arguments), NEO4J_PASSWORD=PASSWORD)
+    assert PASSWORD not in done.stdout + done.stderr
+    return done
+
+
+def test_graph_schema_and_roles_arrive_in_a_server(source: Node, target: Node) -> None:
+    sides = [source.neo4j_uri, "--to", target.neo4j_uri, "--database", "people"]
+    done = migrate(*sides, "--json")
+    assert done.returncode == Exit.DONE, done.stderr
+    answer = json.loads(done.stdout)
+    assert answer["equal"]
+    assert sorted(answer["schema"]) == sorted(graphs.SCHEMA)
+    with (
+        closing(Remote(source.bolt_uri, "test", logon=logon())) as before,
+        closing(Remote(target.bolt_uri, "test")) as after,
+    ):
+        assert graphs.contents(after.session(database="people")) == graphs.contents(
+            before.session()
+        )
+    assert rows(target, "SHOW ROLE support PRIVILEGES AS COMMANDS") == [
+        "DENY READ {value} ON GRAPH `people` NODE Value TO `support`",
+        "GRANT ACCESS ON DATABASE `people` TO `support`",
+        "GRANT MATCH {*} ON GRAPH `people` NODE * TO `support`",
+        "GRANT MATCH {*} ON GRAPH `people` RELATIONSHIP * TO `support`",
+    ]
+    assert "it does not get GRANT CREATE USER ON DBMS" in done.stderr
+
+    again = migrate(*sides[:-1], "second")
+    assert again.returncode == Exit.NO
+    assert "role `support`: the target has another role of this name" in again.stderr
+    assert "second" not in rows(target, "SHOW DATABASES")
+
+    rows(target, "MATCH (n:Other) SET n.id = -1.0", "people")
+    rows(target, "DROP INDEX texts", "people")
+    compared = migrate("compare", *sides)
+    assert compared.returncode == Exit.NO
+    assert "(:`Other`): 1 on both sides, but with different properties" in compared.stdout
+    assert "index `texts`: only the source has it" in compared.stdout
+
+
+def test_a_directory_gets_roles_with_a_prefix_and_lacks_what_was_skipped(
+    source: Node, tmp_path: Path
+) -> None:
+    done = migrate(
+        source.bolt_uri, "--to", tmp_path / "data", "--role-prefix", "old_", "--skip", "words"
+    )
+    assert done.returncode == Exit.DONE, done.stderr
+    assert "Both sides are equal" in done.stdout
+    with samyama.open(tmp_path / "data") as database:
+        assert {"old_support", "old_admin"} <= {*database.execute("SHOW ROLES").value()}
+        assert "words" not in database.execute("SHOW INDEXES YIELD name").value()
+        granted = database.execute("SHOW ROLE old_admin PRIVILEGES AS COMMANDS").value()
+        assert not [command for command in granted if "ON DBMS" in command or "SE *" in command]
+
+
+def _at(step: str, action: Callable[[], object]) -> Callable[[str], None]:
+    """Return a function for the progress, which acts once when the step has begun."""
+    pending = [action]
+
+    def progress(text: str) -> None:
+        if text.startswith(step) and pending:
+            pending.pop()()
+
+    return progress
+
+
+def _migration(source: Node, to: str, database: str | None) -> Migration:
+    endpoint = Endpoint.remote(SOURCE, source.bolt_uri, None, logon())
+    return Migration(endpoint, to, database, Choices(role_prefix="failed_"), 600)
+
+
+def _assert_nothing_is_left(target: Node) -> None:
+    assert "failed" not in rows(target, "SHOW DATABASES")
+    assert "failed_support" not in rows(target, "SHOW ROLES")
+
+
+@pytest.mark.parametrize("step", ["copying nodes", "comparing nodes of the target"])
+def test_a_write_to_the_source_is_noticed_even_if_it_is_undone(
+    source: Node, target: Node, step: str
+) -> None:
+    def write() -> None:
+        administer(source, "CREATE (:Late)", "MATCH (n:Late) DELETE n")
+
+    with pytest.raises(SourceChanged):
+        _migration(source, target.bolt_uri, "failed").run(_at(step, write))
+    _assert_nothing_is_left(target)
+
+
+def test_an_interruption_leaves_nothing(source: Node, target: Node, tmp_path: Path) -> None:
+    def interrupt() -> None:
+        raise KeyboardInterrupt
+
+    for to, database in [(target.bolt_uri, "failed"), (str(tmp_path / "data"), None)]:
+        with pytest.raises(KeyboardInterrupt):
+            _migration(source, to, database).run(_at("creating the index", interrupt))
+    _assert_nothing_is_left(target)
+    assert not list(tmp_path.iterdir())
+
+
+def test_a_fault_in_the_copy_is_found_and_the_database_dropped(
+    source: Node, target: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setitem(columns._TEXTS, "duration", lambda _: "P1D")
+    with pytest.raises(CannotMigrate, match=r"differs from the source(.|\n)*\(:`Value`\)"):
+        _migration(source, target.bolt_uri, "failed").run(lambda _: None)
+    _assert_nothing_is_left(target)
+
+
+def test_a_user_who_sees_only_a_part_is_refused(source: Node) -> None:
+    def view_of(*roles: str) -> str:
+        create_user(source, "ada", *roles)
+        return require_complete_view(Endpoint.remote(SOURCE, source.bolt_uri, None, logon("ada")))
+
+    assert view_of("reader") == "neo4j"
+    for roles in [(), ("reader", "support")]:
+        with pytest.raises(CannotMigrate, match="hide a part"):
+            view_of(*roles)
+
+
+def test_the_password_of_the_target_is_not_sent_to_the_source(source: Node, tmp_path: Path) -> None:
+    done = samyama_command(
+        "migrate", source.bolt_uri, "--to", str(tmp_path / "data"), SAMYAMA_PASSWORD=PASSWORD
+    )
+    assert done.returncode == Exit.REFUSED
+    assert "--source-password-file" in done.stderr
+
+
+def test_the_check_reads_a_running_source(source: Node) -> None:
+    done = migrate("check", source.bolt_uri, "--skip", "missing")
+    assert done.returncode == Exit.NO
+    assert "relationships can be copied" in done.stdout
+    assert "problem: --skip missing: the source has no index or constraint" in done.stdout
+    assert "note: other databases: they are not copied: other" in done.stdout
