@@ -236,8 +236,13 @@ class Run:
             self.recover()
         raise Finding("unavailable", f"`{query}` has failed ten times, last with {outcome.error}")
 
-    def command(self, name: str, *arguments: object, may_refuse: bool = False) -> bool:
-        """Run ``samyama NAME ARGUMENTS``. Return false if it has failed in a way that is allowed."""
+    def command(
+        self, name: str, *arguments: object, may_refuse: bool = False, unless: str = ""
+    ) -> bool:
+        """Run ``samyama NAME ARGUMENTS``. Return false if it has failed in a way that is allowed.
+
+        A failure is also allowed if its message contains ``unless``.
+        """
         words = [*name.split(), *map(str, arguments)]
         try:
             done = samyama_command(
@@ -245,6 +250,7 @@ class Run:
                 cwd=self.directory,
                 timeout_s=4 * self.timeout_s,
                 SAMYAMA_PASSWORD=ADMIN.password,
+                NEO4J_PASSWORD=ADMIN.password,
             )
         except subprocess.TimeoutExpired as error:
             raise Finding("no answer", str(error)) from None
@@ -253,6 +259,7 @@ class Run:
         self.trace(said)
         self.check_processes()
         is_passing = any(w in said for w in ("TransientError", "NotALeader", *self.refusals()))
+        is_passing |= bool(unless) and unless in said
         is_allowed = may_refuse or is_passing or self.has_fault or done.returncode == Exit.UNKNOWN
         if done.returncode in (Exit.BUG, Exit.WRONG_USE) or (done.returncode and not is_allowed):
             raise Finding(f"{name} has failed", said)

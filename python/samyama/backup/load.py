@@ -17,6 +17,8 @@ from typing import Any, TypeVar
 from samyama._session import Session, Transaction
 from samyama.backup.file import Contents
 from samyama.backup.values import decode
+from samyama.backup.visibility import sees_everything
+from samyama.errors import ClientError
 from samyama.export.literals import quote_name
 
 __all__ = ["NotEmpty", "load_graph"]
@@ -62,7 +64,7 @@ def _require_no_nodes(runner: Session | Transaction) -> None:
 def require_empty(session: Session) -> None:
     """Raise NotEmpty if the database of the session has nodes, indexes or constraints."""
     _require_no_nodes(session)
-    if not session.run("CALL samyama.seesEverything()").single(strict=True)[0]:
+    if not _sees_everything(session):
         raise ValueError(
             "the privileges of this user hide a part of the database, so it may not be empty"
         )
@@ -74,6 +76,17 @@ def require_empty(session: Session) -> None:
         raise NotEmpty(
             f"it has indexes or constraints: {', '.join(dict.fromkeys(map(str, rules)))}"
         )
+
+
+def _sees_everything(session: Session) -> bool:
+    try:
+        return bool(session.run("CALL samyama.seesEverything()").single(strict=True)[0])
+    except ClientError as error:
+        if not error.code.endswith(".ProcedureNotFound"):
+            raise
+    # The server is a Neo4j.
+    name = session.run("CALL db.info() YIELD name RETURN name").single(strict=True)[0]
+    return sees_everything(lambda command: session.run(command).data(), name)
 
 
 def _database_id(runner: Session | Transaction) -> str:

@@ -119,8 +119,9 @@ def copy_command(
 ) -> None:
     """Copy the graph, schema and roles of the Neo4j at URI into a new database, and compare the two.
 
-    Neo4j is only read, and nobody may write to it in the meantime. Exit code 1: there are problems, or
-    the source has changed, and nothing was made. 5: something may be left, and the message says what.
+    The word `copy` may be left out. Neo4j is only read, and nobody may write to it in the meantime.
+    Exit code 1: there are problems, or the source has changed, and nothing was made. 5: something may
+    be left, and the message says what.
 
     \b
     Example: samyama migrate copy neo4j://old.example.org --source-user neo4j --to data
@@ -168,7 +169,7 @@ def compare_command(uri: str, to: str, database: str | None, as_json: bool, **op
     Example: samyama migrate compare neo4j://old.example.org --to neo4j://127.0.0.1:7687 --database people
     """
     check_target(to, database)
-    if database is None and not (Path(to).is_dir() and any(Path(to).iterdir())):
+    if database is None and not Path(to, "IDENTITY").is_file():
         raise click.UsageError(f"{to} is no data directory")
     source = source_of(uri, options)
     with _reporting_errors(), status_line("comparing") as progress, ExitStack() as stack:

@@ -86,8 +86,12 @@ class Endpoint:
                 error.add_note("Neo4j must have version 5.26 or later. Upgrade a copy of it first.")
             raise
 
-    def read(self, query: str, *, in_system: bool = False) -> list[dict[str, Any]]:
-        with self._session("READ", in_system=in_system) as session:
+    def read(self, query: str) -> list[dict[str, Any]]:
+        with self._session("READ") as session:
+            return session.run(_LANGUAGE + query).data()
+
+    def read_system(self, query: str) -> list[dict[str, Any]]:
+        with self._session("READ", in_system=True) as session:
             return session.run(_LANGUAGE + query).data()
 
     def write(self, statements: Iterable[str], *, in_system: bool = False) -> None:

@@ -11,10 +11,11 @@ from dataclasses import dataclass
 
 from samyama._database import Database
 from samyama._escaping import quoted_name
+from samyama.backup.visibility import sees_everything
 from samyama.errors import ClientError
 from samyama.migrate.endpoint import SYSTEM, Endpoint
 from samyama.migrate.findings import CannotMigrate, Finding, note, problem
-from samyama.migrate.privileges import read_roles, sees_everything
+from samyama.migrate.privileges import read_roles
 from samyama.migrate.roles import RolePlan, plan_roles, read_scope
 from samyama.migrate.schema import Definition, read_schema, try_schema
 
@@ -61,7 +62,7 @@ def require_complete_view(source: Endpoint) -> str:
     name = source.name()
     if name == SYSTEM:
         raise CannotMigrate("`system` has no graph to copy; name another with --source-database")
-    if not sees_everything(source, name):
+    if not sees_everything(source.read_system, name):
         raise CannotMigrate(
             f"the user's privileges hide a part of {source.title}. Use one who has"
             " MATCH {*} on all of its graph, and no DENY of TRAVERSE, READ or MATCH"
@@ -82,7 +83,7 @@ def make_plan(source: Endpoint, server: Endpoint | None, database: str, choices:
             # A privilege can only name a database that exists.
             trial.write([f"CREATE DATABASE {quoted_name(database)} IF NOT EXISTS"], in_system=True)
             findings += filter(None, (_try_role(roles, role, trial) for role in roles.roles))
-    listed = source.read("SHOW DATABASES", in_system=True)
+    listed = source.read_system("SHOW DATABASES")
     if others := sorted({row["name"] for row in listed} - {name, SYSTEM}):
         findings.append(note("other databases", f"they are not copied: {', '.join(others)}"))
     if aliases := sorted({one for row in listed if row["name"] == name for one in row["aliases"]}):
@@ -113,7 +114,9 @@ def _plan_roles(
 
 def _try_role(roles: RolePlan, role: str, trial: Endpoint) -> Finding | None:
     try:
-        trial.write(roles.statements(role), in_system=True)
+        # The trial has all built-in roles, which the target may lack.
+        dropping = f"DROP ROLE {quoted_name(role)} IF EXISTS"
+        trial.write([dropping, *roles.statements(role)], in_system=True)
     except ClientError as error:
         advice = "Change it in the source, or migrate without roles (--skip-roles)"
         return problem(f"role {quoted_name(role)}", f"{error.message} {advice}")

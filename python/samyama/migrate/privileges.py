@@ -6,22 +6,19 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass
-from typing import Any
 
 from samyama.admin.show_accounts import privilege_command
+from samyama.backup.visibility import shown_accounts
 from samyama.cypher import CypherError, ast
 from samyama.cypher.parser import parse
 from samyama.cypher.privileges import PRIVILEGES
-from samyama.errors import ClientError
 from samyama.migrate.endpoint import Endpoint
 
-__all__ = ["ALL", "HOME", "Privilege", "Roles", "parse_commands", "read_roles", "sees_everything"]
+__all__ = ["ALL", "HOME", "Privilege", "Roles", "parse_commands", "read_roles"]
 
 ALL, HOME = "*", "HOME"
 _ON = {one.action: one.on for one in PRIVILEGES}
 _IMMUTABLE = re.compile(r"^(GRANT|DENY) IMMUTABLE ")
-#: The answer of Neo4j Community, which has no roles.
-_UNSUPPORTED = "Neo.ClientError.Statement.UnsupportedAdministrationCommand"
 
 
 @dataclass(frozen=True)
@@ -61,21 +58,11 @@ class Roles:
     has_immutable: bool = False
 
 
-def _administration(endpoint: Endpoint, query: str) -> list[dict[str, Any]] | None:
-    """Return None if the server has no roles."""
-    try:
-        return endpoint.read(query, in_system=True)
-    except ClientError as error:
-        if error.code == _UNSUPPORTED:
-            return None
-        raise
-
-
 def read_roles(endpoint: Endpoint) -> Roles | None:
     """Return None if the server has no roles."""
-    if (names := _administration(endpoint, "SHOW ROLES")) is None:
+    if (names := shown_accounts(endpoint.read_system, "SHOW ROLES")) is None:
         return None
-    rows = endpoint.read("SHOW PRIVILEGES AS COMMANDS", in_system=True)
+    rows = endpoint.read_system("SHOW PRIVILEGES AS COMMANDS")
     return parse_commands([row["role"] for row in names], [row["command"] for row in rows])
 
 
@@ -110,29 +97,3 @@ def _name(expression: ast.Expr) -> str:
     if not isinstance(expression, ast.Literal):
         raise ValueError("a name is a parameter")
     return str(expression.value)
-
-
-def sees_everything(endpoint: Endpoint, name: str) -> bool:
-    """Return whether the user may read the whole database ``name``.
-
-    What a user may not see does not exist for them, so the comparison would not notice that it is missing.
-    """
-    if not endpoint.read("SHOW CURRENT USER", in_system=True):
-        return True  # Authentication is off.
-    if (rows := _administration(endpoint, "SHOW USER PRIVILEGES")) is None:
-        return True
-    homes = endpoint.read("SHOW HOME DATABASE", in_system=True)
-    graphs = {ALL, name} | ({HOME} if any(row["name"] == name for row in homes) else set())
-    reading = ("traverse", "read", "match", "graph_actions")
-    rows = [row for row in rows if row["graph"] in graphs and row["action"] in reading]
-    if any(row["access"] != "GRANTED" for row in rows):
-        return False
-    for segment in ("NODE(*)", "RELATIONSHIP(*)"):
-        own = [row for row in rows if row["segment"] == segment]
-        traverses = any(row["action"] != "read" for row in own)
-        reads = any(
-            row["resource"] == "all_properties" or row["action"] == "graph_actions" for row in own
-        )
-        if not (traverses and reads):
-            return False
-    return True

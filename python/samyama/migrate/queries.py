@@ -25,7 +25,7 @@ EXCERPT_CHARACTERS = 100
 #: So many names of a namespace are listed.
 NAMES_SHOWN = 5
 #: Neo4j's own procedures begin like this. A missing one matters only if a query calls it.
-_OWN_NAMESPACES = ("db", "dbms", "tx", "cdc")
+_OWN_NAMESPACES = ("db", "dbms", "tx", "cdc", "fleetManagement")
 #: Neo4j's record of recent queries cuts a text off at this length.
 _RECENT_CHARACTERS_MAX = 10_000
 

@@ -59,11 +59,11 @@ class RolePlan:
 
 
 def read_scope(source: Endpoint, name: str, target_name: str) -> Scope:
-    own = [row for row in source.read("SHOW DATABASES", in_system=True) if row["name"] == name]
+    own = [row for row in source.read_system("SHOW DATABASES") if row["name"] == name]
     names: set[str | None] = {name, *(alias for row in own for alias in row["aliases"])}
     names |= {None} if any(row["default"] for row in own) else set()
     # A user of an identity provider is not listed, and has no home database of their own.
-    homes = {None, *(row["home"] for row in source.read("SHOW USERS", in_system=True))}
+    homes = {None, *(row["home"] for row in source.read_system("SHOW USERS"))}
     are_here = [(home and home.lower()) in names for home in homes]
     return Scope(name, target_name, all(are_here), any(are_here))
 

@@ -67,13 +67,12 @@ def dump_and_load(run: Run) -> None:
     )
 
 
-@operation()
-def import_files(run: Run) -> None:
+def _import(run: Run, database: Database, *, is_large: bool) -> bool:
     """All members must run for an import."""
     if run.has_fault:
         run.recover()
-    database, number = Database(f"db{run.model.number()}"), run.model.number()
-    batch = draw_batch(run, database, is_large=run.pick([False, True]))
+    number = run.model.number()
+    batch = draw_batch(run, database, is_large=is_large)
     database.batches[number] = {batch}
     text, ids = "x" * batch.characters, range(batch.nodes)
     header = ":ID,batch:int,number:int,version:int,title,at:point,text"
@@ -82,12 +81,36 @@ def import_files(run: Run) -> None:
     (run.directory / "r.csv").write_text(":START_ID,:END_ID\n" + "".join(f"{i},{i}\n" for i in ids))
     files = ["--nodes", "Item=n.csv", "--relationships", "OF=r.csv"]
     # A row of CSV may have 4 MiB.
-    is_done = run.command(
+    return run.command(
         "import",
         *[*files, "--to", run.cluster.uri, "--database", database.name],
         may_refuse=batch.characters > 4_000_000,
     )
-    _keep_or_drop(run, database, is_done)
+
+
+@operation()
+def import_files(run: Run) -> None:
+    database = Database(f"db{run.model.number()}")
+    _keep_or_drop(run, database, _import(run, database, is_large=run.pick([False, True])))
+
+
+@operation(0.5)
+def migrate(run: Run) -> None:
+    """The source is not in the model, so that no client in the background writes to it."""
+    source, copy = (Database(f"db{run.model.number()}") for _ in range(2))
+    uri, is_done = run.cluster.uri, _import(run, source, is_large=False)
+    origin = [uri, "--source-database", source.name]
+    sides = [*origin, "--to", uri, "--database", copy.name]
+    # An election changes the bookmark, which the command takes for a write.
+    is_done = (
+        is_done
+        and run.command("migrate check", *origin, "--skip-roles")
+        and run.command("migrate copy", *sides, "--skip-roles", unless="has changed")
+        and run.command("migrate compare", *sides, unless="has changed")
+    )
+    run.administer("DROP DATABASE $name IF EXISTS", name=source.name)
+    copy.batches = source.batches
+    _keep_or_drop(run, copy, is_done)
 
 
 @operation(0.5)

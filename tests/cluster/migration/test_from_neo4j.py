@@ -64,15 +64,12 @@ def test_there_and_back(server: str, neo4j: Session, tmp_path: Path) -> None:
         with closing(Remote(uri, "test")) as remote:
             copy = remote.session(database="people")
             assert graphs.contents(copy) == graphs.contents(expected.session())
-            # A script cannot contain byte arrays.
-            for bytes_ in graphs.PARAMETERS.values():
-                match = "MATCH (n:Value)-[r]->() WHERE n.value = $bytes"
-                copy.run(f"{match} REMOVE n.value, r.value", bytes=bytes_)
-        assert "(:`Value`)" in run("migrate", "compare", *sides, code=Exit.NO)
 
         empty(neo4j)
-        run("dump", uri, "--database", "people", "--to", tmp_path / "people.cypher")
-        run("shell", server.replace("neo4j:", "bolt:"), "--file", tmp_path / "people.cypher")
+        assert "(:`Value`)" in run("migrate", "compare", *sides, code=Exit.NO)
+        file = tmp_path / "people.backup"
+        run("backup", "create", uri, "--logical", "--database", "people", "--to", file)
+        run("restore", file, "--into", server)
         assert "Both sides are equal" in run("migrate", "compare", *sides)
 
 
@@ -87,10 +84,9 @@ def test_a_write_during_the_copy_is_noticed(server: str, neo4j: Session, tmp_pat
 def test_what_will_not_work_is_said_beforehand(server: str, neo4j: Session, tmp_path: Path) -> None:
     options = "OPTIONS {indexConfig: {`fulltext.analyzer`: 'url'}}"
     neo4j.run(f"CREATE FULLTEXT INDEX links FOR (n:Page) ON EACH [n.link] {options}")
-    neo4j.run("CALL db.stats.status()").consume()
     said = run("migrate", "check", server, code=Exit.NO)
     assert "problem: index `links`" in said
-    assert 'problem: recent query "CALL db.stats.status()"' in said
+    assert 'problem: recent query "CREATE FULLTEXT INDEX links' in said
     assert "problem: index `links`" in run("migrate", server, "--to", tmp_path / "a", code=Exit.NO)
     assert not list(tmp_path.iterdir())
     run("migrate", server, "--to", tmp_path / "a", "--skip", "links")

@@ -27,6 +27,12 @@ from samyama.testing import Cluster, Node
 
 pytestmark = pytest.mark.cluster
 
+#: Neo4j Community has no such constraints.
+RULES = {
+    "node_key": "(n:Named) REQUIRE n.id IS NODE KEY",
+    "existence": "()-[r:HAS]-() REQUIRE r.id IS NOT NULL",
+    "of_type": "(n:Other) REQUIRE n.embedding IS :: LIST<FLOAT NOT NULL>",
+}
 ROLES = [
     "CREATE DATABASE other WAIT",
     "CREATE ROLE support",
@@ -47,7 +53,9 @@ def source(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
         node = cluster.nodes[0]
         with closing(Remote(node.bolt_uri, "test", logon=logon())) as remote:
             graphs.fill(remote.session())
-        administer(node, *ROLES)
+        administer(
+            node, *ROLES, *(f"CREATE CONSTRAINT {name} FOR {rule}" for name, rule in RULES.items())
+        )
         yield node
 
 
@@ -74,7 +82,7 @@ def test_graph_schema_and_roles_arrive_in_a_server(source: Node, target: Node) -
     assert done.returncode == Exit.DONE, done.stderr
     answer = json.loads(done.stdout)
     assert answer["equal"]
-    assert sorted(answer["schema"]) == sorted(graphs.SCHEMA)
+    assert sorted(answer["schema"]) == sorted(graphs.SCHEMA | RULES)
     with (
         closing(Remote(source.bolt_uri, "test", logon=logon())) as before,
         closing(Remote(target.bolt_uri, "test")) as after,
