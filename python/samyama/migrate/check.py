@@ -11,7 +11,6 @@ from samyama.migrate.comparison import Digest, differences, digest_of
 from samyama.migrate.endpoint import Endpoint
 from samyama.migrate.findings import CannotMigrate, Finding, note, problem
 from samyama.migrate.plan import (
-    DIRECTORY_DATABASE,
     Choices,
     make_plan,
     require_complete_view,
@@ -27,8 +26,9 @@ __all__ = ["check_files", "check_source", "compare"]
 def check_files(files: Iterable[Path]) -> tuple[int, list[Finding]]:
     """Return the number of different queries, and what was found. Raises: ValueError: a file has no queries."""
     queries = {file: list(queries_in(file)) for file in files}
-    for file in (file for file, own in queries.items() if not own):
-        raise ValueError(f"{file}: there is no query in it")
+    for file, own in queries.items():
+        if not own:
+            raise ValueError(f"{file}: there is no query in it")
     with trial_database() as trial:
         return check_queries(chain.from_iterable(queries.values()), trial)
 
@@ -38,7 +38,7 @@ def check_source(
 ) -> tuple[int, list[Finding]]:
     """Check a migration into a new server. Return the number of recent queries, and what was found."""
     queries, about_queries = recent_queries(source)
-    findings = [*make_plan(source, None, DIRECTORY_DATABASE, choices).findings, *about_queries]
+    findings = [*make_plan(source, None, None, choices).findings, *about_queries]
     with trial_database() as trial:
         count, refused = check_queries(queries, trial)
         findings += refused + missing_extensions(source, trial)

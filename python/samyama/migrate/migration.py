@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from samyama._escaping import quoted_name
+from samyama.admin.cluster import DEFAULT_DATABASE
 from samyama.cluster.seeding import Unfinished
 from samyama.errors import OutcomeUnknown, SamyamaError
 from samyama.importer.encoder import Seed
@@ -16,7 +17,7 @@ from samyama.importer.targets import NewDatabase, NewDirectory
 from samyama.migrate.comparison import Digest, differences, digest_of
 from samyama.migrate.endpoint import PROGRAM, TARGET, Endpoint
 from samyama.migrate.findings import CannotMigrate, has_problems
-from samyama.migrate.plan import DIRECTORY_DATABASE, Choices, Plan, make_plan
+from samyama.migrate.plan import Choices, Plan, make_plan
 from samyama.migrate.schema import read_schema, schema_differences
 from samyama.migrate.seed import SourceChanged, read_seed
 
@@ -44,7 +45,7 @@ class Migration:
         self, source: Endpoint, to: str, database: str | None, choices: Choices, timeout_s: float
     ) -> None:
         self._source, self._to, self._choices = source, to, choices
-        self._name = DIRECTORY_DATABASE if database is None else database.lower()
+        self._name = DEFAULT_DATABASE if database is None else database.lower()
         self._server = None if database is None else Endpoint.remote(TARGET, to, self._name)
         self._target = (
             NewDirectory(Path(to))
@@ -124,7 +125,8 @@ class Migration:
             copy.write([definition.statement])
         _require_equal(schema_differences(self.plan.schema, read_schema(copy)))
         # Privileges are kept in `system`, so the bookmark does not cover them.
-        if self._make_plan().roles != self.plan.roles:
+        present = self._make_plan().roles
+        if present.roles != self.plan.roles.roles or has_problems(present.findings):
             raise CannotMigrate("roles have changed in the meantime; repeat the command")
         self._require_unchanged()
         if self.plan.roles.roles:

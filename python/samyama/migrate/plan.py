@@ -20,7 +20,6 @@ from samyama.migrate.roles import RolePlan, plan_roles, read_scope
 from samyama.migrate.schema import Definition, read_schema, try_schema
 
 __all__ = [
-    "DIRECTORY_DATABASE",
     "Choices",
     "Plan",
     "make_plan",
@@ -28,8 +27,6 @@ __all__ = [
     "trial_database",
 ]
 
-#: The name of the database in a new directory.
-DIRECTORY_DATABASE = "neo4j"
 _FORBIDDEN = "Neo.ClientError.Security.Forbidden"
 
 
@@ -70,9 +67,15 @@ def require_complete_view(source: Endpoint) -> str:
     return name
 
 
-def make_plan(source: Endpoint, server: Endpoint | None, database: str, choices: Choices) -> Plan:
-    """Plan the migration into ``database`` of ``server``. None stands for a new server. Raises: CannotMigrate."""
+def make_plan(
+    source: Endpoint, server: Endpoint | None, database: str | None, choices: Choices
+) -> Plan:
+    """Plan the migration into ``database`` of ``server``. None stands for a new server, and for the source's name.
+
+    Raises: CannotMigrate.
+    """
     name = require_complete_view(source)
+    database = database or name
     with trial_database() as trial:
         schema, findings = try_schema(read_schema(source), choices.skipped, trial)
         roles = RolePlan(findings=[note("roles", "they are left out, as --skip-roles says")])
@@ -102,7 +105,7 @@ def _plan_roles(
             return RolePlan(findings=[found or note("roles", "the source has none")])
         present = read_roles(server)
         assert present is not None, "Samyama has roles"
-        return plan_roles(roles, present, read_scope(source, *names), prefix)
+        return plan_roles(roles, present, read_scope(source, server, *names), prefix)
     except ClientError as error:
         if error.code != _FORBIDDEN:
             raise

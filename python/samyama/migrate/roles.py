@@ -13,6 +13,7 @@ from dataclasses import dataclass, field, replace
 
 from samyama._escaping import quoted_name
 from samyama.admin.bootstrap import BUILT_IN_ROLES
+from samyama.admin.cluster import DEFAULT_DATABASE
 from samyama.admin.roles import PUBLIC
 from samyama.migrate.endpoint import Endpoint
 from samyama.migrate.findings import Finding, note, problem
@@ -25,23 +26,33 @@ _WITHOUT_ROLES = "migrate without roles (--skip-roles)"
 
 @dataclass(frozen=True)
 class Scope:
-    """The name of the database on both sides, and for whom it is the home database in the source."""
+    """The name of the database on both sides, and for whom it is the home database."""
 
     source: str
     target: str
+    #: These two are about the users of the source.
     is_home_of_all: bool
     is_home_of_some: bool
+    is_home_in_target: bool
 
     def covers(self, one: Privilege) -> bool:
         """Return whether a privilege of the source can apply to the database."""
         return one.graph in (ALL, self.source) or (one.graph == HOME and self.is_home_of_some)
+
+    def is_certain(self, one: Privilege) -> bool:
+        """Return false for a GRANT of the source that gives the database to only some of the role's users."""
+        return one.denied or one.graph != HOME or self.is_home_of_all
+
+    def counts_in_target(self, one: Privilege) -> bool:
+        """Return whether a GRANT of the target may apply to the new database, or a DENY always does."""
+        return one.graph == ALL or (one.graph == HOME and self.is_home_in_target and not one.denied)
 
     def translated(self, one: Privilege) -> Privilege | None:
         """Return the privilege for the target, or None if that might allow more."""
         if one.is_global:
             return one if one.denied else None
         names_a_user = one.segment == "USER" and one.pattern != ALL
-        if not one.denied and (names_a_user or (one.graph == HOME and not self.is_home_of_all)):
+        if not self.is_certain(one) or (names_a_user and not one.denied):
             return None
         return replace(one, graph=self.target)
 
@@ -58,14 +69,15 @@ class RolePlan:
         return [f"CREATE ROLE {name}", *(f"{command} TO {name}" for command in self.roles[role])]
 
 
-def read_scope(source: Endpoint, name: str, target_name: str) -> Scope:
+def read_scope(source: Endpoint, target: Endpoint, name: str, target_name: str) -> Scope:
     own = [row for row in source.read_system("SHOW DATABASES") if row["name"] == name]
     names: set[str | None] = {name, *(alias for row in own for alias in row["aliases"])}
     names |= {None} if any(row["default"] for row in own) else set()
     # A user of an identity provider is not listed, and has no home database of their own.
     homes = {None, *(row["home"] for row in source.read_system("SHOW USERS"))}
     are_here = [(home and home.lower()) in names for home in homes]
-    return Scope(name, target_name, all(are_here), any(are_here))
+    target_homes = {row["home"] for row in target.read_system("SHOW USERS")} | {DEFAULT_DATABASE}
+    return Scope(name, target_name, all(are_here), any(are_here), target_name in target_homes)
 
 
 def plan_roles(source: Roles, target: Roles, scope: Scope, prefix: str) -> RolePlan:
@@ -73,11 +85,10 @@ def plan_roles(source: Roles, target: Roles, scope: Scope, prefix: str) -> RoleP
     plan = RolePlan(findings=_about_unsupported(source))
     before = {role: set(filter(scope.covers, own)) for role, own in source.privileges.items()}
     after = {
-        role: {one for one in own if one.graph in (ALL, HOME)}
-        for role, own in target.privileges.items()
+        role: set(filter(scope.counts_in_target, own)) for role, own in target.privileges.items()
     }
     public_before, public_after = before.get(PUBLIC, set()), after.get(PUBLIC, set())
-    plan.findings += _about_public(public_before, public_after)
+    plan.findings += _about_public(set(filter(scope.is_certain, public_before)), public_after)
     for role in sorted(before):
         name, held = prefix + role, before[role] | public_before
         subject = f"role {quoted_name(name)}"
@@ -85,8 +96,10 @@ def plan_roles(source: Roles, target: Roles, scope: Scope, prefix: str) -> RoleP
             translated = {one: scope.translated(one) for one in held}
             plan.roles[name] = _commands(filter(None, translated.values()))
             lost = {one for one in held if translated[one] is None} - public_after
-        elif _can_stand_in(role, name, held, after[name] | public_after):
-            lost = held - after[name] - public_after
+        elif _can_stand_in(
+            role, name, set(filter(scope.is_certain, held)), after[name] | public_after
+        ):
+            lost = before[role] - after[name] - public_after
         else:
             advice = f"Give the copied roles other names (--role-prefix), or {_WITHOUT_ROLES}"
             plan.findings.append(
@@ -128,9 +141,7 @@ def _about_public(before: set[Privilege], after: set[Privilege]) -> list[Finding
     ]
     if not gained:
         return []
-    message = (
-        f"it allows more in the target than in the source. Revoke this there, or {_WITHOUT_ROLES}"
-    )
+    message = f"it allows more in the target than in the source. Revoke this on a running target, or {_WITHOUT_ROLES}"
     return [problem(f"role {quoted_name(PUBLIC)}", f"{message}: {'; '.join(_commands(gained))}")]
 
 

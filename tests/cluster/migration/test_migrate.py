@@ -199,8 +199,9 @@ def test_the_password_of_the_target_is_not_sent_to_the_source(source: Node, tmp_
 
 
 def test_the_check_reads_a_running_source(source: Node) -> None:
-    done = migrate("check", source.bolt_uri, "--skip", "missing")
+    done = migrate("check", source.bolt_uri, "--source-database", "other", "--skip", "missing")
     assert done.returncode == Exit.NO
     assert "relationships can be copied" in done.stdout
     assert "problem: --skip missing: the source has no index or constraint" in done.stdout
-    assert "note: other databases: they are not copied: other" in done.stdout
+    assert "note: other databases: they are not copied: neo4j" in done.stdout
+    assert "Problems: 1\n" in done.stdout

@@ -122,7 +122,7 @@ def roles_for(
     before, after = (
         parse_commands(["PUBLIC", "reader"], list(commands)) for commands in (source, target)
     )
-    return plan_roles(before, after, Scope("old", "new", is_home, True), prefix)
+    return plan_roles(before, after, Scope("old", "new", is_home, True, False), prefix)
 
 
 @pytest.mark.parametrize(
@@ -153,6 +153,26 @@ def test_what_public_had_goes_to_every_role() -> None:
     plan = roles_for(source, prefix="p_", is_home=True)
     assert not has_problems(plan.findings)
     assert plan.roles["p_reader"] == ["DENY WRITE ON GRAPH `new`", "GRANT ACCESS ON DATABASE `new`"]
+
+
+@pytest.mark.parametrize(
+    ("change", "of_all", "of_some", "in_target", "is_problem"),
+    [
+        ("GRANT", False, False, False, False),
+        ("GRANT", True, True, False, False),
+        ("GRANT", True, True, True, False),
+        ("GRANT", False, True, True, True),
+        ("GRANT", False, False, True, True),
+        ("DENY", True, True, False, True),
+        ("DENY", False, False, True, False),
+    ],
+)
+def test_the_same_privilege_on_home_can_mean_more_in_the_target(
+    change: str, of_all: bool, of_some: bool, in_target: bool, is_problem: bool
+) -> None:
+    roles = parse_commands([], [f"{change} TRAVERSE ON HOME GRAPH NODE * TO `PUBLIC`"])
+    plan = plan_roles(roles, roles, Scope("old", "new", of_all, of_some, in_target), "")
+    assert has_problems(plan.findings) == is_problem
 
 
 MATCH = "GRANT MATCH {*} ON GRAPH * NODE * TO"
