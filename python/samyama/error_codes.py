@@ -103,6 +103,12 @@ ERROR_CODES = (
         "As the message says.",
     ),
     ErrorCode(
+        "ClientError.Request.InvalidFormat",
+        "08N06",
+        "The body of a request to `/db/NAME/tx` is not the JSON that this endpoint takes. Nothing was done.",
+        "As the message says.",
+    ),
+    ErrorCode(
         "ClientError.Schema.ConstraintAlreadyExists",
         "22N65 22N74",
         "There is a constraint like it under another name, or an index is asked for that a constraint has brought with it.",
@@ -251,6 +257,18 @@ ERROR_CODES = (
         "25N14",
         "The transaction was ended before it was done: by a RESET of the client (Ctrl-C), or by `TERMINATE TRANSACTIONS`.",
         "Nothing was done; run it again if it is wanted.",
+    ),
+    ErrorCode(
+        "ClientError.Transaction.TransactionAccessedConcurrently",
+        "25N11",
+        "Another HTTP request is still using this transaction. This request did nothing.",
+        "Send the requests of one transaction one after the other.",
+    ),
+    ErrorCode(
+        "ClientError.Transaction.TransactionNotFound",
+        "25N14",
+        "This node has no such open transaction at `/db/NAME/tx`. It has ended, was idle for too long, or belongs to another user, database or node.",
+        "Begin a new transaction, and send all its requests to the same node.",
     ),
     ErrorCode(
         "ClientError.Transaction.TransactionTimedOut",

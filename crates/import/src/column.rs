@@ -3,7 +3,9 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use samyama_graph::{Date, DateTime, Duration, LocalDateTime, LocalTime, Value, Zone};
+use samyama_graph::{
+    CoordinateType, Date, DateTime, Duration, LocalDateTime, LocalTime, TypedVector, Value, Zone,
+};
 
 use crate::keys::ImportKey;
 use crate::kind::ColumnType;
@@ -24,7 +26,9 @@ pub enum Cells<'a> {
     Lists {
         offsets: &'a [[u8; 4]],
         items: Box<Column<'a>>,
-        /// For a column of vectors, the number of items that each list must have.
+        /// If this is set, each list becomes a vector with coordinates of this type.
+        coordinate_type: Option<CoordinateType>,
+        /// The number of items that each list must have.
         dimensions: Option<usize>,
     },
 }
@@ -79,7 +83,7 @@ impl<'a> Column<'a> {
             Cells::Texts { offsets, bytes } => {
                 text::value(&bytes[range(offsets, row)], self.kind, self.default)
             }
-            Cells::Lists { offsets, items, dimensions } => {
+            Cells::Lists { offsets, items, coordinate_type, dimensions } => {
                 let values: Vec<_> =
                     range(offsets, row).map(|item| items.value(item)).collect::<Result<_, _>>()?;
                 if let Some(dimensions) = dimensions.filter(|dimensions| *dimensions != values.len()) {
@@ -90,6 +94,12 @@ impl<'a> Column<'a> {
                 }
                 if values.iter().any(Value::is_null) {
                     return Err("a list in a property cannot contain null".into());
+                }
+                if let Some(coordinate_type) = coordinate_type {
+                    let vector = TypedVector::from_numbers(*coordinate_type, &values);
+                    return vector
+                        .map(|vector| Value::Vector(Arc::new(vector)))
+                        .map_err(|why| why.to_string());
                 }
                 if self.kind == ColumnType::Bytes && items.kind == ColumnType::Integer {
                     return values.iter().map(byte).collect::<Result<_, _>>().map(Value::Bytes);

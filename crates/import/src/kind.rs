@@ -15,6 +15,7 @@ pub enum ColumnType {
     DateTime,
     Duration,
     Point,
+    Uuid,
 }
 
 impl ColumnType {
@@ -27,7 +28,7 @@ impl ColumnType {
     }
 }
 
-const NAMES: [(&str, ColumnType); 12] = [
+const NAMES: [(&str, ColumnType); 13] = [
     ("string", ColumnType::String),
     ("bytes", ColumnType::Bytes),
     ("integer", ColumnType::Integer),
@@ -40,4 +41,5 @@ const NAMES: [(&str, ColumnType); 12] = [
     ("datetime", ColumnType::DateTime),
     ("duration", ColumnType::Duration),
     ("point", ColumnType::Point),
+    ("uuid", ColumnType::Uuid),
 ];

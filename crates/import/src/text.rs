@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use samyama_exec::expression::functions::{point_of_map, temporal_of_text};
+use samyama_exec::expression::functions::{point_of_map, temporal_of_text, uuid_of_text};
 use samyama_graph::{Map, Value};
 
 use crate::ColumnType;
@@ -52,6 +52,7 @@ pub fn value(cell: &[u8], kind: ColumnType, default: Option<&str>) -> Result<Val
             }
             point_of_map(&map).map(|point| Value::Point(Arc::new(point))).map_err(|error| error.to_string())
         }
+        ColumnType::Uuid => uuid_of_text(text()?.trim()).map_err(|error| error.to_string()),
         _ => temporal_of_text(kind.name(), text()?.trim(), default).map_err(|error| error.to_string()),
     }
 }

@@ -4,7 +4,7 @@ use parking_lot::Mutex;
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedBytes;
-use samyama_graph::{KeyId, SnapshotBuilder};
+use samyama_graph::{CoordinateType, KeyId, SnapshotBuilder};
 use samyama_import::{Cells, Column, ColumnType, EncodedRows, Encoder, KeyColumn, RejectReason};
 
 use crate::panics::detached;
@@ -19,22 +19,30 @@ struct Buffers {
     offsets: Option<PyBackedBytes>,
     data: PyBackedBytes,
     items: Vec<Buffers>,
+    coordinate_type: Option<String>,
     dimensions: Option<usize>,
 }
 
 impl Buffers {
     fn column(&self) -> PyResult<Column<'_>> {
+        let no_type = |name: &str| PyValueError::new_err(format!("no type {name}"));
         let cells = match (self.offsets.as_ref().map(|offsets| offsets.as_chunks().0), self.items.first()) {
             (None, _) => Cells::Numbers(self.data.as_chunks().0),
             (Some(offsets), None) => Cells::Texts { offsets, bytes: &self.data },
             (Some(offsets), Some(items)) => {
-                Cells::Lists { offsets, items: Box::new(items.column()?), dimensions: self.dimensions }
+                let named = |name| CoordinateType::from_name(name).ok_or_else(|| no_type(name));
+                let coordinate_type = self.coordinate_type.as_deref().map(named).transpose()?;
+                Cells::Lists {
+                    offsets,
+                    items: Box::new(items.column()?),
+                    coordinate_type,
+                    dimensions: self.dimensions,
+                }
             }
         };
         Ok(Column {
             name: &self.name,
-            kind: ColumnType::named(&self.kind)
-                .ok_or_else(|| PyValueError::new_err(format!("no type {}", self.kind)))?,
+            kind: ColumnType::named(&self.kind).ok_or_else(|| no_type(&self.kind))?,
             default: self.default.as_deref(),
             ticks_per_second: self.ticks_per_second,
             valid: self.valid.as_deref(),

@@ -10,6 +10,7 @@ mod encryption;
 mod files;
 mod first_user;
 mod http;
+mod keepalive;
 mod limits;
 mod listen;
 mod node;

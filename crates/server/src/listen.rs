@@ -14,15 +14,14 @@ use samyama_session::forward::zones::BundledZones;
 use samyama_session::node::NodeContext;
 use samyama_session::security::{Actor, Event, Security};
 use samyama_session::shares::connections::{ClientConnection, Connections};
-use socket2::{SockRef, TcpKeepalive};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tracing::Instrument;
 
 use crate::encryption::{AcceptedStream, Encryption, Unopened, end_with};
 use crate::files;
 use crate::http::Queries;
-use crate::limits::{KEEPALIVE_AFTER, KEEPALIVE_INTERVAL};
+use crate::keepalive::notice_lost_peers;
 use crate::statements::{ConnectionBackend, MeteredBackend};
 use crate::web_pages::WebPages;
 
@@ -184,15 +183,6 @@ fn why_full(is_short_of_files: bool) -> &'static str {
         "as many are open as the limit of open files allows"
     } else {
         "limits.connections_max is reached"
-    }
-}
-
-/// Lets the system ask whether the other machine still exists when nothing comes from it. A machine that
-/// loses its power closes no connection, and everything that its client has open would stay open for ever.
-pub fn notice_lost_peers(stream: &TcpStream) {
-    let asking = TcpKeepalive::new().with_time(KEEPALIVE_AFTER).with_interval(KEEPALIVE_INTERVAL);
-    if let Err(error) = SockRef::from(stream).set_tcp_keepalive(&asking) {
-        tracing::debug!(%error, "a connection has no keep-alive");
     }
 }
 

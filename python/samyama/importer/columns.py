@@ -47,6 +47,7 @@ def to_buffers(array: Any, field: Field, array_delimiter: str, *, trims: bool = 
         _valid(array),
         offsets=_buffer(array, 1),
         items=(items,),
+        coordinate_type=field.coordinate_type,
         dimensions=field.dimensions,
     )
 

@@ -47,6 +47,7 @@ class Buffers:
     offsets: bytes | None = None
     #: For a list, the one column of its items.
     items: tuple[Buffers, ...] = ()
+    coordinate_type: str | None = None
     dimensions: int | None = None
     default: str | None = None
     ticks_per_second: int = 1

@@ -15,7 +15,7 @@ _KINDS = {
     **dict.fromkeys(("float", "double"), "float"),
     **dict.fromkeys(("string", "char"), "string"),
     **{name: name for name in ("boolean", "point", "duration", "date", "time", "datetime")},
-    **{name: name for name in ("localtime", "localdatetime")},
+    **{name: name for name in ("localtime", "localdatetime", "uuid")},
 }
 _OPTIONS = {
     "id": ("label", "id-type"),
@@ -24,7 +24,15 @@ _OPTIONS = {
     "datetime": ("timezone",),
     "vector": ("coordinatetype", "dimensions"),
 }
-_COORDINATE_TYPES = ("byte", "short", "int", "long", "float", "double")
+_COORDINATE_TYPES = {
+    "byte": "INTEGER8",
+    "short": "INTEGER16",
+    "int": "INTEGER32",
+    "long": "INTEGER64",
+    "float": "FLOAT32",
+    "double": "FLOAT64",
+}
+_DIMENSIONS_MAX = 4096
 _FIELD = re.compile(r"([^{]*):(\w+)(\[\])?(?:\(([^)]*)\))?\s*(?:\{(.*)\})?")
 
 
@@ -49,7 +57,8 @@ class Field:
     label: str | None = None
     #: The time zone or coordinate system of values that name none.
     default: str | None = None
-    #: For a vector, the number of its coordinates.
+    #: For a vector, the type and the number of its coordinates.
+    coordinate_type: str | None = None
     dimensions: int | None = None
 
 
@@ -113,16 +122,24 @@ def _parse_field(text: str) -> Field:
 
 
 def _vector_field(text: str, name: str, options: dict[str, str], *, is_list: bool) -> Field:
-    """A vector is stored as a list of numbers, which is what vector indexes and functions take."""
     coordinate = options.get("coordinatetype", "").lower()
     dimensions = options.get("dimensions", "")
     if (
         is_list
         or coordinate not in _COORDINATE_TYPES
-        or not re.fullmatch("[1-9][0-9]{0,5}", dimensions)
+        or not re.fullmatch("[1-9][0-9]{0,3}", dimensions)
+        or int(dimensions) > _DIMENSIONS_MAX
     ):
         raise BadInput(
             f'`{text}`: write "{name}:vector{{coordinateType:float,dimensions:3}}", with the quotes;'
-            f" the types of coordinates are {', '.join(_COORDINATE_TYPES)}"
+            f" the types of coordinates are {', '.join(_COORDINATE_TYPES)}, and there are at most {_DIMENSIONS_MAX}"
         )
-    return Field(text, name, "property", _KINDS[coordinate], True, dimensions=int(dimensions))
+    return Field(
+        text,
+        name,
+        "property",
+        _KINDS[coordinate],
+        True,
+        coordinate_type=_COORDINATE_TYPES[coordinate],
+        dimensions=int(dimensions),
+    )

@@ -1,6 +1,7 @@
 """Converts the values of properties to the columns that the encoder of ``samyama import`` reads, without loss.
 
-A column has values of one *kind*: a type of the encoder, such as ``datetime``, or a list, such as ``datetime[]``.
+A column has values of one *kind*: a type of the encoder, such as ``datetime``, a list, such as ``datetime[]``, or a
+vector, such as ``vector of FLOAT32``.
 """
 
 from __future__ import annotations
@@ -8,12 +9,14 @@ from __future__ import annotations
 import datetime as dt
 from array import array
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
 from itertools import accumulate, chain
 from typing import Any
+from uuid import UUID
 from zoneinfo import ZoneInfo
 
 from samyama.importer.encoder import Buffers
-from samyama.types import Duration, Point, Temporal
+from samyama.types import Duration, Point, Temporal, Vector
 
 __all__ = ["NoProperty", "common_kind", "kind_of", "to_buffers"]
 
@@ -32,7 +35,9 @@ _KINDS: dict[type, str] = {
     dt.date: "date",
     Duration: "duration",
     Point: "point",
+    UUID: "uuid",
 }
+_VECTOR = "vector of "
 
 
 class NoProperty(Exception):
@@ -52,10 +57,12 @@ def kind_of(value: Any) -> str:
         return own.__name__ if value.tzinfo else f"local{own.__name__}"
     if own is Temporal:
         return str(value.kind).replace("_", "")
+    if own is Vector:
+        return _VECTOR + str(value.coordinate_type)
     if own is list:
         # An empty list has no type, so any kind of list gives the same value.
         kind, *others = set(map(kind_of, value)) or {"string"}
-        if others or kind.endswith("[]"):
+        if others or kind.endswith("[]") or kind.startswith(_VECTOR):
             raise NoProperty(f"a list of {' and '.join(sorted([kind, *others]))}")
         return f"{kind}[]"
     if own is dict and "originalType" in value:
@@ -79,6 +86,11 @@ def to_buffers(name: str, kind: str, values: Sequence[Any]) -> Buffers:
     if kind.endswith("[]"):
         items = to_buffers(name, kind[:-2], list(chain.from_iterable(values)))
         return Buffers(name, items.kind, None, offsets=_offsets(values), items=(items,))
+    if kind.startswith(_VECTOR):
+        coordinate_type = kind.removeprefix(_VECTOR)
+        of_lists = "float[]" if coordinate_type.startswith("FLOAT") else "integer[]"
+        lists = to_buffers(name, of_lists, [vector.coordinates for vector in values])
+        return replace(lists, coordinate_type=coordinate_type)
     if kind in ("integer", "boolean", "float", "date"):
         numbers = map(_days, values) if kind == "date" else values
         return Buffers(name, kind, None, array("d" if kind == "float" else "q", numbers).tobytes())
@@ -134,4 +146,5 @@ _TEXTS: dict[str, Callable[[Any], str]] = {
     "datetime": _instant_text,
     "duration": _duration_text,
     "point": _point_text,
+    "uuid": str,
 }

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Any
 
 from samyama._escaping import quoted_name
@@ -17,9 +16,6 @@ __all__ = ["Definition", "read_schema", "schema_differences", "try_schema"]
 
 #: The settings of an index that decide what it finds. The others only tune it.
 _MEANINGFUL = ("fulltext.analyzer", "vector.dimensions", "vector.similarity_function")
-#: Neo4j 2026 gives every vector index this setting, which Samyama refuses. More settings always follow it.
-_EXPANSION = "vector.default_search_expansion_factor"
-_EXPANSION_SETTING = re.compile(rf"(?<=indexConfig: {{)`{re.escape(_EXPANSION)}`: [\d.E]+, ?")
 
 
 @dataclass(frozen=True)
@@ -68,9 +64,6 @@ def try_schema(
         if one.name in skipped:
             findings.append(note(str(one), "it is left out, as --skip says"))
             continue
-        if _EXPANSION_SETTING.search(one.statement):
-            one = replace(one, statement=_EXPANSION_SETTING.sub("", one.statement))
-            findings.append(note(str(one), f"its setting `{_EXPANSION}` is left out"))
         if failure := _failure(one, trial):
             failures[one] = failure
         else:

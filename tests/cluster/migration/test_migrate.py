@@ -33,6 +33,12 @@ RULES = {
     "existence": "()-[r:HAS]-() REQUIRE r.id IS NOT NULL",
     "of_type": "(n:Other) REQUIRE n.embedding IS :: LIST<FLOAT NOT NULL>",
 }
+#: Neo4j Community cannot store these.
+NEWER_TYPES = """CREATE
+    (:Newer {id: 2000, v: vector([0.1, -0.0], 2, FLOAT32), u: uuid(1, -1), us: [uuid(0, 0), uuid(2, 3)]}),
+    (:Newer {id: 2001, v: vector([9223372036854775807], 1, INTEGER64)}),
+    (:Newer {id: 2002, v: vector([0.1, 5e-324, 3], 3, FLOAT64)})
+      -[:NEWER {v: vector([-128], 1, INTEGER8)}]->(:Newer {id: 2003, v: [0.1]})"""
 ROLES = [
     "CREATE DATABASE other WAIT",
     "CREATE ROLE support",
@@ -53,6 +59,7 @@ def source(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
         node = cluster.nodes[0]
         with closing(Remote(node.bolt_uri, "test", logon=logon())) as remote:
             graphs.fill(remote.session())
+            remote.session().run(NEWER_TYPES)
         administer(
             node, *ROLES, *(f"CREATE CONSTRAINT {name} FOR {rule}" for name, rule in RULES.items())
         )

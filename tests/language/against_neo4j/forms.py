@@ -37,6 +37,11 @@ NOT_COMPARED = {
     # The free edition of Neo4j has no composite databases.
     *("graph.names", "graph.propertiesByName"),
 }
+#: Neo4j 5 does not have these. The case files compare them with the current Neo4j.
+_OF_CYPHER_25 = {
+    *("format", "uuid", "uuid.leastSignificantBits", "uuid.mostSignificantBits"),
+    *("vector", "vector_dimension_count", "vector_distance", "vector_norm"),
+}
 #: Neo4j 5 takes fewer arguments.
 _ARGUMENTS_MAX = {"replace": 3}
 _CLOCKS = (".realtime", ".statement", ".transaction")
@@ -64,7 +69,7 @@ def _is_telling(a: str, b: str) -> bool:
 def all_forms() -> list[Form]:
     forms = [Form(text, (VALUES,) * (2 if "$b" in text else 1)) for text in _OPERATORS]
     for function in FUNCTIONS:
-        if function.name not in NOT_COMPARED | SYNTAX and not (
+        if function.name not in NOT_COMPARED | SYNTAX | _OF_CYPHER_25 and not (
             function.body or function.name.startswith("apoc.")
         ):
             forms += _calls(function)

@@ -24,6 +24,8 @@ NEEDED = {
     "end": "1",
     "step": "1",
     "key": "'k'",
+    "coordinateType": "FLOAT32",
+    "metric": "EUCLIDEAN",
 }
 #: What functions that see nulls make of them.
 OF_NULL = (None, 0, [], [1], "NULL", "null", False, True, -1, {}, {"k": None})
@@ -90,6 +92,7 @@ def test_every_procedure_answers() -> None:
         "MAP": "{}",
         "LIST<STRING>": "[]",
         "LIST<FLOAT>": "[1.0]",
+        "LIST<FLOAT> | VECTOR": "[1.0]",
         "LIST<ANY>": "[]",
         "LIST<MAP>": "[]",
         "LIST<NODE>": "[a]",

@@ -271,11 +271,15 @@ def test_several_columns_form_one_id_and_give_labels() -> None:
     ]
 
 
-def test_a_vector_becomes_a_list_and_must_have_its_dimensions() -> None:
+def test_a_vector_must_have_its_dimensions_and_its_type() -> None:
     header = '"v:vector{coordinateType:float,dimensions:2}"'
-    run("--nodes n.csv --bad-tolerance 1", n=f"{header},k\n1;2.5,a\n1;2;3,b\n,c\n")
-    assert rejects()[0][2].endswith("the vector has 3 dimensions, and needs 2")
-    assert ask("MATCH (n) RETURN n.v ORDER BY n.k") == [[[1.0, 2.5]], [None]]
+    run("--nodes n.csv --bad-tolerance 2", n=f"{header},k\n1;2.5,a\n1;2;3,b\n,c\n1;1e39,d\n")
+    assert [reason.split(": ")[-1] for _, _, reason in rejects()] == [
+        "the vector has 3 dimensions, and needs 2",
+        "the coordinates of a vector must be finite",
+    ]
+    stored = ask("MATCH (n) RETURN n.v ORDER BY n.k")
+    assert stored == [[samyama.Vector("FLOAT32", (1.0, 2.5))], [None]]
 
 
 def test_values_that_no_property_can_have_are_rejected() -> None:

@@ -84,7 +84,7 @@ def vectors_and_uuids(driver: Driver, _: str) -> None:
     if not HAS_BOLT_6:
         assert vector == {"originalType": "VECTOR(2, INTEGER16)", "reason": "UNKNOWN_TYPE"}, vector
         return
-    assert (vector.to_native(), str(vector.dtype), id) == ([1, -2], "i16", uuid.UUID(int=7))
+    assert (vector.to_native(), vector.dtype.value, id) == ([1, -2], "i16", uuid.UUID(int=7))
     again = driver.execute_query("RETURN [$v, $id]", v=vector, id=id).records[0][0]
     assert again == [vector, id], again
 

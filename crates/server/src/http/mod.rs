@@ -56,7 +56,7 @@ use self::query::HttpClient;
 pub use self::query::Queries;
 use self::routes::{GetRoute, PostRoute, Route};
 use crate::encryption::{AcceptedStream, Encryption, Unopened, end_with};
-use crate::listen::notice_lost_peers;
+use crate::keepalive::notice_lost_peers;
 use crate::starting::Starting;
 use crate::statements::StatementMetrics;
 

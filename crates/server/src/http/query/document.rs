@@ -22,7 +22,7 @@ pub enum Ending {
     Failed(Failure),
 }
 
-pub struct Document {
+pub struct AnswerDocument {
     pub format: Format,
     step: TransactionStep,
     /// The URL of the transaction, in the transactional API.
@@ -56,7 +56,7 @@ pub fn status_of(failure: &Failure) -> StatusCode {
     }
 }
 
-impl Document {
+impl AnswerDocument {
     pub fn new(format: Format, step: TransactionStep, url: Option<String>) -> Self {
         Self {
             format,

@@ -31,9 +31,9 @@ use samyama_bolt::Version;
 use samyama_session::shares::address_slots::AddressSlot;
 use samyama_session::shares::connections::{ClientConnection, Connections};
 
-use self::document::Document;
+use self::document::AnswerDocument;
 use self::media::Format;
-use self::output::{Output, RequestMemory, refusal};
+use self::output::{AnswerStream, RequestMemory, refusal};
 use self::request::QueryRequest;
 use self::run::{Exchange, QuerySession};
 use self::transactions::{OpenTransactions, Owner};
@@ -161,7 +161,7 @@ async fn begin(
     let url = transaction.as_ref().filter(|_| endpoint.api == Api::Transactional).map(|handle| {
         format!("{}://{}/db/{database}/tx/{}", handlers.scheme(), header(&head.headers, HOST), handle.id)
     });
-    let (output, answer) = Output::new(Document::new(format, endpoint.step, url), memory);
+    let (output, answer) = AnswerStream::new(AnswerDocument::new(format, endpoint.step, url), memory);
     tokio::spawn(Exchange { step: endpoint.step, request, transaction, output }.run(session));
     Ok(answer.await)
 }

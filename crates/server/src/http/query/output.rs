@@ -20,7 +20,7 @@ use samyama_session::run::copied;
 use samyama_session::shares::connections::ClientConnection;
 use tokio::sync::{mpsc, oneshot};
 
-use super::document::{Document, Ending};
+use super::document::{AnswerDocument, Ending};
 use super::media::Format;
 use crate::http::Answer;
 use crate::http::access::BASIC_CHALLENGE;
@@ -53,8 +53,8 @@ impl Drop for RequestMemory {
 /// The status and the headers of an answer, with its body if that is complete.
 type Head = Response<Option<Bytes>>;
 
-pub struct Output {
-    pub document: Document,
+pub struct AnswerStream {
+    pub document: AnswerDocument,
     /// None once the first chunk has been sent.
     head: Option<oneshot::Sender<Head>>,
     /// The chunks, and then None.
@@ -65,7 +65,7 @@ pub struct Output {
     is_broken: bool,
 }
 
-fn head(document: &Document, status: StatusCode, body: Option<Bytes>) -> Head {
+fn head(document: &AnswerDocument, status: StatusCode, body: Option<Bytes>) -> Head {
     let mut head = Response::new(body);
     *head.status_mut() = status;
     head.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(document.format.media_type));
@@ -81,7 +81,7 @@ fn head(document: &Document, status: StatusCode, body: Option<Bytes>) -> Head {
 
 /// Returns an answer that has nothing but a failure.
 pub fn refusal(format: Format, status: StatusCode, failure: &Failure) -> Answer {
-    let mut document = Document::new(format, TransactionStep::AutoCommit, None);
+    let mut document = AnswerDocument::new(format, TransactionStep::AutoCommit, None);
     document.finish(&Ending::Failed(failure.clone()));
     head(&document, status, None).map(|_| Either::Left(Full::from(document.buffer)))
 }
@@ -92,9 +92,12 @@ fn cut_off() -> Failure {
     Failure::new("Neo.DatabaseError.Transaction.TransactionCommitFailed", "08007", why)
 }
 
-impl Output {
+impl AnswerStream {
     /// Returns the output for the task that runs a request, and the answer that comes of it.
-    pub fn new(document: Document, memory: RequestMemory) -> (Self, impl Future<Output = Answer>) {
+    pub fn new(
+        document: AnswerDocument,
+        memory: RequestMemory,
+    ) -> (Self, impl Future<Output = Answer>) {
         let ((head, sent_head), (chunks, sent_chunks)) = (oneshot::channel::<Head>(), mpsc::channel(1));
         let format = document.format;
         let answer = async move {
@@ -177,7 +180,7 @@ async fn next_frame(mut chunks: Chunks) -> io::Result<Option<(Frame<Bytes>, Chun
     Ok(chunk.map(|chunk| (Frame::data(chunk), chunks)))
 }
 
-impl RecordSink for Output {
+impl RecordSink for AnswerStream {
     fn record(&mut self, values: &[Value], entities: &dyn Entities) {
         self.document.record(&values.iter().map(|value| copied(value, entities)).collect::<Vec<_>>());
     }

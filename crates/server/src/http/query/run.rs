@@ -10,7 +10,7 @@ use samyama_graph::Value;
 use samyama_session::shares::connections::ClientConnection;
 
 use super::document::Ending;
-use super::output::Output;
+use super::output::AnswerStream;
 use super::request::{QueryRequest, RequestedStatement};
 use super::transactions::TransactionHandle;
 use crate::http::routes::TransactionStep;
@@ -29,7 +29,7 @@ pub struct Exchange {
     pub request: QueryRequest,
     /// None if the transaction begins and ends with this request.
     pub transaction: Option<TransactionHandle>,
-    pub output: Output,
+    pub output: AnswerStream,
 }
 
 impl Exchange {
