@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack, suppress
 
 import pytest
@@ -18,6 +19,11 @@ pytestmark = [
 
 SETTINGS = {"storage": {"segment_bytes": 1 << 20}}
 FILLER = "x" * 2_000
+#: Returns the number of batches that were committed.
+RETRIED = """
+    UNWIND [1, 2] AS i CALL () { CREATE (:N) } IN TRANSACTIONS OF 1 ROW
+    ON ERROR RETRY FOR $seconds SECONDS THEN CONTINUE REPORT STATUS AS status
+    RETURN sum(toInteger(status.committed))"""
 
 
 def write(connection: BoltConnection, number: int) -> BoltFailure | None:
@@ -66,11 +72,16 @@ def test_a_node_alone_refuses_writes_serves_reads_and_comes_back_by_itself() -> 
         node.start()
         node.wait_ready()
         assert count(node) == acknowledged
-        disk.free()
-        with BoltConnection(node.bolt, timeout_s=20) as connection:
-            wait_until("writes to come back", lambda: write(connection, -1) is None, 10)
+        # The error is transient, so ON ERROR RETRY repeats a batch until its time is over or space is freed.
+        with BoltConnection(node.bolt, timeout_s=60) as connection, ThreadPoolExecutor(1) as thread:
+            assert connection.run(RETRIED, {"seconds": 0.2}).value == 0
+            retrying = thread.submit(connection.run, RETRIED, {"seconds": 50})
+            assert not wait([retrying], 0.3).done
+            disk.free()
+            assert retrying.result().value == 2
+            assert write(connection, -1) is None
         assert node.status().shortage is None
-        assert count(node) == acknowledged + 1
+        assert count(node) == acknowledged + 3
 
 
 def test_with_three_full_disks_writes_are_refused_and_reads_survive_an_election() -> None:
