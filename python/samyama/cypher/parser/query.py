@@ -20,6 +20,7 @@ RUNTIMES = ("slotted", "interpreted", "legacy", "pipelined", "parallel", "defaul
 TUNING_OPTIONS = (
     *("planner", "replan", "connectcomponentsplanner", "updatestrategy", "inferschemaparts"),
     *("expressionengine", "operatorengine", "interpretedpipesfallback", "cache"),
+    *("parallelruntimesupport", "eageranalyzer", "statefulshortestplanningmode"),
 )
 
 

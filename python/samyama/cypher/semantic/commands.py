@@ -58,9 +58,24 @@ def _show(queries: Queries, command: ast.Show) -> None:
             queries.analyser.fail(clause, e.BEHIND_RETURN, message)
         if clause is command.tail[0] and isinstance(clause, ast.Projection) and not clause.items:
             scope.fixed = renamed
+        if isinstance(clause, ast.Projection) and clause.is_return and clause.star:
+            _keep_order_of_yield(clause, [variable for _, variable in pairs], scope)
         scope, _ = queries.clause(clause, scope)
         scope.fixed = {}
         ended = isinstance(clause, ast.Projection) and clause.is_return
+
+
+def _keep_order_of_yield(clause: ast.Projection, yielded: list[str], scope: Scope) -> None:
+    """Replaces the star of RETURN. Behind SHOW its columns have the order of YIELD, not that of their names."""
+    if scope.names.keys() != set(yielded):
+        return
+    start, own = clause.start, {item.name for item in clause.items}
+    every = [
+        ast.Item(start, start, ast.Variable(start, start, name), name, True)
+        for name in yielded
+        if name not in own
+    ]
+    clause.items, clause.star = every + clause.items, False
 
 
 def _yields(queries: Queries, command: ast.Show, shown: Shown) -> list[tuple[str, str]]:

@@ -101,7 +101,9 @@ def _schema(
 def schema_nodes(context: Context, config: Map = EMPTY) -> Iterator[NodeIndex]:
     """Indexes and constraints of nodes. `config`: `labels` or `excludeLabels`."""
     options = read_options(config, _OfLabels)
-    yield from _schema(context, "NODE", options.labels, options.exclude_labels)
+    rows = _schema(context, "NODE", options.labels, options.exclude_labels)
+    # APOC sorts the constraints, which have no status, and then the indexes by their labels.
+    yield from sorted(rows, key=lambda row: (row.status != "", str(row.label)))
 
 
 class RelationshipIndex(Row):
