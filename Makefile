@@ -212,8 +212,8 @@ floods: build ## long: what strangers at every port cost the clients of one node
 upgrade: build ## long: a rolling upgrade under load, then security is switched on; OLD=/path/to/python of the old version
 	@$(BIN)/python -m tests.cluster.operations.upgrade $(OLD)
 
-libraries: build ## long: the own test suites of neomodel and langchain-neo4j, fetched, against one node on port 7687
-	@$(BIN)/python -m tests.python.libraries
+libraries: build ## long: ten real applications, fetched, against Neo4j, one node and three; ONLY="jdbc graphql" selects
+	@$(BIN)/python -m tests.python.libraries $(ONLY)
 
 drivers: build ## the official Python (6 and 5) and JavaScript drivers, fetched, against one node and three
 	@SAMYAMA_DRIVERS=required $(BIN)/python -m pytest tests/python/drivers -m "not long"

@@ -45,13 +45,22 @@ class Neo4j:
     """A context manager; ``address`` is where it speaks Bolt.
 
     ``home`` holds the store and is kept; None means an empty, temporary one. ``options`` are for Java.
+    Without a ``port``, a free one is taken. With a ``password``, clients have to log on as ``neo4j``.
     """
 
     def __init__(
-        self, home: Path | None = None, options: Sequence[str] = _OPTIONS, version: str = LTS
+        self,
+        home: Path | None = None,
+        options: Sequence[str] = _OPTIONS,
+        version: str = LTS,
+        *,
+        port: int | None = None,
+        password: str | None = None,
     ) -> None:
         self._ports = PortBlock(1)
-        port = self._ports.ports[0]
+        port = port or self._ports.ports[0]
+        if password is not None:
+            options = [*options, f"-Dpassword={password}"]
         self.address = f"127.0.0.1:{port}"
         self._data = Path(tempfile.mkdtemp(prefix="neo4j-"))
         self._process: subprocess.Popen[str] | None = None

@@ -1,0 +1,39 @@
+"""Records the steps of a script in ``steps.jsonl``. The scripts run in the environments of their applications."""
+
+from __future__ import annotations
+
+import json
+import traceback
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+
+@contextmanager
+def step(name: str) -> Iterator[Callable[[object], None]]:
+    """Yield a function that takes an answer. An exception fails the step, and the script goes on."""
+    answers: list[object] = []
+    try:
+        yield answers.append
+        line = json.dumps({"step": name, "answer": answers}, default=str)
+    except Exception as error:
+        traceback.print_exc()
+        line = json.dumps({"step": name, "error": f"{type(error).__name__}: {error}"})
+    with Path("steps.jsonl").open("a", encoding="utf-8") as file:
+        print(line, file=file)
+
+
+def unordered(value: object) -> object:
+    """The value with all its lists sorted, for answers whose order the statement leaves open."""
+    if isinstance(value, dict):
+        return {key: unordered(one) for key, one in value.items()}
+    if isinstance(value, list | tuple):
+        return sorted(
+            map(unordered, value), key=lambda v: json.dumps(v, sort_keys=True, default=str)
+        )
+    return value
+
+
+def embed(text: str, words: Iterable[str]) -> list[float]:
+    """A fake embedding: it counts ``words``, each with a weight of its own, so that few scores are equal."""
+    return [0.01 + (1 + i / 10) * text.lower().count(word) for i, word in enumerate(words)]
