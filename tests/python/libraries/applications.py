@@ -67,7 +67,7 @@ GRAPHRAG = Application(
     "neo4j-graphrag",
     "1.22.0",
     (OwnTests(("tests",), _GRAPHRAG_TESTS),),
-    passes_min=1,
+    passes_min=93,
     extras="[openai,experimental,fuzzy-matching]",
     needs=(*_PYTEST, "requests"),
     port=_DEFAULT_PORT,
@@ -85,7 +85,7 @@ GRAPHITI = Application(
             ("tests", "conftest.py"), tuple(f"tests/test_{one}.py" for one in _GRAPHITI_TESTS)
         ),
     ),
-    passes_min=1,
+    passes_min=63,
     # It imports httpx without declaring it.
     needs=(*_PYTEST, "httpx"),
     variables={"DISABLE_FALKORDB": "1", "GRAPHITI_TELEMETRY_ENABLED": "false"},
@@ -96,7 +96,7 @@ LLAMA_INDEX = Application(
     "llama-index-graph-stores-neo4j",
     "0.8.0",
     (python_script("use_llama_index.py"),),
-    passes_min=1,
+    passes_min=19,
     needs=("llama-index-core==0.14.26", "llama-index-vector-stores-neo4jvector==0.7.0"),
 )
 
@@ -115,7 +115,7 @@ COGNEE = Application(
     "cognee",
     "1.6.6",
     tuple(OwnTests(("cognee/tests",), arguments) for arguments in _COGNEE_TESTS),
-    passes_min=1,
+    passes_min=38,
     extras="[neo4j]",
     needs=_PYTEST,
     variables={
@@ -128,8 +128,9 @@ COGNEE = Application(
         "TEST_NEO4J_URL": "{uri}",
         "TEST_NEO4J_USERNAME": "{user}",
         "TEST_NEO4J_PASSWORD": "{password}",
-        # With it, cognee makes a database for each data set, which Neo4j Community refuses.
+        # Otherwise cognee makes a database for each data set, which Neo4j Community refuses.
         "ENABLE_BACKEND_ACCESS_CONTROL": "false",
+        "INCR_TEST_ACL": "false",
         "COGNEE_SKIP_CONNECTION_TEST": "true",
         "LLM_API_KEY": "unused",
         "LITELLM_LOCAL_MODEL_COST_MAP": "true",
@@ -144,7 +145,7 @@ MCP_SERVER = Application(
     "neo4j-mcp-server",
     "1.6.1",
     (python_script("use_mcp_server.py"),),
-    passes_min=1,
+    passes_min=20,
     needs=("mcp==2.4.1",),
     variables={
         "NEO4J_MCP_URI": "{uri}",
@@ -155,16 +156,16 @@ MCP_SERVER = Application(
     },
 )
 
-GRAPHQL = Application("graphql", "@neo4j/graphql", "7.6.8", (Script(_graphql),), passes_min=1)
+GRAPHQL = Application("graphql", "@neo4j/graphql", "7.6.8", (Script(_graphql),), passes_min=36)
 
-JDBC = Application("jdbc", "org.neo4j:neo4j-jdbc", "6.8.0", (Script(_jdbc),), passes_min=1)
+JDBC = Application("jdbc", "org.neo4j:neo4j-jdbc", "6.8.0", (Script(_jdbc),), passes_min=35)
 
 INFRAHUB = Application(
     "infrahub",
     "infrahub-server",
     "1.11.9",
     (Script(_infrahub),),
-    passes_min=1,
+    passes_min=49,
     variables={
         "INFRAHUB_DB_PROTOCOL": "neo4j",
         "INFRAHUB_DB_ADDRESS": "127.0.0.1",

@@ -38,7 +38,7 @@ class FakeModel(LLMClient):
         self, messages: list[Any], response_model: Any = None, *_: Any, **__: Any
     ) -> dict[str, Any]:
         prompt = "\n".join(message.content for message in messages)
-        current = re.findall(r"<CURRENT.MESSAGE>(.*?)</CURRENT.MESSAGE>", prompt, re.DOTALL)
+        current = re.findall(r"<CURRENT.MESSAGES?>(.*?)</CURRENT.MESSAGES?>", prompt, re.DOTALL)
         facts = re.findall(r"([A-Z]\w+) (knows|trains|admires) ([A-Z]\w+)\.", "".join(current))
         names = sorted({name for source, _, target in facts for name in (source, target)})
         summary = " ".join(word for word in WORDS[:6] if word in prompt.lower())

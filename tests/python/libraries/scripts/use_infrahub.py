@@ -26,7 +26,7 @@ TOKEN = "06438eb2-8019-4776-878c-0941b1f1d1ec"
 PROGRAMS = Path(sys.executable).parent
 START_TIMEOUT_S = 1200
 #: These are no plain lists of statements, but use ``CALL { } IN TRANSACTIONS``.
-BATCHED_MIGRATIONS = ("m041", "m049", "m050", "m052", "m053", "m054", "m078")
+BATCHED_MIGRATIONS = ("m041", "m049", "m050", "m052", "m053", "m054")
 TAGS = "{ BuiltinTag { count edges { node { name { value } description { value } } } } }"
 QUERIES = {
     "branches": "{ Branch { name is_default status } }",
