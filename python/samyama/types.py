@@ -363,6 +363,8 @@ def to_parts(value: object) -> tuple[str, tuple[Any, ...]]:
             hint = (
                 "; pass its properties or element_id" if isinstance(value, _Entity | Path) else ""
             )
+            if type(value).__module__.startswith("neo4j.vector"):
+                hint = " if it is of Neo4j's driver; use samyama.Vector"
             raise TypeError(f"a {type(value).__name__} cannot be a parameter{hint}")
 
 

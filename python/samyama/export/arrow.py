@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
+from uuid import UUID
 
 from samyama._record import Record
 from samyama.export import require
@@ -49,6 +50,9 @@ def _value(arrow: Any, key: str, value: Any) -> Any:
             return {"srid": value.srid, "x": value.x, "y": value.y, "z": value.z}
         case Vector():
             return list(value.coordinates)
+        case UUID():
+            # pyarrow cannot put its own type for UUIDs into lists or maps.
+            return str(value)
         case list():
             return [_value(arrow, key, item) for item in value]
         case dict():

@@ -120,6 +120,8 @@ def test_a_long_answer_streams_and_ends_with_its_client(cluster: Cluster) -> Non
                 with connection.getresponse() as response:
                     lines = [json.loads(response.readline())["_body"] for _ in range(3)]
                 assert lines == [{"fields": ["i"]}, [1], [2]]
+            else:
+                connection.send(b"GET /health/live HTTP/1.1\r\n")  # It waits behind the query.
         wait_until("the query to end", lambda: not running(node, ENDLESS), 120)
 
 

@@ -61,6 +61,8 @@ def test_arrow_refuses_what_it_has_no_type_for_by_the_column(db: samyama.Databas
         db.execute("CREATE (n) RETURN n").to_arrow()
     with pytest.raises(TypeError, match="column `x` has no single Arrow type"):
         db.execute("UNWIND [1, 'a'] AS x RETURN x").to_arrow()
+    nested = db.execute("RETURN [uuid(0, 7)] AS ids, vector([1, 2], 2, INT8) AS v").to_arrow()
+    assert nested.to_pylist() == [{"ids": ["00000000-0000-0000-0000-000000000007"], "v": [1, 2]}]
     with pytest.raises(TypeError, match="column `t` holds"):
         db.execute("RETURN localtime('00:00:00.000000001') AS t").to_arrow()
 

@@ -44,7 +44,7 @@ use samyama_session::node::NodeContext;
 use samyama_session::node::databases::DatabaseLookup;
 use samyama_session::security::{Actor, Event};
 use samyama_session::shares::address_slots::AddressSlots;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 
@@ -69,6 +69,9 @@ const HEAD_BYTES_MAX: usize = 64 * 1024;
 
 /// A connection that sends no request for this long is closed.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// When a client has left, hyper gets this long to read the last bytes and to find out whether they are HTTP.
+const LAST_BYTES_TIMEOUT: Duration = Duration::from_millis(10);
 
 /// The answer to a client that does not begin TLS, if this node requires it.
 const TLS_REQUIRED: &str = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n\
@@ -214,14 +217,32 @@ async fn serve_requests(
     });
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(HEAD_TIMEOUT).max_buf_size(HEAD_BYTES_MAX);
-    let served = http.serve_connection(TokioIo::new(stream), service).await;
-    served.err().is_none_or(|error| !error.is_parse())
+    // hyper stops reading while it has bytes of a later request, and would then miss that the client has left.
+    let (mut received, writer) = tokio::io::split(stream);
+    let (reader, mut read_ahead) = tokio::io::simplex(HEAD_BYTES_MAX);
+    let leaving = async {
+        drop(tokio::io::copy(&mut received, &mut read_ahead).await);
+        drop(read_ahead.shutdown().await);
+        tokio::time::sleep(LAST_BYTES_TIMEOUT).await;
+    };
+    tokio::select! {
+        biased;
+        () = leaving => true,
+        served = http.serve_connection(TokioIo::new(tokio::io::join(reader, writer)), service) => {
+            served.err().is_none_or(|error| !error.is_parse())
+        }
+    }
 }
 
 async fn answer(http_state: &HttpState, request: Request<Incoming>, client: &HttpClient) -> Answer {
     let (route, variable) = Route::of(request.method(), request.uri().path());
     let Some(handlers) = http_state.handlers.get() else {
-        return while_starting(http_state, route).map(Either::Left);
+        return match route {
+            Route::Query(endpoint) => {
+                query::while_starting(&http_state.starting, endpoint, request.headers())
+            }
+            _ => while_starting(http_state, route).map(Either::Left),
+        };
     };
     if let Route::Query(endpoint) = route {
         return Box::pin(query::answer(handlers, client, endpoint, &variable, request)).await;

@@ -39,7 +39,7 @@ pub fn find(node_context: &NodeContext, name: &str) -> Result<Arc<Database>, Fai
         }
         DatabaseLookup::Elsewhere(_) => {
             let message = format!(
-                "This node does not keep the database `{name}`. Connect with neo4j:// to be sent to the nodes that do."
+                "This node does not keep the database `{name}`. Connect with neo4j:// to be sent to the nodes that do. SHOW DATABASES on `system` lists them."
             );
             return Err(Failure::new("Neo.ClientError.Cluster.NotALeader", "08N07", message));
         }

@@ -96,7 +96,8 @@ pub(super) fn after_some(mut failure: Failure) -> Failure {
     if is_retried || failure.is_terminated() {
         failure.code = "Neo.DatabaseError.Statement.ExecutionFailed".into();
     }
-    failure.message = format!("{} (Batches before this one are committed.)", failure.message);
+    let message = failure.message.replace("Nothing was done", "This batch was not committed");
+    failure.message = format!("{message} (Batches before this one are committed.)");
     failure
 }
 

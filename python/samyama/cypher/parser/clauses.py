@@ -417,7 +417,7 @@ class Clauses(Matching):
         if self.accept_word("RETRY"):
             batches.retry_seconds = ast.Literal(self.end(), self.end(), RETRY_SECONDS_DEFAULT)
             if self.accept_word("FOR") or self.kinds[self.at] in (INTEGER, FLOAT, PARAMETER):
-                batches.retry_seconds = self.atom()
+                batches.retry_seconds = self.expression()
                 if not any(map(self.accept_word, ("SEC", "SECOND", "SECONDS"))):
                     self.fail_expected("SECONDS")
             if not self.accept_word("THEN"):

@@ -49,6 +49,7 @@ pub fn status_of(failure: &Failure) -> StatusCode {
         (_, _, Some("AuthenticationRateLimit")) => StatusCode::TOO_MANY_REQUESTS,
         (_, _, Some("Forbidden" | "CredentialsExpired")) => StatusCode::FORBIDDEN,
         (_, _, Some("DatabaseNotFound" | "TransactionNotFound")) => StatusCode::NOT_FOUND,
+        (_, _, Some("NotALeader")) => StatusCode::SERVICE_UNAVAILABLE,
         (Some("ClientError"), Some("Security"), _) => StatusCode::UNAUTHORIZED,
         (Some("ClientError"), ..) => StatusCode::BAD_REQUEST,
         (Some("TransientError"), ..) => StatusCode::SERVICE_UNAVAILABLE,

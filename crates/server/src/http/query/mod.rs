@@ -23,7 +23,7 @@ use std::sync::Arc;
 use hyper::body::Incoming;
 use hyper::header::{CONNECTION, HOST, HeaderValue, USER_AGENT};
 use hyper::http::request::Parts;
-use hyper::{Request, StatusCode};
+use hyper::{HeaderMap, Request, StatusCode};
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use samyama_api::{Auth, Backend, ConnectionInfo, Failure, Session};
@@ -40,6 +40,7 @@ use self::transactions::{OpenTransactions, Owner};
 use super::access::RequestOrigin;
 use super::routes::{Api, Endpoint, Route, TransactionStep};
 use super::{Answer, Handlers, header};
+use crate::starting::Starting;
 use crate::statements::{ConnectionBackend, MeteredBackend};
 
 /// What all queries over HTTP share.
@@ -102,6 +103,14 @@ impl Queries {
         client.slot.release();
         Ok(QuerySession { session, connection })
     }
+}
+
+/// Answers a request that comes before the node has started.
+pub fn while_starting(starting: &Starting, endpoint: Endpoint, headers: &HeaderMap) -> Answer {
+    let format = Format::accepted(endpoint.api, headers).unwrap_or(Format::plain(endpoint.api));
+    let why = format!("The node starts: {}. Nothing was done.", starting.describe());
+    let failure = Failure::new("Neo.TransientError.Database.DatabaseUnavailable", "08N09", why);
+    refusal(format, StatusCode::SERVICE_UNAVAILABLE, &failure)
 }
 
 /// Answers a request. `variables` is the name of the database, followed by a slash and the id of the transaction if there is one.

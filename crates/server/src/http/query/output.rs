@@ -94,10 +94,7 @@ fn cut_off() -> Failure {
 
 impl AnswerStream {
     /// Returns the output for the task that runs a request, and the answer that comes of it.
-    pub fn new(
-        document: AnswerDocument,
-        memory: RequestMemory,
-    ) -> (Self, impl Future<Output = Answer>) {
+    pub fn new(document: AnswerDocument, memory: RequestMemory) -> (Self, impl Future<Output = Answer>) {
         let ((head, sent_head), (chunks, sent_chunks)) = (oneshot::channel::<Head>(), mpsc::channel(1));
         let format = document.format;
         let answer = async move {
