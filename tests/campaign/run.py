@@ -260,7 +260,10 @@ class Run:
         self.check_processes()
         is_passing = any(w in said for w in ("TransientError", "NotALeader", *self.refusals()))
         is_passing |= bool(unless) and unless in said
-        is_allowed = may_refuse or is_passing or self.has_fault or done.returncode == Exit.UNKNOWN
+        # A restore that is refused midway has the same exit code as an unknown outcome.
+        is_refused_midway = "The restore is incomplete. Empty" in said and "connection" not in said
+        is_unknown = done.returncode == Exit.UNKNOWN and not is_refused_midway
+        is_allowed = may_refuse or is_passing or self.has_fault or is_unknown
         if done.returncode in (Exit.BUG, Exit.WRONG_USE) or (done.returncode and not is_allowed):
             raise Finding(f"{name} has failed", said)
         return done.returncode == 0

@@ -42,6 +42,8 @@ def load_graph(
 ) -> Contents:
     """Load all records, as :meth:`BackupFile.read` has checked them, and return their numbers.
 
+    ``progress`` is called after each commit.
+
     Raises:
         NotEmpty: there are nodes, indexes or constraints already.
         ValueError: the user does not see all of the database, its name has come to stand for another one,
@@ -123,7 +125,6 @@ class _Loader:
         for statement in self._indexes:
             self._define(statement)
         self._check_database(self._session)
-        self._progress(self.loaded)
 
     def _check_database(self, runner: Session | Transaction) -> None:
         """Each transaction looks its database up by name, which an administrator can give to another one."""
@@ -136,6 +137,7 @@ class _Loader:
         self._check_database(self._session)
         self._session.run(statement).consume()
         self.loaded.schema += 1
+        self._progress(self.loaded)
 
     def _write(self, work: Callable[[Transaction], T]) -> T:
         def checked(transaction: Transaction) -> T:

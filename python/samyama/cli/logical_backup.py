@@ -184,13 +184,22 @@ def _load_into_directory(source: Any, target: str, contents: Contents) -> Conten
 
 def _load(session: Session, source: Any, contents: Contents, target: str) -> Contents:
     from samyama.backup import NotEmpty, load_graph
+    from samyama.errors import OutcomeUnknown, SamyamaError
 
+    commits: list[Contents] = []
     with _progress(contents) as note, _reporting_errors(Path(target)):
         try:
-            return load_graph(session, note(source.read()))
+            return load_graph(session, note(source.read()), commits.append)
         except NotEmpty as error:
             echo(f"samyama restore: {target} is not empty: {error}", err=True)
             sys.exit(Exit.REFUSED)
+        except (SamyamaError, ValueError, TypeError, OSError) as error:
+            # A directory is only put in its place when it is complete.
+            if "://" not in target or not (commits or isinstance(error, OutcomeUnknown)):
+                raise
+            advice = "The restore is incomplete. Empty the database before you repeat it."
+            echo(f"samyama restore: {error}\n{advice}", err=True)
+            sys.exit(Exit.UNKNOWN)
 
 
 # ------------------------------------------------------------------------------------------- both directions

@@ -206,8 +206,15 @@ def _comparison_json(digest: Digest, found: list[str]) -> dict[str, Any]:
 
 @contextmanager
 def _reporting_errors(*consequence: str) -> Iterator[None]:
-    """Print an expected error, and exit with its code. SIGTERM acts as Ctrl-C does, so that nothing is left behind."""
-    handler = signal.signal(signal.SIGTERM, signal.default_int_handler)
+    """Print an expected error, and exit with its code.
+
+    SIGTERM and SIGHUP act as Ctrl-C does, so that nothing is left behind. Under ``nohup``, SIGHUP stays ignored.
+    """
+    handlers = {
+        number: signal.signal(number, signal.default_int_handler)
+        for number in (signal.SIGTERM, signal.SIGHUP)
+        if signal.getsignal(number) is not signal.SIG_IGN
+    }
     try:
         yield
     except Unfinished as error:
@@ -228,4 +235,5 @@ def _reporting_errors(*consequence: str) -> Iterator[None]:
         is_no = isinstance(error, CannotMigrate | KeyboardInterrupt | TimeoutError)
         sys.exit(Exit.NO if is_no else Exit.REFUSED)
     finally:
-        signal.signal(signal.SIGTERM, handler)
+        for number, handler in handlers.items():
+            signal.signal(number, handler)

@@ -108,15 +108,27 @@ def plan_roles(source: Roles, target: Roles, scope: Scope, prefix: str) -> RoleP
             continue
         if lost:
             plan.findings.append(note(subject, f"it does not get {'; '.join(_commands(lost))}"))
-    wide = [
-        role
-        for role, own in sorted(after.items())
-        if any(one.on == "GRAPH" and one.graph == ALL and not one.denied for one in own)
-    ]
-    if wide:
-        message = f"these roles of the target apply to all databases, and so to the new one: {', '.join(wide)}"
-        plan.findings.append(note("roles", message))
+    plan.findings += _about_wide_roles(target)
     return plan
+
+
+def _about_wide_roles(target: Roles) -> list[Finding]:
+    """Name the roles of the target that can give access to the new graph without naming it."""
+    findings = []
+    for graph, effect in [
+        (ALL, "apply to all databases, and so to the new one"),
+        (HOME, "apply to the new database for each user whose home it becomes"),
+    ]:
+        roles = [
+            role
+            for role, own in sorted(target.privileges.items())
+            if any(one.on == "GRAPH" and one.graph == graph and not one.denied for one in own)
+        ]
+        if roles:
+            findings.append(
+                note("roles", f"these roles of the target {effect}: {', '.join(roles)}")
+            )
+    return findings
 
 
 def _commands(privileges: Iterable[Privilege]) -> list[str]:

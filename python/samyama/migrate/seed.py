@@ -126,7 +126,7 @@ def _refuse_values(rows: list[Row]) -> None:
             except NoProperty as error:
                 raise CannotMigrate(
                     f"the property {quoted_name(key)} of {_described(row)} is {error}, which cannot be copied."
-                    " Convert such values in the source, for example to lists of floats, or remove them"
+                    " Convert such values in the source, or remove them"
                 ) from None
 
 

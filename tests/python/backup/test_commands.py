@@ -12,6 +12,7 @@ from tests.command import samyama_command
 from tests.python.backup.graphs import fill, picture, picture_of
 
 import samyama
+from samyama.backup.file import BackupFile, new_head
 from samyama.testing import Cluster
 
 
@@ -88,6 +89,14 @@ def test_a_cluster_is_backed_up_while_it_is_written_and_restored_into_another(
         assert sides.get("left") == sides.get("right"), "half a transaction was kept"
         again = run("restore", file, "--into", cluster.uri)
         assert (again.returncode, "is not empty: there are" in again.stderr) == (4, True)
+
+        # A refusal behind the first commit must not say that nothing was changed.
+        driver.execute_query("MATCH (n) DETACH DELETE n")
+        refused = BackupFile(tmp_path / "refused.backup")
+        rule = {"constraint": "CREATE CONSTRAINT FOR (n:N) REQUIRE n.i IS NOT NULL"}
+        refused.write(new_head("test", 1, 1), [rule, {"n": 1, "l": ["N"], "p": {}}])
+        partly = run("restore", str(refused.path), "--into", cluster.uri)
+        assert (partly.returncode, "The restore is incomplete" in partly.stderr) == (5, True)
 
 
 @pytest.mark.cluster

@@ -175,6 +175,11 @@ def test_the_same_privilege_on_home_can_mean_more_in_the_target(
     assert has_problems(plan.findings) == is_problem
 
 
+def test_a_grant_on_home_in_the_target_is_named() -> None:
+    (finding,) = roles_for([], ("GRANT TRAVERSE ON HOME GRAPH NODE * TO `PUBLIC`",)).findings
+    assert str(finding).endswith("for each user whose home it becomes: PUBLIC")
+
+
 MATCH = "GRANT MATCH {*} ON GRAPH * NODE * TO"
 BY_PROPERTY = "TRAVERSE ON GRAPH * FOR (n:A) WHERE n.secret = true TO `r`"
 
