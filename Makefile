@@ -215,10 +215,10 @@ upgrade: build ## long: a rolling upgrade under load, then security is switched 
 libraries: build ## long: ten real applications, fetched, against Neo4j, one node and three; ONLY="jdbc graphql" selects
 	@$(BIN)/python -m tests.python.libraries $(ONLY)
 
-drivers: build ## the official Python (6 and 5) and JavaScript drivers, fetched, against one node and three
+drivers: build ## the official Python (6 and 5) and JavaScript drivers, fetched, against three nodes
 	@SAMYAMA_DRIVERS=required $(BIN)/python -m pytest tests/python/drivers -m "not long"
 
-drivers-all: build ## the same with Java, Go and cypher-shell as well (needs mvn, java and go)
+drivers-all: build ## the same with one node, Java, Go and cypher-shell as well (needs mvn, java and go)
 	@SAMYAMA_DRIVERS=required $(BIN)/python -m pytest tests/python/drivers -m "long or not long"
 
 sim: setup ## 200 whole clusters in virtual time, each under a seed, broken in every way; some twice, to compare the traces

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from typing import Any
+from uuid import UUID
 
 import pyarrow as pa
 import pyarrow.compute as pc
@@ -24,7 +25,7 @@ def to_buffers(array: Any, field: Field, array_delimiter: str, *, trims: bool = 
 
     Raises: BadInput: a property cannot have the array's type.
     """
-    array = _plain(array)
+    array, field = _prepared(array, field)
     if field.is_list and array.type in _STRINGS + _BINARIES:
         array = array.cast(pa.binary())
         is_filled = pc.binary_length(array).cast(pa.bool_())
@@ -39,7 +40,7 @@ def to_buffers(array: Any, field: Field, array_delimiter: str, *, trims: bool = 
             raise BadInput(f"`{field.text}`: the file has {array.type} there, which is no list")
         return _simple(array, field)
     array = _plain(array.cast(pa.list_(array.type.value_type)))
-    items = _simple(_plain(array.values), field)
+    items = _simple(*_prepared(array.values, field))
     kind = "bytes" if field.is_bytes else items.kind
     return Buffers(
         field.text,
@@ -107,6 +108,14 @@ def distinct_names(
 def _trim(array: Any) -> Any:
     """The cells are bytes that may not be UTF-8, which a view does not check."""
     return pc.ascii_trim(array.view(pa.string()), " \t").view(pa.binary())
+
+
+def _prepared(array: Any, field: Field) -> tuple[Any, Field]:
+    """Return a plain array. Arrow's UUIDs become strings of a column with the type uuid, unless they are keys."""
+    if getattr(array.type, "extension_name", "") != "arrow.uuid" or field.role != "property":
+        return _plain(array), field
+    texts = [cell and str(UUID(bytes=cell)) for cell in array.storage.to_pylist()]
+    return pa.array(texts, pa.string()), replace(field, kind=field.kind or "uuid")
 
 
 def _plain(array: Any) -> Any:

@@ -91,8 +91,8 @@ def check_queries(queries: Iterable[tuple[str, str]], trial: Endpoint) -> tuple[
         if text not in seen:
             seen.add(text)
             if (failure := _failure(text, trial)) is not None:
-                is_secret = may_set_password(text)
-                findings.append(problem(place, "it is refused" if is_secret else failure))
+                hidden = "it is refused, perhaps because its password is masked. The error could show a password"
+                findings.append(problem(place, hidden if may_set_password(text) else failure))
     return len(seen), findings
 
 

@@ -9,6 +9,7 @@ import json
 from decimal import Decimal
 from pathlib import Path
 from typing import Any
+from uuid import UUID
 
 import pyarrow as pa
 import pyarrow.parquet
@@ -280,6 +281,19 @@ def test_a_vector_must_have_its_dimensions_and_its_type() -> None:
     ]
     stored = ask("MATCH (n) RETURN n.v ORDER BY n.k")
     assert stored == [[samyama.Vector("FLOAT32", (1.0, 2.5))], [None]]
+
+
+def test_uuids_of_arrow_keep_their_type() -> None:
+    ids = pa.array([UUID(int=7).bytes, None], pa.uuid())
+    lists = pa.ListArray.from_arrays([0, 1, 1], ids[:1])
+    table = pa.table({"a": ids, "b:uuid": ids, "c:string": ids, "d": lists})
+    with pa.ipc.new_file("n.arrow", table.schema) as writer:
+        writer.write_table(table)
+    run("--nodes n.arrow")
+    assert ask("MATCH (n) RETURN n.a, n.b, n.c, n.d ORDER BY n.a") == [
+        [UUID(int=7), UUID(int=7), str(UUID(int=7)), [UUID(int=7)]],
+        [None, None, None, []],
+    ]
 
 
 def test_values_that_no_property_can_have_are_rejected() -> None:

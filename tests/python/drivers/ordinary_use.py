@@ -86,7 +86,8 @@ def vectors_and_uuids(driver: Driver, _: str) -> None:
         return
     assert (vector.to_native(), vector.dtype.value, id) == ([1, -2], "i16", uuid.UUID(int=7))
     again = driver.execute_query("RETURN [$v, $id]", v=vector, id=id).records[0][0]
-    assert again == [vector, id], again
+    # The driver's vectors are only equal to themselves.
+    assert repr(again) == repr([vector, id]), again
 
 
 @check

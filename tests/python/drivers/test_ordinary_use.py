@@ -1,6 +1,6 @@
 """The official drivers, unchanged, against one node and three: every check of ``ordinary_use``.
 
-Java and Go run in ``make drivers-all``.
+Java, Go and the single node run in ``make drivers-all``.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.cluster
 LATER = pytest.mark.long  # compilers and many downloads
 
 
-@pytest.mark.parametrize("nodes", [1, 3])
+@pytest.mark.parametrize("nodes", [pytest.param(1, marks=pytest.mark.long), 3])
 @pytest.mark.parametrize(
     "name",
     [

@@ -304,6 +304,24 @@ def test_a_dropped_database_comes_back_with_its_earlier_and_later_denials(
     assert sorted(administer(source.node, denied).rows) == [["property(early)"], ["property(late)"]]
 
 
+def test_a_database_that_is_no_longer_a_home_comes_back_with_the_denials_on_home(
+    source: Source,
+) -> None:
+    administer(
+        source.node,
+        "CREATE ROLE moved",
+        "DENY READ {hidden} ON HOME GRAPH NODES * TO moved",
+        f"CREATE USER mover SET PASSWORD '{PASSWORD}' SET HOME DATABASE films",
+    )
+    source.write()
+    source.archive()
+    administer(source.node, "DROP DATABASE films WAIT", "ALTER USER mover REMOVE HOME DATABASE")
+    run("restore", source.store, "--into", source.cluster.uri, "--database", "films")
+    denied = "SHOW ROLE moved PRIVILEGES YIELD graph WHERE graph = 'films'"
+    assert administer(source.node, denied).rows == [["films"]]
+    administer(source.node, "DROP USER mover", "DROP ROLE moved")
+
+
 def test_a_copy_of_a_home_database_gets_the_denials_on_home(source: Source) -> None:
     def denied_on_copy() -> list[list[Any]]:
         source.archive()

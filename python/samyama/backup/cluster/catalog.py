@@ -47,6 +47,10 @@ class Catalog:
     @property
     def homes(self) -> set[str]:
         """The databases that ``HOME`` in a privilege stands for, for one user or another."""
-        targets = {alias["name"]: alias["database"] for alias in self.aliases}
-        names = {DEFAULT_DATABASE, *(user.get("home", "").lower() for user in self.users.values())}
-        return {targets.get(name, name) for name in names}
+        return {self.home_of(user) for user in ({}, *self.users.values())}
+
+    def home_of(self, user: dict[str, Any]) -> str:
+        """Return the name of a user's home database, also if the user names it by an alias."""
+        name = user.get("home", "").lower() or DEFAULT_DATABASE
+        targets = (alias["database"] for alias in self.aliases if alias["name"] == name)
+        return str(next(targets, name))

@@ -85,12 +85,13 @@ def denials(
     """Return the statements that deny on ``copy`` what is denied on ``source``, today or in the backup.
 
     A DENY of the backup goes to every role that has its name, or had it before a RENAME. The second list has
-    the statements for which there is no such role. If ``source`` is a home database, a copy with another name also
-    gets the DENYs on ``HOME``, as with the option ``copyOf``.
+    the statements for which there is no such role. If ``source`` is a home database, the copy also gets the DENYs on
+    ``HOME``, as with the option ``copyOf``, unless it has the same name and they still apply to it.
     """
     applied, left_out = set(), set()
     for catalog in (present, *saved):
-        graphs = {source, "HOME"} if source in catalog.homes and copy != source else {source}
+        is_covered = copy == source and _home_denials_still_apply(catalog, present, source)
+        graphs = {source, "HOME"} if source in catalog.homes and not is_covered else {source}
         denied = [
             one | {"graph": copy}
             for one in catalog.privileges
@@ -106,6 +107,20 @@ def denials(
             if not names:
                 left_out.add((command, role))
     return _grants(applied), _grants(left_out)
+
+
+def _home_denials_still_apply(saved: Catalog, present: Catalog, name: str) -> bool:
+    """Return whether the DENYs on ``HOME`` still exist, and the database ``name`` is still the home of its users."""
+    before, now = (
+        _held(one for one in catalog.privileges if one["denied"] and one["graph"] == "HOME")
+        for catalog in (saved, present)
+    )
+    # A user who is missing may have been renamed.
+    return before <= now and all(
+        user_name in present.users and present.home_of(present.users[user_name]) == name
+        for user_name, user in saved.users.items()
+        if saved.home_of(user) == name
+    )
 
 
 def nested_composites(catalog: Catalog) -> list[dict[str, Any]]:
