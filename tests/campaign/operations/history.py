@@ -9,6 +9,7 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
+from uuid import UUID
 
 from tests.campaign.model import ADMIN, Database
 from tests.campaign.registry import operation
@@ -16,7 +17,7 @@ from tests.campaign.run import LINEARIZABLE, Finding, Run, Skip
 from tests.mirror import GRAPH, Mirror, entities
 from tests.python.history.archives import background
 
-from samyama import Change, ChangeFeed, Point, SamyamaError
+from samyama import Change, ChangeFeed, Point, SamyamaError, Vector
 from samyama._remote import Remote
 from samyama.archive import Archive, Until, layout, open_store
 from samyama.archive.store import Store
@@ -163,11 +164,20 @@ def _graph_at(run: Run, name: str, number: int) -> Any:
 
 
 def _plain(graph: Any) -> Any:
-    """The feed and the tests' own client have different classes for points."""
+    """The feed and the tests' own client have different classes for points.
+
+    That client speaks Bolt 5.8, so it only learns the type of a vector or a UUID.
+    """
 
     def plain(value: Any) -> Any:
         if isinstance(value, Point):
             return (value.srid, value.x, value.y)
+        if isinstance(value, Vector):
+            return f"VECTOR({len(value.coordinates)}, {value.coordinate_type})"
+        if isinstance(value, UUID):
+            return "UUID"
+        if isinstance(value, dict):
+            return value["originalType"]
         return tuple(value.fields) if isinstance(value, Structure) else value
 
     return {

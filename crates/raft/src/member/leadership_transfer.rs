@@ -77,6 +77,7 @@ impl<T: Runtime> MemberState<T> {
         if !votes.await? {
             return Ok(false);
         }
+        self.stay_awake_for_handover();
         self.raft.trigger().transfer_leader(heir).await.map(|()| true)
     }
 

@@ -34,6 +34,8 @@ pub(crate) struct Quiescence {
     writes: AtomicU64,
     /// Whether a read has asked for the lease since the watcher has last looked.
     is_lease_wanted: AtomicBool,
+    /// The last leadership of this node that it has begun to hand over.
+    handed_over: Mutex<Option<Leadership>>,
 }
 
 impl Quiescence {
@@ -176,6 +178,14 @@ impl<T: Runtime> MemberState<T> {
         }
     }
 
+    /// Keeps the group from being idle under the present leadership, which accepts no more writes. If the handover fails,
+    /// only the timers of the followers bring a new leader.
+    pub(crate) fn stay_awake_for_handover(&self) {
+        *self.idle.handed_over.lock() = leadership(&metrics(self));
+        self.idle.writes.fetch_add(1, Ordering::SeqCst);
+        self.wake();
+    }
+
     /// Makes sure that this leader can write. After it was idle, openraft accepts nothing before a majority has
     /// answered a heartbeat.
     pub(crate) async fn prepare_to_write(&self) {
@@ -228,6 +238,7 @@ impl Quiet {
             }
             return;
         }
+        let leads = leads.filter(|(own, _)| *inner.idle.handed_over.lock() != Some(*own));
         let Some((leadership, has_applied_all)) = leads else {
             self.since = None;
             return inner.heartbeats.withdraw(inner.group);

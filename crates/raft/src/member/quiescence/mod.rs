@@ -13,7 +13,8 @@
 //! - the leader, when something is to be written, when no majority of the nodes answers, when a member answers the list
 //!   that it is behind, or when a node asks for votes. That node does not know the leader, and the next heartbeat tells it.
 //!
-//! A write wakes the leader alone. Its followers go on trusting the heartbeats of its node.
+//! A write wakes the leader alone. Its followers go on trusting the heartbeats of its node. A leader that has begun to hand
+//! over no longer lists the group, so that its followers elect another one if the handover fails.
 //!
 //! All this is about timers only. Elections, writes and read indexes need a majority as always, so a mistake here
 //! could delay them and never make them wrong. The system group is never idle.
