@@ -269,6 +269,8 @@ fn a_group_elects_a_leader_if_the_target_of_a_handover_crashes_before_its_vote()
         sleep(Duration::from_secs(3)).await;
         let from = leader(&cluster, group).await;
         let to = from % 3 + 1;
+        let term = || member(&cluster.running(from).unwrap(), group).status().term;
+        let term_before = term();
         cluster.crash_at(to, 1, End::Killed);
         let hand_over = move |running: Running| async move {
             member(&running, group).transfer_leadership(Some(to), Duration::from_millis(200)).await
@@ -276,7 +278,7 @@ fn a_group_elects_a_leader_if_the_target_of_a_handover_crashes_before_its_vote()
         assert!(cluster.visit(from, 0.0, hand_over).await.unwrap().is_err());
         cluster.crash(to, End::Killed);
         cluster.start(to);
-        sleep(Duration::from_secs(10)).await;
-        write_everywhere(&cluster, group).await;
+        // Nothing is written meanwhile, because a write would wake the group.
+        assert!(until(TIMEOUT, || term() > term_before).await, "nobody has stood for election");
     });
 }
