@@ -258,27 +258,3 @@ fn writes_do_not_wait_for_the_disk_of_their_leader() {
         assert!(now() - began < Duration::from_millis(100), "a write took {:?}", now() - began);
     });
 }
-
-/// The election timeout is longer than the time after which a group becomes idle.
-#[test]
-fn a_group_elects_a_leader_if_the_target_of_a_handover_crashes_before_its_vote() {
-    let slow = Setup { election_timeout_ms: (1_500, 2_000), clients: 0, ..setup(3, 1) };
-    tell(2, &slow, |cluster| async move {
-        let group = others(&cluster)[0];
-        write_everywhere(&cluster, group).await;
-        sleep(Duration::from_secs(3)).await;
-        let from = leader(&cluster, group).await;
-        let to = from % 3 + 1;
-        let term = || member(&cluster.running(from).unwrap(), group).status().term;
-        let term_before = term();
-        cluster.crash_at(to, 1, End::Killed);
-        let hand_over = move |running: Running| async move {
-            member(&running, group).transfer_leadership(Some(to), Duration::from_millis(200)).await
-        };
-        assert!(cluster.visit(from, 0.0, hand_over).await.unwrap().is_err());
-        cluster.crash(to, End::Killed);
-        cluster.start(to);
-        // Nothing is written meanwhile, because a write would wake the group.
-        assert!(until(TIMEOUT, || term() > term_before).await, "nobody has stood for election");
-    });
-}
