@@ -177,7 +177,7 @@ chaos: build ## long: HISTORIES=100 judged histories under faults, partitions, c
 	@$(BIN)/python -m tests.cluster.chaos.histories --histories $$(( $(HISTORIES) / 4 )) --nodes 5 --json $(CHAOS)/histories-5.json
 	@$(BIN)/python -m tests.cluster.transactions.cycles --count $$(( $(HISTORIES) / 4 ))
 	@$(BIN)/python -m pytest tests/cluster/transactions tests/cluster/basics/test_sizes.py tests/cluster/chaos/test_many_databases.py \
-		tests/cluster/chaos/test_partitions.py -m long
+		tests/cluster/chaos/test_partitions.py tests/cluster/databases/test_failed_handover.py -m long
 	@$(BIN)/python -m tests.cluster.chaos.partitions --count 20 --json $(CHAOS)/partitions.json
 	@$(BIN)/python -m tests.cluster.chaos.neighbours --json $(CHAOS)/neighbours.json
 
