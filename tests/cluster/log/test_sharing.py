@@ -36,8 +36,10 @@ def test_a_stopped_database_does_not_keep_the_log_from_being_reclaimed() -> None
                 connection.run(
                     "MERGE (n:N) SET n.text = $text + $i", {"text": "x" * 30_000, "i": i}
                 )
-        wait_until("the log to be reclaimed", lambda: len(list(log.glob("*.wal"))) < 12, 20)
-        assert SEGMENT_BYTES < node.metrics()["samyama_log_disk_bytes"] < 14 * SEGMENT_BYTES
+        # The writes have filled 75 segments. The stopped database keeps three. The other one keeps the entries
+        # since its snapshot before the last, which fill 5 to 15, depending on when the snapshots were made.
+        wait_until("the log to be reclaimed", lambda: len(list(log.glob("*.wal"))) < 24, 20)
+        assert SEGMENT_BYTES < node.metrics()["samyama_log_disk_bytes"] < 26 * SEGMENT_BYTES
         node.kill()
         assert not verify(log.parent).damages
         cluster.start()
