@@ -141,6 +141,9 @@ point | Spatial | input :: MAP, NODE or RELATIONSHIP | POINT | A point, from x, 
 point.distance | Spatial | from :: POINT, to :: POINT | FLOAT | Distance; in metres for WGS-84.
 point.withinBBox | Spatial | point :: POINT, lowerLeft :: POINT, upperRight :: POINT | BOOLEAN | Is it in the box?
 apoc.text.join | String | texts :: LIST<ANY>, delimiter :: STRING | STRING | Texts with a delimiter between them.
+apoc.number.format | String | number :: ANY, pattern = '' :: STRING, language = '' :: STRING | STRING | A number by a pattern such as `#,##0.00`, with the separators of a language such as `de`.
+apoc.number.parseFloat | Numeric | text :: STRING, pattern = '' :: STRING, language = '' :: STRING | FLOAT | The number at the start of a string in that form, or null.
+apoc.number.parseInt | Numeric | text :: STRING, pattern = '' :: STRING, language = '' :: STRING | INTEGER | The same, without the fraction.
 apoc.text.base64Decode | String | text :: STRING | STRING | The string that Base64 stands for.
 apoc.text.base64Encode | String | text :: STRING | STRING | The bytes of UTF-8 in Base64.
 apoc.text.base64UrlDecode | String | url :: STRING | STRING | The string that Base64 in the alphabet for URLs stands for.

@@ -7,6 +7,7 @@
 
 pub mod aggregation;
 pub mod apoc;
+mod apoc_number;
 mod apoc_regex;
 mod apoc_text;
 mod convert;
@@ -95,8 +96,9 @@ const fn lenient(name: &'static str, arity: RangeInclusive<usize>, body: Body) -
 }
 
 static TABLE: LazyLock<FxHashMap<&'static str, &'static Function>> = LazyLock::new(|| {
-    let families: [&'static [Function]; 15] = [
+    let families: [&'static [Function]; _] = [
         apoc::FUNCTIONS,
+        apoc_number::FUNCTIONS,
         apoc_regex::FUNCTIONS,
         apoc_text::FUNCTIONS,
         convert::FUNCTIONS,
