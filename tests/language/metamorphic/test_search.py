@@ -1,6 +1,7 @@
-"""SEARCH finds what a scan finds that sorts by similarity. The index is exact, because the graph is small.
+"""SEARCH finds what a scan finds that sorts by similarity, and what the reference interpreter finds.
 
-The random graphs of the other checks have no vectors, so this check has a graph of its own.
+The index is exact, because the graph is small. The random graphs of the other checks have no vectors, so this check
+has a graph of its own.
 """
 
 from __future__ import annotations
@@ -8,6 +9,8 @@ from __future__ import annotations
 from random import Random
 
 import pytest
+from tests.language.reference.graph import Graph, VectorIndex
+from tests.language.reference.interpreter import run
 
 import samyama
 
@@ -63,17 +66,23 @@ def generate_search(random: Random) -> tuple[str, str]:
     )
 
 
-def test_search_finds_what_a_sorted_scan_finds() -> None:
-    found = 0
+def test_search_finds_what_a_sorted_scan_and_the_reference_find() -> None:
+    indexes = {
+        "of_nodes": VectorIndex("D", "e", "euclidean"),
+        "of_relationships": VectorIndex("R", "e", "euclidean"),
+    }
+    found, graph = 0, run(Graph(vector_indexes=indexes), GRAPH[-1]).graph
     with samyama.open() as db:
         for statement in GRAPH:
             db.execute(statement).consume()
         for seed in range(STATEMENTS):
-            queries = generate_search(Random(seed))
-            searched, scanned = (db.execute(f"{one} ORDER BY q, i").values() for one in queries)
-            assert [row[:2] for row in searched] == [row[:2] for row in scanned], queries
-            assert [row[2] for row in searched] == pytest.approx([row[2] for row in scanned]), (
-                queries
-            )
+            search, scan = (f"{one} ORDER BY q, i" for one in generate_search(Random(seed)))
+            searched = db.execute(search).values()
+            reference = [[row["q"], row["i"], row["score"]] for row in run(graph, search).rows]
+            for other in (db.execute(scan).values(), reference):
+                assert [row[:2] for row in searched] == [row[:2] for row in other], search
+                assert [row[2] for row in searched] == pytest.approx([row[2] for row in other]), (
+                    search
+                )
             found += any(row[1] for row in searched)
     assert found > STATEMENTS / 3

@@ -11,7 +11,7 @@ from typing import Any
 
 from tests.language.reference.errors import fail
 
-__all__ = ["Graph", "Node", "Path", "Relationship"]
+__all__ = ["Graph", "Node", "Path", "Relationship", "VectorIndex"]
 
 
 @dataclass(eq=False)
@@ -58,11 +58,21 @@ class Path:
         return f"<{self.entities()}>"
 
 
+@dataclass(frozen=True)
+class VectorIndex:
+    """Only a definition: a search looks at every entity. ``name`` is a label or a type."""
+
+    name: str
+    key: str
+    similarity: str
+
+
 @dataclass
 class Graph:
     nodes: dict[int, Node] = field(default_factory=dict)
     relationships: dict[int, Relationship] = field(default_factory=dict)
     next_id: int = 0
+    vector_indexes: dict[str, VectorIndex] = field(default_factory=dict)
 
     def _fresh_id(self) -> int:
         self.next_id += 1
@@ -94,7 +104,7 @@ class Graph:
 
     def copy(self) -> Graph:
         """An equal graph of other objects, with the same ids."""
-        twin = Graph(next_id=self.next_id)
+        twin = Graph(next_id=self.next_id, vector_indexes=self.vector_indexes)
         for node in self.nodes.values():
             twin.nodes[node.id] = Node(node.id, set(node.labels), dict(node.properties))
         for r in self.relationships.values():

@@ -8,11 +8,11 @@ all that the clauses before it did and nothing later (CIP2015-10-27). A statemen
 >>> run(Graph(), "UNWIND [1, 2, 3] AS x RETURN sum(x) AS total").rows
 [{'total': 6}]
 
-Where to look: ``static/`` what is wrong before anything runs; ``matching`` patterns; ``projection`` and ``grouping``
-WITH and RETURN; ``writes`` and ``merging``; ``expressions`` and ``functions/``; ``equality``, ``comparability``,
-``equivalence``, ``order``: the four ways in which values are alike; ``temporal/``.
+Where to look: ``static/`` what is wrong before anything runs; ``matching`` patterns; ``search``; ``projection`` and
+``grouping`` WITH and RETURN; ``writes`` and ``merging``; ``expressions`` and ``functions/``; ``equality``,
+``comparability``, ``equivalence``, ``order``: the four ways in which values are alike; ``temporal/``.
 
-Not here: SEARCH, LOAD CSV, CALL { } IN TRANSACTIONS, schema and administration commands, procedures other than test
+Not here: LOAD CSV, CALL { } IN TRANSACTIONS, schema and administration commands, procedures other than test
 tables.
 """
 
@@ -32,6 +32,7 @@ from tests.language.reference.matching import match_paths, new_names
 from tests.language.reference.merging import merge
 from tests.language.reference.procedures import call_procedure
 from tests.language.reference.projection import project
+from tests.language.reference.search import match_with_search
 from tests.language.reference.static.check import check_statement
 from tests.language.reference.table import Table, distinct
 from tests.language.reference.writes import check_no_dangling, create, delete, set_items
@@ -148,7 +149,7 @@ def _run_clause(context: Context, clause: ast.Clause, table: Table, *, alone: bo
     match clause:
         case ast.Operand():
             return _operand(context, clause, table)
-        case ast.Match() if clause.search is None:
+        case ast.Match():
             return _match(context, clause, table)
         case ast.Unwind():
             return _unwind(context, clause, table)
@@ -187,10 +188,15 @@ def _update(context: Context, clause: ast.Clause, row: Env) -> None:
 
 
 def _match(context: Context, clause: ast.Match, table: Table) -> Table:
-    names = new_names(clause.paths, {})
+    names, search = new_names(clause.paths, {}), clause.search
+    if search and search.score:
+        names = [*names, search.score]
 
     def grow(row: Env) -> list[Env]:
-        found = match_paths(context, clause.paths, clause.where, row)
+        if search:
+            found = match_with_search(context, clause, search, row)
+        else:
+            found = match_paths(context, clause.paths, clause.where, row)
         if not found and clause.optional:
             return [{**dict.fromkeys(names), **row}]
         return found

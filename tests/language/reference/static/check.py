@@ -92,6 +92,8 @@ class Statement:
         match clause:
             case ast.Match():
                 scope = check_matched(clause.paths, scope, check)
+                if clause.search and clause.search.score:
+                    declare(scope, clause.search.score, Type("float"))
                 self.checker(scope).boolean(clause.where)
             case ast.Unwind():
                 element = element_of(check.type_of(clause.list))
