@@ -86,9 +86,9 @@ class Endpoint:
                 error.add_note("Neo4j must have version 5.26 or later. Upgrade a copy of it first.")
             raise
 
-    def read(self, query: str) -> list[dict[str, Any]]:
+    def read(self, query: str, **parameters: Any) -> list[dict[str, Any]]:
         with self._session("READ") as session:
-            return session.run(_LANGUAGE + query).data()
+            return session.run(_LANGUAGE + query, parameters).data()
 
     def read_system(self, query: str) -> list[dict[str, Any]]:
         with self._session("READ", in_system=True) as session:

@@ -5,12 +5,16 @@ from __future__ import annotations
 import json
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
+from fnmatch import fnmatchcase
 from pathlib import Path
 
 from samyama.cypher import CypherError, ast
 from samyama.cypher.compile import compile_plan
 from samyama.cypher.parser import parse
 from samyama.cypher.passwords import may_set_password
+from samyama.cypher.replacements import advice_for
+from samyama.cypher.semantic.signatures import BY_NAME
+from samyama.cypher.tree import walk
 from samyama.errors import ClientError
 from samyama.migrate.endpoint import Endpoint
 from samyama.migrate.findings import Finding, note, problem
@@ -28,6 +32,16 @@ NAMES_SHOWN = 5
 _OWN_NAMESPACES = ("db", "dbms", "tx", "cdc", "fleetManagement")
 #: Neo4j's record of recent queries cuts a text off at this length.
 _RECENT_CHARACTERS_MAX = 10_000
+#: The procedures and functions whose strings are queries, and the functions whose second argument is a pattern.
+_TAKE_QUERIES = (
+    "apoc.cypher.*",
+    "apoc.periodic.*",
+    "apoc.when",
+    "apoc.case",
+    "apoc.do.*",
+    "apoc.export.*.query",
+)
+_TAKE_PATTERNS = ("apoc.text.replace", "apoc.text.split", "apoc.text.regexgroups")
 
 
 def queries_in(path: Path) -> Iterator[tuple[str, str]]:
@@ -103,12 +117,58 @@ def _failure(text: str, trial: Endpoint) -> str | None:
         if isinstance(statement.body, ast.CreateSchema) and statement.database is None:
             # The options of an index are only checked when it is created.
             trial.try_out(text)
+        return next(_failures_in_strings(statement, trial), None)
     except CypherError as error:
         return error.summary
     except ClientError as error:
         if not error.code.endswith(".ParameterMissing"):
             return error.message.partition("\n")[0]
     return None
+
+
+def _failures_in_strings(statement: ast.Statement, trial: Endpoint) -> Iterator[str]:
+    """Yield what is wrong with the queries and regular expressions that are literals in a statement."""
+    for node in walk(statement.body):
+        name = node.name.lower() if isinstance(node, ast.Call | ast.ProcedureCall) else ""
+        arguments = (node.arguments or []) if isinstance(node, ast.Call | ast.ProcedureCall) else []
+        patterns = arguments[1:2] if name in _TAKE_PATTERNS else []
+        if isinstance(node, ast.Binary) and node.operator == "=~":
+            patterns = [node.right]
+        for pattern in _strings(patterns):
+            trial.read("RETURN '' =~ $pattern", pattern=pattern)
+        if fnmatchcase(name, "apoc.export.*") and any(_strings(_file_argument(name, arguments))):
+            yield f"{name} cannot write a file; pass null and `stream: true`"
+        elif any(fnmatchcase(name, one) for one in _TAKE_QUERIES):
+            for text in _strings(arguments):
+                yield from (f"in a query of {name}: {why}" for why in _inner_failures(text, trial))
+
+
+def _file_argument(name: str, arguments: list[ast.Expr]) -> list[ast.Expr]:
+    declared = procedure.arguments if (procedure := built_in().find(name)) else ()
+    return [given for one, given in zip(declared, arguments, strict=False) if one.name == "file"]
+
+
+def _strings(expressions: Iterable[ast.Expr]) -> Iterator[str]:
+    for expression in expressions:
+        if isinstance(expression, ast.ListLiteral):
+            yield from _strings(expression.items)
+        elif isinstance(expression, ast.Literal) and isinstance(expression.value, str):
+            yield from filter(str.strip, [expression.value])
+
+
+def _inner_failures(text: str, trial: Endpoint) -> Iterator[str]:
+    """Such a query gets its variables when it runs, so only its syntax and its names can be checked."""
+    try:
+        statement = parse(text)
+    except CypherError as error:
+        yield error.summary
+        return
+    for node in walk(statement.body):
+        if isinstance(node, ast.ProcedureCall) and built_in().find(node.name) is None:
+            yield f"there is no procedure {node.name}{advice_for(node.name)}"
+        elif isinstance(node, ast.Call) and "." in node.name and node.name.lower() not in BY_NAME:
+            yield f"there is no function {node.name}{advice_for(node.name)}"
+    yield from _failures_in_strings(statement, trial)
 
 
 def missing_extensions(source: Endpoint, trial: Endpoint) -> list[Finding]:

@@ -230,6 +230,27 @@ def test_files_of_queries_are_checked(tmp_path: Path) -> None:
     assert "hunter22" not in done.output
 
 
+def test_queries_and_patterns_in_strings_are_checked(tmp_path: Path) -> None:
+    wrong = [
+        "CALL apoc.periodic.iterate('MATCH (n) RETURN n', 'CALL apoc.lock.nodes([n])', {})",
+        "CALL apoc.do.case([true, 'RETURN apoc.coll.reverse(l)'], '', {l: []})",
+        "CALL apoc.cypher.run('RETURN (', {})",
+        "CALL apoc.export.json.query('RETURN 1', 'out.json')",
+        "MATCH (n) WHERE n.name =~ '(?<=a)b' RETURN n",
+        "RETURN apoc.text.replace($text, 'a(?=b)', '')",
+    ]
+    right = [
+        "CALL apoc.periodic.iterate('MATCH (n) RETURN n', 'SET n.k = apoc.coll.sum(n.l)', {})",
+        "CALL apoc.when(true, 'RETURN x =~ \"a+\"', '', {x: 'a'})",
+        "CALL apoc.export.json.query('RETURN 1', null, {stream: true})",
+        "RETURN apoc.text.replace('(', '\\\\(', '(')",
+    ]
+    (script := tmp_path / "app.cypher").write_text(";\n".join(wrong + right))
+    done = CliRunner().invoke(main, ["migrate", "check", str(script), "--json"])
+    places = [Path(finding["subject"]).name for finding in json.loads(done.stdout)["findings"]]
+    assert places == [f"app.cypher:{line + 1}" for line in range(len(wrong))], done.output
+
+
 @pytest.mark.parametrize(
     ("arguments", "code", "told"),
     [
