@@ -101,7 +101,9 @@ class Run:
         auth = {"scheme": "basic", "principal": user.name, "credentials": user.password}
         timeout_s = FAULT_TIMEOUT_S if self.has_fault else self.timeout_s
         address = node.http if kind is QueryConnection else node.bolt
-        connection: BoltConnection = kind(address, timeout_s=timeout_s, auth=auth)
+        # Older versions of Bolt only tell the type of a vector or a UUID.
+        options = {"version": (6, 1)} if kind is BoltConnection else {}
+        connection: BoltConnection = kind(address, timeout_s=timeout_s, auth=auth, **options)
         return connection
 
     def send(

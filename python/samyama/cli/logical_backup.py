@@ -186,16 +186,21 @@ def _load(session: Session, source: Any, contents: Contents, target: str) -> Con
     from samyama.backup import NotEmpty, load_graph
     from samyama.errors import OutcomeUnknown, SamyamaError
 
-    commits: list[Contents] = []
+    has_committed = False
+
+    def note_commit(_: Contents) -> None:
+        nonlocal has_committed
+        has_committed = True
+
     with _progress(contents) as note, _reporting_errors(Path(target)):
         try:
-            return load_graph(session, note(source.read()), commits.append)
+            return load_graph(session, note(source.read()), note_commit)
         except NotEmpty as error:
             echo(f"samyama restore: {target} is not empty: {error}", err=True)
             sys.exit(Exit.REFUSED)
         except (SamyamaError, ValueError, TypeError, OSError) as error:
             # A directory is only put in its place when it is complete.
-            if "://" not in target or not (commits or isinstance(error, OutcomeUnknown)):
+            if "://" not in target or not (has_committed or isinstance(error, OutcomeUnknown)):
                 raise
             advice = "The restore is incomplete. Empty the database before you repeat it."
             echo(f"samyama restore: {error}\n{advice}", err=True)

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import json
+import struct
 import subprocess
 import tempfile
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
-from uuid import UUID
 
 from tests.campaign.model import ADMIN, Database
 from tests.campaign.registry import operation
@@ -164,20 +164,14 @@ def _graph_at(run: Run, name: str, number: int) -> Any:
 
 
 def _plain(graph: Any) -> Any:
-    """The feed and the tests' own client have different classes for points.
-
-    That client speaks Bolt 5.8, so it only learns the type of a vector or a UUID.
-    """
+    """The feed and the tests' own client have different classes for points and vectors."""
 
     def plain(value: Any) -> Any:
         if isinstance(value, Point):
             return (value.srid, value.x, value.y)
         if isinstance(value, Vector):
-            return f"VECTOR({len(value.coordinates)}, {value.coordinate_type})"
-        if isinstance(value, UUID):
-            return "UUID"
-        if isinstance(value, dict):
-            return value["originalType"]
+            assert value.coordinate_type == "FLOAT32", "the campaign writes no others"
+            return (b"\xc6", struct.pack(f">{len(value.coordinates)}f", *value.coordinates))
         return tuple(value.fields) if isinstance(value, Structure) else value
 
     return {
