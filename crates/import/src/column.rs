@@ -97,9 +97,7 @@ impl<'a> Column<'a> {
                 }
                 if let Some(coordinate_type) = coordinate_type {
                     let vector = TypedVector::from_numbers(*coordinate_type, &values);
-                    return vector
-                        .map(|vector| Value::Vector(Arc::new(vector)))
-                        .map_err(|why| why.to_string());
+                    return vector.map(Value::from).map_err(|why| why.to_string());
                 }
                 if self.kind == ColumnType::Bytes && items.kind == ColumnType::Integer {
                     return values.iter().map(byte).collect::<Result<_, _>>().map(Value::Bytes);

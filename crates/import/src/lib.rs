@@ -13,6 +13,7 @@ use samyama_graph::{KeyId, LabelId, NodeId, SnapshotBuilder, TypeId, Value};
 pub use column::{Cells, Column};
 use keys::{ImportKey, KeyIndex};
 pub use kind::ColumnType;
+pub use text::value as value_of_text;
 
 /// Some rows of a file of nodes or of relationships.
 pub struct EncodedRows<'a> {

@@ -5,6 +5,7 @@
 //! [`samyama_exec::procedure::ProcedureContext`]. `docs/contributing.md` shows how to add one.
 
 mod entities;
+mod exchange;
 mod load_json;
 mod merge;
 mod merge_nodes;
@@ -20,6 +21,12 @@ pub use queries::NamedQuery;
 
 pub const LIBRARY: &[&[native::Native]] = &[
     entities::PROCEDURES,
+    exchange::export::CSV,
+    exchange::export::CYPHER,
+    exchange::export::GRAPHML,
+    exchange::export::JSON,
+    exchange::export::SCHEMA,
+    exchange::import::PROCEDURES,
     load_json::PROCEDURES,
     merge::PROCEDURES,
     merge_nodes::PROCEDURES,

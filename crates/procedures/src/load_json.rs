@@ -1,14 +1,13 @@
 //! `apoc.load.json`: returns a row for each document in a file, or for each map if the document is a list of
 //! maps. It can read the same files and addresses as LOAD CSV.
 
-use std::io::Read as _;
-
 use samyama_exec::ExecError;
 use samyama_exec::expression::functions::json::{from_json, parsed_bytes};
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Action, Map, Value};
 
-use crate::native::{Native, Opened, rows};
+use crate::exchange::import::read_all;
+use crate::native::{Native, Opened, failed, rows};
 
 pub const PROCEDURES: &[Native] = &[Native {
     signature: "apoc.load.json(urlOrKeyOrBinary :: STRING, path = '' :: STRING, config = \
@@ -30,28 +29,13 @@ fn load(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
         let what = "apoc.load.json takes no path here: choose the part behind YIELD, as in UNWIND value.items AS item";
         return Err(ExecError::argument_error("InvalidArgumentValue", what));
     }
-    let wait_limits = context.wait_limits();
-
-    let ended = |error: ExecError| wait_limits.check().err().unwrap_or(error);
-    let mut file = context.open_file(url).map_err(ended)?;
-    let refuse = |why: String| ended(ExecError::call_failed("procedure", "apoc.load.json", &why));
-    let (mut text, mut bytes) = (Vec::new(), 0);
-    let mut piece = vec![0; 1 << 16];
-    loop {
-        wait_limits.check()?;
-        match file.read(&mut piece).map_err(|error| refuse(format!("{url}: {error}")))? {
-            0 => break,
-            read => {
-                text.extend_from_slice(&piece[..read]);
-                bytes += read + parsed_bytes(&piece[..read]);
-            }
-        }
-        context.ensure_memory(bytes)?;
-    }
+    let text = read_all(context.open_file(url), context)?;
+    context.ensure_memory(parsed_bytes(&text))?;
+    let refuse = |why: String| failed(context, &why);
     let mut found = Vec::new();
     for document in serde_json::Deserializer::from_slice(&text).into_iter::<serde_json::Value>() {
         let document = document.map_err(|error| refuse(format!("{url}: {error}")))?;
-        add(from_json(document).map_err(&refuse)?, &mut found);
+        add(from_json(document).map_err(refuse)?, &mut found);
     }
     rows(found)
 }

@@ -115,14 +115,19 @@ fn compile(
         }
     };
     // As in APOC, each parameter is also a variable. Otherwise `MATCH (n) DELETE n` with `{n: node}` would delete all nodes.
-    let quoted = parameters.iter().map(|(name, _)| name.replace('`', "``").replace('\\', r"\u005C"));
-    let variables: Vec<_> = quoted.map(|name| format!("$`{name}` AS `{name}`")).collect();
+    let quoted = parameters.iter().map(|(name, _)| quoted_name(name));
+    let variables: Vec<_> = quoted.map(|name| format!("${name} AS {name}")).collect();
     let text = if variables.is_empty() {
         Arc::clone(text)
     } else {
         format!("WITH {}\n{text}", variables.join(", ")).into()
     };
     context.compile(&text, &parameters)
+}
+
+/// Returns a name in backticks. Cypher resolves Unicode escapes before it reads names, so a backslash is escaped too.
+pub fn quoted_name(name: &str) -> String {
+    format!("`{}`", name.replace('`', "``").replace('\\', r"\u005C"))
 }
 
 struct RowsAsMaps {

@@ -139,6 +139,7 @@ USER PRIVILEGE COMMAND | SHOW USER neo4j PRIVILEGES AS COMMANDS | SHOW PRIVILEGE
 OWN PRIVILEGE COMMAND | SHOW USER PRIVILEGES AS COMMANDS
 """
 
+_SHOW_SCHEMA = f"SHOW INDEX {_HERE}; SHOW CONSTRAINT {_HERE}"
 #: Each procedure also needs EXECUTE. `$node` and `$relationship` stand for some that exist.
 _PROCEDURES = f"""
 apoc.algo.allSimplePaths | ($node, $node, '', 1)
@@ -169,6 +170,26 @@ apoc.cypher.run | ('RETURN 1', {{}})
 apoc.cypher.runWrite | ('RETURN 1', {{}})
 apoc.do.case | ([true, 'RETURN 1'])
 apoc.do.when | (true, 'RETURN 1', '')
+apoc.export.csv.all | (null, {{stream: true}})
+apoc.export.csv.data | ([$node], [], null, {{stream: true}})
+apoc.export.csv.graph | ({{nodes: [], relationships: []}}, null, {{stream: true}})
+apoc.export.csv.query | ('RETURN 1', null, {{stream: true}})
+apoc.export.cypher.all | (null, {{stream: true}}) | {_SHOW_SCHEMA}
+apoc.export.cypher.data | ([$node], [], null, {{stream: true}}) | {_SHOW_SCHEMA}
+apoc.export.cypher.graph | ({{nodes: [], relationships: []}}, null, {{stream: true}}) | {_SHOW_SCHEMA}
+apoc.export.cypher.query | ('RETURN 1', null, {{stream: true}}) | {_SHOW_SCHEMA}
+apoc.export.cypher.schema | (null, {{stream: true}}) | {_SHOW_SCHEMA}
+apoc.export.graphml.all | (null, {{stream: true}})
+apoc.export.graphml.data | ([$node], [], null, {{stream: true}})
+apoc.export.graphml.graph | ({{nodes: [], relationships: []}}, null, {{stream: true}})
+apoc.export.graphml.query | ('RETURN 1', null, {{stream: true}})
+apoc.export.json.all | (null, {{stream: true}})
+apoc.export.json.data | ([$node], [], null, {{stream: true}})
+apoc.export.json.graph | ({{nodes: [], relationships: []}}, null, {{stream: true}})
+apoc.export.json.query | ('RETURN 1', null, {{stream: true}})
+apoc.import.csv | ([], [], {{}}) | LOAD ON ALL DATA
+apoc.import.graphml | ('file:///empty.graphml', {{}}) | LOAD ON ALL DATA
+apoc.import.json | ('file:///empty.json') | LOAD ON ALL DATA
 apoc.load.json | ('file:///one') | LOAD ON ALL DATA
 apoc.merge.node | (['N'], {{k: 1}})
 apoc.merge.relationship | ($node, 'R', {{}}, {{}}, $node)

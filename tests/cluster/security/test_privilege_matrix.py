@@ -194,6 +194,8 @@ def write_procedures(path: Path) -> None:
 def matrix(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Matrix]:
     files = tmp_path_factory.mktemp("files")
     (files / "one").write_text("{}\n", "utf-8")
+    (files / "empty.json").write_text("", "utf-8")
+    (files / "empty.graphml").write_text("<graphml/>", "utf-8")
     write_procedures(files / "bodies.toml")
     settings: dict[str, dict[str, Any]] = {
         "procedures": {"file": str(files / "bodies.toml")},

@@ -1,11 +1,13 @@
 """Statements that are kept with the answers of a real Neo4j, so that ``make test`` can compare them without Java.
 
 A file in ``cases/VERSION`` begins with an empty database. It has one statement a line; ``? x`` is short for
-``RETURN x``. The indented lines below a statement are Neo4j's answer, and are written by ``make against-neo4j KEEP=1``.
+``RETURN x``, and ``bytes«text»`` for a parameter with the bytes of a text, in which ``⏎`` is a line feed.
+The indented lines below a statement are Neo4j's answer, and are written by ``make against-neo4j KEEP=1``.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -88,8 +90,15 @@ def _answer(connection: BoltConnection, line: str, cypher: int) -> list[str]:
     is_expression = line.startswith("? ")
     statement = f"RETURN {line[2:]} AS answer" if is_expression else line
     prefix = "" if cypher == 5 or "CYPHER " in statement else f"CYPHER {cypher} "
+    parameters: dict[str, Any] = {}
+
+    def as_parameter(found: re.Match[str]) -> str:
+        name = f"bytes{len(parameters)}"
+        parameters[name] = found[1].replace("⏎", "\n").encode()
+        return f"${name}"
+
     try:
-        reply = connection.run(prefix + statement)
+        reply = connection.run(prefix + re.sub("bytes«(.*?)»", as_parameter, statement), parameters)
     except BoltFailure as failure:
         return [error_text(failure)]
     rows = [" | ".join(map(text_of, row)) for row in reply.rows]
@@ -100,6 +109,9 @@ def _answer(connection: BoltConnection, line: str, cypher: int) -> list[str]:
     if "CALL apoc.schema." in line:
         # APOC declares procedures as writers that only read the schema.
         reply.summary["type"] = "r"
+    if "CALL apoc.import.csv" in line:
+        # APOC declares that it changes the schema.
+        reply.summary["type"] = "rw"
     return [*head, *(rows if "ORDER BY" in line else sorted(rows)), *_summary(reply.summary)]
 
 

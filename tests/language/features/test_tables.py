@@ -32,6 +32,20 @@ OF_NULL = (None, 0, [], [1], "NULL", "null", False, True, -1, {}, {"k": None})
 #: The arguments of the procedures for which any values of the right types do not do.
 SPECIAL_ARGUMENTS = {
     "apoc.load.json": "'file:///shops.json'",
+    "apoc.import.json": "'file:///graph.json'",
+    "apoc.import.graphml": "'file:///graph.graphml', {}",
+    "apoc.import.csv": "[{fileName: 'file:///graph.csv'}], null, {}",
+    "apoc.export.cypher.schema": "null, {stream: true}",
+    **{
+        f"apoc.export.{form}.{what}": f"{arguments}null, {{stream: true}}"
+        for form in ("csv", "cypher", "graphml", "json")
+        for what, arguments in (
+            ("all", ""),
+            ("data", "null, null, "),
+            ("graph", "{nodes: null, relationships: null}, "),
+            ("query", "'MATCH (n) RETURN n', "),
+        )
+    },
     "db.index.vector.createNodeIndex": "'x', 'X', 'x', 3, 'cosine'",
     "apoc.periodic.iterate": "'RETURN 1 AS one', 'CREATE (:One)'",
     "apoc.periodic.commit": "'RETURN 0 LIMIT 1'",
@@ -96,6 +110,7 @@ def test_every_procedure_answers() -> None:
         "LIST<ANY>": "[]",
         "LIST<MAP>": "[]",
         "LIST<NODE>": "[a]",
+        "LIST<RELATIONSHIP>": "[r]",
         "BOOLEAN": "false",
         "NODE": "a",
         "RELATIONSHIP": "r",

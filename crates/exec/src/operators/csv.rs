@@ -12,13 +12,13 @@ use crate::limits::CSV_RECORD_BYTES_MAX;
 const BYTE_ORDER_MARK: &[u8] = "\u{FEFF}".as_bytes();
 
 /// A CSV file that is being read.
-pub(crate) struct Reader {
+pub struct Reader {
     bytes: std::io::Bytes<BufReader<Box<dyn Read + Send>>>,
     /// A byte that was read too early and is returned by the next `take`.
     again: Option<u8>,
     delimiter: u8,
     /// The line on which the last returned record begins.
-    pub(crate) line: u64,
+    pub line: u64,
     next_line: u64,
 }
 
@@ -34,7 +34,9 @@ fn unreadable(error: std::io::Error) -> ExecError {
 }
 
 impl Reader {
-    pub(crate) fn new(mut file: Box<dyn Read + Send>, delimiter: u8) -> Result<Self, ExecError> {
+    /// # Errors
+    /// The file cannot be read.
+    pub fn new(mut file: Box<dyn Read + Send>, delimiter: u8) -> Result<Self, ExecError> {
         let mut start = Vec::new();
         (&mut file).take(BYTE_ORDER_MARK.len() as u64).read_to_end(&mut start).map_err(unreadable)?;
         if start == BYTE_ORDER_MARK {
@@ -53,7 +55,10 @@ impl Reader {
     }
 
     /// Returns the next record, or None at the end of the file. An empty field without quotes is None.
-    pub(crate) fn record(&mut self) -> Result<Option<Vec<Option<String>>>, ExecError> {
+    ///
+    /// # Errors
+    /// The file cannot be read, is no CSV in UTF-8, or has too long a record.
+    pub fn record(&mut self) -> Result<Option<Vec<Option<String>>>, ExecError> {
         loop {
             self.line = self.next_line;
             let mut fields = Vec::new();

@@ -22,6 +22,7 @@ public final class ComparisonServer {
         Path directory = Path.of(arguments[0]);
         int port = Integer.parseInt(arguments[1]);
         String password = System.getProperty("password");
+        System.setProperty("apoc.import.file.enabled", "true");
         SocketAddress http = new SocketAddress("127.0.0.1", Integer.getInteger("httpPort", 0));
         DatabaseManagementService service = new DatabaseManagementServiceBuilder(directory)
                 .setConfig(BoltConnector.enabled, true)

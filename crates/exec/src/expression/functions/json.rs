@@ -81,6 +81,24 @@ pub fn from_json(json: serde_json::Value) -> Result<Value, String> {
     })
 }
 
+/// Returns the text of a scalar as APOC writes it. Unlike `toString`, it leaves out the seconds of a full minute, and writes 3, 6 or
+/// 9 digits of a fraction.
+pub fn scalar_text(value: &Value) -> String {
+    let mut text = plain(value);
+    if matches!(value, Value::LocalTime(_) | Value::Time(_) | Value::LocalDateTime(_) | Value::DateTime(_)) {
+        let seconds = text.find(':').unwrap_or(0) + ":00".len();
+        let length =
+            text[seconds + 1..].bytes().take_while(|byte| matches!(byte, b'0'..=b'9' | b'.')).count();
+        let end = seconds + 1 + length;
+        match length.checked_sub("00.".len()) {
+            Some(digits) => text.insert_str(end, &"00"[..digits.next_multiple_of(3) - digits]),
+            None if &text[seconds..end] == ":00" => text.replace_range(seconds..end, ""),
+            None => {}
+        }
+    }
+    text
+}
+
 fn quoted(text: &str, out: &mut String) {
     out.push_str(&serde_json::Value::from(text).to_string());
 }
@@ -107,7 +125,7 @@ fn write(value: &Value, out: &mut String, context: &mut Context<'_>) -> Result<(
         }
         Value::Vector(vector) => write_list(&vector.coordinates().collect::<Vec<_>>(), out, context)?,
         Value::Point(point) => write_point(point, out),
-        other => quoted(&plain(other), out),
+        other => quoted(&scalar_text(other), out),
     }
     Ok(())
 }

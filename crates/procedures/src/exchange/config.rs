@@ -1,0 +1,98 @@
+//! Reads a map of options. A key is obeyed or refused, never ignored.
+
+use std::sync::Arc;
+
+use samyama_exec::ExecError;
+use samyama_exec::expression::functions::to_text;
+use samyama_exec::procedure::ProcedureContext;
+use samyama_graph::{Map, Value};
+
+/// The options that have not been read yet.
+pub struct OptionMap {
+    procedure: String,
+    unread: Map,
+    known: Vec<&'static str>,
+}
+
+impl OptionMap {
+    pub fn new(config: &Value, context: &dyn ProcedureContext) -> Self {
+        let unread = if let Value::Map(map) = config { Map::clone(map) } else { Map::new() };
+        Self { procedure: context.declaration().name.clone(), unread, known: Vec::new() }
+    }
+
+    fn refuse(&self, why: &str) -> ExecError {
+        ExecError::call_failed("procedure", &self.procedure, why)
+    }
+
+    /// Returns None if the option is missing or null. `expected` describes what `convert` accepts.
+    pub fn read<T>(
+        &mut self,
+        key: &'static str,
+        expected: &str,
+        convert: impl FnOnce(&Value) -> Option<T>,
+    ) -> Result<Option<T>, ExecError> {
+        self.known.push(key);
+        let Some(value) = self.unread.remove(key).filter(|value| !value.is_null()) else { return Ok(None) };
+        let wrong = || self.refuse(&format!("`{key}` must be {expected}, and is {:.100}", to_text(&value)));
+        convert(&value).map(Some).ok_or_else(wrong)
+    }
+
+    pub fn flag(&mut self, key: &'static str, default: bool) -> Result<bool, ExecError> {
+        let convert = |value: &Value| if let Value::Boolean(is_set) = value { Some(*is_set) } else { None };
+        Ok(self.read(key, "true or false", convert)?.unwrap_or(default))
+    }
+
+    pub fn string(&mut self, key: &'static str) -> Result<Option<Arc<str>>, ExecError> {
+        self.read(key, "a string that is not empty", |value| string_of(value).filter(|text| !text.is_empty()))
+    }
+
+    pub fn map(&mut self, key: &'static str) -> Result<Value, ExecError> {
+        let convert = |value: &Value| matches!(value, Value::Map(_)).then(|| value.clone());
+        Ok(self.read(key, "a map", convert)?.unwrap_or_default())
+    }
+
+    pub fn separator(&mut self, key: &'static str, default: u8) -> Result<u8, ExecError> {
+        let convert = |value: &Value| match string_of(value)?.as_bytes() {
+            b"TAB" => Some(b'\t'),
+            [b'"' | b'\n' | b'\r'] => None,
+            [byte] => Some(*byte),
+            _ => None,
+        };
+        Ok(self.read(key, "one ASCII character, and no quote or line break", convert)?.unwrap_or(default))
+    }
+
+    pub fn count(&mut self, key: &'static str, default: usize) -> Result<usize, ExecError> {
+        let convert = |value: &Value| match *value {
+            Value::Integer(number @ 1..) => usize::try_from(number).ok(),
+            // JavaScript sends whole numbers as floats.
+            Value::Float(number @ 1.0..1e15) if number.fract() == 0.0 => Some(number as usize),
+            _ => None,
+        };
+        Ok(self.read(key, "a positive integer", convert)?.unwrap_or(default))
+    }
+
+    /// The first choice is the default.
+    pub fn choice<T: Copy>(&mut self, key: &'static str, choices: &[(&str, T)]) -> Result<T, ExecError> {
+        let names: Vec<_> = choices.iter().map(|(name, _)| format!("'{name}'")).collect();
+        let convert = |value: &Value| {
+            let given = string_of(value)?;
+            choices.iter().find(|(name, _)| name.eq_ignore_ascii_case(&given)).map(|(_, choice)| *choice)
+        };
+        Ok(self.read(key, &names.join(" or "), convert)?.unwrap_or(choices[0].1))
+    }
+
+    /// Refuses the options that nobody has read.
+    pub fn finish(self) -> Result<(), ExecError> {
+        match self.unread.iter().next() {
+            Some((key, _)) => Err(self.refuse(&format!(
+                "`{key:.100}` is not supported here. The keys are {}",
+                self.known.join(", ")
+            ))),
+            None => Ok(()),
+        }
+    }
+}
+
+pub fn string_of(value: &Value) -> Option<Arc<str>> {
+    if let Value::String(text) = value { Some(Arc::clone(text)) } else { None }
+}

@@ -1,0 +1,214 @@
+//! Exports as GraphML. The whole text is one row, as in APOC.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use samyama_exec::ExecError;
+use samyama_exec::procedure::ProcedureContext;
+use samyama_graph::{Map, Value};
+
+use super::entities::{ExportedNode, ExportedRelationship, Subgraph};
+use super::{Selection, check_growth, property_text};
+use crate::exchange::Progress;
+use crate::exchange::config::OptionMap;
+use crate::native::{Opened, failed, rows};
+
+const PROLOG: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<graphml xmlns=\"http://graphml.graphdrawing.org/xmlns\" \
+    xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:schemaLocation=\"http://graphml.graphdrawing.org/xmlns \
+    http://graphml.graphdrawing.org/xmlns/1.0/graphml.xsd\">\n";
+
+/// The attributes `attr.type` and `attr.list` of a key.
+type KeyType = (&'static str, Option<&'static str>);
+
+const STRING: KeyType = ("string", None);
+
+/// The keys of nodes, or those of edges.
+struct GraphmlKeys {
+    element: &'static str,
+    /// The key that holds the labels or the type.
+    reserved: &'static str,
+    uses_reserved: bool,
+    /// None as long as all values are empty lists.
+    types: BTreeMap<Arc<str>, Option<KeyType>>,
+}
+
+impl GraphmlKeys {
+    fn new(element: &'static str, reserved: &'static str) -> Self {
+        Self { element, reserved, uses_reserved: false, types: BTreeMap::new() }
+    }
+
+    /// A key whose values have several types is a string.
+    fn add(&mut self, properties: &Map) {
+        let name = |value: &Value| match value {
+            Value::Integer(_) => "long",
+            Value::Float(_) => "double",
+            Value::Boolean(_) => "boolean",
+            _ => "string",
+        };
+        for (key, value) in properties.iter() {
+            let found = match value {
+                Value::List(items) => items.first().map(|first| ("string", Some(name(first)))),
+                Value::Vector(vector) => {
+                    vector.coordinates().next().map(|first| ("string", Some(name(&first))))
+                }
+                scalar => Some((name(scalar), None)),
+            };
+            let known = self.types.entry(Arc::clone(key)).or_insert(found);
+            *known = match (*known, found) {
+                (one, other) if one == other => one,
+                (None, list @ Some((_, Some(_)))) | (list @ Some((_, Some(_))), None) => list,
+                _ => Some(STRING),
+            };
+        }
+    }
+
+    /// Returns the id of a property's key. It is the name, unless the reserved key has that id.
+    fn id(&self, name: &str) -> String {
+        let mut id = name.to_owned();
+        while name == self.reserved && self.types.contains_key(id.as_str()) {
+            id.push('_');
+        }
+        id
+    }
+}
+
+struct GraphmlWriter<'a> {
+    out: String,
+    context: &'a mut dyn ProcedureContext,
+}
+
+pub fn export(
+    selection: Selection<'_>,
+    mut options: OptionMap,
+    context: &mut dyn ProcedureContext,
+) -> Opened {
+    let has_types = options.flag("useTypes", false)?;
+    // Labels are always written. Applications pass this key of the import because APOC's manual does.
+    options.read("readLabels", "true", |value| (*value == true.into()).then_some(()))?;
+    let subgraph = selection.subgraph(options, context)?;
+    let mut progress = Progress::new("graphml", subgraph.source());
+    let [node_keys, edge_keys] = keys_of(&subgraph, context)?;
+    let mut writer = GraphmlWriter { out: PROLOG.to_owned(), context };
+    writer.declare(&node_keys, has_types)?;
+    writer.declare(&edge_keys, has_types)?;
+    writer.out.push_str("<graph id=\"G\" edgedefault=\"directed\">\n");
+    for id in &subgraph.nodes {
+        let node = ExportedNode::read(*id, writer.context)?;
+        if let Some(label) = node.labels.iter().find(|label| label.contains(':')) {
+            return Err(failed(
+                writer.context,
+                &format!("GraphML cannot have the colon of the label `{label}`"),
+            ));
+        }
+        progress.count_node(node.properties.len());
+        writer.element(&node_keys, &format!("id=\"n{}\"", id.0), &node.joined_labels(), &node.properties)?;
+    }
+    for id in &subgraph.relationships {
+        let one = ExportedRelationship::read(*id, writer.context)?;
+        progress.count_relationship(one.properties.len());
+        let attributes = format!("id=\"e{}\" source=\"n{}\" target=\"n{}\"", id.0, one.start.0, one.end.0);
+        writer.element(&edge_keys, &attributes, &one.type_name, &one.properties)?;
+    }
+    rows(vec![progress.row(true, (writer.out + "</graph>\n</graphml>\n").into())])
+}
+
+fn keys_of(subgraph: &Subgraph, context: &mut dyn ProcedureContext) -> Result<[GraphmlKeys; 2], ExecError> {
+    let (mut of_nodes, mut of_edges) =
+        (GraphmlKeys::new("node", "labels"), GraphmlKeys::new("edge", "label"));
+    for id in &subgraph.nodes {
+        let node = ExportedNode::read(*id, context)?;
+        of_nodes.uses_reserved |= !node.labels.is_empty() || node.properties.contains_key("labels");
+        of_nodes.add(&node.properties);
+    }
+    for id in &subgraph.relationships {
+        of_edges.uses_reserved = true;
+        of_edges.add(&ExportedRelationship::read(*id, context)?.properties);
+    }
+    Ok([of_nodes, of_edges])
+}
+
+impl GraphmlWriter<'_> {
+    fn declare(&mut self, keys: &GraphmlKeys, has_types: bool) -> Result<(), ExecError> {
+        let reserved = keys.uses_reserved.then(|| (keys.reserved.to_owned(), keys.reserved, STRING));
+        let others = keys
+            .types
+            .iter()
+            .map(|(name, kind)| (keys.id(name), &**name, kind.unwrap_or(("string", Some("string")))));
+        for (id, name, (kind, list)) in others.chain(reserved) {
+            self.out.push_str("<key");
+            let attributes =
+                [("id", Some(id.as_str())), ("for", Some(keys.element)), ("attr.name", Some(name))];
+            let types = [("attr.type", Some(kind)), ("attr.list", list)].into_iter().filter(|_| has_types);
+            for (attribute, value) in attributes.into_iter().chain(types) {
+                value.map_or(Ok(()), |value| self.attribute(attribute, value))?;
+            }
+            self.out.push_str("/>\n");
+        }
+        Ok(())
+    }
+
+    /// Writes a node or an edge. `names` are its labels or its type. They are the first data, so that a reader can tell them from
+    /// a property that has the name of the reserved key.
+    fn element(
+        &mut self,
+        keys: &GraphmlKeys,
+        ids: &str,
+        names: &str,
+        properties: &Map,
+    ) -> Result<(), ExecError> {
+        self.out.extend(["<", keys.element, " ", ids]);
+        if !names.is_empty() {
+            self.attribute(keys.reserved, names)?;
+        }
+        self.out.push('>');
+        if !names.is_empty() || properties.contains_key(keys.reserved) {
+            self.data(keys.reserved, names)?;
+        }
+        for (name, value) in properties.iter() {
+            let text = property_text(value, self.context)?;
+            self.data(&keys.id(name), &text)?;
+        }
+        self.out.extend(["</", keys.element, ">\n"]);
+        check_growth(&self.out, self.context)
+    }
+
+    fn data(&mut self, key: &str, text: &str) -> Result<(), ExecError> {
+        self.out.push_str("<data");
+        self.attribute("key", key)?;
+        self.out.push('>');
+        self.escape(text, false)?;
+        self.out.push_str("</data>");
+        Ok(())
+    }
+
+    fn attribute(&mut self, name: &str, value: &str) -> Result<(), ExecError> {
+        self.out.extend([" ", name, "=\""]);
+        self.escape(value, true)?;
+        self.out.push('"');
+        Ok(())
+    }
+
+    fn escape(&mut self, text: &str, is_attribute: bool) -> Result<(), ExecError> {
+        self.context.ensure_memory(text.len().saturating_mul("&quot;".len()))?;
+        for character in text.chars() {
+            match character {
+                '<' => self.out.push_str("&lt;"),
+                '>' => self.out.push_str("&gt;"),
+                '&' => self.out.push_str("&amp;"),
+                '"' if is_attribute => self.out.push_str("&quot;"),
+                '\n' | '\t' if !is_attribute => self.out.push(character),
+                // A reader would turn these into a line feed or a space.
+                '\r' | '\n' | '\t' => self.out.push_str(&format!("&#{};", u32::from(character))),
+                '\0'..' ' | '\u{FFFE}' | '\u{FFFF}' => {
+                    let why = format!(
+                        "XML cannot have the character U+{:04X}. Export as JSON",
+                        u32::from(character)
+                    );
+                    return Err(failed(self.context, &why));
+                }
+                other => self.out.push(other),
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,285 @@
+//! Imports CSV files whose header has fields of the form `name:type(ID space)`.
+
+use std::sync::{Arc, LazyLock};
+
+use regex::Regex;
+use rustc_hash::{FxHashMap, FxHashSet};
+use samyama_exec::expression::functions::to_text;
+use samyama_exec::procedure::ProcedureContext;
+use samyama_exec::{CsvReader, ExecError};
+use samyama_graph::{Map, NodeId, Value};
+use samyama_import::{ColumnType, value_of_text};
+
+use super::{open, options_of};
+use crate::exchange::Progress;
+use crate::exchange::config::{OptionMap, string_of};
+use crate::native::{Opened, failed, rows};
+
+static FIELD: LazyLock<Result<Regex, regex::Error>> =
+    LazyLock::new(|| Regex::new(r"^([^:{]*)(?::(\w+)(?:\(([^)]*)\))?(\[\])?)?$"));
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum FieldRole {
+    Id,
+    StartId,
+    EndId,
+    Label,
+    Type,
+    Ignore,
+    Property(ColumnType),
+}
+
+struct HeaderField {
+    name: Arc<str>,
+    role: FieldRole,
+    space: Arc<str>,
+    is_list: bool,
+}
+
+impl HeaderField {
+    fn parse(text: &str) -> Option<Self> {
+        let found = FIELD.as_ref().ok()?.captures(text)?;
+        let part = |index| found.get(index).map_or("", |part| part.as_str());
+        let role = match part(2).to_lowercase().as_str() {
+            "id" => FieldRole::Id,
+            "start_id" => FieldRole::StartId,
+            "end_id" => FieldRole::EndId,
+            "label" => FieldRole::Label,
+            "type" => FieldRole::Type,
+            "ignore" => FieldRole::Ignore,
+            _ if part(1).is_empty() => return None,
+            "" | "char" => FieldRole::Property(ColumnType::String),
+            "int" | "long" | "short" | "byte" => FieldRole::Property(ColumnType::Integer),
+            "double" => FieldRole::Property(ColumnType::Float),
+            other => FieldRole::Property(ColumnType::named(other)?),
+        };
+        // As in APOC, ids and types are also stored as properties.
+        let name = match (part(1), role) {
+            ("", FieldRole::Id) => "__csv_id",
+            ("", FieldRole::Type) => "__csv_type",
+            (name, _) => name,
+        };
+        Some(Self { name: name.into(), role, space: part(3).into(), is_list: !part(4).is_empty() })
+    }
+}
+
+/// An ID space, and the text of an id in it.
+type CsvKey = (Arc<str>, String);
+
+/// What the fields of one record mean.
+#[derive(Default)]
+struct CsvEntity {
+    /// The labels, or the type.
+    names: Vec<Arc<str>>,
+    /// The id of a node, or those of the start and the end of a relationship.
+    keys: [Option<CsvKey>; 2],
+    properties: Vec<(Arc<str>, Value)>,
+}
+
+struct CsvImport {
+    delimiter: u8,
+    array_delimiter: char,
+    id_type: ColumnType,
+    /// The number of records between the header and the data.
+    skipped_records: usize,
+    ignores_duplicates: bool,
+    ignores_blank_strings: bool,
+    ignores_empty_arrays: bool,
+    nodes: FxHashMap<CsvKey, NodeId>,
+    progress: Progress,
+}
+
+pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let mut options = options_of(&arguments[2], context)?;
+    options.choice("quotationCharacter", &[("\"", ())])?;
+    options.choice("charset", &[("UTF-8", ())])?;
+    let mut import = CsvImport {
+        delimiter: options.separator("delimiter", b',')?,
+        array_delimiter: options.separator("arrayDelimiter", b';')?.into(),
+        id_type: if options.flag("stringIds", true)? { ColumnType::String } else { ColumnType::Integer },
+        skipped_records: options.count("skipLines", 1)? - 1,
+        ignores_duplicates: options.flag("ignoreDuplicateNodes", false)?,
+        ignores_blank_strings: options.flag("ignoreBlankString", false)?,
+        ignores_empty_arrays: options.flag("ignoreEmptyCellArray", false)?,
+        nodes: FxHashMap::default(),
+        progress: Progress::new("csv", "file/binary".to_owned()),
+    };
+    options.finish()?;
+    for (files, has_nodes) in [(&arguments[0], true), (&arguments[1], false)] {
+        if let Value::List(files) = files {
+            files.iter().try_for_each(|file| import.add_file(file, has_nodes, context))?;
+        }
+    }
+    // APOC counts no rows here.
+    rows(vec![Progress { rows: 0, ..import.progress }.row(true, Value::Null)])
+}
+
+fn parse_header(texts: &[Option<String>], has_nodes: bool) -> Result<Vec<HeaderField>, String> {
+    let parse = |text: &Option<String>| {
+        let text = text.as_deref().unwrap_or("");
+        HeaderField::parse(text).ok_or_else(|| format!("`{text:.100}` is not of the form name:type"))
+    };
+    let header = texts.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
+    let count = |role| header.iter().filter(|field| field.role == role).count();
+    let counts =
+        [FieldRole::Id, FieldRole::Label, FieldRole::StartId, FieldRole::EndId, FieldRole::Type].map(count);
+    match (has_nodes, counts) {
+        (true, [0 | 1, _, 0, 0, 0]) | (false, [0, 0, 1, 1, 0 | 1]) => {}
+        (true, _) => return Err("nodes have at most one :ID, and no :START_ID, :END_ID or :TYPE".to_owned()),
+        (false, _) => {
+            return Err("relationships have one :START_ID, one :END_ID, and no :ID or :LABEL".to_owned());
+        }
+    }
+    let mut names = FxHashSet::default();
+    let mut stored = header
+        .iter()
+        .filter(|field| matches!(field.role, FieldRole::Id | FieldRole::Type | FieldRole::Property(_)));
+    match stored.find(|field| !names.insert(&field.name)) {
+        Some(field) => Err(format!("the header names `{}` twice", field.name)),
+        None => Ok(header),
+    }
+}
+
+impl CsvImport {
+    fn add_file(
+        &mut self,
+        description: &Value,
+        has_nodes: bool,
+        context: &mut dyn ProcedureContext,
+    ) -> Result<(), ExecError> {
+        let mut options = OptionMap::new(description, context);
+        let address = options.string("fileName")?;
+        let data =
+            options.read("data", "bytes", |value| matches!(value, Value::Bytes(_)).then(|| value.clone()))?;
+        let names: Vec<_> = if has_nodes {
+            let strings = |value: &Value| {
+                if let Value::List(items) = value { items.iter().map(string_of).collect() } else { None }
+            };
+            options.read("labels", "a list of strings", strings)?.unwrap_or_default()
+        } else {
+            Vec::from_iter(options.string("type")?)
+        };
+        options.finish()?;
+        let file = match (&address, data) {
+            (Some(address), None) => Value::String(Arc::clone(address)),
+            (None, Some(data)) => data,
+            _ => return Err(failed(context, "a file needs either `fileName` or `data`")),
+        };
+        let refuse = |line: u64, why: String, context: &dyn ProcedureContext| {
+            failed(context, &format!("{}, line {line}: {why}", address.as_deref().unwrap_or("data")))
+        };
+        let mut reader = CsvReader::new(open(&file, context)?, self.delimiter)?;
+        let header = parse_header(&reader.record()?.unwrap_or_default(), has_nodes)
+            .map_err(|why| refuse(1, why, context))?;
+        let mut left_to_skip = self.skipped_records;
+        while let Some(record) = reader.record()? {
+            context.step()?;
+            if let Some(left) = left_to_skip.checked_sub(1) {
+                left_to_skip = left;
+                continue;
+            }
+            let entity =
+                self.entity(&header, record, &names).map_err(|why| refuse(reader.line, why, context))?;
+            let added = if has_nodes {
+                self.add_node(entity, context)
+            } else {
+                self.add_relationship(entity, context)
+            };
+            added?.map_err(|why| refuse(reader.line, why, context))?;
+            context.ensure_memory(0)?;
+        }
+        Ok(())
+    }
+
+    fn entity(
+        &self,
+        header: &[HeaderField],
+        record: Vec<Option<String>>,
+        names: &[Arc<str>],
+    ) -> Result<CsvEntity, String> {
+        if record.len() != header.len() {
+            return Err(format!("it has {} fields, and the header has {}", record.len(), header.len()));
+        }
+        let mut entity = CsvEntity { names: names.to_vec(), ..CsvEntity::default() };
+        for (field, text) in header.iter().zip(record) {
+            let text = text.unwrap_or_default();
+            let convert = |text: &str, kind| {
+                value_of_text(text.as_bytes(), kind, None).map_err(|why| format!("{}: {why}", field.name))
+            };
+            let items = text.split(self.array_delimiter);
+            let value = match field.role {
+                FieldRole::Id | FieldRole::StartId | FieldRole::EndId if text.is_empty() => {
+                    return Err("an id is missing".to_owned());
+                }
+                FieldRole::Id | FieldRole::StartId | FieldRole::EndId => {
+                    let id = convert(&text, self.id_type)?;
+                    entity.keys[usize::from(field.role == FieldRole::EndId)] =
+                        Some((Arc::clone(&field.space), to_text(&id)));
+                    if field.role == FieldRole::Id { id } else { Value::Null }
+                }
+                FieldRole::Label => {
+                    entity.names.extend(items.filter(|label| !label.is_empty()).map(Arc::from));
+                    Value::Null
+                }
+                FieldRole::Type if !text.is_empty() => {
+                    entity.names = vec![text.as_str().into()];
+                    text.into()
+                }
+                FieldRole::Type | FieldRole::Ignore => Value::Null,
+                FieldRole::Property(kind) if field.is_list => match kind {
+                    _ if text.is_empty() && self.ignores_empty_arrays => Value::Null,
+                    _ if text.is_empty() && kind != ColumnType::String => Vec::new().into(),
+                    _ => items.map(|item| convert(item, kind)).collect::<Result<Vec<_>, _>>()?.into(),
+                },
+                FieldRole::Property(_) if self.ignores_blank_strings && text.trim().is_empty() => Value::Null,
+                FieldRole::Property(kind) => convert(&text, kind)?,
+            };
+            entity.properties.extend((!value.is_null()).then(|| (Arc::clone(&field.name), value)));
+        }
+        Ok(entity)
+    }
+
+    /// The inner error is a fault of the record.
+    fn add_node(
+        &mut self,
+        entity: CsvEntity,
+        context: &mut dyn ProcedureContext,
+    ) -> Result<Result<(), String>, ExecError> {
+        let CsvEntity { names, keys: [key, _], properties } = entity;
+        if let Some((_, id)) = key.as_ref().filter(|key| self.nodes.contains_key(*key)) {
+            return Ok(if self.ignores_duplicates {
+                Ok(())
+            } else {
+                Err(format!("an earlier node has the id {id:.100}"))
+            });
+        }
+        self.progress.count_node(properties.len());
+        let node = context.create_node(&names, &Map::from_pairs(properties))?;
+        self.nodes.extend(key.map(|key| (key, node)));
+        Ok(Ok(()))
+    }
+
+    /// The inner error is a fault of the record.
+    fn add_relationship(
+        &mut self,
+        entity: CsvEntity,
+        context: &mut dyn ProcedureContext,
+    ) -> Result<Result<(), String>, ExecError> {
+        let find = |key: Option<CsvKey>| {
+            let key = key.unwrap_or_default();
+            self.nodes
+                .get(&key)
+                .copied()
+                .ok_or_else(|| format!("no node of this import has the id {:.100}", key.1))
+        };
+        let (start, end, type_name) = match (entity.keys.map(find), entity.names.first()) {
+            ([Ok(start), Ok(end)], Some(type_name)) => (start, end, type_name),
+            ([Err(why), _] | [_, Err(why)], _) => return Ok(Err(why)),
+            (_, None) => return Ok(Err("the type is missing".to_owned())),
+        };
+        self.progress.count_relationship(entity.properties.len());
+        context
+            .create_relationship(start, type_name, end, &Map::from_pairs(entity.properties))
+            .map(|_| Ok(()))
+    }
+}

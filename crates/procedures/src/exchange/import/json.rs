@@ -1,0 +1,256 @@
+//! Imports the documents of `apoc.export.json`, one after the other or in a list.
+
+use std::sync::Arc;
+
+use rustc_hash::FxHashMap;
+use samyama_exec::ExecError;
+use samyama_exec::expression::functions::json::{from_json, parsed_bytes};
+use samyama_exec::expression::functions::{point_of_map, temporal_of_text, to_text};
+use samyama_exec::procedure::ProcedureContext;
+use samyama_graph::{Map, NodeId, Value};
+use serde::de::IgnoredAny;
+
+use super::{open, options_of, progress_of, read_all};
+use crate::exchange::Progress;
+use crate::exchange::config::{OptionMap, string_of};
+use crate::native::{Opened, failed, rows};
+use crate::queries::quoted_name;
+
+/// The names of types in a mapping, each with the function of Cypher that makes such a value.
+const MAPPED_TYPES: [(&str, &str); 7] = [
+    ("point", "point"),
+    ("localdate", "date"),
+    ("localtime", "localtime"),
+    ("localdatetime", "localdatetime"),
+    ("offsettime", "time"),
+    ("zoneddatetime", "datetime"),
+    ("duration", "duration"),
+];
+
+/// What becomes of the properties of nodes, or of relationships. The keys are a label or type, and the key of a property.
+#[derive(Default)]
+struct PropertyRules {
+    constructors: FxHashMap<(Arc<str>, Arc<str>), &'static str>,
+    /// The label or type `_all` stands for each one that has no entry.
+    left_out: FxHashMap<Arc<str>, Vec<Arc<str>>>,
+}
+
+impl PropertyRules {
+    fn read(
+        options: &mut OptionMap,
+        mappings: &'static str,
+        filter: &'static str,
+    ) -> Result<Self, ExecError> {
+        let mut rules = Self::default();
+        let names = MAPPED_TYPES.map(|(name, _)| name).join(", ");
+        options.read(
+            mappings,
+            &format!("a map such as {{Person: {{born: 'localdate'}}}}, with the types {names}"),
+            |all| {
+                for (name, types) in map_of(all)?.iter() {
+                    for (key, kind) in map_of(types)?.iter() {
+                        let kind = string_of(kind)?;
+                        let (_, constructor) =
+                            MAPPED_TYPES.iter().find(|(name, _)| name.eq_ignore_ascii_case(&kind))?;
+                        rules.constructors.insert((Arc::clone(name), Arc::clone(key)), constructor);
+                    }
+                }
+                Some(())
+            },
+        )?;
+        options.read(filter, "a map such as {Person: ['age'], _all: ['secret']}", |all| {
+            for (name, keys) in map_of(all)?.iter() {
+                rules.left_out.insert(Arc::clone(name), strings_of(keys)?);
+            }
+            Some(())
+        })?;
+        Ok(rules)
+    }
+
+    /// Returns the properties of a document whose entity has these labels, or this type.
+    fn apply(&self, document: &Map, names: &[Arc<str>]) -> Result<Vec<(Arc<str>, Value)>, String> {
+        let mut found = Vec::new();
+        let Some(given) = document.get("properties") else { return Ok(found) };
+        let mut filters: Vec<_> = names.iter().filter_map(|name| self.left_out.get(name)).collect();
+        filters.extend(self.left_out.get("_all").filter(|_| filters.is_empty()));
+        let is_left_out = |key| filters.iter().any(|keys| keys.contains(key));
+        for (key, value) in map_of(given).ok_or("`properties` must be an object")?.iter() {
+            if is_left_out(key) {
+                continue;
+            }
+            match names.iter().find_map(|name| self.constructors.get(&(Arc::clone(name), Arc::clone(key)))) {
+                Some(constructor) => found.push((
+                    Arc::clone(key),
+                    construct(constructor, value).map_err(|why| format!("{key}: {why}"))?,
+                )),
+                None => flatten(key, value, &mut found),
+            }
+        }
+        Ok(found)
+    }
+}
+
+fn map_of(value: &Value) -> Option<&Map> {
+    if let Value::Map(map) = value { Some(map) } else { None }
+}
+
+fn strings_of(value: &Value) -> Option<Vec<Arc<str>>> {
+    if let Value::List(items) = value { items.iter().map(string_of).collect() } else { None }
+}
+
+fn construct(constructor: &str, value: &Value) -> Result<Value, String> {
+    match (constructor, value) {
+        (_, Value::Null) => Ok(Value::Null),
+        (_, Value::List(items)) => items
+            .iter()
+            .map(|item| construct(constructor, item))
+            .collect::<Result<Vec<_>, _>>()
+            .map(Value::from),
+        ("point", Value::Map(map)) => {
+            let given = map
+                .iter()
+                .filter(|(_, part)| !part.is_null())
+                .map(|(key, part)| (Arc::clone(key), part.clone()));
+            point_of_map(&Map::from_pairs(given))
+                .map(|point| Value::Point(Arc::new(point)))
+                .map_err(|why| why.to_string())
+        }
+        (_, Value::String(text)) => temporal_of_text(constructor, text, None).map_err(|why| why.to_string()),
+        _ => Err(format!("{:.100} is no {constructor}", to_text(value))),
+    }
+}
+
+/// A property cannot be a map, so `{a: {b: 1}}` becomes the property `a.b`.
+fn flatten(key: &Arc<str>, value: &Value, found: &mut Vec<(Arc<str>, Value)>) {
+    match value {
+        Value::Map(map) => {
+            map.iter().for_each(|(inner, item)| flatten(&format!("{key}.{inner}").into(), item, found))
+        }
+        other => found.push((Arc::clone(key), other.clone())),
+    }
+}
+
+struct JsonImport {
+    /// The property that holds the id of a node in the file.
+    id_key: Arc<str>,
+    keeps_ids: bool,
+    node_rules: PropertyRules,
+    relationship_rules: PropertyRules,
+    nodes: FxHashMap<String, NodeId>,
+    /// The number of the current document, from 1.
+    position: usize,
+    progress: Progress,
+}
+
+pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    let mut options = options_of(&arguments[1], context)?;
+    let mut import = JsonImport {
+        id_key: options.string("importIdName")?.unwrap_or_else(|| "neo4jImportId".into()),
+        keeps_ids: !options.flag("cleanup", false)?,
+        node_rules: PropertyRules::read(&mut options, "nodePropertyMappings", "nodePropFilter")?,
+        relationship_rules: PropertyRules::read(&mut options, "relPropertyMappings", "relPropFilter")?,
+        nodes: FxHashMap::default(),
+        position: 0,
+        progress: progress_of("json", &arguments[0]),
+    };
+    options.finish()?;
+    let text = read_all(open(&arguments[0], context), context)?;
+    // The size of a document is known before it is parsed.
+    let (mut documents, mut start) =
+        (serde_json::Deserializer::from_slice(&text).into_iter::<IgnoredAny>(), 0);
+    while documents.next().transpose().map_err(|error| failed(context, &error.to_string()))?.is_some() {
+        let document = &text[start..documents.byte_offset()];
+        start += document.len();
+        context.ensure_memory(parsed_bytes(document))?;
+        let parsed = serde_json::from_slice(document).map_err(|error| error.to_string()).and_then(from_json);
+        match parsed.map_err(|why| failed(context, &why))? {
+            Value::List(items) => items.iter().try_for_each(|item| import.add(item, context))?,
+            single => import.add(&single, context)?,
+        }
+    }
+    rows(vec![import.progress.row(true, Value::Null)])
+}
+
+impl JsonImport {
+    fn refuse(&self, why: &str, context: &dyn ProcedureContext) -> ExecError {
+        failed(context, &format!("document {}: {why}", self.position))
+    }
+
+    fn add(&mut self, document: &Value, context: &mut dyn ProcedureContext) -> Result<(), ExecError> {
+        context.step()?;
+        self.position += 1;
+        let kind = map_of(document).and_then(|map| Some((string_of(map.get("type")?)?, map)));
+        match kind.as_ref().map(|(kind, map)| (&**kind, *map)) {
+            Some(("node", map)) => self.add_node(map, context),
+            Some(("relationship", map)) => self.add_relationship(map, context),
+            _ => {
+                Err(self.refuse("it must be an object whose `type` is \"node\" or \"relationship\"", context))
+            }
+        }
+    }
+
+    /// Returns the id and the labels of a node.
+    fn identity<'d>(
+        &self,
+        node: Option<&'d Map>,
+        context: &dyn ProcedureContext,
+    ) -> Result<(&'d Value, Vec<Arc<str>>), ExecError> {
+        let found = node.and_then(|node| {
+            let id = node.get("id").filter(|id| matches!(id, Value::String(_) | Value::Integer(_)))?;
+            Some((id, node.get("labels").map_or(Some(Vec::new()), strings_of)?))
+        });
+        found.ok_or_else(|| self.refuse("a node needs an `id`, and its `labels` must be strings", context))
+    }
+
+    fn add_node(&mut self, document: &Map, context: &mut dyn ProcedureContext) -> Result<(), ExecError> {
+        let (id, labels) = self.identity(Some(document), context)?;
+        let properties =
+            self.node_rules.apply(document, &labels).map_err(|why| self.refuse(&why, context))?;
+        self.progress.count_node(properties.len());
+        let mut properties = Map::from_pairs(properties);
+        if self.keeps_ids {
+            properties.insert(Arc::clone(&self.id_key), id.clone());
+        }
+        match self.nodes.insert(to_text(id), context.create_node(&labels, &properties)?) {
+            Some(_) => Err(self.refuse(&format!("an earlier node has the id {:.100}", to_text(id)), context)),
+            None => context.ensure_memory(0),
+        }
+    }
+
+    fn add_relationship(
+        &mut self,
+        document: &Map,
+        context: &mut dyn ProcedureContext,
+    ) -> Result<(), ExecError> {
+        let Some(type_name) = document.get("label").and_then(string_of) else {
+            return Err(self.refuse("a relationship needs its type as `label`", context));
+        };
+        let (start, end) =
+            (self.find(document.get("start"), context)?, self.find(document.get("end"), context)?);
+        let properties = self.relationship_rules.apply(document, std::slice::from_ref(&type_name));
+        let properties = properties.map_err(|why| self.refuse(&why, context))?;
+        self.progress.count_relationship(properties.len());
+        context.create_relationship(start, &type_name, end, &Map::from_pairs(properties)).map(drop)
+    }
+
+    /// Finds a node of this file, or else one that an earlier import has made.
+    fn find(
+        &mut self,
+        node: Option<&Value>,
+        context: &mut dyn ProcedureContext,
+    ) -> Result<NodeId, ExecError> {
+        let (id, labels) = self.identity(node.and_then(map_of), context)?;
+        if let Some(found) = self.nodes.get(&to_text(id)) {
+            return Ok(*found);
+        }
+        let labels: String = labels.iter().map(|label| format!(":{}", quoted_name(label))).collect();
+        let text = format!("MATCH (n{labels} {{{}: $id}}) RETURN n LIMIT 2", quoted_name(&self.id_key));
+        let query = context.compile(&text.into(), &Arc::new(Map::from_pairs([("id".into(), id.clone())])))?;
+        let why = match context.fetch_all(&query)?.concat()[..] {
+            [Value::Node(found)] => return Ok(*self.nodes.entry(to_text(id)).or_insert(found)),
+            [] => "no node has",
+            _ => "several nodes have",
+        };
+        Err(self.refuse(&format!("{why} the id {:.100}", to_text(id)), context))
+    }
+}

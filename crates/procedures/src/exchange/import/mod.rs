@@ -1,0 +1,89 @@
+//! Declares `apoc.import.FORMAT`, and reads its files.
+
+mod csv;
+mod graphml;
+mod json;
+
+use std::io::{Cursor, Read};
+
+use samyama_exec::ExecError;
+use samyama_exec::procedure::ProcedureContext;
+use samyama_graph::{Action, Value};
+
+use super::config::OptionMap;
+use super::{Progress, with_progress};
+use crate::native::{Native, failed};
+
+pub const PROCEDURES: &[Native] = &[
+    Native {
+        signature: with_progress!("apoc.import.csv(nodes :: LIST<MAP>, rels :: LIST<MAP>, config :: MAP)"),
+        description: "Create nodes and relationships from files with the headers of `samyama import`. Each map has \
+            `fileName` or `data`, and `labels` or `type`.",
+        privileges: &[Action::Load],
+        ..Native::write(csv::import)
+    },
+    Native {
+        signature: with_progress!("apoc.import.graphml(urlOrBinaryFile :: ANY, config :: MAP)"),
+        description: "Create the nodes and relationships of a GraphML file, given by its address or as bytes.",
+        privileges: &[Action::Load],
+        ..Native::write(graphml::import)
+    },
+    Native {
+        signature: with_progress!("apoc.import.json(urlOrBinaryFile :: ANY, config = {} :: MAP)"),
+        description: "Create the nodes and relationships that apoc.export.json has written.",
+        privileges: &[Action::Load],
+        ..Native::write(json::import)
+    },
+];
+
+type OpenedFile = Result<Box<dyn Read + Send>, ExecError>;
+
+/// Opens an address that LOAD CSV may read, or the bytes of a parameter.
+fn open(file: &Value, context: &dyn ProcedureContext) -> OpenedFile {
+    match file {
+        Value::String(url) => context.open_file(url),
+        Value::Bytes(bytes) => Ok(Box::new(Cursor::new(bytes.clone()))),
+        _ => Err(failed(context, "a file is given by its address as a string, or by its content as bytes")),
+    }
+}
+
+/// Reads a file to its end. Its bytes count towards the memory of the statement.
+pub fn read_all(file: OpenedFile, context: &dyn ProcedureContext) -> Result<Vec<u8>, ExecError> {
+    const PIECE_BYTES: u64 = 1 << 16;
+    let wait_limits = context.wait_limits();
+    // An error after a timeout is only its consequence.
+    let ended = |error: ExecError| wait_limits.check().err().unwrap_or(error);
+    let (mut file, mut bytes) = (file.map_err(ended)?, Vec::new());
+    loop {
+        wait_limits.check()?;
+        context.ensure_memory(bytes.len())?;
+        match (&mut file).take(PIECE_BYTES).read_to_end(&mut bytes) {
+            Ok(0) => return Ok(bytes),
+            Ok(_) => {}
+            Err(error) => return Err(ended(failed(context, &format!("the file cannot be read: {error}")))),
+        }
+    }
+}
+
+/// Reads the options that all formats have.
+fn options_of(config: &Value, context: &dyn ProcedureContext) -> Result<OptionMap, ExecError> {
+    const BATCH_KEYS: [&str; 3] = ["batchSize", "txBatchSize", "unwindBatchSize"];
+    if let Value::Map(map) = config
+        && let Some(key) = BATCH_KEYS.into_iter().find(|key| map.contains_key(key))
+    {
+        let why = format!(
+            "an import is one transaction here, so remove `{key}`. `samyama import` reads larger files"
+        );
+        return Err(failed(context, &why));
+    }
+    let mut options = OptionMap::new(config, context);
+    options.choice("compression", &[("NONE", ())])?;
+    Ok(options)
+}
+
+fn progress_of(format: &'static str, file: &Value) -> Progress {
+    match file {
+        Value::String(_) => Progress { file: file.clone(), ..Progress::new(format, "file".to_owned()) },
+        _ => Progress::new(format, "binary".to_owned()),
+    }
+}
