@@ -41,7 +41,12 @@ _TAKE_QUERIES = (
     "apoc.do.*",
     "apoc.export.*.query",
 )
-_TAKE_PATTERNS = ("apoc.text.replace", "apoc.text.split", "apoc.text.regexgroups")
+_TAKE_PATTERNS = (
+    "apoc.text.replace",
+    "apoc.text.regreplace",
+    "apoc.text.split",
+    "apoc.text.regexgroups",
+)
 
 
 def queries_in(path: Path) -> Iterator[tuple[str, str]]:
@@ -136,7 +141,11 @@ def _failures_in_strings(statement: ast.Statement, trial: Endpoint) -> Iterator[
             patterns = [node.right]
         for pattern in _strings(patterns):
             trial.read("RETURN '' =~ $pattern", pattern=pattern)
-        if fnmatchcase(name, "apoc.export.*") and any(_strings(_file_argument(name, arguments))):
+        if name.startswith("apoc.number.") and len(arguments) > 1:
+            pattern, language = (next(_strings(arguments[at : at + 1]), "") for at in (1, 2))
+            query = "RETURN apoc.number.format(0, $pattern, $language)"
+            trial.read(query, pattern=pattern, language=language)
+        elif fnmatchcase(name, "apoc.export.*") and any(_strings(_file_argument(name, arguments))):
             yield f"{name} cannot write a file; pass null and `stream: true`"
         elif any(fnmatchcase(name, one) for one in _TAKE_QUERIES):
             for text in _strings(arguments):

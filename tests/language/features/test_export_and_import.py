@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -11,11 +12,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import samyama
+from samyama.config.schema import Limits, Load, Settings
 from samyama.errors import ClientError
 from samyama.shell.statements import Splitter
 
 #: Characters that mean something in one of the formats.
 NAMES = st.one_of(
+    st.sampled_from(["UNIQUE IMPORT ID", "UNIQUE IMPORT LABEL"]),
     st.sampled_from(["label", "labels", "label_", "_id", "properties", "key", "\\u0060", "]]>"]),
     st.text("a`'\"\\<&;,\n\r\t ü", min_size=1, max_size=4),
 )
@@ -89,6 +92,38 @@ def test_an_export_is_read_back(
     for statement in statements:
         db.execute(statement, file=file).consume()
     assert content(db) == before
+
+
+def test_a_graph_may_have_the_temporary_names_of_a_script() -> None:
+    with samyama.open() as source, samyama.open() as target:
+        source.execute("CREATE CONSTRAINT UNIQUE_IMPORT_NAME FOR (n:C) REQUIRE n.x IS UNIQUE")
+        source.execute("""
+            CREATE (:A {position: 0})-[:R]->(b:`UNIQUE IMPORT LABEL` {position: 1}), (other {position: 2})
+            SET other.`UNIQUE IMPORT ID` = id(b), b.`UNIQUE IMPORT ID` = -1""")
+        for statement in script(source):
+            target.execute(statement).consume()
+        assert content(target) == content(source)
+
+
+def test_load_csv_reads_an_export_with_escaped_backslashes(tmp_path: Path) -> None:
+    rows = [['a\\",admin\nmallory,x', "C:\\dir\\"], ["a\\\\b", 'a\\"b']]
+    with samyama.open(settings=Settings(load=Load(csv_directory=str(tmp_path)))) as db:
+        for quotes in ("always", "ifNeeded"):
+            config = {"stream": True, "quotes": quotes, "escapeBackslashes": True}
+            call = "CALL apoc.export.csv.query('UNWIND $rows AS r RETURN r[0], r[1]', null, $config) YIELD data"
+            (text,) = db.execute(call, config=config | {"params": {"rows": rows}}).value()
+            (tmp_path / "out.csv").write_text(text)
+            assert db.execute("LOAD CSV FROM 'file:///out.csv' AS r RETURN r").value()[1:] == rows
+
+
+def test_the_keys_of_a_flattened_map_count_as_memory() -> None:
+    properties = {"k" * 16_000: dict.fromkeys(map(str, range(5_000)), 1)}
+    file = json.dumps({"type": "node", "id": "1", "properties": properties}).encode()
+    with (
+        samyama.open(settings=Settings(limits=Limits(query_memory_bytes_max=16 << 20))) as db,
+        pytest.raises(samyama.SamyamaError, match="memory"),
+    ):
+        db.execute("CALL apoc.import.json($file)", file=file).consume()
 
 
 def test_a_script_keeps_types_and_schema_and_can_be_repeated() -> None:

@@ -236,6 +236,7 @@ def test_queries_and_patterns_in_strings_are_checked(tmp_path: Path) -> None:
         "CALL apoc.do.case([true, 'RETURN apoc.coll.reverse(l)'], '', {l: []})",
         "CALL apoc.cypher.run('RETURN (', {})",
         "CALL apoc.export.json.query('RETURN 1', 'out.json')",
+        "RETURN apoc.number.parseInt($text, '0', 'ru')",
         "MATCH (n) WHERE n.name =~ '(?<=a)b' RETURN n",
         "RETURN apoc.text.replace($text, 'a(?=b)', '')",
     ]

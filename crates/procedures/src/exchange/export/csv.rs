@@ -47,6 +47,8 @@ struct CsvExport {
     delimiter: char,
     quoting: Quoting,
     differentiates_nulls: bool,
+    /// Within quotes, LOAD CSV takes a backslash for an escape, and other programs do not.
+    escapes_backslashes: bool,
     progress: Progress,
 }
 
@@ -61,6 +63,7 @@ pub fn export(
         delimiter: options.separator("delim", b',')?.into(),
         quoting: options.choice("quotes", QUOTINGS)?,
         differentiates_nulls: options.flag("differentiateNulls", false)?,
+        escapes_backslashes: options.flag("escapeBackslashes", false)?,
         progress: Progress::new("csv", String::new()),
     };
     export.progress.batch_size = options.count("batchSize", BATCH_ROWS)? as i64;
@@ -112,6 +115,9 @@ impl CsvExport {
             match self.quoting {
                 Quoting::Never => self.out.push_str(&text),
                 Quoting::IfNeeded if !needs_quotes => self.out.push_str(&text),
+                _ if self.escapes_backslashes => {
+                    self.out.extend(["\"", &text.replace('\\', "\\\\").replace('"', "\"\""), "\""])
+                }
                 _ => self.out.extend(["\"", &text.replace('"', "\"\""), "\""]),
             }
         }

@@ -1,7 +1,7 @@
 //! Exports as a Cypher script. Each row of the procedure has the statements of one batch.
 //!
 //! A relationship finds its nodes by a key that a constraint makes unique. A node without one gets a temporary label and its id as
-//! a property, which the end of the script removes. These are APOC's names, so that its scripts and ours can be mixed.
+//! a property, which the end of the script removes. They have APOC's names, with a number if the graph uses these.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,8 +18,8 @@ use crate::exchange::Progress;
 use crate::exchange::config::{OptionMap, string_of};
 use crate::native::{Opened, failed};
 
-const TEMPORARY_LABEL: &str = "UNIQUE IMPORT LABEL";
-const TEMPORARY_KEY: &str = "UNIQUE IMPORT ID";
+/// The label, the key and the constraint by which a script finds nodes without a unique key.
+const TEMPORARY_NAMES: [&str; 3] = ["UNIQUE IMPORT LABEL", "UNIQUE IMPORT ID", "UNIQUE_IMPORT_NAME"];
 const UNWIND_ROWS: usize = 20;
 
 /// The lines that begin a transaction, commit it, and wait for indexes.
@@ -58,6 +58,8 @@ struct CypherExport {
     unique_keys: Vec<UniqueKey>,
     /// The number of nodes that get the temporary label.
     temporary_nodes: usize,
+    /// [`TEMPORARY_NAMES`], changed so that the exported graph has none of them.
+    temporary_names: [String; 3],
     /// The relationships that were written, if they are merged.
     merged: FxHashSet<(NodeId, Arc<str>, NodeId)>,
     /// The text of the current batch, by [`ScriptPart`].
@@ -93,6 +95,7 @@ pub fn export(
         separates_parts,
         unique_keys: Vec::new(),
         temporary_nodes: 0,
+        temporary_names: Default::default(),
         merged: FxHashSet::default(),
         parts: Default::default(),
     };
@@ -122,10 +125,11 @@ impl CypherExport {
         let key_of =
             |row: &Vec<Value>| Some(UniqueKey { label: string_of(&row[0])?, properties: strings(&row[1]) });
         self.unique_keys = fetch(keys, context)?.iter().filter_map(key_of).collect();
-        let mut names = BTreeSet::new();
+        let (mut names, mut taken) = (BTreeSet::new(), BTreeSet::new());
         for id in &self.left.nodes {
             let node = ExportedNode::read(*id, context)?;
             self.temporary_nodes += usize::from(self.key_of(&node).is_none());
+            taken.extend(node.properties.iter().map(|(key, _)| Arc::clone(key)));
             names.extend(node.labels);
         }
         for id in &self.left.relationships {
@@ -150,6 +154,7 @@ impl CypherExport {
                 let (Some(own_name), Some(statement)) = (string_of(&row[0]), string_of(&row[1])) else {
                     continue;
                 };
+                taken.extend(strings(&row[2]).into_iter().chain([Arc::clone(&own_name)]));
                 if is_whole || strings(&row[2]).iter().any(|name| names.contains(name)) {
                     let quoted = format!("`{}`", own_name.replace('`', "``"));
                     let condition = if if_not_exists { " IF NOT EXISTS" } else { "" };
@@ -158,10 +163,13 @@ impl CypherExport {
                 }
             }
         }
+        taken.extend(names);
+        self.temporary_names = TEMPORARY_NAMES.map(|name| unused(name, &taken));
         if self.temporary_nodes > 0 {
+            let ([label, key, name], condition) =
+                (&self.temporary_names, if if_not_exists { " IF NOT EXISTS" } else { "" });
             text += &format!(
-                "CREATE CONSTRAINT UNIQUE_IMPORT_NAME{} FOR (node:`{TEMPORARY_LABEL}`) REQUIRE (node.`{TEMPORARY_KEY}`) IS UNIQUE;\n",
-                if if_not_exists { " IF NOT EXISTS" } else { "" }
+                "CREATE CONSTRAINT {name}{condition} FOR (node:`{label}`) REQUIRE (node.`{key}`) IS UNIQUE;\n"
             );
         }
         if !text.is_empty() {
@@ -187,7 +195,8 @@ impl CypherExport {
     /// the map `row`, and these properties.
     fn take_key(&self, id: NodeId, node: &mut ExportedNode, row: &str) -> (String, Map) {
         let Some(UniqueKey { label, properties }) = self.key_of(node) else {
-            let pattern = format!(":`{TEMPORARY_LABEL}`{{`{TEMPORARY_KEY}`: {row}._id}}");
+            let [label, key, _] = &self.temporary_names;
+            let pattern = format!(":`{label}`{{`{key}`: {row}._id}}");
             return (pattern, Map::from_pairs([("_id".into(), Value::Integer(id.0 as i64))]));
         };
         node.labels.retain(|one| one != label);
@@ -273,16 +282,22 @@ impl CypherExport {
 
     fn write_cleanup(&mut self) {
         let batch_size = self.progress.batch_size as usize;
-        let remove = format!(
-            "MATCH (n:`{TEMPORARY_LABEL}`) WITH n LIMIT {batch_size} REMOVE n:`{TEMPORARY_LABEL}` REMOVE n.`{TEMPORARY_KEY}`;\n"
-        );
+        let [label, key, constraint] = self.temporary_names.clone();
+        let remove =
+            format!("MATCH (n:`{label}`) WITH n LIMIT {batch_size} REMOVE n:`{label}` REMOVE n.`{key}`;\n");
         for _ in 0..self.temporary_nodes.div_ceil(batch_size) {
             self.write_transaction(ScriptPart::Cleanup, &remove);
         }
         if self.temporary_nodes > 0 {
-            self.write_transaction(ScriptPart::Cleanup, "DROP CONSTRAINT UNIQUE_IMPORT_NAME;\n");
+            self.write_transaction(ScriptPart::Cleanup, &format!("DROP CONSTRAINT {constraint};\n"));
         }
     }
+}
+
+fn unused(name: &str, taken: &BTreeSet<Arc<str>>) -> String {
+    let mut candidates =
+        std::iter::once(name.to_owned()).chain((2..).map(|number: u64| format!("{name}{number}")));
+    candidates.find(|candidate| !taken.contains(candidate.as_str())).unwrap_or_default()
 }
 
 fn has_nan(value: &Value) -> bool {

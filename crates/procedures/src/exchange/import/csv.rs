@@ -15,8 +15,14 @@ use crate::exchange::Progress;
 use crate::exchange::config::{OptionMap, string_of};
 use crate::native::{Opened, failed, rows};
 
-static FIELD: LazyLock<Result<Regex, regex::Error>> =
-    LazyLock::new(|| Regex::new(r"^([^:{]*)(?::(\w+)(?:\(([^)]*)\))?(\[\])?)?$"));
+/// What an item of a list takes beside its text, with its copies.
+const ITEM_BYTES: usize = 96;
+
+static FIELD: LazyLock<Result<Regex, regex::Error>> = LazyLock::new(|| {
+    Regex::new(
+        r"^([^:{]*)(?::(\w+)(?:\(([^)]*)\))?(\[\])?(?:\{\s*(?:crs|timezone)\s*:\s*'?([^,'}]*?)'?\s*\})?)?$",
+    )
+});
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum FieldRole {
@@ -34,6 +40,8 @@ struct HeaderField {
     role: FieldRole,
     space: Arc<str>,
     is_list: bool,
+    /// The time zone or the coordinate system of values that name none.
+    default: Option<String>,
 }
 
 impl HeaderField {
@@ -53,13 +61,22 @@ impl HeaderField {
             "double" => FieldRole::Property(ColumnType::Float),
             other => FieldRole::Property(ColumnType::named(other)?),
         };
+        let default = found.get(5).map(|part| part.as_str().to_owned());
+        if default.is_some()
+            && !matches!(
+                role,
+                FieldRole::Property(ColumnType::Point | ColumnType::Time | ColumnType::DateTime)
+            )
+        {
+            return None;
+        }
         // As in APOC, ids and types are also stored as properties.
         let name = match (part(1), role) {
             ("", FieldRole::Id) => "__csv_id",
             ("", FieldRole::Type) => "__csv_type",
             (name, _) => name,
         };
-        Some(Self { name: name.into(), role, space: part(3).into(), is_list: !part(4).is_empty() })
+        Some(Self { name: name.into(), role, space: part(3).into(), is_list: !part(4).is_empty(), default })
     }
 }
 
@@ -178,6 +195,8 @@ impl CsvImport {
                 left_to_skip = left;
                 continue;
             }
+            let items = record.iter().flatten().map(|text| 1 + text.matches(self.array_delimiter).count());
+            context.ensure_memory(items.sum::<usize>() * ITEM_BYTES)?;
             let entity =
                 self.entity(&header, record, &names).map_err(|why| refuse(reader.line, why, context))?;
             let added = if has_nodes {
@@ -204,9 +223,11 @@ impl CsvImport {
         for (field, text) in header.iter().zip(record) {
             let text = text.unwrap_or_default();
             let convert = |text: &str, kind| {
-                value_of_text(text.as_bytes(), kind, None).map_err(|why| format!("{}: {why}", field.name))
+                value_of_text(text.as_bytes(), kind, field.default.as_deref())
+                    .map_err(|why| format!("{}: {why}", field.name))
             };
-            let items = text.split(self.array_delimiter);
+            // Java drops the empty items at the end.
+            let items = text.trim_end_matches(self.array_delimiter).split(self.array_delimiter);
             let value = match field.role {
                 FieldRole::Id | FieldRole::StartId | FieldRole::EndId if text.is_empty() => {
                     return Err("an id is missing".to_owned());

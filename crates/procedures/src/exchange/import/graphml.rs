@@ -55,7 +55,10 @@ struct DeclaredKey {
 
 impl DeclaredKey {
     fn value(&self, text: &str) -> Result<Value, String> {
-        let convert = |text: &str| value_of_text(text.as_bytes(), self.kind, None);
+        let convert = |text: &str| match (self.kind, text.trim()) {
+            (ColumnType::Boolean, digit @ ("0" | "1")) => Ok((digit == "1").into()),
+            _ => value_of_text(text.as_bytes(), self.kind, None),
+        };
         let item = |item: serde_json::Value| match item {
             serde_json::Value::String(text) => convert(&text),
             serde_json::Value::Number(_) if self.kind != ColumnType::Float => from_json(item),

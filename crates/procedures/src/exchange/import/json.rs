@@ -67,26 +67,19 @@ impl PropertyRules {
         Ok(rules)
     }
 
-    /// Returns the properties of a document whose entity has these labels, or this type.
+    /// Returns the properties of a document whose entity has these labels, or this type. They may still be maps.
     fn apply(&self, document: &Map, names: &[Arc<str>]) -> Result<Vec<(Arc<str>, Value)>, String> {
-        let mut found = Vec::new();
-        let Some(given) = document.get("properties") else { return Ok(found) };
+        let Some(given) = document.get("properties") else { return Ok(Vec::new()) };
         let mut filters: Vec<_> = names.iter().filter_map(|name| self.left_out.get(name)).collect();
         filters.extend(self.left_out.get("_all").filter(|_| filters.is_empty()));
-        let is_left_out = |key| filters.iter().any(|keys| keys.contains(key));
-        for (key, value) in map_of(given).ok_or("`properties` must be an object")?.iter() {
-            if is_left_out(key) {
-                continue;
-            }
-            match names.iter().find_map(|name| self.constructors.get(&(Arc::clone(name), Arc::clone(key)))) {
-                Some(constructor) => found.push((
-                    Arc::clone(key),
-                    construct(constructor, value).map_err(|why| format!("{key}: {why}"))?,
-                )),
-                None => flatten(key, value, &mut found),
-            }
-        }
-        Ok(found)
+        let given = map_of(given).ok_or("`properties` must be an object")?.iter();
+        let convert = |(key, value): (&Arc<str>, &Value)| {
+            let mapped =
+                names.iter().find_map(|name| self.constructors.get(&(Arc::clone(name), Arc::clone(key))));
+            let value = mapped.map_or_else(|| Ok(value.clone()), |constructor| construct(constructor, value));
+            Ok((Arc::clone(key), value.map_err(|why| format!("{key:.100}: {why}"))?))
+        };
+        given.filter(|(key, _)| !filters.iter().any(|keys| keys.contains(key))).map(convert).collect()
     }
 }
 
@@ -120,14 +113,23 @@ fn construct(constructor: &str, value: &Value) -> Result<Value, String> {
     }
 }
 
-/// A property cannot be a map, so `{a: {b: 1}}` becomes the property `a.b`.
-fn flatten(key: &Arc<str>, value: &Value, found: &mut Vec<(Arc<str>, Value)>) {
-    match value {
-        Value::Map(map) => {
-            map.iter().for_each(|(inner, item)| flatten(&format!("{key}.{inner}").into(), item, found))
+/// A property cannot be a map, so `{a: {b: 1}}` becomes the property `a.b`. Each key repeats those above it, so the keys can take far
+/// more memory than the document.
+fn flatten(mut nested: Vec<(Arc<str>, Value)>, context: &mut dyn ProcedureContext) -> Result<Map, ExecError> {
+    let mut flat = Vec::new();
+    while let Some((key, value)) = nested.pop() {
+        let Value::Map(map) = value else {
+            flat.push((key, value));
+            continue;
+        };
+        for (inner, item) in map.iter() {
+            context.step()?;
+            context.ensure_memory(2 * key.len())?;
+            nested.push((format!("{key}.{inner}").into(), item.clone()));
         }
-        other => found.push((Arc::clone(key), other.clone())),
     }
+    Map::from_distinct(flat)
+        .map_err(|key| failed(context, &format!("two properties would have the key `{key:.100}`")))
 }
 
 struct JsonImport {
@@ -206,9 +208,9 @@ impl JsonImport {
         let (id, labels) = self.identity(Some(document), context)?;
         let properties =
             self.node_rules.apply(document, &labels).map_err(|why| self.refuse(&why, context))?;
+        let mut properties = flatten(properties, context)?;
         self.progress.count_node(properties.len());
-        let mut properties = Map::from_pairs(properties);
-        if self.keeps_ids {
+        if self.keeps_ids && !properties.contains_key(&self.id_key) {
             properties.insert(Arc::clone(&self.id_key), id.clone());
         }
         match self.nodes.insert(to_text(id), context.create_node(&labels, &properties)?) {
@@ -228,9 +230,9 @@ impl JsonImport {
         let (start, end) =
             (self.find(document.get("start"), context)?, self.find(document.get("end"), context)?);
         let properties = self.relationship_rules.apply(document, std::slice::from_ref(&type_name));
-        let properties = properties.map_err(|why| self.refuse(&why, context))?;
+        let properties = flatten(properties.map_err(|why| self.refuse(&why, context))?, context)?;
         self.progress.count_relationship(properties.len());
-        context.create_relationship(start, &type_name, end, &Map::from_pairs(properties)).map(drop)
+        context.create_relationship(start, &type_name, end, &properties).map(drop)
     }
 
     /// Finds a node of this file, or else one that an earlier import has made.
