@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use samyama_exec::ExecError;
 use samyama_exec::expression::functions::json::{from_json, parsed_bytes};
 use samyama_exec::expression::functions::{point_of_map, temporal_of_text, to_text};
@@ -32,7 +32,7 @@ const MAPPED_TYPES: [(&str, &str); 7] = [
 struct PropertyRules {
     constructors: FxHashMap<(Arc<str>, Arc<str>), &'static str>,
     /// The label or type `_all` stands for each one that has no entry.
-    left_out: FxHashMap<Arc<str>, Vec<Arc<str>>>,
+    left_out: FxHashMap<Arc<str>, FxHashSet<Arc<str>>>,
 }
 
 impl PropertyRules {
@@ -60,26 +60,23 @@ impl PropertyRules {
         )?;
         options.read(filter, "a map such as {Person: ['age'], _all: ['secret']}", |all| {
             for (name, keys) in map_of(all)?.iter() {
-                rules.left_out.insert(Arc::clone(name), strings_of(keys)?);
+                rules.left_out.insert(Arc::clone(name), FxHashSet::from_iter(strings_of(keys)?));
             }
             Some(())
         })?;
         Ok(rules)
     }
 
-    /// Returns the properties of a document whose entity has these labels, or this type. They may still be maps.
-    fn apply(&self, document: &Map, names: &[Arc<str>]) -> Result<Vec<(Arc<str>, Value)>, String> {
-        let Some(given) = document.get("properties") else { return Ok(Vec::new()) };
-        let mut filters: Vec<_> = names.iter().filter_map(|name| self.left_out.get(name)).collect();
-        filters.extend(self.left_out.get("_all").filter(|_| filters.is_empty()));
-        let given = map_of(given).ok_or("`properties` must be an object")?.iter();
-        let convert = |(key, value): (&Arc<str>, &Value)| {
-            let mapped =
-                names.iter().find_map(|name| self.constructors.get(&(Arc::clone(name), Arc::clone(key))));
-            let value = mapped.map_or_else(|| Ok(value.clone()), |constructor| construct(constructor, value));
-            Ok((Arc::clone(key), value.map_err(|why| format!("{key:.100}: {why}"))?))
-        };
-        given.filter(|(key, _)| !filters.iter().any(|keys| keys.contains(key))).map(convert).collect()
+    /// Returns the value that a property of an entity with these labels, or this type, gets. Returns None if it is left out.
+    fn apply(&self, key: &Arc<str>, value: &Value, names: &[Arc<str>]) -> Result<Option<Value>, String> {
+        let mut filters = names.iter().filter_map(|name| self.left_out.get(name)).peekable();
+        let for_all = self.left_out.get("_all").filter(|_| filters.peek().is_none());
+        if filters.chain(for_all).any(|keys| keys.contains(key)) {
+            return Ok(None);
+        }
+        let mapped =
+            names.iter().find_map(|name| self.constructors.get(&(Arc::clone(name), Arc::clone(key))));
+        mapped.map_or_else(|| Ok(value.clone()), |constructor| construct(constructor, value)).map(Some)
     }
 }
 
@@ -204,13 +201,40 @@ impl JsonImport {
         found.ok_or_else(|| self.refuse("a node needs an `id`, and its `labels` must be strings", context))
     }
 
+    fn properties(
+        &self,
+        rules: &PropertyRules,
+        document: &Map,
+        names: &[Arc<str>],
+        context: &mut dyn ProcedureContext,
+    ) -> Result<Map, ExecError> {
+        let Some(given) = document.get("properties") else { return Ok(Map::new()) };
+        let mut kept = Vec::new();
+        for (key, value) in
+            map_of(given).ok_or_else(|| self.refuse("`properties` must be an object", context))?.iter()
+        {
+            names.iter().try_for_each(|_| context.step())?;
+            let value = rules
+                .apply(key, value, names)
+                .map_err(|why| self.refuse(&format!("{key:.100}: {why}"), context))?;
+            kept.extend(value.map(|value| (Arc::clone(key), value)));
+        }
+        flatten(kept, context)
+    }
+
     fn add_node(&mut self, document: &Map, context: &mut dyn ProcedureContext) -> Result<(), ExecError> {
         let (id, labels) = self.identity(Some(document), context)?;
-        let properties =
-            self.node_rules.apply(document, &labels).map_err(|why| self.refuse(&why, context))?;
-        let mut properties = flatten(properties, context)?;
+        let mut properties = self.properties(&self.node_rules, document, &labels, context)?;
         self.progress.count_node(properties.len());
-        if self.keeps_ids && !properties.contains_key(&self.id_key) {
+        if self.keeps_ids {
+            // Either value would be wrong: one is data, and by the other a later import finds the node.
+            if properties.get(&self.id_key).is_some_and(|own| own != id) {
+                let why = format!(
+                    "the node has a property `{}`. Choose another `importIdName`, or `cleanup: true`",
+                    self.id_key
+                );
+                return Err(self.refuse(&why, context));
+            }
             properties.insert(Arc::clone(&self.id_key), id.clone());
         }
         match self.nodes.insert(to_text(id), context.create_node(&labels, &properties)?) {
@@ -229,8 +253,8 @@ impl JsonImport {
         };
         let (start, end) =
             (self.find(document.get("start"), context)?, self.find(document.get("end"), context)?);
-        let properties = self.relationship_rules.apply(document, std::slice::from_ref(&type_name));
-        let properties = flatten(properties.map_err(|why| self.refuse(&why, context))?, context)?;
+        let properties =
+            self.properties(&self.relationship_rules, document, std::slice::from_ref(&type_name), context)?;
         self.progress.count_relationship(properties.len());
         context.create_relationship(start, &type_name, end, &properties).map(drop)
     }
