@@ -161,6 +161,12 @@ fuzz-parsers: setup ## long: every Rust parser of foreign bytes under libFuzzer,
 against-neo4j: build ## long: every function and operator with values of all types, here and in a real Neo4j (needs mvn and a JDK); ONLY='abs*'
 	@$(BIN)/python -m tests.language.against_neo4j $(if $(ONLY),--only '$(ONLY)') $(if $(KEEP),--keep)
 
+against-gds: build ## long: the graph algorithms on generated graphs, here and in a real GDS (needs mvn and a JDK); KEEP=1 keeps its answers
+	@$(BIN)/python -m tests.language.algorithms compare $(if $(KEEP),--keep)
+
+bench-gds: shipped ## long: the times of the graph algorithms with their projections, here and in GDS; RELATIONSHIPS
+	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m tests.language.algorithms bench $(if $(RELATIONSHIPS),--relationships $(RELATIONSHIPS))
+
 unseen: build ## long: random reads of open transactions against random writes of others; CHECKS, SEED
 	@$(BIN)/python -m tests.cluster.transactions.unseen --checks $(CHECKS) --seed $(SEED)
 

@@ -25,6 +25,7 @@ PUBLIC_MODULES = (
 
 def pages() -> dict[str, Callable[[], str]]:
     """Returns a function for each page that renders it, by the path of the page below the root."""
+    from samyama.algorithms.reference import render as render_algorithms
     from samyama.cli.reference import render as render_cli
     from samyama.config.reference import render as render_configuration
     from samyama.cypher.plan_reference import render as render_plans
@@ -40,6 +41,7 @@ def pages() -> dict[str, Callable[[], str]]:
         "docs/reference/cli.md": render_cli,
         "docs/reference/errors.md": render_errors,
         "docs/cypher/plans.md": render_plans,
+        "docs/cypher/algorithms.md": render_algorithms,
         "docs/cypher/procedures.md": render_procedures,
         "docs/operations/metrics.md": render_metrics,
         "deploy/prometheus/alerts.yml": render_rules,

@@ -86,6 +86,7 @@ def test_the_share_of_python_does_not_fall() -> None:
 def test_the_engine_is_imported_where_it_may_be() -> None:
     allowed = {"_database.py", "_results.py", "errors.py", "__init__.py", "types.py"}
     allowed |= {
+        "algorithms/engine.py",
         "cli/log.py",
         "procedures/defined.py",
         "procedures/host.py",

@@ -77,6 +77,10 @@ impl ProcedureContext for CallContext<'_, '_> {
         self.context.caller
     }
 
+    fn is_yielded(&self, column: &str) -> bool {
+        self.yielded.is_none_or(|columns| columns.iter().any(|one| **one == *column))
+    }
+
     fn graph_for(&self, read: Read) -> &Graph {
         self.reads.borrow_mut().push(read);
         self.context.graph()

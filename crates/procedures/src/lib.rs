@@ -10,6 +10,7 @@ mod load_json;
 mod merge;
 mod merge_nodes;
 pub mod native;
+mod option_map;
 mod paths;
 mod queries;
 mod schema;
@@ -31,6 +32,7 @@ pub const LIBRARY: &[&[native::Native]] = &[
     merge::PROCEDURES,
     merge_nodes::PROCEDURES,
     paths::PROCEDURES,
+    paths::page_rank::PROCEDURES,
     queries::PROCEDURES,
     schema::PROCEDURES,
     search::fulltext::PROCEDURES,

@@ -76,7 +76,7 @@ fn if_executable(arguments: &[Value], context: &mut dyn ProcedureContext) -> Ope
             let others = others.map(|action| Requirement { action: *action, name: "".into() });
             others.chain([named(Action::Execute)]).collect()
         }
-        _ if name.starts_with("apoc.") => vec![named(Action::ExecuteFunction)],
+        _ if name.starts_with("apoc.") || name.starts_with("gds.") => vec![named(Action::ExecuteFunction)],
         _ => Vec::new(),
     };
     let is_allowed = needed.iter().all(|one| context.caller().security.demand(one).is_ok());

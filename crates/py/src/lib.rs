@@ -4,6 +4,7 @@
 //! Three rules hold here. The GIL is never held during a wait (`py.detach`). Only the threads of the planner and
 //! of the pool enter Python on behalf of a query. A panic becomes an exception and never ends the host process.
 
+mod algorithms;
 mod backup;
 mod client;
 mod convert;
@@ -71,6 +72,8 @@ fn move_log(py: Python<'_>, directory: PathBuf, to: &str) -> PyResult<Option<u64
 
 #[pymodule]
 mod _core {
+    #[pymodule_export]
+    use super::algorithms::{EngineArray, ProgressGauge};
     #[pymodule_export]
     use super::backup::{HistoryRun, LoadedGraph};
     #[pymodule_export]

@@ -19,7 +19,9 @@ use samyama_graph::{Map, Value};
 use samyama_procedures::NamedQuery;
 use samyama_replica::entities::GraphEntities;
 use samyama_session::failures::interned;
+use samyama_session::run::relay::OnLeader;
 
+use crate::algorithms::{AlgorithmReply, AlgorithmRequest, Performed};
 use crate::convert::{Collected, Opaque, from_procedure, rows_to_python};
 use crate::interpreter;
 
@@ -34,11 +36,10 @@ pub fn built_in(py: Python<'_>) -> PyResult<ProcedureRegistry> {
     let host = py.import("samyama.procedures.host")?;
     all.extend(named_queries(&host.call_method0("queries")?.extract::<Vec<u8>>()?)?);
     for entry in host.call_method0("library")?.try_iter()? {
-        let (declaration, start): (Vec<u8>, _) = entry?.extract()?;
-        all.push(Arc::new(PythonProcedure {
-            declaration: rmp_serde::from_slice(&declaration).map_err(invalid)?,
-            start,
-        }));
+        let (declaration, start, is_on_leader, engine_arguments): (Vec<u8>, _, bool, _) = entry?.extract()?;
+        let declaration = rmp_serde::from_slice(&declaration).map_err(invalid)?;
+        let procedure = Arc::new(PythonProcedure { declaration, start, engine_arguments });
+        all.push(if is_on_leader { Arc::new(OnLeader(procedure)) } else { procedure });
     }
     ProcedureRegistry::new(all).map_err(invalid)
 }
@@ -62,6 +63,8 @@ struct PythonProcedure {
     declaration: Declaration,
     /// Returns a new `samyama.procedures.host.Call`.
     start: Py<PyAny>,
+    /// The arguments for which Python gets None.
+    engine_arguments: Vec<String>,
 }
 
 /// A `samyama.procedures.host.Call`. Dropping it interrupts the function.
@@ -70,6 +73,9 @@ struct PythonCall {
     /// The reply that lets the function go on. None after it has returned.
     reply: Option<HostReply>,
     stream: Option<(CompiledText, Box<dyn RowCursor>)>,
+    /// The rows that the engine returns for the function, before that goes on.
+    emitted: Option<Box<dyn RowCursor>>,
+    engine_arguments: Vec<(Arc<str>, Value)>,
     /// The size of the rows of streams that are alive in Python.
     held_bytes: Arc<AtomicUsize>,
     /// The name and the arguments, as long as the rows can depend on nothing else.
@@ -93,6 +99,7 @@ enum HostRequest {
         name: String,
         arguments: Vec<Value>,
     },
+    Algorithm(AlgorithmRequest),
     Fail(String),
     /// A failure with a status code of its own.
     Refuse(ExecError),
@@ -109,6 +116,7 @@ enum HostReply {
     Opaque(Vec<Opaque>),
     Message(String),
     Committed(Option<i64>, Vec<(&'static str, u64)>),
+    Algorithm(AlgorithmReply),
 }
 
 fn failed(context: &dyn ProcedureContext, why: &str) -> ExecError {
@@ -133,7 +141,13 @@ impl Procedure for PythonProcedure {
         arguments: &[Value],
         context: &mut dyn ProcedureContext,
     ) -> Result<Box<dyn RowCursor>, ExecError> {
-        context.ensure_copy(&[arguments.to_vec()])?;
+        let (mut arguments, mut engine_arguments) = (arguments.to_vec(), Vec::new());
+        for (field, argument) in self.declaration.arguments.iter().zip(&mut arguments) {
+            if self.engine_arguments.iter().any(|name| *name == *field.name) {
+                engine_arguments.push((Arc::clone(&field.name), std::mem::take(argument)));
+            }
+        }
+        context.ensure_copy(std::slice::from_ref(&arguments))?;
         let pure_call =
             self.declaration.is_deterministic.then(|| format!("{}{arguments:?}", self.declaration.name));
         if let Some((earlier, rows)) = &*context.caller().waits.pure_call.lock()
@@ -149,11 +163,13 @@ impl Procedure for PythonProcedure {
         let is_command = self.declaration.is_internal && self.declaration.mode.may_write();
         let scheduler = context.caller().resources.scheduler.as_ref().filter(|_| !is_command);
         let _permit = scheduler.map(|one| one.reserve_call().ok_or_else(too_many_calls)).transpose()?;
-        let reply = Some(HostReply::table(&[], &[arguments.to_vec()], context)?);
+        let reply = Some(HostReply::table(&[], &[arguments], context)?);
         Ok(Box::new(PythonCall {
             call: in_python(context, |py| self.start.call0(py))?,
             reply,
             stream: None,
+            emitted: None,
+            engine_arguments,
             pure_call,
             held_bytes: Arc::default(),
             _permit,
@@ -208,6 +224,7 @@ impl HostReply {
             }
             Self::Opaque(values) => values.into_pyobject(py)?,
             Self::Committed(first_value, counters) => (first_value, counters).into_pyobject(py)?.into_any(),
+            Self::Algorithm(reply) => reply.into_python(py)?,
             Self::Message(text) => text.into_pyobject(py)?.into_any(),
         })
     }
@@ -237,7 +254,10 @@ impl HostRequest {
                 Self::Refuse(ExecError::database_error(interned(&code), interned(&status), text))
             }
             "fail" => Self::Fail(text),
-            _ => return Err(invalid(format!("`{kind}` is no request"))),
+            _ => Self::Algorithm(
+                AlgorithmRequest::from_python(&kind, text, &data)?
+                    .ok_or_else(|| invalid(format!("`{kind}` is no request")))?,
+            ),
         })
     }
 }
@@ -282,7 +302,14 @@ impl PythonCall {
 
 impl RowCursor for PythonCall {
     fn next(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
-        while let Some(reply) = self.reply.take() {
+        loop {
+            if let Some(rows) =
+                self.emitted.as_mut().map(|cursor| cursor.next(context)).transpose()?.flatten()
+            {
+                return Ok(Some(rows));
+            }
+            self.emitted = None;
+            let Some(reply) = self.reply.take() else { break };
             let pure_call = self.pure_call.take();
             self.reply = Some(match self.exchange(reply, context)? {
                 HostRequest::Rows { rows, is_last } => {
@@ -317,6 +344,13 @@ impl RowCursor for PythonCall {
                         callee.declaration().columns.iter().map(|column| Arc::clone(&column.name)).collect();
                     HostReply::table(&columns, &context.call_procedure(&*callee, &arguments)?, context)?
                 }
+                HostRequest::Algorithm(request) => match request.perform(&self.engine_arguments, context)? {
+                    Performed::Reply(reply) => HostReply::Algorithm(reply),
+                    Performed::Rows(cursor) => {
+                        self.emitted = Some(cursor);
+                        HostReply::Nothing
+                    }
+                },
                 HostRequest::Refuse(error) => return Err(error),
                 HostRequest::Fail(why) => return Err(failed(context, &why)),
             });

@@ -74,6 +74,7 @@ pub async fn run_command(
         database: Arc::clone(system),
         transaction: Default::default(),
         memory: None,
+        client: None,
     };
     let statement = Arc::new(Statement {
         program: Program::Plan(Arc::new(Plan::of_command(procedure, arguments.len()))),

@@ -20,7 +20,7 @@ pub mod limits;
 pub mod memory;
 pub mod node;
 pub mod procedures;
-mod resources;
+pub mod resources;
 pub mod run;
 pub mod security;
 pub mod shares;

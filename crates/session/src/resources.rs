@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use samyama_api::ConnectionInfo;
 use samyama_bolt::limits::QUERY_BYTES_MAX;
 use samyama_exec::{
     CompiledText, DatabaseNames, ExecError, QueryCompiler, Resources, SecurityContext, WaitLimits,
@@ -11,9 +12,11 @@ use samyama_graph::Map;
 
 use crate::compile::plan_cache::Prepared;
 use crate::database::Database;
+use crate::forward::Forwarder;
 use crate::node::NodeContext;
 use crate::node::sessions::OwnTransaction;
 use crate::security::may_access;
+use crate::security::principal::Principal;
 use crate::shares::memory::TenantMemory;
 
 /// How often a thread that waits for a plan checks whether its statement has to end.
@@ -26,6 +29,16 @@ pub struct SessionState {
     pub transaction: OwnTransaction,
     /// None for the commands that the node gives by itself.
     pub memory: Option<Arc<TenantMemory>>,
+    /// None if no client has sent the statement.
+    pub client: Option<SessionClient>,
+}
+
+/// What a procedure needs to ask another member on behalf of the client.
+#[derive(Clone)]
+pub struct SessionClient {
+    pub forwarder: Arc<Forwarder>,
+    pub info: Arc<ConnectionInfo>,
+    pub principal: Principal,
 }
 
 impl SessionState {

@@ -186,4 +186,4 @@ COMMANDS: Mapping[str, tuple[str, ...]] = {
 
 #: A call of a function whose name begins like this requires ``execute_function``. All other functions
 #: belong to the language, and everybody may call them.
-OWN_FUNCTIONS = "apoc."
+OWN_FUNCTIONS = ("apoc.", "gds.")

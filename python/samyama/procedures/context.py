@@ -76,6 +76,10 @@ class Context:
             Outcome(reply) if isinstance(reply, str) else Outcome(None, reply[0], tuple(reply[1]))
         )
 
+    def request(self, kind: str, text: str, data: object) -> Any:
+        """Sends a request of the graph algorithms to the engine. It is only for ``samyama.algorithms.engine``."""
+        return self._request(kind, text, data)
+
     def _table(self, kind: str, text: str, data: object) -> list[dict[str, Any]]:
         columns, rows = self._request(kind, text, data)
         return [dict(zip(columns, row, strict=True)) for row in rows]

@@ -50,6 +50,9 @@ class PythonProcedure:
     row_type: type[Row]
     #: The value that each argument gets in place of null. An argument that must not be null is missing.
     for_null: Map
+    #: ``samyama.procedures.host.Hosted`` explains these.
+    is_on_leader: bool = False
+    engine_arguments: tuple[str, ...] = ()
 
     def rows(self, context: Context, values: Sequence[object]) -> Iterator[tuple[object, ...]]:
         """Calls the function, and yields the values of its rows."""

@@ -12,12 +12,12 @@ import ctypes
 import importlib
 import pkgutil
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
 from functools import cache, partial
 from itertools import islice
 from pathlib import Path
 from queue import Empty, SimpleQueue
-from typing import Any, cast
+from typing import Any, Protocol, cast
 
 import msgspec
 
@@ -40,19 +40,50 @@ atexit.register(_core.close_interpreter)
 Request = tuple[str, str, object]
 
 
+class Hosted(Protocol):
+    """A procedure that runs in Python."""
+
+    @property
+    def declaration(self) -> Procedure: ...
+
+    def rows(self, context: Context, values: Sequence[object]) -> Iterator[tuple[object, ...]]: ...
+
+    @property
+    def is_on_leader(self) -> bool:
+        """Whether a member that does not lead relays each call to the leader. Nodes in the arguments are then ids."""
+
+    @property
+    def engine_arguments(self) -> tuple[str, ...]:
+        """The arguments that are too large for Python. It gets None, and the operations of algorithms read them."""
+
+
 @cache
-def library() -> list[tuple[bytes, Callable[[], Call]]]:
-    """Returns each built-in procedure: its encoded declaration, and the function that starts a call."""
+def library() -> list[tuple[bytes, Callable[[], Call], bool, tuple[str, ...]]]:
+    """Returns each built-in procedure: its encoded declaration, the function that starts a call, and the last two
+    properties of :class:`Hosted`.
+    """
     names = (
         module.name
         for package in PACKAGES
         for module in pkgutil.iter_modules(importlib.import_module(package).__path__, f"{package}.")
     )
-    return [
-        (msgspec.msgpack.encode(found.declaration), partial(Call, found))
+    declared = [
+        found
         for name in names
         for found in vars(importlib.import_module(name)).values()
         if isinstance(found, PythonProcedure) and found.function.__module__ == name
+    ]
+    return [
+        (
+            msgspec.msgpack.encode(one.declaration),
+            partial(Call, one),
+            one.is_on_leader,
+            one.engine_arguments,
+        )
+        for one in (
+            *declared,
+            *importlib.import_module("samyama.algorithms.procedures").procedures(),
+        )
     ]
 
 
@@ -84,7 +115,7 @@ class _Interrupted(SystemExit):
 class Call:
     """One call of a procedure. The thread of the statement calls the public methods."""
 
-    def __init__(self, procedure: PythonProcedure) -> None:
+    def __init__(self, procedure: Hosted) -> None:
         self._requests: SimpleQueue[Request] = SimpleQueue()
         self._replies: SimpleQueue[object] = SimpleQueue()
         self._is_closed = False
@@ -128,7 +159,7 @@ class Call:
         self._requests.put((kind, text, data))
         return self._receive()
 
-    def _run(self, procedure: PythonProcedure) -> None:
+    def _run(self, procedure: Hosted) -> None:
         try:
             _, (arguments,) = self._receive()
             rows = procedure.rows(Context(self._request), arguments)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from itertools import groupby
 
 from samyama.cypher.procedures.signature import Procedure
@@ -13,8 +14,12 @@ HEAD = """# Procedures
 
 What `CALL` finds, with signatures as `SHOW PROCEDURES` tells them. Those of APOC answer as APOC 5.26 does, except
 where they say otherwise; what they cannot do is refused by name. [Procedures of one's own](own_procedures.md)
-stand beside them. This page is generated from the declarations of the procedures.
+stand beside them, and so do [the graph algorithms](algorithms.md).
+This page is generated from the declarations of the procedures.
 """
+_OF_ALGORITHM = re.compile(
+    r"gds\.(?!graph\.|allShortestPaths\.stream).*\.(stream|stats|mutate|write|estimate)"
+)
 
 
 def render() -> str:
@@ -24,7 +29,8 @@ def render() -> str:
         return one.name.split(".")[0]
 
     parts = [HEAD]
-    for name, procedures in groupby(sorted(built_in().all(), key=family), family):
+    listed = (one for one in built_in().all() if not _OF_ALGORITHM.fullmatch(one.name))
+    for name, procedures in groupby(sorted(listed, key=family), family):
         parts.append(
             f"\n## {name}\n\n| signature | mode | privileges besides `execute` | |\n| --- | --- | --- | --- |\n"
         )

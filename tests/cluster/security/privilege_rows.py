@@ -264,12 +264,16 @@ dbms.showCurrentUser | ()
 samyama.archive | () | SHOW SERVERS
 samyama.cluster | ()
 samyama.connections | () {_IS_VICTIM} | {_CONNECTIONS}
+gds.degree.stream | ({{}})
+gds.graph.exists | ('g')
+gds.listProgress | ()
 samyama.elections | () | SHOW SERVERS
 samyama.flushTimes | () | SHOW SERVERS
 samyama.history.changes | (1) | EXECUTE ADMIN PROCEDURES
 samyama.history.range | ()
 samyama.history.transactions | () | EXECUTE ADMIN PROCEDURES
 samyama.node | () | SHOW SERVERS
+samyama.personalizedPageRank | ([])
 samyama.replication | () | SHOW SERVERS
 samyama.seesEverything | ()
 samyama.settings | () {_SETTING}

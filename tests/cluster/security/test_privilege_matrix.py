@@ -221,7 +221,10 @@ def test_every_command_procedure_and_route_has_a_row() -> None:
         for path, method in re.findall(r'"(/\S*)",\s+(\w+)Route::', source)
     }
     assert routes == {row.name for row in ROWS if row.kind == "http"}
-    assert {*COMMANDS, *SHOWN, *built_in().names()} - {row.name for row in ROWS} == set()
+    # One function declares all of `gds.*`, with no further privileges. `test_projections.py` tests what they show.
+    assert not any(one.privileges for one in built_in().all() if one.name.startswith("gds."))
+    procedures = (name for name in built_in().names() if not name.startswith("gds."))
+    assert {*COMMANDS, *SHOWN, *procedures} - {row.name for row in ROWS} == set()
 
 
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row.name)

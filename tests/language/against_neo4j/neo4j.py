@@ -46,6 +46,7 @@ class Neo4j:
 
     ``home`` holds the store and is kept; None means an empty, temporary one. ``options`` are for Java.
     Without a ``port``, a free one is taken. With a ``password``, clients have to log on as ``neo4j``.
+    ``has_gds`` adds the Graph Data Science library to the release with long-term support.
     """
 
     def __init__(
@@ -56,6 +57,7 @@ class Neo4j:
         *,
         port: int | None = None,
         password: str | None = None,
+        has_gds: bool = False,
     ) -> None:
         self._ports = PortBlock(1)
         port = port or self._ports.ports[0]
@@ -65,7 +67,9 @@ class Neo4j:
         self._data = Path(tempfile.mkdtemp(prefix="neo4j-"))
         self._process: subprocess.Popen[str] | None = None
         try:
-            self._process = _start(home or self._data, port, options, version)
+            self._process = _start(
+                _java(options, version, has_gds=has_gds), home or self._data, port
+            )
             self.pid = self._process.pid
         except BaseException:
             self.close()
@@ -124,18 +128,21 @@ def _jdk(release_min: int) -> Path:
     raise NotThere(f"Install a JDK of version {release_min} or newer, and set JAVA_HOME to it")
 
 
-def _java(options: Sequence[str], version: str) -> list[str]:
+def _java(options: Sequence[str], version: str, *, has_gds: bool = False) -> list[str]:
     if shutil.which("mvn") is None:
         raise NotThere("`mvn` is missing: install Maven")
     jdk, libraries = _jdk(_JAVA_MIN[version]), _fetched(version)
     classes = _compiled(libraries, jdk)
     plugins = libraries.parent / "plugins"
     path = f"{classes}:{libraries}/*:{plugins}/*"
+    if has_gds:
+        gds = _fetched_gds()
+        plugins, path = gds / "plugins", f"{classes}:{libraries}/*:{gds}/lib/*"
     return [str(jdk / "java"), *options, *_OPENS, f"-Dplugins={plugins}", "-cp", path]
 
 
-def _start(data: Path, port: int, options: Sequence[str], version: str) -> subprocess.Popen[str]:
-    command = [*_java(options, version), "ComparisonServer"]
+def _start(java: list[str], data: Path, port: int) -> subprocess.Popen[str]:
+    command = [*java, "ComparisonServer"]
     log = (data.parent / f"{data.name}.log").open("w+")
     process = subprocess.Popen(
         [*command, str(data), str(port)],
@@ -174,6 +181,22 @@ def _fetched(version: str) -> Path:
             jar.rename(target / "plugins" / jar.name)
         stamp.write_bytes(pom.read_bytes())
     return libraries
+
+
+def _fetched_gds() -> Path:
+    """The folder with the jars of GDS in ``lib``. Neo4j looks for procedures only in those in ``plugins``."""
+    target = TARGET / "gds"
+    pom, stamp = HERE / "server" / "gds.xml", target / "pom.xml"
+    if not stamp.exists() or stamp.read_bytes() != pom.read_bytes():
+        shutil.rmtree(target, ignore_errors=True)
+        (target / "plugins").mkdir(parents=True)
+        command = ["mvn", "--quiet", "--batch-mode", "-f", str(pom), "dependency:copy-dependencies"]
+        if subprocess.run([*command, f"-DoutputDirectory={target}/lib"], check=False).returncode:
+            raise NotThere("Maven could not fetch GDS: it needs Maven Central")
+        for jar in [*target.glob("lib/proc-*.jar"), *target.glob("lib/alpha-proc-*.jar")]:
+            (target / "plugins" / jar.name).symlink_to(jar)
+        stamp.write_bytes(pom.read_bytes())
+    return target
 
 
 def _compiled(libraries: Path, jdk: Path) -> Path:

@@ -146,7 +146,11 @@ def test_a_script_keeps_types_and_schema_and_can_be_repeated() -> None:
     [
         ("import.json($file)", '{"type": "node", "id": 1} {"type": "node", "id": 1}', "document 2"),
         ("import.json($file)", '{"type": "node", "id": 1}' + "[" * 100_000, "EOF"),
-        ("import.json($file)", '{"type": "node", "id": 1, "properties": {"neo4jImportId": 2}}', "importIdName"),
+        (
+            "import.json($file)",
+            '{"type": "node", "id": 1, "properties": {"neo4jImportId": 2}}',
+            "importIdName",
+        ),
         ("import.json($file, {txBatchSize: 1})", "", "one transaction"),
         ("import.csv([{data: $file}], [], {})", ":ID,n:int\n1,1\n2,x", "line 3: n:"),
         ("import.graphml($file, {})", '<graphml><node id="1"/>' + "<a>" * 100_000, "ends before"),

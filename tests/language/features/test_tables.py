@@ -122,7 +122,8 @@ def test_every_procedure_answers() -> None:
             db.execute(
                 f"CREATE {kind} INDEX {kind}_relationships FOR ()-[r:T]-() {target % 'r'}"
             ).consume()
-        for procedure in built_in().all():
+        # `tests/language/algorithms` runs those that need a projection.
+        for procedure in (one for one in built_in().all() if not one.name.startswith("gds.")):
             db.execute("MATCH (n) DETACH DELETE n").consume()
             db.execute("CREATE (:A {x: 1})-[:T {y: [1.5]}]->(:B:C)").consume()
             given = ", ".join(

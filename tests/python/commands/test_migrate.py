@@ -214,7 +214,7 @@ def test_more_access_and_merged_roles_are_problems(
 def test_files_of_queries_are_checked(tmp_path: Path) -> None:
     script, log = tmp_path / "app.cypher", tmp_path / "query.log"
     script.write_text(
-        ":param x => 1\nMATCH (n {id: $x}) RETURN n;\nCALL gds.graph.list();\n"
+        ":param x => 1\nMATCH (n {id: $x}) RETURN n;\nCALL gds.model.list();\n"
         "PROFILE RETURN apoc.coll.sum([1]);\nUSE other MATCH (n) RETURN n;\n"
         "CREATE INDEX $name FOR (n:A) ON (n.x);\nCREATE INDEX i FOR (n:A) ON (n.x);\n"
         "CREATE USER ada SET PASWORD 'hunter22';\n"

@@ -113,6 +113,9 @@ pub trait ProcedureContext {
 
     fn caller(&self) -> Caller<'_>;
 
+    /// Returns whether the statement uses a column. One that it does not use may be null.
+    fn is_yielded(&self, column: &str) -> bool;
+
     /// Returns the graph for any kind of read. A transaction that writes then conflicts with every other write.
     fn graph(&self) -> &Graph {
         self.graph_for(Read::Everything)

@@ -35,13 +35,20 @@ pub(super) struct Callee {
 pub(crate) struct CallContext<'c, 'a> {
     pub(crate) context: &'c mut Context<'a>,
     pub(crate) declaration: &'c Declaration,
+    /// The columns that the statement uses. None stands for all.
+    pub(crate) yielded: Option<&'c [Arc<str>]>,
     /// Reads that are not in the statement's read set yet, because the procedure still borrows the graph.
     pub(crate) reads: RefCell<Vec<Read>>,
 }
 
 impl<'c, 'a> CallContext<'c, 'a> {
     pub(crate) fn new(context: &'c mut Context<'a>, declaration: &'c Declaration) -> Self {
-        Self { context, declaration, reads: RefCell::default() }
+        Self { context, declaration, yielded: None, reads: RefCell::default() }
+    }
+
+    fn yielding(mut self, columns: &'c [Arc<str>]) -> Self {
+        self.yielded = Some(columns);
+        self
     }
 
     pub(crate) fn record_reads(&mut self) {
@@ -125,7 +132,7 @@ impl RowOperator for ProcedureCall {
                 return Ok(true);
             }
             if let Some(cursor) = &mut self.cursor {
-                match cursor.next(&mut CallContext::new(context, declaration))? {
+                match cursor.next(&mut CallContext::new(context, declaration).yielding(&self.columns))? {
                     Some(batch) => self.rows = batch.into_iter(),
                     None => self.cursor = None,
                 }
@@ -138,7 +145,7 @@ impl RowOperator for ProcedureCall {
             let arguments = arguments.collect::<Result<Vec<_>, _>>()?;
             context.note(|| Read::Schema);
             let may_write = context.statement.writes;
-            let mut call = CallContext::new(context, declaration);
+            let mut call = CallContext::new(context, declaration).yielding(&self.columns);
             let cursor = procedure.open(&arguments, &mut call)?;
             if self.slots.is_empty() {
                 // A call without columns returns the input row once.

@@ -1,5 +1,6 @@
 //! What one user may do with one database.
 
+use super::actions::Action;
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -24,6 +25,13 @@ pub struct Rights {
 }
 
 impl Rights {
+    /// Returns the privileges that decide what the user sees.
+    pub fn read_privileges(&self) -> impl Iterator<Item = &Privilege> {
+        let decides =
+            |action| matches!(action, Action::Traverse | Action::Read | Action::Match | Action::GraphActions);
+        self.privileges.iter().filter(move |privilege| decides(privilege.action))
+    }
+
     pub fn new(user: &str, database: &str, roles: Vec<Arc<str>>, privileges: Vec<Privilege>) -> Self {
         Self { user: user.into(), database: database.into(), roles, privileges, resolved: Mutex::default() }
     }

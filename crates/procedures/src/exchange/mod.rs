@@ -3,7 +3,6 @@
 //! An export returns its text as rows, because a node writes no files for a client. An import is a part of the transaction of its
 //! caller, so it happens wholly or not at all.
 
-mod config;
 pub mod export;
 pub mod import;
 

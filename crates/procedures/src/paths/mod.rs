@@ -3,6 +3,7 @@
 
 mod cheapest;
 mod options;
+pub mod page_rank;
 mod traversal;
 
 use std::sync::Arc;

@@ -14,6 +14,7 @@ use crate::failures::{self, of_compilation};
 use crate::node::NodeContext;
 use crate::node::interrupt::Interrupt;
 use crate::node::sessions::SessionRegistration;
+use crate::resources::SessionClient;
 use crate::security::principal::Principal;
 use crate::security::{Actor, Event, Identity};
 use crate::shares::connections::ClientConnection;
@@ -41,19 +42,15 @@ pub struct ClientContext {
 impl ClientContext {
     pub(crate) fn new(
         node_context: &Arc<NodeContext>,
-        info: Arc<ConnectionInfo>,
-        principal: Principal,
+        client: SessionClient,
         connection: Option<Arc<ClientConnection>>,
     ) -> Self {
+        let (info, principal) = (Arc::clone(&client.info), client.principal.clone());
         let interrupt = Arc::new(Interrupt::default());
         let registration = node_context.registry.enter(Arc::clone(&info), Arc::clone(&interrupt), connection);
         registration.note_user(&principal);
         Self {
-            databases: Databases::new(
-                Arc::clone(node_context),
-                registration.own_transaction(),
-                principal.clone(),
-            ),
+            databases: Databases::new(Arc::clone(node_context), registration.own_transaction(), client),
             registration,
             node_context: Arc::clone(node_context),
             identity: Identity::new(&node_context.security.authority, principal, info.forwarded_by.is_some()),
@@ -108,7 +105,7 @@ impl ClientContext {
         self.databases = Databases::new(
             Arc::clone(&self.node_context),
             self.registration.own_transaction(),
-            principal.clone(),
+            SessionClient { principal: principal.clone(), ..self.databases.client.clone() },
         );
         self.identity =
             Identity::new(&self.node_context.security.authority, principal, self.identity.is_forwarded());

@@ -13,8 +13,7 @@ use crate::failures;
 use crate::node::NodeContext;
 use crate::node::databases::DatabaseLookup;
 use crate::node::sessions::OwnTransaction;
-use crate::resources::SessionState;
-use crate::security::principal::Principal;
+use crate::resources::{SessionClient, SessionState};
 use crate::shares::memory::{Charge, TenantMemory};
 use crate::shares::processor::TenantScheduler;
 use crate::shares::tenant::Tenant;
@@ -93,10 +92,11 @@ impl SessionDatabase {
         node_context: &Arc<NodeContext>,
         database: &Arc<Database>,
         own: OwnTransaction,
-        principal: &Principal,
+        client: &SessionClient,
     ) -> Arc<Self> {
         let (shares, catalog) = (&node_context.shares, node_context.catalog());
-        let tenant = shares.tenant(&catalog, principal.system_rights(&catalog).as_ref(), &database.name);
+        let tenant =
+            shares.tenant(&catalog, client.principal.system_rights(&catalog).as_ref(), &database.name);
         let (memory, scheduler) = (TenantMemory::new(shares, &tenant), TenantScheduler::new(shares, &tenant));
         let directory =
             node_context.settings.data_directory.as_deref().filter(|_| shares.spill_bytes.capacity > 0);
@@ -110,6 +110,7 @@ impl SessionDatabase {
             database: Arc::clone(database),
             transaction: own,
             memory: Some(Arc::clone(&memory)),
+            client: Some(client.clone()),
         };
         Arc::new(Self {
             database: Arc::clone(database),
@@ -141,15 +142,15 @@ impl SessionDatabase {
 pub struct Databases {
     node_context: Arc<NodeContext>,
     own: OwnTransaction,
-    principal: Principal,
+    pub(super) client: SessionClient,
     /// The database of the last transaction. Most sessions use only one.
     last: Mutex<Option<Arc<SessionDatabase>>>,
 }
 
 impl Databases {
     /// `own` is the open transaction of the session.
-    pub fn new(node_context: Arc<NodeContext>, own: OwnTransaction, principal: Principal) -> Self {
-        Self { node_context, own, principal, last: Mutex::default() }
+    pub fn new(node_context: Arc<NodeContext>, own: OwnTransaction, client: SessionClient) -> Self {
+        Self { node_context, own, client, last: Mutex::default() }
     }
 
     /// Returns the database that the client means. None stands for the default database.
@@ -160,7 +161,7 @@ impl Databases {
             !Arc::ptr_eq(&last.database, &database)
                 || last.catalog_version != self.node_context.catalog().version
         });
-        let new = || SessionDatabase::new(&self.node_context, &database, self.own.clone(), &self.principal);
+        let new = || SessionDatabase::new(&self.node_context, &database, self.own.clone(), &self.client);
         Ok(Arc::clone(last.get_or_insert_with(new)))
     }
 }

@@ -5,7 +5,8 @@ pub mod archived;
 pub(crate) mod bookmark;
 pub mod past_graphs;
 
-use std::sync::Arc;
+use std::any::Any;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -53,6 +54,8 @@ pub struct Database {
     pub forward_keys: Arc<KeyAllocator>,
     pub archived: Archived,
     pub(crate) past: PastGraphs,
+    /// See [`crate::run::relay::leader_state`]. A task owns it until that leadership ends.
+    pub(crate) leader_state: Mutex<Option<(Leadership, Weak<dyn Any + Send + Sync>)>>,
     gate: ReadIndexBatcher,
     /// The last read index, and when it was asked for.
     last_read_index: Mutex<Option<(LogIndex, Instant)>>,
@@ -101,6 +104,7 @@ impl Database {
             forward_keys: KeyAllocator::new(config.node.id, Arc::clone(&replica)),
             archived: Archived::default(),
             past: PastGraphs::default(),
+            leader_state: Mutex::default(),
             last_read_index: Mutex::default(),
             gate: ReadIndexBatcher::start(
                 Arc::clone(replica.host()),

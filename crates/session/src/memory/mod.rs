@@ -86,7 +86,7 @@ impl Figures {
 
 /// Keeps the budget of memory of one process.
 pub struct MemoryManager {
-    pub(crate) bytes_max: u64,
+    pub bytes_max: u64,
     meter: Meter,
     figures: Mutex<Figures>,
     purged_at: Mutex<Instant>,

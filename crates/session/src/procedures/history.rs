@@ -219,7 +219,8 @@ fn seed_from(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened 
             .ok_or_else(|| ExecError::argument_error("InvalidArgumentValue", Moment::refusal("asOf")))?,
     };
     let (transaction, memory) = (transaction.clone(), memory.clone());
-    let source = SessionState { node_context: Arc::clone(node_context), database, transaction, memory };
+    let source =
+        SessionState { node_context: Arc::clone(node_context), database, transaction, memory, client: None };
     let wanted = past::number_of(&source, moment, &published.view)?;
     let graph = past::graph_at(&source, wanted, &published.view, &context.wait_limits())?;
     let seed = copied(&graph.view, &source)

@@ -30,6 +30,19 @@ pub fn native() -> Vec<Arc<dyn Procedure>> {
     LIBRARY.iter().copied().chain(own).flatten().map(Native::to_procedure).collect()
 }
 
+/// Returns whether the caller may end the transactions of a user on this database.
+///
+/// # Errors
+/// The caller has been dropped or suspended.
+pub fn may_terminate(context: &dyn ProcedureContext, user: &str) -> Result<bool, ExecError> {
+    let database = &session(context)?.database.name;
+    Ok(privileges::CallerPrivileges::of(context)?.allow(
+        samyama_graph::Action::TerminateTransaction,
+        Some(database),
+        user,
+    ))
+}
+
 fn session(context: &dyn ProcedureContext) -> Result<&SessionState, ExecError> {
     SessionState::of(context.caller().resources)
 }

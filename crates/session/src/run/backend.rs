@@ -10,6 +10,7 @@ use super::results::Results;
 use crate::admit::client::ClientContext;
 use crate::forward::Forwarder;
 use crate::node::NodeContext;
+use crate::resources::SessionClient;
 use crate::security::principal::Principal;
 use crate::shares::connections::ClientConnection;
 
@@ -41,8 +42,9 @@ impl SessionFactory {
         principal: Principal,
         connection: Option<Arc<ClientConnection>>,
     ) -> ClientSession {
+        let client = SessionClient { forwarder: Arc::clone(&self.forwarder), info, principal };
         ClientSession {
-            client: ClientContext::new(&self.node_context, info, principal, connection),
+            client: ClientContext::new(&self.node_context, client, connection),
             forwarder: Arc::clone(&self.forwarder),
             open: None,
             ended: None,

@@ -141,6 +141,7 @@ point | Spatial | input :: MAP, NODE or RELATIONSHIP | POINT | A point, from x, 
 point.distance | Spatial | from :: POINT, to :: POINT | FLOAT | Distance; in metres for WGS-84.
 point.withinBBox | Spatial | point :: POINT, lowerLeft :: POINT, upperRight :: POINT | BOOLEAN | Is it in the box?
 apoc.text.join | String | texts :: LIST<ANY>, delimiter :: STRING | STRING | Texts with a delimiter between them.
+gds.util.asNode | Scalar | nodeId :: INTEGER \| FLOAT | NODE | The node with an id, or null. | LABELS
 apoc.number.format | String | number :: ANY, pattern = '' :: STRING, language = '' :: STRING | STRING | A number by a pattern such as `#,##0.00`, with the separators of a language such as `de`.
 apoc.number.parseFloat | Numeric | text :: STRING, pattern = '' :: STRING, language = '' :: STRING | FLOAT | The number at the start of a string in that form, or null.
 apoc.number.parseInt | Numeric | text :: STRING, pattern = '' :: STRING, language = '' :: STRING | INTEGER | The same, without the fraction.
@@ -399,8 +400,13 @@ def _clocks() -> list[Function]:
     return found
 
 
-#: The categories of the functions with a body, by their namespaces.
-_CATEGORIES = {"apoc.agg": "Aggregating", "coll": "List", "string": "String"}
+#: The categories of the functions with a body, by their names or namespaces.
+_CATEGORIES = {
+    "gds.graph.project": "Aggregating",
+    "apoc.agg": "Aggregating",
+    "coll": "List",
+    "string": "String",
+}
 
 
 def _read() -> tuple[Function, ...]:
@@ -411,7 +417,7 @@ def _read() -> tuple[Function, ...]:
     for about, signature, notes, body in definitions_in(Path(__file__).parents[1] / "functions"):
         head, _, result = signature.rpartition(") :: ")
         name, _, written = head.partition("(")
-        category = _CATEGORIES.get(name.rpartition(".")[0], "Scalar")
+        category = _CATEGORIES.get(name) or _CATEGORIES.get(name.rpartition(".")[0], "Scalar")
         function = _function(name.strip("`"), category, written, result, about, notes)
         found.append(replace(function, body=body))
     return tuple(sorted(found, key=lambda one: one.name.lower()))

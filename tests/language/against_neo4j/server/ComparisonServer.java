@@ -36,7 +36,7 @@ public final class ComparisonServer {
                 .setConfig(GraphDatabaseSettings.transaction_monitor_check_interval, Duration.ofMillis(100))
                 .setConfig(GraphDatabaseSettings.pagecache_memory, Long.getLong("pageCacheMiB", 64) * 1024 * 1024)
                 .setConfig(GraphDatabaseSettings.plugin_dir, Path.of(System.getProperty("plugins")))
-                .setConfig(GraphDatabaseSettings.procedure_unrestricted, List.of("apoc.*"))
+                .setConfig(GraphDatabaseSettings.procedure_unrestricted, List.of("apoc.*", "gds.*"))
                 .build();
         service.database("neo4j").isAvailable(60_000);
         if (password != null) {

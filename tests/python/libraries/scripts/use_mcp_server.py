@@ -52,6 +52,12 @@ async def connect(read_only: bool) -> AsyncIterator[ClientSession]:
         yield session
 
 
+async def tools_of(session: ClientSession) -> list[str]:
+    """The Neo4j of the comparison has no GDS, so only Samyama has the tool that lists it."""
+    names = (tool.name for tool in (await session.list_tools()).tools)
+    return sorted(name for name in names if name != "list-gds-procedures")
+
+
 async def call(session: ClientSession, tool: str, query: str = "", refused: bool = False) -> str:
     arguments = {"query": query, "params": {"name": "Keanu"}} if query else {}
     result = await session.call_tool(tool, arguments)
@@ -63,7 +69,7 @@ async def call(session: ClientSession, tool: str, query: str = "", refused: bool
 async def main() -> None:
     async with connect(read_only=False) as session:
         with step("the tools") as answer:
-            answer(sorted(tool.name for tool in (await session.list_tools()).tools))
+            answer(await tools_of(session))
         with step("the schema of an empty graph") as answer:
             answer(await call(session, "get-schema"))
         for tool, queries in (("write-cypher", WRITES), ("read-cypher", READS)):
@@ -78,7 +84,7 @@ async def main() -> None:
             answer("ConstraintValidationFailed" in text)
     async with connect(read_only=True) as session:
         with step("the tools of a server that only reads") as answer:
-            answer(sorted(tool.name for tool in (await session.list_tools()).tools))
+            answer(await tools_of(session))
         with step("the schema") as answer:
             answer(unordered(json.loads(await call(session, "get-schema"))))
 

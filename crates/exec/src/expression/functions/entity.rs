@@ -29,6 +29,11 @@ pub(super) static FUNCTIONS: &[Function] = &[
         ids.retain(|id| c.graph().relationship(*id).is_some());
         Ok(ids.into_iter().map(Value::Relationship).collect::<Vec<_>>().into())
     }),
+    strict("gds.util.asnode", 1..=1, |a, c| {
+        let Some(id) = ids_in(&a[0]).map(NodeId).next() else { return Ok(Value::Null) };
+        c.note(|| Read::Node(id));
+        Ok(if c.graph().node_exists(id) { Value::Node(id) } else { Value::Null })
+    }),
     lenient("has all labels", 2..=2, |a, c| has_labels(a, c, |mut names, is_one| names.all(is_one))),
     lenient("has any label", 2..=2, |a, c| has_labels(a, c, |mut names, is_one| names.any(is_one))),
     strict("apoc.any.property", 2..=2, |a, c| {
@@ -71,9 +76,14 @@ pub(super) static FUNCTIONS: &[Function] = &[
         Some(map) => Ok(Value::Map(map)),
         None => Err(wrong_type("properties", "a Node, Relationship or Map", &a[0])),
     }),
-    strict("nodes", 1..=1, |a, _| {
+    strict("nodes", 1..=1, |a, c| {
         if let Some(parts) = copied_path(&a[0]) {
-            return Ok(every_other(parts));
+            return Ok(parts
+                .iter()
+                .step_by(2)
+                .map(|part| stored_or_copied(part, c))
+                .collect::<Vec<_>>()
+                .into());
         }
         let path = path("nodes", &a[0])?;
         let nodes = std::iter::once(path.start).chain(path.steps.iter().map(|step| step.node));
@@ -123,6 +133,20 @@ fn copied_path(value: &Value) -> Option<&[Arc<Copied>]> {
         },
         _ => None,
     }
+}
+
+/// A path of a graph algorithm has copies of this graph's nodes. They must be equal to those nodes, and can be matched and changed.
+fn stored_or_copied(copy: &Arc<Copied>, context: &mut Context<'_>) -> Value {
+    if let Copied::Node(node) = &**copy
+        && node.graph == context.caller.resources.database_uuid
+    {
+        let id = NodeId(node.id.cast_unsigned());
+        context.note(|| Read::Node(id));
+        if context.graph().node_exists(id) {
+            return Value::Node(id);
+        }
+    }
+    Value::Copied(Arc::clone(copy))
 }
 
 fn every_other(parts: &[Arc<Copied>]) -> Value {

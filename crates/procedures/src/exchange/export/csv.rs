@@ -12,8 +12,8 @@ use super::entities::{ExportedNode, ExportedRelationship, Subgraph};
 use super::json::JsonWriter;
 use super::{BATCH_ROWS, Selection, check_growth, property_text};
 use crate::exchange::Progress;
-use crate::exchange::config::OptionMap;
 use crate::native::Opened;
+use crate::option_map::OptionMap;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Quoting {

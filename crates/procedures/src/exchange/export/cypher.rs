@@ -15,8 +15,8 @@ use super::cypher_text::{labels, map, name};
 use super::entities::{ExportedNode, ExportedRelationship, Subgraph};
 use super::{BATCH_ROWS, Selection, check_growth};
 use crate::exchange::Progress;
-use crate::exchange::config::{OptionMap, string_of};
 use crate::native::{Opened, failed};
+use crate::option_map::{OptionMap, string_of};
 
 /// The label, the key and the constraint by which a script finds nodes without a unique key.
 const TEMPORARY_NAMES: [&str; 3] = ["UNIQUE IMPORT LABEL", "UNIQUE IMPORT ID", "UNIQUE_IMPORT_NAME"];

@@ -10,8 +10,8 @@ use samyama_graph::{Map, Value};
 use super::entities::{ExportedNode, ExportedRelationship, Subgraph};
 use super::{Selection, check_growth, property_text};
 use crate::exchange::Progress;
-use crate::exchange::config::OptionMap;
 use crate::native::{Opened, failed, rows};
+use crate::option_map::OptionMap;
 
 const PROLOG: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<graphml xmlns=\"http://graphml.graphdrawing.org/xmlns\" \
     xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:schemaLocation=\"http://graphml.graphdrawing.org/xmlns \

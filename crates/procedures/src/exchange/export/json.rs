@@ -9,8 +9,8 @@ use samyama_graph::{Map, NodeId, RelationshipId, Value};
 use super::entities::{ExportedNode, ExportedRelationship, Subgraph, not_stored};
 use super::{Selection, check_growth};
 use crate::exchange::Progress;
-use crate::exchange::config::OptionMap;
 use crate::native::{Opened, rows};
+use crate::option_map::OptionMap;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum JsonLayout {

@@ -15,9 +15,9 @@ use samyama_exec::{CompiledText, ExecError};
 use samyama_graph::Value;
 
 use self::entities::Subgraph;
-use super::config::OptionMap;
 use super::with_progress;
 use crate::native::{Native, Opened, failed};
+use crate::option_map::OptionMap;
 
 /// The default of `batchSize`, as in APOC.
 const BATCH_ROWS: usize = 20_000;

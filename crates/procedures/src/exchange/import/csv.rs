@@ -12,8 +12,8 @@ use samyama_import::{ColumnType, value_of_text};
 
 use super::{open, options_of};
 use crate::exchange::Progress;
-use crate::exchange::config::{OptionMap, string_of};
 use crate::native::{Opened, failed, rows};
+use crate::option_map::{OptionMap, string_of};
 
 /// What an item of a list takes beside its text, with its copies.
 const ITEM_BYTES: usize = 96;

@@ -14,8 +14,8 @@ use samyama_import::{ColumnType, value_of_text};
 
 use super::{open, options_of, progress_of, read_all};
 use crate::exchange::Progress;
-use crate::exchange::config::string_of;
 use crate::native::{Opened, failed, rows};
+use crate::option_map::string_of;
 
 /// An element that has begun, and not ended yet.
 #[derive(Default)]

@@ -12,8 +12,8 @@ use serde::de::IgnoredAny;
 
 use super::{open, options_of, progress_of, read_all};
 use crate::exchange::Progress;
-use crate::exchange::config::{OptionMap, string_of};
 use crate::native::{Opened, failed, rows};
+use crate::option_map::{OptionMap, string_of};
 use crate::queries::quoted_name;
 
 /// The names of types in a mapping, each with the function of Cypher that makes such a value.

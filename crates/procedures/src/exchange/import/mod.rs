@@ -10,9 +10,9 @@ use samyama_exec::ExecError;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Action, Value};
 
-use super::config::OptionMap;
 use super::{Progress, with_progress};
 use crate::native::{Native, failed};
+use crate::option_map::OptionMap;
 
 pub const PROCEDURES: &[Native] = &[
     Native {

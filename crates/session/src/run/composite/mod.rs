@@ -6,6 +6,7 @@ mod copies;
 mod graphs;
 mod part;
 mod place;
+pub mod relay;
 mod transaction;
 
 use std::sync::Arc;
@@ -29,6 +30,15 @@ use crate::node::databases::DatabaseLookup;
 pub use self::copies::copied;
 pub use self::transaction::CompositeTransaction;
 
+/// Returns the connection as other members are to see it. The values that they send have to be complete, whatever the client speaks.
+fn complete_values(info: &ConnectionInfo) -> Arc<ConnectionInfo> {
+    Arc::new(ConnectionInfo {
+        version: (Version::NEWEST.major, Version::NEWEST.minor),
+        utc_datetimes: true,
+        ..info.clone()
+    })
+}
+
 impl ClientSession {
     /// Begins a transaction on a composite database. Its parts are opened when they are needed.
     pub(super) fn begin_on_composite(
@@ -39,12 +49,7 @@ impl ClientSession {
         let client = PartClient {
             node_context: Arc::clone(&self.client.node_context),
             forwarder: Arc::clone(&self.forwarder),
-            // The values that other members send have to be complete, whatever the client speaks.
-            info: Arc::new(ConnectionInfo {
-                version: (Version::NEWEST.major, Version::NEWEST.minor),
-                utc_datetimes: true,
-                ..(*self.client.info).clone()
-            }),
+            info: complete_values(&self.client.info),
             principal: self.client.identity.principal().clone(),
             memory: Arc::clone(&settings.database.memory),
         };

@@ -7,11 +7,9 @@ use samyama_api::{ConnectionInfo, Failure, PullReply, RecordSink, Session, Trans
 use samyama_base::watch;
 use samyama_graph::{Map, Value};
 use samyama_raft::MemberId;
-use samyama_replica::catalog::DatabaseRecord;
 
 use crate::failures::{self, NOT_A_LEADER};
 use crate::forward::{ForwardConnection, ForwardError, Forwarder, Seen};
-use crate::node::NodeContext;
 use crate::run::ContainedSession;
 use crate::security::principal::Principal;
 use crate::shares::memory::TenantMemory;
@@ -89,12 +87,12 @@ impl PartLocation {
 
 /// A transaction on another member.
 pub(super) struct Remote {
-    pub node_context: Arc<NodeContext>,
     pub forwarder: Arc<Forwarder>,
     pub info: Arc<ConnectionInfo>,
     pub principal: Principal,
     pub memory: Arc<TenantMemory>,
-    pub record: Arc<DatabaseRecord>,
+    /// The members that may have the transaction, in the order in which they are tried.
+    pub members: Vec<MemberId>,
     pub bookmark_prefix: Arc<str>,
     pub open: Option<OpenForward>,
 }
@@ -115,11 +113,8 @@ impl Remote {
         options: &TransactionOptions,
         records: &mut R,
     ) -> Result<(), Failure> {
-        let status = self.node_context.located(&self.record);
-        let mut members: Vec<_> = status.members.iter().map(|member| member.id).collect();
-        members.sort_by_key(|id| Some(*id) != status.leader);
         let mut failure = failures::no_leader();
-        for node in members {
+        for node in self.members.clone() {
             let may_be_pooled = self.forwarder.has_idle(node);
             let mut begun = self.begin_at(node, options, records).await;
             if may_be_pooled && matches!(begun, Err(ForwardError::Lost(_))) {

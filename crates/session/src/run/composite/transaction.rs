@@ -98,13 +98,15 @@ impl CompositeTransaction {
             DatabaseLookup::Elsewhere(record) | DatabaseLookup::Quarantined(record, _) => {
                 let principal = principal.clone();
                 let bookmark_prefix = bookmark_prefix(database, record.group);
+                let status = node_context.located(&record);
+                let mut members: Vec<_> = status.members.iter().map(|member| member.id).collect();
+                members.sort_by_key(|id| Some(*id) != status.leader);
                 PartLocation::There(Box::new(Remote {
-                    node_context,
                     forwarder,
                     info,
                     principal,
                     memory: Arc::clone(memory),
-                    record,
+                    members,
                     bookmark_prefix,
                     open: None,
                 }))

@@ -1,0 +1,115 @@
+//! PageRank, ArticleRank, eigenvector centrality and HITS. In each round, a node sums up what its incoming relationships bring.
+
+use samyama_exec::ExecError;
+
+use crate::Outputs;
+use crate::adjacency::{OwnedTopology, Topology};
+use crate::computation::Computation;
+use crate::operands::{Operand, Operands, outputs};
+
+/// Returns `value` for the `sources`, or for all nodes if there are none, and 0 for the others.
+fn initial(given: &Operands, count: usize, value: impl Fn(usize) -> f64) -> Result<Vec<f64>, ExecError> {
+    let mut sources = given["sources"].each(Operand::count)?;
+    sources.sort_unstable();
+    sources.dedup();
+    let mut values = vec![if sources.is_empty() { value(count) } else { 0.0 }; count];
+    sources.iter().for_each(|source| values[*source] = value(sources.len()));
+    Ok(values)
+}
+
+fn strengths(graph: Topology<'_>, job: &Computation<'_>) -> Result<Vec<f64>, ExecError> {
+    let mut strengths = vec![0.0; graph.node_count()];
+    job.fill(&mut strengths, |node| graph.strength(node))?;
+    if strengths.contains(&f64::INFINITY) {
+        return Err(job.failed("the sum of the weights of a node is too large for a float"));
+    }
+    Ok(strengths)
+}
+
+fn share(amount: f64, divisor: f64) -> f64 {
+    if divisor > 0.0 { amount / divisor } else { 0.0 }
+}
+
+/// Takes `damping`, `rounds`, `tolerance`, `sources`, and whether it `is_article_rank`. Returns also the number of rounds, and
+/// whether the scores have converged.
+///
+/// As in GDS, scores are not normalized, and the first round only starts them. A node passes on the increase of its score, unless
+/// that is within the tolerance.
+pub fn page_rank(given: &Operands, job: &Computation<'_>) -> Outputs {
+    let (graph, damping) = (given["graph"].topology()?, given["damping"].float()?);
+    let (count, rounds, tolerance) =
+        (graph.node_count(), given["rounds"].count()?, given["tolerance"].float()?);
+    job.begin_round(0, rounds)?;
+    let reversed = graph.reversed(job)?;
+    let incoming = reversed.as_ref().map_or(graph, OwnedTopology::borrow);
+    let mut divisors = strengths(graph, job)?;
+    if given["is_article_rank"].flag()? {
+        let mean = graph.adjacency.relationship_count() as f64 / count as f64;
+        divisors.iter_mut().filter(|divisor| **divisor > 0.0).for_each(|divisor| *divisor += mean);
+    }
+    let mut scores = initial(given, count, |_| 1.0 - damping)?;
+    let mut sent: Vec<_> =
+        scores.iter().zip(&divisors).map(|(score, divisor)| share(*score, *divisor)).collect();
+    let mut increases = vec![0.0; count];
+    for round in 1..rounds {
+        job.begin_round(round, rounds)?;
+        job.fill(&mut increases, |node| damping * incoming.weighted_sum(node, &sent))?;
+        let mut is_active = false;
+        for (node, &increase) in increases.iter().enumerate() {
+            scores[node] += increase;
+            is_active |= increase > tolerance;
+            sent[node] = if increase > tolerance { share(increase, divisors[node]) } else { 0.0 };
+        }
+        if !is_active {
+            return outputs!(scores, round, true);
+        }
+    }
+    outputs!(scores, rounds, false)
+}
+
+fn normalize(values: &mut [f64]) {
+    let norm = values.iter().map(|value| value * value).sum::<f64>().sqrt();
+    values.iter_mut().for_each(|value| *value = share(*value, norm));
+}
+
+/// Takes `rounds`, `tolerance` and `sources`, and returns the same as [`page_rank`].
+///
+/// As in GDS, a node keeps its own score in each round, and passes on its score from before the normalization.
+pub fn eigenvector(given: &Operands, job: &Computation<'_>) -> Outputs {
+    let (graph, rounds, tolerance) =
+        (given["graph"].topology()?, given["rounds"].count()?, given["tolerance"].float()?);
+    let reversed = graph.reversed(job)?;
+    let incoming = reversed.as_ref().map_or(graph, OwnedTopology::borrow);
+    let divisors =
+        if graph.weights.is_some() { strengths(graph, job)? } else { vec![1.0; graph.node_count()] };
+    let mut scores = initial(given, graph.node_count(), |count| 1.0 / count as f64)?;
+    let (mut next, mut sent) = (scores.clone(), vec![0.0; scores.len()]);
+    for round in 0..rounds {
+        job.begin_round(round, rounds)?;
+        job.fill(&mut next, |node| scores[node] + incoming.weighted_sum(node, &sent))?;
+        job.fill(&mut sent, |node| share(next[node], divisors[node]))?;
+        normalize(&mut next);
+        std::mem::swap(&mut scores, &mut next);
+        if round > 0 && scores.iter().zip(&next).all(|(new, old)| (new - old).abs() <= tolerance) {
+            return outputs!(scores, round, true);
+        }
+    }
+    outputs!(scores, rounds, false)
+}
+
+/// Takes `rounds`. Returns the authority scores, and the hub scores (Kleinberg, 1999).
+pub fn hits(given: &Operands, job: &Computation<'_>) -> Outputs {
+    let (graph, rounds) = (given["graph"].topology()?, given["rounds"].count()?);
+    let reversed = graph.reversed(job)?;
+    let incoming = reversed.as_ref().map_or(graph, OwnedTopology::borrow);
+    let (mut authorities, mut hubs) = (vec![1.0; graph.node_count()], vec![1.0; graph.node_count()]);
+    let update = |scores: &mut [f64], along: Topology<'_>, others: &[f64]| {
+        job.fill(scores, |node| along.weighted_sum(node, others)).map(|()| normalize(scores))
+    };
+    for round in 0..rounds {
+        job.begin_round(round, rounds)?;
+        update(&mut authorities, incoming, &hubs)?;
+        update(&mut hubs, graph, &authorities)?;
+    }
+    outputs!(authorities, hubs)
+}

@@ -1,0 +1,39 @@
+//! The greatest k for which a node is in a subgraph whose nodes all have k relationships.
+//!
+//! Batagelj and Zaveršnik, "An O(m) algorithm for cores decomposition of networks", 2003.
+
+use crate::Outputs;
+use crate::computation::Computation;
+use crate::operands::{Operands, outputs};
+
+pub fn k_core(given: &Operands, job: &Computation<'_>) -> Outputs {
+    let adjacency = given["graph"].topology()?.adjacency;
+    let count = adjacency.node_count();
+    let mut degrees: Vec<usize> = (0..count).map(|node| adjacency.degree(node)).collect();
+    // `order` has the nodes by their remaining degree, and `starts` the index of the first node of each degree.
+    let mut starts = vec![0u32; degrees.iter().max().map_or(0, |most| most + 3)];
+    degrees.iter().for_each(|degree| starts[degree + 2] += 1);
+    (2..starts.len()).for_each(|degree| starts[degree] += starts[degree - 1]);
+    let (mut order, mut places) = (vec![0u32; count], vec![0u32; count]);
+    for (node, degree) in degrees.iter().enumerate() {
+        places[node] = starts[degree + 1];
+        order[places[node] as usize] = node as u32;
+        starts[degree + 1] += 1;
+    }
+    for index in 0..count {
+        let node = order[index] as usize;
+        job.step(adjacency.degree(node))?;
+        let core = degrees[node];
+        for &target in adjacency.neighbors(node) {
+            let degree = degrees[target as usize];
+            if degree > core {
+                let (place, first) = (places[target as usize] as usize, starts[degree] as usize);
+                places.swap(target as usize, order[first] as usize);
+                order.swap(place, first);
+                starts[degree] += 1;
+                degrees[target as usize] -= 1;
+            }
+        }
+    }
+    outputs!(degrees.into_iter().map(|core| core as i64).collect::<Vec<_>>())
+}

@@ -1,0 +1,48 @@
+//! Each node in turn takes the label that has the most weight among the targets of its relationships (Raghavan et al., 2007).
+
+use super::{Seeds, Votes};
+use crate::Outputs;
+use crate::array::NO_INTEGER;
+use crate::computation::Computation;
+use crate::operands::{Operand, Operands, outputs};
+
+/// Takes the `ids` of the nodes, `seeds`, `node_weights` or null, and `rounds`. Returns also the number of rounds, and whether the
+/// last one has changed nothing. Of labels with the same weight, the least one wins.
+pub fn propagate(given: &Operands, job: &Computation<'_>) -> Outputs {
+    let (graph, rounds) = (given["graph"].topology()?.require_plain_weights(job)?, given["rounds"].count()?);
+    let node_weights = given["node_weights"].optional(Operand::array)?;
+    let node_weight = |node| {
+        node_weights.map(|weights| weights.number(node)).filter(|weight| !weight.is_nan()).unwrap_or(1.0)
+    };
+    if (0..graph.node_count()).any(|node| !(0.0..=1e150).contains(&node_weight(node))) {
+        return Err(job.failed("the weight of a node must be from 0 to 1e150"));
+    }
+    let initial = match Seeds::of(given, job)? {
+        None => given["ids"].integers()?.to_vec(),
+        Some(Seeds { values, first_free }) => values
+            .iter()
+            .zip(first_free..)
+            .map(|(seed, new)| if *seed == NO_INTEGER { new } else { *seed })
+            .collect(),
+    };
+    let mut names = initial.clone();
+    names.sort_unstable();
+    let mut labels: Vec<_> =
+        initial.iter().map(|label| names.partition_point(|name| name < label) as u32).collect();
+    let (mut votes, mut round, mut has_changed) = (Votes::new(labels.len()), 0, true);
+    while has_changed && round < rounds {
+        job.begin_round(round, rounds)?;
+        (round, has_changed) = (round + 1, false);
+        for node in 0..labels.len() {
+            job.step(graph.adjacency.degree(node))?;
+            graph
+                .edges(node)
+                .for_each(|(target, weight)| votes.add(labels[target], weight * node_weight(target)));
+            let best = votes.drain().max_by(|one, other| one.1.total_cmp(&other.1).then(other.0.cmp(&one.0)));
+            if let Some((label, _)) = best {
+                has_changed |= std::mem::replace(&mut labels[node], label) != label;
+            }
+        }
+    }
+    outputs!(labels.into_iter().map(|label| names[label as usize]).collect::<Vec<_>>(), round, !has_changed)
+}

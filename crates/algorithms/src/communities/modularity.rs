@@ -1,0 +1,142 @@
+//! Louvain (Blondel et al., 2008) and Leiden (Traag et al., 2019): communities with a high modularity, on several levels.
+
+use rand::SeedableRng;
+use rand::rngs::Xoshiro256PlusPlus;
+use rustc_hash::FxHashMap;
+use samyama_exec::ExecError;
+
+use super::components::union_find;
+use super::moving::{Level, renumber};
+use super::{Seeds, community_ids};
+use crate::Outputs;
+use crate::adjacency::{OwnedTopology, Topology};
+use crate::computation::Computation;
+use crate::operands::{Operand, Operands, outputs};
+
+/// Takes `seeds`, the most `levels`, the most `rounds` on each, a `tolerance` and a `resolution`. With a `randomness` and a `seed`
+/// it is Leiden, whose communities are connected. Returns the list of the communities after each level, the list of their
+/// modularities, and whether a further level would gain nothing.
+///
+/// A directed graph is treated as an undirected one.
+pub fn levels(given: &Operands, job: &Computation<'_>) -> Outputs {
+    let (directed, seeds) = (given["graph"].topology()?.require_plain_weights(job)?, Seeds::of(given, job)?);
+    let undirected =
+        directed.reversed(job)?.map(|reversed| directed.joined(reversed.borrow(), job)).transpose()?;
+    let graph = undirected.as_ref().map_or(directed, OwnedTopology::borrow);
+    let search = ModularitySearch {
+        levels: given["levels"].count()?,
+        rounds: given["rounds"].count()?,
+        tolerance: given["tolerance"].float()?,
+        resolution: given["resolution"].float()?,
+        randomness: given["randomness"].optional(Operand::float)?,
+        seed: given["seed"].optional(Operand::integer)?.unwrap_or(0) as u64,
+    };
+    let start = seeds.map_or_else(|| singletons(graph.node_count()), Seeds::partition);
+    let (mut found, has_converged) = search.ascend(graph, start, job)?;
+    search.correct(graph, &mut found, job)?;
+    let ids: Vec<_> =
+        found.iter().map(|(communities, _)| Operand::from(community_ids(communities, seeds))).collect();
+    outputs!(
+        ids,
+        found.iter().map(|(_, modularity)| Operand::from(*modularity)).collect::<Vec<_>>(),
+        has_converged
+    )
+}
+
+/// The community of each original node, and the modularity.
+type Partition = (Vec<u32>, f64);
+
+struct ModularitySearch {
+    levels: usize,
+    rounds: usize,
+    tolerance: f64,
+    resolution: f64,
+    /// None for Louvain.
+    randomness: Option<f64>,
+    seed: u64,
+}
+
+fn singletons(count: usize) -> Vec<u32> {
+    (0..count as u32).collect()
+}
+
+impl ModularitySearch {
+    /// Moves nodes, and numbers the communities from 0. Returns their number.
+    fn improve(
+        &self,
+        graph: Topology<'_>,
+        level: &Level<'_, '_>,
+        communities: &mut Vec<u32>,
+        job: &Computation<'_>,
+    ) -> Result<usize, ExecError> {
+        level.move_nodes(communities, self.rounds, self.tolerance)?;
+        if self.randomness.is_some() {
+            // Splitting a community that is not connected can only raise the modularity.
+            let is_inside = |node: usize, target: usize, _| communities[node] == communities[target];
+            *communities = union_find(graph, singletons(communities.len()), is_inside, job)?;
+        }
+        Ok(renumber(communities))
+    }
+
+    /// Returns the levels that have gained something, and whether a further one would not.
+    fn ascend(
+        &self,
+        original: Topology<'_>,
+        mut communities: Vec<u32>,
+        job: &Computation<'_>,
+    ) -> Result<(Vec<Partition>, bool), ExecError> {
+        // `membership` has for each original node the node of the current level that contains it.
+        let (mut coarse, mut membership) = (None, singletons(original.node_count()));
+        let (mut found, mut random) = (Vec::<Partition>::new(), Xoshiro256PlusPlus::seed_from_u64(self.seed));
+        for number in 0..self.levels {
+            job.begin_round(number, self.levels)?;
+            let graph = coarse.as_ref().map_or(original, OwnedTopology::borrow);
+            let level = Level::new(graph, self.resolution, job);
+            let count = self.improve(graph, &level, &mut communities, job)?;
+            let modularity = level.modularity(&communities)?;
+            let gain = found.last().map_or(f64::INFINITY, |(_, before)| modularity - before);
+            if gain > 0.0 {
+                job.grow_by(membership.len() * (size_of::<u32>() + size_of::<i64>()))?;
+                found.push((membership.iter().map(|node| communities[*node as usize]).collect(), modularity));
+            }
+            let mut parts = match self.randomness {
+                Some(randomness) => level.refine(&communities, randomness, &mut random)?,
+                None => communities.clone(),
+            };
+            let part_count = renumber(&mut parts);
+            // Leiden's next level can gain again as long as a community has several parts.
+            if part_count == parts.len() || (gain <= self.tolerance && part_count == count) {
+                return Ok((found, true));
+            }
+            let mut next = vec![0; part_count];
+            parts.iter().zip(&communities).for_each(|(part, community)| next[*part as usize] = *community);
+            membership.iter_mut().for_each(|node| *node = parts[*node as usize]);
+            (coarse, communities) = (Some(level.aggregate(&parts, part_count)?), next);
+        }
+        Ok((found, false))
+    }
+
+    /// Lets single nodes leave the last communities, into which they have come with a whole group. That gains a few percent where
+    /// communities are faint. Each lower level of Louvain is then cut so that it still subdivides the last one.
+    fn correct(
+        &self,
+        graph: Topology<'_>,
+        found: &mut [Partition],
+        job: &Computation<'_>,
+    ) -> Result<(), ExecError> {
+        let [lower @ .., (last, modularity)] = found else { return Ok(()) };
+        let level = Level::new(graph, self.resolution, job);
+        if !lower.is_empty() {
+            self.improve(graph, &level, last, job)?;
+            *modularity = level.modularity(last)?;
+        }
+        for (communities, modularity) in lower.iter_mut().filter(|_| self.randomness.is_none()) {
+            let mut first_nodes = FxHashMap::default();
+            for ((community, above), node) in communities.iter_mut().zip(&*last).zip(0..) {
+                *community = *first_nodes.entry((*community, *above)).or_insert(node);
+            }
+            *modularity = level.modularity(communities)?;
+        }
+        Ok(())
+    }
+}

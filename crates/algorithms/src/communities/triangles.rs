@@ -1,0 +1,63 @@
+//! Counts the triangles of each node. Loops and parallel relationships make no further triangles.
+
+use crate::Outputs;
+use crate::adjacency::Adjacency;
+use crate::computation::Computation;
+use crate::operands::{Operands, outputs};
+
+/// A node can take the square of its degree.
+const CHUNK_NODES: usize = 128;
+
+/// Takes a `degree_max`. A node with more relationships is in no triangle, and has the count -1. Returns also the local clustering
+/// coefficients, and the number of all triangles.
+pub fn triangles(given: &Operands, job: &Computation<'_>) -> Outputs {
+    let (adjacency, degree_max) = (given["graph"].topology()?.adjacency, given["degree_max"].count()?);
+    let count = adjacency.node_count();
+    let distinct = |node: usize| adjacency.neighbors(node).chunk_by(u32::eq).map(|run| run[0]);
+    // Each relationship is kept at the end with the lower degree, so that no list is longer than the root of their number.
+    let degrees: Vec<u32> =
+        (0..count).map(|node| adjacency.degree(node).min(u32::MAX as usize) as u32).collect();
+    let mut upward = Adjacency::new(false);
+    for node in 0..count {
+        job.step(adjacency.degree(node))?;
+        let is_above = |target: &u32| {
+            let degree = degrees[*target as usize];
+            degree as usize <= degree_max && (degree, *target as usize) > (degrees[node], node)
+        };
+        upward.targets.extend(distinct(node).filter(is_above));
+        upward.end_node();
+    }
+    let new_state = || (vec![false; count], vec![0i64; count]);
+    let states = job.in_parallel(
+        &mut vec![(); count],
+        CHUNK_NODES,
+        new_state,
+        |(is_neighbor, counts), first, chunk| {
+            for node in first..first + chunk.len() {
+                let own = upward.neighbors(node);
+                own.iter().for_each(|second| is_neighbor[*second as usize] = true);
+                for &second in own {
+                    for &third in
+                        upward.neighbors(second as usize).iter().filter(|third| is_neighbor[**third as usize])
+                    {
+                        [node, second as usize, third as usize]
+                            .into_iter()
+                            .for_each(|corner| counts[corner] += 1);
+                    }
+                }
+                own.iter().for_each(|second| is_neighbor[*second as usize] = false);
+            }
+        },
+    )?;
+    let sum = |node: usize| states.iter().map(|(_, counts)| counts[node]).sum();
+    let counts: Vec<i64> =
+        (0..count).map(|node| if adjacency.degree(node) > degree_max { -1 } else { sum(node) }).collect();
+    let mut coefficients = vec![0.0; count];
+    job.fill(&mut coefficients, |node| {
+        // As in GDS, a node with a loop is one of its own neighbors.
+        let degree = distinct(node).count() as f64;
+        if counts[node] > 0 { 2.0 * counts[node] as f64 / (degree * (degree - 1.0)) } else { 0.0 }
+    })?;
+    let total = counts.iter().map(|own| (*own).max(0) as usize).sum::<usize>() / 3;
+    outputs!(counts, coefficients, total)
+}

@@ -1,0 +1,159 @@
+//! Runs an operation within its statement: on free cores, with a report of its progress, and only as long as the statement may run.
+
+use std::cell::{Cell, RefCell};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
+
+use parking_lot::Mutex;
+use samyama_exec::expression::value_bytes;
+use samyama_exec::procedure::ProcedureContext;
+use samyama_exec::{ExecError, Reservation};
+use samyama_graph::Value;
+
+/// About as many nodes and relationships are visited between two checks of the statement.
+const CHECK_STEPS: usize = 1 << 15;
+const GROWTH_STEP_BYTES: usize = 256 << 10;
+/// The nodes of one piece of parallel work, if each takes as long as its relationships.
+pub const CHUNK_NODES: usize = 2048;
+
+/// The part of an operation that is done. Other threads read it.
+#[derive(Default)]
+pub struct TaskProgress(AtomicU32);
+
+impl TaskProgress {
+    /// Returns a number from 0 to 1.
+    pub fn fraction(&self) -> f32 {
+        f32::from_bits(self.0.load(Ordering::Relaxed))
+    }
+}
+
+pub struct Computation<'a> {
+    pub(crate) context: &'a mut dyn ProcedureContext,
+    progress: &'a TaskProgress,
+    threads_max: usize,
+    steps: Cell<usize>,
+    /// The number of the current round, and the most that there can be.
+    round: Cell<(usize, usize)>,
+    reserved: RefCell<Vec<Reservation>>,
+    /// The part of `reserved` that is not used yet.
+    spare_bytes: Cell<usize>,
+}
+
+impl<'a> Computation<'a> {
+    pub fn new(
+        context: &'a mut dyn ProcedureContext,
+        progress: &'a TaskProgress,
+        threads_max: usize,
+    ) -> Self {
+        progress.0.store(0, Ordering::Relaxed);
+        Self {
+            context,
+            progress,
+            threads_max,
+            steps: Cell::new(0),
+            round: Cell::new((0, 1)),
+            reserved: RefCell::default(),
+            spare_bytes: Cell::new(0),
+        }
+    }
+
+    pub(crate) fn failed(&self, why: &str) -> ExecError {
+        ExecError::call_failed("procedure", &self.context.declaration().name, why)
+    }
+
+    /// Counts a node with so many relationships, and fails if the statement has to end.
+    #[inline]
+    pub(crate) fn step(&self, relationships: usize) -> Result<(), ExecError> {
+        let steps = self.steps.get() + 1 + relationships;
+        self.steps.set(if steps < CHECK_STEPS { steps } else { 0 });
+        if steps < CHECK_STEPS { Ok(()) } else { self.context.check() }
+    }
+
+    /// Counts a value whose size the caller could not know beforehand, and reserves memory for such values.
+    pub(crate) fn grow(&self, value: &Value) -> Result<(), ExecError> {
+        self.grow_by(value_bytes(value))
+    }
+
+    /// Reserves memory until the operation ends.
+    ///
+    /// # Errors
+    /// The node or the user has not that much left.
+    pub fn grow_by(&self, bytes: usize) -> Result<(), ExecError> {
+        let bytes = bytes.min(isize::MAX as usize / 4);
+        let missing = bytes.saturating_sub(self.spare_bytes.get());
+        let step = missing.next_multiple_of(GROWTH_STEP_BYTES);
+        if let Some(memory) = self.context.caller().resources.memory.as_ref().filter(|_| step > 0) {
+            self.reserved.borrow_mut().push(Reservation::new(Arc::clone(memory), step)?);
+        }
+        self.spare_bytes.set(self.spare_bytes.get() + step - bytes);
+        Ok(())
+    }
+
+    pub(crate) fn begin_round(&self, round: usize, rounds: usize) -> Result<(), ExecError> {
+        self.round.set((round, rounds));
+        self.report(0.0);
+        self.context.check()
+    }
+
+    fn report(&self, part_of_round: f32) {
+        let (round, rounds) = self.round.get();
+        let fraction = (round as f32 + part_of_round) / rounds.max(1) as f32;
+        // The bits of positive floats have the order of their values.
+        self.progress.0.fetch_max(fraction.min(1.0).to_bits(), Ordering::Relaxed);
+    }
+
+    /// Sets each item to the value of its index.
+    pub(crate) fn fill<T: Send>(
+        &self,
+        items: &mut [T],
+        value: impl Fn(usize) -> T + Sync,
+    ) -> Result<(), ExecError> {
+        let fill = |(): &mut (), first: usize, chunk: &mut [T]| {
+            chunk.iter_mut().zip(first..).for_each(|(item, index)| *item = value(index));
+        };
+        self.in_parallel(items, CHUNK_NODES, || (), fill).map(drop)
+    }
+
+    /// Calls `work` for each chunk of the items, with the state of its thread and the index of its first item. Returns the states.
+    pub(crate) fn in_parallel<T: Send, S: Send>(
+        &self,
+        items: &mut [T],
+        chunk_items: usize,
+        new_state: impl Fn() -> S + Sync,
+        work: impl Fn(&mut S, usize, &mut [T]) + Sync,
+    ) -> Result<Vec<S>, ExecError> {
+        let count = items.len().div_ceil(chunk_items);
+        let chunks = Mutex::new(items.chunks_mut(chunk_items).enumerate());
+        let (states, finished, is_stopped) =
+            (Mutex::new(Vec::new()), AtomicUsize::new(0), AtomicBool::new(false));
+        let take_part = |before_chunk: &mut dyn FnMut(usize)| {
+            let (mut state, mut done) = (None, 0);
+            while !is_stopped.load(Ordering::Relaxed) {
+                let Some((number, chunk)) = chunks.lock().next() else { break };
+                before_chunk(number);
+                work(state.get_or_insert_with(&new_state), number * chunk_items, chunk);
+                done += 1;
+            }
+            states.lock().extend(state);
+            finished.fetch_add(done, Ordering::Relaxed);
+        };
+        let mut outcome = Ok(());
+        let mut own = || {
+            take_part(&mut |number| {
+                self.report(number as f32 / count as f32);
+                outcome = self.context.check();
+                is_stopped.store(outcome.is_err(), Ordering::Relaxed);
+            });
+        };
+        let cores = self.context.caller().resources.cores;
+        match cores.map(|cores| (cores, cores.free().min(self.threads_max.min(count).saturating_sub(1)))) {
+            Some((cores, helpers @ 1..)) => drop(cores.share(helpers, &|_| take_part(&mut |_| ()), &mut own)),
+            _ => own(),
+        }
+        outcome?;
+        if finished.into_inner() < count {
+            return Err(ExecError::internal("a helper thread has not finished its work"));
+        }
+        Ok(states.into_inner())
+    }
+}

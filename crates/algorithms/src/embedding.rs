@@ -1,0 +1,121 @@
+//! FastRP (Chen et al., "Fast and accurate network embeddings via very sparse random projection", 2019).
+//!
+//! Each node begins with a sparse random vector. In each round it takes the direction of the sum of its neighbors' vectors. The
+//! embedding is a weighted sum of the rounds.
+
+use rand::rngs::Xoshiro256PlusPlus;
+use rand::{RngExt, SeedableRng};
+use samyama_exec::ExecError;
+
+use crate::Outputs;
+use crate::array::Array;
+use crate::computation::Computation;
+use crate::operands::{Operand, Operands, outputs};
+
+const CHUNK_NODES: usize = 256;
+
+/// Sets a sixth of the coordinates to `value`, a sixth to its negative, and the others to 0.
+fn fill_sparsely(vector: &mut [f32], value: f32, random: &mut Xoshiro256PlusPlus) {
+    vector
+        .iter_mut()
+        .for_each(|one| *one = [value, -value, 0.0, 0.0, 0.0, 0.0][random.random_range(0..6u32) as usize]);
+}
+
+fn add_scaled(sum: &mut [f32], vector: &[f32], factor: f32) {
+    sum.iter_mut().zip(vector).for_each(|(sum, one)| *sum += factor * one);
+}
+
+/// Returns the factor that gives a vector the length 1, or 0 if it has no direction.
+fn inverse_length(vector: &[f32]) -> f32 {
+    Some(1.0 / vector.iter().map(|one| one * one).sum::<f32>().sqrt())
+        .filter(|factor| factor.is_finite())
+        .unwrap_or(0.0)
+}
+
+/// Takes a `graph`, the `ids` of its nodes, a `dimension`, a `seed`, the `round_weights`, a `self_weight`, and a `degree_power`
+/// that scales the first vectors. The last `feature_dimension` coordinates of these come from the arrays in `features`.
+pub fn fast_rp(given: &Operands, job: &Computation<'_>) -> Outputs {
+    let (graph, dimension) = (given["graph"].topology()?, given["dimension"].count()?);
+    if graph.weights.into_iter().flatten().any(|weight| !(*weight as f32).is_finite()) {
+        return Err(
+            job.failed("a weight is missing or too large. Project the property with a `defaultValue`")
+        );
+    }
+    let (round_weights, chunk) = (given["round_weights"].each(Operand::float)?, CHUNK_NODES * dimension);
+    job.begin_round(0, round_weights.len() + 1)?;
+    let mut current = first_vectors(given, job)?;
+    let (mut embeddings, mut next) = (vec![0.0; current.len()], vec![0.0; current.len()]);
+    let mut accumulate = |vectors: &[f32], weight: f64| {
+        let add = |(): &mut (), first: usize, sums: &mut [f32]| {
+            for (sum, vector) in sums.chunks_mut(dimension).zip(vectors[first..].chunks(dimension)) {
+                add_scaled(sum, vector, weight as f32 * inverse_length(vector));
+            }
+        };
+        if weight == 0.0 { Ok(()) } else { job.in_parallel(&mut embeddings, chunk, || (), add).map(drop) }
+    };
+    accumulate(&current, given["self_weight"].float()?)?;
+    for (round, weight) in round_weights.iter().enumerate() {
+        job.begin_round(round + 1, round_weights.len() + 1)?;
+        job.in_parallel(
+            &mut next,
+            chunk,
+            || (),
+            |(), first, vectors| {
+                for (vector, node) in vectors.chunks_mut(dimension).zip(first / dimension..) {
+                    vector.fill(0.0);
+                    graph.edges(node).for_each(|(target, weight)| {
+                        add_scaled(vector, &current[target * dimension..], weight as f32)
+                    });
+                    let factor = inverse_length(vector);
+                    vector.iter_mut().for_each(|one| *one *= factor);
+                }
+            },
+        )?;
+        accumulate(&next, *weight)?;
+        std::mem::swap(&mut current, &mut next);
+    }
+    outputs!(Array::Embeddings { dimension, coordinates: embeddings })
+}
+
+/// The random part depends only on the seed and the id of a node, so that another projection gives comparable embeddings.
+fn first_vectors(given: &Operands, job: &Computation<'_>) -> Result<Vec<f32>, ExecError> {
+    let (adjacency, ids) = (given["graph"].topology()?.adjacency, given["ids"].integers()?);
+    let (dimension, feature_dimension) = (given["dimension"].count()?, given["feature_dimension"].count()?);
+    let (power, features) = (given["degree_power"].float()?, given["features"].each(Operand::array)?);
+    let mut random = Xoshiro256PlusPlus::seed_from_u64(given["seed"].integer()? as u64);
+    let (salt, entry) = (random.random::<u64>(), (3.0 / dimension as f32).sqrt());
+    let mut vectors = vec![0.0; ids.len() * dimension];
+    job.in_parallel(
+        &mut vectors,
+        CHUNK_NODES * dimension,
+        || (),
+        |(), first, vectors| {
+            for (vector, node) in vectors.chunks_mut(dimension).zip(first / dimension..) {
+                let scale = (adjacency.degree(node).max(1) as f64).powf(power) as f32;
+                let mut random = Xoshiro256PlusPlus::seed_from_u64(salt ^ ids[node] as u64);
+                fill_sparsely(&mut vector[..dimension - feature_dimension], scale * entry, &mut random);
+            }
+        },
+    )?;
+    let (mut numbers, mut directions) = (Vec::new(), Vec::new());
+    for (node, vector) in vectors.chunks_mut(dimension).enumerate().filter(|_| feature_dimension > 0) {
+        numbers.clear();
+        features.iter().for_each(|feature| feature.append_numbers(node, &mut numbers));
+        job.step(numbers.len() * feature_dimension)?;
+        if node == 0 {
+            job.grow_by(numbers.len() * feature_dimension * size_of::<f32>())?;
+            directions.resize(numbers.len() * feature_dimension, 0.0);
+            fill_sparsely(&mut directions, entry, &mut random);
+        }
+        if numbers.len() * feature_dimension != directions.len()
+            || numbers.iter().any(|number| !number.is_finite())
+        {
+            return Err(job
+                .failed("each node needs the `featureProperties`, with finite numbers and the same length"));
+        }
+        for (number, direction) in numbers.iter().zip(directions.chunks(feature_dimension)) {
+            add_scaled(&mut vector[dimension - feature_dimension..], direction, *number as f32);
+        }
+    }
+    Ok(vectors)
+}

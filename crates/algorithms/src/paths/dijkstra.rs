@@ -1,0 +1,118 @@
+//! Cheapest paths from one node: Dijkstra's algorithm, and A* with the distance on the globe as its estimate.
+
+use std::collections::BinaryHeap;
+
+use rustc_hash::FxHashSet;
+use samyama_exec::ExecError;
+
+use super::{Cheapest, PathForest};
+use crate::Outputs;
+use crate::adjacency::Topology;
+use crate::computation::Computation;
+use crate::operands::{Operand, Operands};
+
+#[derive(Clone, Copy)]
+pub struct Arrival {
+    pub cost: f64,
+    pub from: u32,
+    /// The index of the relationship from there.
+    pub by: usize,
+    is_final: bool,
+}
+
+const UNREACHED: Arrival = Arrival { cost: f64::INFINITY, from: u32::MAX, by: 0, is_final: false };
+
+/// A search that can be repeated at the cost of what it reaches.
+pub struct DijkstraSearch<'a> {
+    graph: Topology<'a>,
+    pub arrivals: Vec<Arrival>,
+    touched: Vec<u32>,
+    heap: BinaryHeap<Cheapest>,
+}
+
+impl<'a> DijkstraSearch<'a> {
+    pub fn new(graph: Topology<'a>) -> Self {
+        Self {
+            graph,
+            arrivals: vec![UNREACHED; graph.node_count()],
+            touched: Vec::new(),
+            heap: BinaryHeap::new(),
+        }
+    }
+
+    pub fn start(&mut self, source: usize, cost: f64) {
+        self.touched.drain(..).for_each(|node| self.arrivals[node as usize] = UNREACHED);
+        self.heap.clear();
+        self.arrivals[source].cost = cost;
+        self.touched.push(source as u32);
+        self.heap.push(Cheapest(cost, source));
+    }
+
+    /// Returns the next node whose cheapest path is known. `is_open` gets the index and the target of a relationship.
+    #[inline]
+    pub fn settle(
+        &mut self,
+        is_open: impl Fn(usize, usize) -> bool,
+        estimate: impl Fn(usize) -> f64,
+        job: &Computation<'_>,
+    ) -> Result<Option<usize>, ExecError> {
+        let nearest =
+            std::iter::from_fn(|| self.heap.pop()).find(|Cheapest(_, node)| !self.arrivals[*node].is_final);
+        let Some(Cheapest(_, node)) = nearest else { return Ok(None) };
+        job.step(self.graph.adjacency.degree(node))?;
+        self.arrivals[node].is_final = true;
+        let own = self.arrivals[node].cost;
+        for ((target, weight), by) in self.graph.edges(node).zip(self.graph.adjacency.range(node)) {
+            let (arrival, cost) = (&mut self.arrivals[target], own + weight);
+            if cost < arrival.cost && !arrival.is_final && is_open(by, target) {
+                self.touched.extend(arrival.cost.is_infinite().then_some(target as u32));
+                *arrival = Arrival { cost, from: node as u32, by, is_final: false };
+                self.heap.push(Cheapest(cost + estimate(target), target));
+            }
+        }
+        Ok(Some(node))
+    }
+}
+
+/// Returns the distance between two places in nautical miles, which is the unit of GDS.
+fn haversine([latitude, longitude]: [f64; 2], [other_latitude, other_longitude]: [f64; 2]) -> f64 {
+    const EARTH_RADIUS_NAUTICAL_MILES: f64 = 6371.0 * 0.539957;
+    let half_sine = |degrees: f64| (degrees.to_radians() / 2.0).sin().powi(2);
+    let widths = latitude.to_radians().cos() * other_latitude.to_radians().cos();
+    let chord = half_sine(other_latitude - latitude) + widths * half_sine(other_longitude - longitude);
+    2.0 * EARTH_RADIUS_NAUTICAL_MILES * chord.sqrt().min(1.0).asin()
+}
+
+/// Takes a list of `targets`, or null for all nodes. For A* with one target, it takes `coordinates`: the latitudes and the longitudes.
+/// Returns a forest whose paths ascend by cost.
+pub fn dijkstra(given: &Operands, job: &Computation<'_>) -> Outputs {
+    let graph = given["graph"].topology()?.require_plain_weights(job)?;
+    let targets = given["targets"].optional(|targets| targets.each(Operand::count))?;
+    let coordinates = given["coordinates"].optional(|pair| pair.each(Operand::array))?;
+    let goal = coordinates.as_ref().zip(targets.as_ref().and_then(|targets| targets.first().copied()));
+    // A node without coordinates has the estimate 0, which is never too much.
+    let estimate = |node: usize| {
+        goal.map_or(0.0, |(axes, goal)| {
+            let place = |node| [axes[0].number(node), axes[1].number(node)];
+            if place(node).into_iter().chain(place(goal)).all(f64::is_finite) {
+                haversine(place(node), place(goal))
+            } else {
+                0.0
+            }
+        })
+    };
+    let mut missing: Option<FxHashSet<usize>> = targets.map(FxHashSet::from_iter);
+    let (mut search, mut forest) = (DijkstraSearch::new(graph), PathForest::default());
+    let mut steps = vec![0; graph.node_count()];
+    search.start(given["source"].count()?, 0.0);
+    while missing.as_ref().is_none_or(|missing| !missing.is_empty())
+        && let Some(node) = search.settle(|_, _| true, estimate, job)?
+    {
+        let Arrival { cost, from, .. } = search.arrivals[node];
+        steps[node] = forest.add_step(node, steps.get(from as usize).copied().unwrap_or(-1), cost);
+        if missing.as_mut().is_none_or(|missing| missing.remove(&node)) {
+            forest.ends.push(steps[node]);
+        }
+    }
+    forest.into_outputs()
+}

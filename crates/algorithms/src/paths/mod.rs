@@ -1,0 +1,128 @@
+//! Finds paths. Each operation takes a `graph`, and the position of a `source`.
+
+pub mod dijkstra;
+pub mod traversal;
+pub mod yen;
+
+use std::cmp::Ordering;
+
+use samyama_exec::ExecError;
+use samyama_graph::Value;
+
+use crate::Outputs;
+use crate::array::Array;
+use crate::computation::Computation;
+use crate::operands::{Operand, Operands, outputs};
+
+/// An entry of a `BinaryHeap` that yields the least cost first, and of equal costs the least node.
+pub struct Cheapest(pub f64, pub usize);
+
+impl Ord for Cheapest {
+    fn cmp(&self, other: &Self) -> Ordering {
+        other.0.total_cmp(&self.0).then(other.1.cmp(&self.1))
+    }
+}
+
+impl PartialOrd for Cheapest {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Cheapest {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for Cheapest {}
+
+/// Paths as a forest of steps, so that all shortest paths from a node take no more memory than there are nodes.
+#[derive(Default)]
+struct PathForest {
+    nodes: Vec<i64>,
+    /// The step before each step, or -1.
+    previous: Vec<i64>,
+    /// The cost of the path up to each step.
+    costs: Vec<f64>,
+    /// The last step of each path.
+    ends: Vec<i64>,
+}
+
+impl PathForest {
+    /// Returns the index of the new step.
+    fn add_step(&mut self, node: usize, previous: i64, cost: f64) -> i64 {
+        self.nodes.push(node as i64);
+        self.previous.push(previous);
+        self.costs.push(cost);
+        self.nodes.len() as i64 - 1
+    }
+
+    /// Returns the four arrays.
+    fn into_outputs(self) -> Outputs {
+        outputs!(self.nodes, self.previous, self.costs, self.ends)
+    }
+}
+
+/// Reads the arrays of a [`PathForest`], in which the nodes are ids.
+pub struct ForestView<'a> {
+    nodes: &'a [i64],
+    previous: &'a [i64],
+    costs: &'a [f64],
+    pub ends: &'a [i64],
+}
+
+impl<'a> ForestView<'a> {
+    pub fn of(forest: &'a Operand) -> Result<Self, ExecError> {
+        let [nodes, previous, costs, ends] = forest.tuple()?;
+        Ok(Self {
+            nodes: nodes.integers()?,
+            previous: previous.integers()?,
+            costs: costs.floats()?,
+            ends: ends.integers()?,
+        })
+    }
+
+    /// Returns the nodes of a path from its start, each with the cost up to it.
+    pub fn steps(&self, path: usize) -> Vec<(i64, f64)> {
+        let backwards = std::iter::successors(Some(self.ends[path] as usize), |step| {
+            self.previous[*step].try_into().ok()
+        });
+        let mut steps: Vec<_> = backwards.map(|step| (self.nodes[step], self.costs[step])).collect();
+        steps.reverse();
+        steps
+    }
+}
+
+/// Returns the list of the nodes, and that of the costs.
+pub fn as_lists(steps: &[(i64, f64)]) -> (Value, Value) {
+    let (nodes, costs): (Vec<_>, Vec<_>) =
+        steps.iter().map(|(id, cost)| (Value::Integer(*id), Value::Float(*cost))).unzip();
+    (nodes.into(), costs.into())
+}
+
+/// Takes a `forest`. Returns the list of the nodes of each path, and that of its costs.
+pub fn lists(given: &Operands, job: &Computation<'_>) -> Outputs {
+    let (forest, mut all_nodes, mut all_costs) = (ForestView::of(&given["forest"])?, Vec::new(), Vec::new());
+    for path in 0..forest.ends.len() {
+        let steps = forest.steps(path);
+        job.step(steps.len())?;
+        job.grow_by((steps.len() + 4) * 2 * size_of::<Value>())?;
+        let (nodes, costs) = as_lists(&steps);
+        all_nodes.push(nodes);
+        all_costs.push(costs);
+    }
+    outputs!(Array::Values(all_nodes), Array::Values(all_costs))
+}
+
+/// Takes a `forest`. Returns the first node, the last node and the cost of each path. If it `is_traversal`, it returns these for
+/// each step instead.
+pub fn ends(given: &Operands) -> Outputs {
+    let ForestView { nodes, costs, ends, .. } = ForestView::of(&given["forest"])?;
+    if given["is_traversal"].flag()? {
+        return outputs!(nodes[..nodes.len() - 1].to_vec(), nodes[1..].to_vec(), costs[1..].to_vec());
+    }
+    let (targets, totals): (Vec<_>, Vec<_>) =
+        ends.iter().map(|end| (nodes[*end as usize], costs[*end as usize])).unzip();
+    outputs!(vec![nodes.first().copied().unwrap_or(0); ends.len()], targets, totals)
+}

@@ -1,0 +1,89 @@
+//! The k cheapest paths without cycles between two nodes (Yen, 1971, with the improvement of Lawler, 1972).
+
+use std::collections::BTreeMap;
+
+use samyama_exec::ExecError;
+
+use super::PathForest;
+use super::dijkstra::DijkstraSearch;
+use crate::Outputs;
+use crate::computation::Computation;
+use crate::operands::Operands;
+
+/// A node, the index of the relationship that leads to it, and the cost so far. Parallel relationships make different paths.
+#[derive(Clone, Copy)]
+struct YenStep {
+    node: usize,
+    by: usize,
+    cost: f64,
+}
+
+/// A path that is the cheapest among those with its first `fixed` steps whose next relationship is none of `excluded`.
+struct YenCandidate {
+    steps: Vec<YenStep>,
+    fixed: usize,
+    excluded: Vec<usize>,
+}
+
+/// Takes a `target` and `k`. Returns a forest whose paths ascend by cost.
+pub fn yen(given: &Operands, job: &Computation<'_>) -> Outputs {
+    let graph = given["graph"].topology()?.require_plain_weights(job)?;
+    let (target, wanted) = (given["target"].count()?, given["k"].count()?);
+    let (mut search, mut is_used) = (DijkstraSearch::new(graph), vec![false; graph.node_count()]);
+    let mut complete = |start: &[YenStep], excluded: Vec<usize>| -> Result<Option<YenCandidate>, ExecError> {
+        let spur = start[start.len() - 1];
+        job.step(start.len())?;
+        start.iter().for_each(|step| is_used[step.node] = true);
+        search.start(spur.node, spur.cost);
+        let is_open = |by: usize, node: usize| !is_used[node] && !excluded.contains(&by);
+        let is_found = loop {
+            match search.settle(is_open, |_| 0.0, job)? {
+                Some(node) if node != target => {}
+                last => break last.is_some(),
+            }
+        };
+        start.iter().for_each(|step| is_used[step.node] = false);
+        let (mut steps, mut node) = (start.to_vec(), target);
+        while is_found && node != spur.node {
+            let arrival = search.arrivals[node];
+            steps.push(YenStep { node, by: arrival.by, cost: arrival.cost });
+            node = arrival.from as usize;
+        }
+        steps[start.len()..].reverse();
+        Ok(is_found.then_some(YenCandidate { steps, fixed: start.len(), excluded }))
+    };
+    // The key has the bits of the cost, which have its order, the length, and a serial number.
+    let (mut candidates, mut serial, mut forest) = (BTreeMap::new(), 0, PathForest::default());
+    let mut next = complete(&[YenStep { node: given["source"].count()?, by: 0, cost: 0.0 }], Vec::new())?;
+    while let Some(YenCandidate { steps, fixed, excluded }) = next {
+        job.begin_round(forest.ends.len(), wanted)?;
+        job.grow_by(2 * size_of_val(&steps[..]))?;
+        let end = steps.iter().fold(-1, |previous, step| forest.add_step(step.node, previous, step.cost));
+        forest.ends.push(end);
+        let missing = wanted - forest.ends.len();
+        for length in (fixed..steps.len()).filter(|_| missing > 0) {
+            let inherited = excluded.iter().copied().filter(|_| length == fixed);
+            let Some(found) = complete(&steps[..length], inherited.chain([steps[length].by]).collect())?
+            else {
+                continue;
+            };
+            if candidates.len() < missing {
+                job.grow_by(
+                    2 * (size_of_val(&found.steps[..])
+                        + size_of_val(&found.excluded[..])
+                        + size_of::<YenCandidate>()),
+                )?;
+            }
+            serial += 1;
+            candidates.insert(
+                (found.steps[found.steps.len() - 1].cost.to_bits(), found.steps.len(), serial),
+                found,
+            );
+            if candidates.len() > missing {
+                candidates.pop_last();
+            }
+        }
+        next = candidates.pop_first().filter(|_| missing > 0).map(|(_, candidate)| candidate);
+    }
+    forest.into_outputs()
+}

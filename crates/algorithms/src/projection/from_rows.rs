@@ -1,0 +1,274 @@
+//! Makes a projection of rows: those of the aggregating function `gds.graph.project`, or of the two queries of
+//! `gds.graph.project.cypher`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use rustc_hash::FxHashMap;
+use samyama_exec::ExecError;
+use samyama_exec::expression::functions::to_text;
+use samyama_graph::{Map, Value};
+
+use super::{check_node_count, node_property_array, relationship_weight};
+use crate::Outputs;
+use crate::computation::Computation;
+use crate::operands::{Operand, Operands, outputs};
+use crate::transform::relationships::{ParallelMerge, RelationshipArrays};
+
+/// The name of the label of nodes that have none, and of the type of relationships that have none.
+const ALL: &str = "__ALL__";
+/// What an entry takes in the growing arrays here, and in those that are made of them.
+const ENTRY_BYTES: usize = 96;
+const NAMES_MAX: usize = 1_000;
+const NAME_BYTES_MAX: usize = 1_000;
+
+/// The relationships of one type, with the ids of their nodes.
+#[derive(Default)]
+struct TypeRows {
+    ends: Vec<(i64, i64)>,
+    /// An array is shorter than `ends` if the last relationships lack the property.
+    properties: BTreeMap<Arc<str>, Vec<f64>>,
+}
+
+#[derive(Default)]
+struct RowProjection {
+    /// For each id, whether a row has given its labels and properties. As in GDS, the first such row counts.
+    nodes: FxHashMap<i64, bool>,
+    labels: BTreeMap<Arc<str>, Vec<i64>>,
+    properties: BTreeMap<Arc<str>, Vec<(i64, Value)>>,
+    types: BTreeMap<Arc<str>, TypeRows>,
+}
+
+/// Takes `rows`, which are lists of a source id, a target id and GDS's `dataConfig`, and the types that are `undirected`.
+/// Returns what [`RowProjection::finish`] does.
+pub fn of_aggregation(given: &Operands, job: &Computation<'_>) -> Outputs {
+    const KEYS: [&str; 6] = [
+        "sourceNodeLabels",
+        "sourceNodeProperties",
+        "targetNodeLabels",
+        "targetNodeProperties",
+        "relationshipType",
+        "relationshipProperties",
+    ];
+    let (mut projection, empty) = (RowProjection::default(), Map::new());
+    for row in items_of(given["rows"].value()?) {
+        let (source, target, data) = match items_of(row) {
+            [source, target, Value::Map(data)] => (source, target, &**data),
+            [source, target, Value::Null] => (source, target, &empty),
+            _ => {
+                return Err(
+                    job.failed("a row has a source, a target and a `dataConfig`, which is a map or null")
+                );
+            }
+        };
+        if let Some((key, _)) = data.iter().find(|(key, _)| !KEYS.contains(&&***key)) {
+            return Err(
+                job.failed(&format!("`dataConfig` has no key `{key}`. Its keys are {}", KEYS.join(", ")))
+            );
+        }
+        let [source_labels, source_properties, target_labels, target_properties, type_name, properties] =
+            KEYS.map(|key| data.get(key).unwrap_or(&Value::Null));
+        let source = projection.add_node(source, source_labels, map_of(source_properties, job)?, job)?;
+        if !target.is_null() {
+            let target = projection.add_node(target, target_labels, map_of(target_properties, job)?, job)?;
+            projection.add_relationship((source, target), type_name, map_of(properties, job)?, job)?;
+        }
+    }
+    projection.finish(&given["undirected"].each(Operand::string)?, job)
+}
+
+/// Takes a `node_query`, a `relationship_query`, their `parameters`, and whether a relationship to another node `is_error`.
+/// Returns what [`RowProjection::finish`] does.
+pub fn of_queries(given: &Operands, job: &mut Computation<'_>) -> Outputs {
+    let (mut projection, validates) = (RowProjection::default(), given["is_error"].flag()?);
+    let parameters =
+        if let Value::Map(map) = given["parameters"].value()? { Arc::clone(map) } else { Arc::default() };
+    let take = |row: &mut Map, column| row.remove(column).unwrap_or_default();
+    each_row(given["node_query"].string()?, &parameters, job, |mut row, job| {
+        let (id, labels) = (take(&mut row, "id"), take(&mut row, "labels"));
+        projection.add_node(&id, &labels, Some(&row), job).map(drop)
+    })?;
+    each_row(given["relationship_query"].string()?, &parameters, job, |mut row, job| {
+        let ends = (id_of(&take(&mut row, "source"), job)?, id_of(&take(&mut row, "target"), job)?);
+        match [ends.0, ends.1].into_iter().find(|id| !projection.nodes.contains_key(id)) {
+            None => projection.add_relationship(ends, &take(&mut row, "type"), Some(&row), job),
+            Some(id) if validates => Err(job.failed(&format!(
+                "a relationship has the node {id}, which is not projected. `validateRelationships: false` skips it"
+            ))),
+            Some(_) => Ok(()),
+        }
+    })?;
+    projection.finish(&[], job)
+}
+
+fn each_row(
+    text: &str,
+    parameters: &Arc<Map>,
+    job: &mut Computation<'_>,
+    mut add: impl FnMut(Map, &Computation<'_>) -> Result<(), ExecError>,
+) -> Result<(), ExecError> {
+    let query = job.context.compile(&text.into(), parameters)?;
+    let mut cursor = job.context.query(&query)?;
+    while let Some(rows) = cursor.next(job.context)? {
+        for row in rows {
+            // What this operation keeps has memory of its own, and must not count towards the limit of the query.
+            let row = Map::from_pairs(query.fields.iter().cloned().zip(row));
+            samyama_base::allocator::untracked(|| add(row.clone(), job))?;
+        }
+    }
+    Ok(())
+}
+
+fn items_of(list: &Value) -> &[Value] {
+    if let Value::List(items) = list { items } else { &[] }
+}
+
+fn map_of<'v>(value: &'v Value, job: &Computation<'_>) -> Result<Option<&'v Map>, ExecError> {
+    match value {
+        Value::Map(map) => Ok(Some(map)),
+        Value::Null => Ok(None),
+        other => Err(job.failed(&format!("properties must be a map, and are {:.60}", to_text(other)))),
+    }
+}
+
+fn id_of(value: &Value, job: &Computation<'_>) -> Result<i64, ExecError> {
+    match value {
+        Value::Integer(id @ 0..) => Ok(*id),
+        other => Err(job.failed(&format!(
+            "a node must be a node or an integer from 0 up, and is {:.60}",
+            to_text(other)
+        ))),
+    }
+}
+
+fn name_of(value: &Value, job: &Computation<'_>) -> Result<Arc<str>, ExecError> {
+    match value {
+        Value::String(name) if !["", "*"].contains(&&**name) => Ok(Arc::clone(name)),
+        Value::Null => Ok(ALL.into()),
+        other => Err(job.failed(&format!("{:.60} cannot be a label or a type", to_text(other)))),
+    }
+}
+
+/// Returns the entry of a label, type or key. Python keeps these names, and each is only charged as a part of its array.
+fn entry_of<'t, T: Default>(
+    table: &'t mut BTreeMap<Arc<str>, T>,
+    name: &Arc<str>,
+    job: &Computation<'_>,
+) -> Result<&'t mut T, ExecError> {
+    if name.len() > NAME_BYTES_MAX || (table.len() >= NAMES_MAX && !table.contains_key(name)) {
+        let why = format!(
+            "a projection has at most {NAMES_MAX} labels, types and keys, each of at most {NAME_BYTES_MAX} bytes"
+        );
+        return Err(job.failed(&why));
+    }
+    Ok(table.entry(Arc::clone(name)).or_default())
+}
+
+impl RowProjection {
+    fn add_node(
+        &mut self,
+        id: &Value,
+        labels: &Value,
+        properties: Option<&Map>,
+        job: &Computation<'_>,
+    ) -> Result<i64, ExecError> {
+        job.step(0)?;
+        let id = id_of(id, job)?;
+        let is_described = !labels.is_null() || properties.is_some();
+        match self.nodes.get(&id) {
+            Some(was_described) if *was_described || !is_described => return Ok(id),
+            _ => self.nodes.insert(id, is_described),
+        };
+        let labels = if let Value::List(items) = labels { items } else { std::slice::from_ref(labels) };
+        for label in labels.iter().filter(|label| !label.is_null()) {
+            entry_of(&mut self.labels, &name_of(label, job)?, job)?.push(id);
+        }
+        for (key, value) in properties.into_iter().flat_map(Map::iter) {
+            job.grow(value)?;
+            entry_of(&mut self.properties, key, job)?.push((id, value.clone()));
+        }
+        job.grow_by(ENTRY_BYTES * (1 + labels.len() + properties.map_or(0, Map::len))).map(|()| id)
+    }
+
+    fn add_relationship(
+        &mut self,
+        ends: (i64, i64),
+        type_name: &Value,
+        properties: Option<&Map>,
+        job: &Computation<'_>,
+    ) -> Result<(), ExecError> {
+        job.step(0)?;
+        let rows = entry_of(&mut self.types, &name_of(type_name, job)?, job)?;
+        for (key, value) in properties.into_iter().flat_map(Map::iter) {
+            let weights = entry_of(&mut rows.properties, key, job)?;
+            job.grow_by(2 * size_of::<f64>() * (rows.ends.len() + 1 - weights.len()))?;
+            weights.resize(rows.ends.len(), f64::NAN);
+            weights.push(relationship_weight(key, value, f64::NAN).map_err(|why| job.failed(&why))?);
+        }
+        rows.ends.push(ends);
+        job.grow_by(ENTRY_BYTES)
+    }
+
+    /// Returns the ids, and three lists: of a label and its positions; of a key, its values and the labels of the nodes that have
+    /// it; and of a type, its adjacency, its properties and their keys.
+    fn finish(self, undirected: &[&str], job: &Computation<'_>) -> Outputs {
+        check_node_count(self.nodes.len(), job)?;
+        let mut ids: Vec<i64> = self.nodes.into_keys().collect();
+        ids.sort_unstable();
+        let position = |id: &i64| ids.partition_point(|other| other < id);
+        let named = |name: &Arc<str>| Operand::Value(Value::String(Arc::clone(name)));
+        let mut labels: BTreeMap<_, Vec<u32>> = self
+            .labels
+            .into_iter()
+            .map(|(name, own)| (name, own.iter().map(|id| position(id) as u32).collect()))
+            .collect();
+        let mut has_label = vec![false; ids.len()];
+        labels.values().flatten().for_each(|position| has_label[*position as usize] = true);
+        for position in (0..ids.len()).filter(|position| !has_label[*position]) {
+            labels.entry(ALL.into()).or_default().push(position as u32);
+        }
+        for positions in labels.values_mut() {
+            positions.sort_unstable();
+            positions.dedup();
+        }
+        let mut properties = Vec::new();
+        for (key, given) in self.properties {
+            job.step(ids.len())?;
+            job.grow_by(ids.len() * 2 * size_of::<Value>())?;
+            let (mut values, mut is_given) = (vec![Value::Null; ids.len()], vec![false; ids.len()]);
+            given
+                .into_iter()
+                .for_each(|(id, value)| (values[position(&id)], is_given[position(&id)]) = (value, true));
+            let owners =
+                labels.iter().filter(|(_, own)| own.iter().any(|position| is_given[*position as usize]));
+            let owners: Vec<_> = owners.map(|(name, _)| named(name)).collect();
+            properties.push(
+                vec![named(&key), node_property_array(&key, values, job)?.into(), owners.into()].into(),
+            );
+        }
+        let mut types = Vec::new();
+        for (name, rows) in self.types {
+            job.grow_by((ids.len() + 2 * rows.ends.len() * rows.properties.len()) * 2 * size_of::<usize>())?;
+            let ends: Vec<_> = rows
+                .ends
+                .iter()
+                .map(|(source, target)| (position(source) as u32, position(target) as u32))
+                .collect();
+            let weights: Vec<_> = rows.properties.values().map(Vec::as_slice).collect();
+            let is_undirected = undirected.contains(&"*") || undirected.contains(&&*name);
+            let arrays = RelationshipArrays::of_ends(
+                ids.len(),
+                &ends,
+                &weights,
+                is_undirected,
+                &ParallelMerge::default(),
+                job,
+            )?;
+            let keys: Vec<_> = rows.properties.keys().map(named).collect();
+            types.push([vec![named(&name)], arrays.into_outputs()?, vec![keys.into()]].concat().into());
+        }
+        let labels: Vec<Operand> =
+            labels.into_iter().map(|(name, own)| vec![named(&name), own.into()].into()).collect();
+        outputs!(ids, labels, Operand::List(properties), Operand::List(types))
+    }
+}

@@ -1,0 +1,38 @@
+//! Copies a graph into arrays: from labels and types (`native`), or from the rows of queries (`from_rows`).
+
+pub mod from_rows;
+pub mod native;
+
+use samyama_exec::ExecError;
+use samyama_exec::expression::functions::to_text;
+use samyama_graph::Value;
+
+use crate::array::{Array, number_of};
+use crate::computation::Computation;
+
+/// A position has 32 bits, and the greatest value stands for no node.
+const NODES_MAX: usize = u32::MAX as usize - 1;
+
+fn check_node_count(count: usize, job: &Computation<'_>) -> Result<(), ExecError> {
+    if count > NODES_MAX {
+        Err(job.failed(&format!("a projection has at most {NODES_MAX} nodes")))
+    } else {
+        Ok(())
+    }
+}
+
+fn node_property_array(key: &str, values: Vec<Value>, job: &Computation<'_>) -> Result<Array, ExecError> {
+    Array::of_property(values).map_err(|value| {
+        job.failed(&format!(
+            "the node property `{key}` must have only numbers, or only lists of numbers, and has {:.60}",
+            to_text(&value)
+        ))
+    })
+}
+
+/// Returns the message if the value is neither a number nor null.
+fn relationship_weight(key: &str, value: &Value, default: f64) -> Result<f64, String> {
+    let wrong =
+        || format!("the relationship property `{key}` must be a number, and is {:.60}", to_text(value));
+    if value.is_null() { Ok(default) } else { number_of(value).ok_or_else(wrong) }
+}

@@ -1,0 +1,143 @@
+//! Turns arrays into the rows of a procedure, a batch at a time.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use samyama_exec::procedure::{ProcedureContext, ProcedureRows, RowCursor};
+use samyama_exec::{ExecError, Read};
+use samyama_graph::{Copied, CopiedNode, CopiedRelationship, Map, NodeId, Value};
+
+use crate::array::Array;
+use crate::operands::{Operand, Operands};
+use crate::paths::{ForestView, as_lists};
+
+/// A batch has about this many numbers.
+const BATCH_VALUES: usize = 4096;
+
+/// Returns the cursor with a name, `table` or `paths`.
+///
+/// # Errors
+/// The operands are not those of that cursor.
+pub fn open(name: &str, given: Operands) -> Result<Box<dyn RowCursor>, ExecError> {
+    Ok(match name {
+        "paths" => Box::new(PathRows { left: 0..ForestView::of(&given["forest"])?.ends.len(), given }),
+        _ => Box::new(TableRows::new(&given)?),
+    })
+}
+
+/// Takes `columns`, each of which is an array or a value for all rows, and the `first` row and the `end` if it is not to have all.
+pub struct TableRows {
+    columns: Vec<Operand>,
+    left: Range<usize>,
+}
+
+impl TableRows {
+    /// # Errors
+    /// The operands are others.
+    pub fn new(given: &Operands) -> Result<Self, ExecError> {
+        let columns = given["columns"].list()?.to_vec();
+        let count =
+            columns.iter().filter_map(|column| column.array().ok()).map(Array::len).min().unwrap_or(0);
+        let (first, end) = (given["first"].optional(Operand::count)?, given["end"].optional(Operand::count)?);
+        Ok(Self { columns, left: first.unwrap_or(0)..end.map_or(count, |end| end.min(count)) })
+    }
+
+    /// Returns the next rows, as many as have about `values_max` numbers.
+    pub fn take(&mut self, values_max: usize) -> ProcedureRows {
+        let (mut rows, mut values) = (Vec::new(), 0);
+        while values < values_max
+            && let Some(index) = self.left.next()
+        {
+            let cell = |column: &Operand| match column {
+                Operand::Array(array) => array.value(index),
+                Operand::Value(value) => value.clone(),
+                _ => Value::Null,
+            };
+            let row: Vec<_> = self.columns.iter().map(cell).collect();
+            values += row
+                .iter()
+                .map(|value| if let Value::List(items) = value { 1 + items.len() } else { 1 })
+                .sum::<usize>();
+            rows.push(row);
+        }
+        rows
+    }
+}
+
+impl RowCursor for TableRows {
+    fn next(&mut self, _: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
+        Ok(Some(self.take(BATCH_VALUES)).filter(|rows| !rows.is_empty()))
+    }
+}
+
+/// Takes a `forest`, whether its nodes `are_stored` in the database, and whether it `is_traversal`. The rows have the columns of
+/// GDS's shortest paths, or of its traversals.
+struct PathRows {
+    given: Operands,
+    left: Range<usize>,
+}
+
+impl RowCursor for PathRows {
+    fn next(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
+        let Some(index) = self.left.next() else { return Ok(None) };
+        let (steps, is_traversal) =
+            (ForestView::of(&self.given["forest"])?.steps(index), self.given["is_traversal"].flag()?);
+        context.ensure_memory(2 * steps.len() * size_of::<Value>())?;
+        let ((source, _), (target, total), (nodes, costs)) =
+            (steps[0], steps[steps.len() - 1], as_lists(&steps));
+        let path = if context.is_yielded("path") && self.given["are_stored"].flag()? {
+            virtual_path(&steps, (!is_traversal).then_some(index), context)?
+        } else {
+            Value::Null
+        };
+        let [index, source, target] = [index as i64, source, target].map(Value::Integer);
+        Ok(Some(vec![if is_traversal {
+            vec![source, nodes, path]
+        } else {
+            vec![index, source, target, Value::Float(total), nodes, costs, path]
+        }]))
+    }
+}
+
+/// Returns copies of the nodes as they are now, joined by relationships that are not in the graph. A node that is gone has only its id.
+fn virtual_path(
+    steps: &[(i64, f64)],
+    index: Option<usize>,
+    context: &mut dyn ProcedureContext,
+) -> Result<Value, ExecError> {
+    let uuid = Arc::clone(&context.caller().resources.database_uuid);
+    let type_name: Arc<str> = index.map_or("NEXT".into(), |index| format!("PATH_{index}").into());
+    let mut parts = Vec::new();
+    for (at, &(id, cost)) in steps.iter().enumerate() {
+        context.step()?;
+        context.ensure_memory(0)?;
+        if let Some(&(start, before)) = at.checked_sub(1).map(|previous| &steps[previous]) {
+            let properties =
+                Arc::new(Map::from_pairs(index.map(|_| ("cost".into(), Value::Float(cost - before)))));
+            // Virtual relationships of different paths must not be equal.
+            let own_id = -(((index.unwrap_or(0) as i64) << 32) + at as i64);
+            let (graph, type_name) = (Arc::clone(&uuid), Arc::clone(&type_name));
+            parts.push(Arc::new(Copied::Relationship(CopiedRelationship {
+                graph,
+                id: own_id,
+                start,
+                end: id,
+                type_name,
+                properties,
+            })));
+        }
+        let node = NodeId(id as u64);
+        let graph = context.graph_for(Read::Node(node));
+        let mut copy =
+            CopiedNode { graph: Arc::clone(&uuid), id, labels: Vec::new(), properties: Arc::default() };
+        if graph.node_exists(node) {
+            copy.labels.extend(graph.labels(node).map(|label| Arc::clone(graph.label_name(label))));
+            let named = graph
+                .node_properties(node)
+                .map(|(key, value)| (Arc::clone(graph.property_key_name(key)), value));
+            copy.properties = Arc::new(Map::from_pairs(named));
+        }
+        parts.push(Arc::new(Copied::Node(copy)));
+    }
+    Ok(Copied::Path(parts).into())
+}

@@ -1,0 +1,139 @@
+//! Approximate nearest neighbors by properties (Dong et al., "Efficient k-nearest neighbor graph construction for generic
+//! similarity measures", 2011).
+//!
+//! In each round, a node compares itself with the neighbors of its neighbors from the round before. It changes only its own list,
+//! so the result does not depend on the threads.
+
+use rand::rngs::Xoshiro256PlusPlus;
+use rand::{RngExt, SeedableRng};
+
+use super::metrics::ComparedProperty;
+use super::{Similar, pairs};
+use crate::Outputs;
+use crate::computation::Computation;
+use crate::operands::Operands;
+
+/// A node takes the square of the length of its list.
+const CHUNK_NODES: usize = 32;
+/// Shorter lists rarely lead out of a wrong neighborhood, so a small `top_k` takes the first ones of a longer list.
+const LIST_LENGTH_MIN: usize = 10;
+
+/// A node's best neighbors so far, the best one first. The flag says that the neighbor's own neighbors have not been tried.
+type NeighborList = Vec<(Similar, bool)>;
+
+/// What one thread needs, and what it has counted.
+struct KnnWorker {
+    /// For each node, the last node that was compared with it in this round.
+    compared_with: Vec<u32>,
+    comparisons: usize,
+    changes: usize,
+}
+
+/// Takes the `count` of the nodes, `properties` (lists of a name, values and a metric), `top_k`, `cutoff`, `rounds`, `seed`,
+/// `sample_rate`, `random_joins` and `change_min`. Returns also the numbers of rounds and of comparisons, and whether the last
+/// round has changed less than `change_min` of all entries.
+pub fn knn(given: &Operands, job: &Computation<'_>) -> Outputs {
+    let properties = given["properties"].each(|property| {
+        let [name, values, metric] = property.tuple()?;
+        ComparedProperty::new(name.string()?, values.array()?, metric.string()?, job)
+    })?;
+    let similarity = |one, other| {
+        properties.iter().map(|property| property.similarity(one, other)).sum::<f64>()
+            / properties.len() as f64
+    };
+    let (count, top_k, rounds) = (given["count"].count()?, given["top_k"].count()?, given["rounds"].count()?);
+    let length = top_k.max(LIST_LENGTH_MIN).min(count.saturating_sub(1));
+    let samples = (2.0 * length as f64 * given["sample_rate"].float()?).ceil() as usize;
+    let (seed, random_joins) = (given["seed"].integer()? as u64, given["random_joins"].count()?.min(count));
+    let mut lists = vec![NeighborList::new(); count];
+    let (mut round, mut comparisons, mut has_converged) = (0, 0, false);
+    // The round before the first fills the lists with random nodes.
+    while !has_converged && round <= rounds {
+        job.begin_round(round, rounds + 1)?;
+        let random_for = |node: usize| {
+            Xoshiro256PlusPlus::seed_from_u64(seed.rotate_left(32) ^ (round * count + node) as u64)
+        };
+        let links = sampled_links(&mut lists, samples, &mut random_for(count));
+        let new_worker = || KnnWorker { compared_with: vec![u32::MAX; count], comparisons: 0, changes: 0 };
+        let workers = job.in_parallel(&mut lists, CHUNK_NODES, new_worker, |worker, first, chunk| {
+            for (list, node) in chunk.iter_mut().zip(first..) {
+                let mut random = random_for(node);
+                let known = list.iter().map(|(known, _)| known.node as usize).chain([node]);
+                known.for_each(|known| worker.compared_with[known] = node as u32);
+                while list.len() < length {
+                    worker.offer(node, random.random_range(0..count), list, length, similarity);
+                }
+                for &(middle, is_new) in &links[node] {
+                    let further =
+                        links[middle as usize].iter().filter(|(_, is_also_new)| is_new || *is_also_new);
+                    for other in further.map(|(other, _)| *other).chain([middle]) {
+                        worker.offer(node, other as usize, list, length, similarity);
+                    }
+                }
+                (0..random_joins).for_each(|_| {
+                    worker.offer(node, random.random_range(0..count), list, length, similarity)
+                });
+            }
+        })?;
+        comparisons += workers.iter().map(|worker| worker.comparisons).sum::<usize>();
+        let changes = workers.iter().map(|worker| worker.changes).sum::<usize>();
+        has_converged = round > 0 && changes as f64 <= given["change_min"].float()? * (count * length) as f64;
+        round += 1;
+    }
+    let cutoff = given["cutoff"].float()?;
+    let best = |list: NeighborList| {
+        list.into_iter().take(top_k).map(|(other, _)| other).filter(move |other| other.similarity >= cutoff)
+    };
+    Ok([
+        pairs(lists.into_iter().map(best), 0),
+        vec![(round - 1).into(), comparisons.into(), has_converged.into()],
+    ]
+    .concat())
+}
+
+/// Returns for each node its neighbors and at most `samples` of the nodes that have it as a neighbor, and clears the flags.
+fn sampled_links(
+    lists: &mut [NeighborList],
+    samples: usize,
+    random: &mut Xoshiro256PlusPlus,
+) -> Vec<Vec<(u32, bool)>> {
+    let (mut links, mut seen) = (vec![Vec::new(); lists.len()], vec![0; lists.len()]);
+    for (list, node) in lists.iter().zip(0..) {
+        for (other, is_new) in list {
+            let (reservoir, seen) = (&mut links[other.node as usize], &mut seen[other.node as usize]);
+            *seen += 1;
+            if reservoir.len() < samples {
+                reservoir.push((node, *is_new));
+            } else if let Some(replaced) = reservoir.get_mut(random.random_range(0..*seen)) {
+                *replaced = (node, *is_new);
+            }
+        }
+    }
+    for (own, list) in links.iter_mut().zip(lists) {
+        own.extend(list.iter_mut().map(|(other, is_new)| (other.node, std::mem::take(is_new))));
+    }
+    links
+}
+
+impl KnnWorker {
+    /// Puts `other` into the list of `node`, if it is among the best.
+    #[inline]
+    fn offer(
+        &mut self,
+        node: usize,
+        other: usize,
+        list: &mut NeighborList,
+        length: usize,
+        similarity: impl Fn(usize, usize) -> f64,
+    ) {
+        if std::mem::replace(&mut self.compared_with[other], node as u32) == node as u32 {
+            return;
+        }
+        self.comparisons += 1;
+        let found = Similar { node: other as u32, similarity: similarity(node, other) };
+        if list.len() < length || list.pop_if(|(worst, _)| found.similarity > worst.similarity).is_some() {
+            list.insert(list.partition_point(|(better, _)| better.best_first(&found).is_lt()), (found, true));
+            self.changes += 1;
+        }
+    }
+}

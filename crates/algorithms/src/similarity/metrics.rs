@@ -1,0 +1,102 @@
+//! Compares nodes by their properties. Each metric gives a number from 0 to 1.
+
+use samyama_exec::ExecError;
+
+use crate::array::Array;
+use crate::computation::Computation;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PropertyMetric {
+    /// Of vectors with the length 1. Pearson's correlation is that of centered vectors.
+    Cosine,
+    Euclidean,
+    /// Of sorted lists.
+    Jaccard,
+    Overlap,
+}
+
+/// The values of one property, prepared for their metric.
+pub struct ComparedProperty {
+    metric: PropertyMetric,
+    offsets: Vec<usize>,
+    numbers: Vec<f64>,
+}
+
+impl ComparedProperty {
+    pub fn new(
+        name: &str,
+        values: &Array,
+        metric_name: &str,
+        job: &Computation<'_>,
+    ) -> Result<Self, ExecError> {
+        let metric = match metric_name {
+            "COSINE" | "PEARSON" => PropertyMetric::Cosine,
+            "JACCARD" => PropertyMetric::Jaccard,
+            "OVERLAP" => PropertyMetric::Overlap,
+            _ => PropertyMetric::Euclidean,
+        };
+        let is_set = matches!(metric, PropertyMetric::Jaccard | PropertyMetric::Overlap);
+        let (mut offsets, mut numbers) = (vec![0], Vec::new());
+        for node in 0..values.len() {
+            values.append_numbers(node, &mut numbers);
+            let own = &mut numbers[offsets[node]..];
+            job.step(own.len())?;
+            job.grow_by(2 * size_of_val(own))?;
+            let has_other_length = own.is_empty() || offsets.get(1).is_some_and(|first| *first != own.len());
+            if own.iter().any(|number| !number.is_finite()) || (!is_set && has_other_length) {
+                return Err(
+                    job.failed(&format!("each node needs `{name}`, with finite numbers and the same length"))
+                );
+            }
+            if is_set {
+                own.sort_unstable_by(f64::total_cmp);
+            } else if metric == PropertyMetric::Cosine {
+                let mean =
+                    if metric_name == "PEARSON" { own.iter().sum::<f64>() / own.len() as f64 } else { 0.0 };
+                let norm = own.iter().map(|number| (number - mean).powi(2)).sum::<f64>().sqrt();
+                own.iter_mut().for_each(|number| *number = (*number - mean) / norm);
+            }
+            offsets.push(numbers.len());
+        }
+        Ok(Self { metric, offsets, numbers })
+    }
+
+    /// Returns 0 where the metric is undefined, as for the cosine of a vector of zeros.
+    #[inline]
+    pub fn similarity(&self, one: usize, other: usize) -> f64 {
+        let [one, other] = [one, other].map(|node| &self.numbers[self.offsets[node]..self.offsets[node + 1]]);
+        let similarity = match self.metric {
+            PropertyMetric::Cosine => (1.0 + sum_of(one, other, |one, other| one * other)) / 2.0,
+            PropertyMetric::Euclidean => {
+                1.0 / (1.0 + sum_of(one, other, |one, other| (one - other) * (one - other)).sqrt())
+            }
+            PropertyMetric::Jaccard => {
+                let common = common_count(one, other);
+                common / ((one.len() + other.len()) as f64 - common)
+            }
+            PropertyMetric::Overlap => common_count(one, other) / one.len().min(other.len()) as f64,
+        };
+        if similarity.is_nan() { 0.0 } else { similarity.clamp(0.0, 1.0) }
+    }
+}
+
+/// It has several sums, so that the compiler can use vector instructions.
+#[inline]
+fn sum_of(one: &[f64], other: &[f64], term: impl Fn(f64, f64) -> f64) -> f64 {
+    const LANES: usize = 8;
+    let ((ones, one_rest), (others, other_rest)) = (one.as_chunks::<LANES>(), other.as_chunks::<LANES>());
+    let mut sums = [0.0; LANES];
+    for (one, other) in ones.iter().zip(others) {
+        (0..LANES).for_each(|lane| sums[lane] += term(one[lane], other[lane]));
+    }
+    one_rest.iter().zip(other_rest).fold(sums.iter().sum(), |sum, (one, other)| sum + term(*one, *other))
+}
+
+fn common_count(mut one: &[f64], mut other: &[f64]) -> f64 {
+    let mut count = 0.0;
+    while let (Some(&first), Some(&second)) = (one.first(), other.first()) {
+        count += f64::from(first == second);
+        (one, other) = (&one[usize::from(first <= second)..], &other[usize::from(second <= first)..]);
+    }
+    count
+}

@@ -1,0 +1,38 @@
+//! Finds similar nodes. Each operation returns the positions of the first and of the second nodes of pairs, and their similarities.
+
+pub mod knn;
+mod metrics;
+pub mod neighborhoods;
+
+use std::cmp::Ordering;
+
+use crate::operands::Operand;
+
+/// Another node, with its similarity.
+#[derive(Clone, Copy)]
+struct Similar {
+    node: u32,
+    similarity: f64,
+}
+
+impl Similar {
+    /// The most similar node comes first, and of equally similar ones the least.
+    fn best_first(&self, other: &Self) -> Ordering {
+        other.similarity.total_cmp(&self.similarity).then(self.node.cmp(&other.node))
+    }
+}
+
+/// Returns the three arrays of pairs. If `count_max` is not 0, these are only so many of the best pairs, in descending order.
+fn pairs(lists: impl Iterator<Item = impl Iterator<Item = Similar>>, count_max: usize) -> Vec<Operand> {
+    let mut all: Vec<(u32, Similar)> =
+        lists.zip(0..).flat_map(|(list, node)| list.map(move |other| (node, other))).collect();
+    if count_max > 0 {
+        all.sort_by(|(_, one), (_, other)| other.similarity.total_cmp(&one.similarity));
+        all.truncate(count_max);
+    }
+    vec![
+        all.iter().map(|(node, _)| *node).collect::<Vec<_>>().into(),
+        all.iter().map(|(_, other)| other.node).collect::<Vec<_>>().into(),
+        all.iter().map(|(_, other)| other.similarity).collect::<Vec<_>>().into(),
+    ]
+}

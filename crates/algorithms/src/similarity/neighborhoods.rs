@@ -1,0 +1,89 @@
+//! Compares nodes by the targets of their relationships. A node is only compared with those that share a target.
+
+use super::{Similar, pairs};
+use crate::Outputs;
+use crate::adjacency::OwnedTopology;
+use crate::computation::Computation;
+use crate::operands::Operands;
+
+/// A node can take as long as the whole graph.
+const CHUNK_NODES: usize = 16;
+
+/// Takes a `graph`, a `metric`, a `cutoff`, `top_k`, `top_n`, and the `degree_min` and `degree_max` of the compared nodes.
+/// Returns also the number of these nodes.
+pub fn node_similarity(given: &Operands, job: &Computation<'_>) -> Outputs {
+    let original = given["graph"].topology()?.require_plain_weights(job)?;
+    let (metric, cutoff, top_k) =
+        (given["metric"].string()?, given["cutoff"].float()?, given["top_k"].count()?);
+    let (count, degrees) =
+        (original.node_count(), given["degree_min"].count()?..=given["degree_max"].count()?);
+    let simple = original.simplified(job)?;
+    let graph = simple.borrow();
+    let reversed = graph.reversed(job)?;
+    let incoming = reversed.as_ref().map_or(graph, OwnedTopology::borrow);
+    let (is_cosine, is_jaccard) = (metric == "COSINE", metric == "JACCARD");
+    let size = |node| {
+        if is_cosine {
+            graph.edges(node).map(|(_, weight)| weight * weight).sum::<f64>().sqrt()
+        } else {
+            graph.strength(node)
+        }
+    };
+    // NaN stands for a node that is not compared.
+    let sizes: Vec<f64> = (0..count)
+        .map(|node| if degrees.contains(&graph.adjacency.degree(node)) { size(node) } else { f64::NAN })
+        .collect();
+    let similarity = |common: f64, one: f64, other: f64| {
+        common
+            / if is_cosine {
+                one * other
+            } else if is_jaccard {
+                one + other - common
+            } else {
+                one.min(other)
+            }
+    };
+    let mut lists = vec![Vec::new(); count];
+    let new_state = || (vec![0.0; count], Vec::new());
+    job.in_parallel(
+        &mut lists,
+        CHUNK_NODES,
+        new_state,
+        |(common, found): &mut (Vec<f64>, Vec<Similar>), first, chunk| {
+            for (list, node) in chunk.iter_mut().zip(first..).filter(|(_, node)| !sizes[*node].is_nan()) {
+                found.clear();
+                for (target, weight) in graph.edges(node) {
+                    for (other, other_weight) in incoming.edges(target) {
+                        let shared = if is_cosine { weight * other_weight } else { weight.min(other_weight) };
+                        if common[other] == 0.0 && shared > 0.0 {
+                            found.push(Similar { node: other as u32, similarity: 0.0 });
+                        }
+                        common[other] += shared;
+                    }
+                }
+                // Only this cutoff accepts nodes that share nothing, and the first ones are enough.
+                let strangers = (0..count).filter(|other| common[*other] == 0.0 && !sizes[*other].is_nan());
+                let wanted = if cutoff == 0.0 { top_k.saturating_add(1) } else { 0 };
+                found.extend(
+                    strangers.take(wanted).map(|other| Similar { node: other as u32, similarity: 0.0 }),
+                );
+                found.retain_mut(|other| {
+                    let shared = std::mem::take(&mut common[other.node as usize]);
+                    other.similarity = similarity(shared, sizes[node], sizes[other.node as usize]);
+                    other.node as usize != node
+                        && other.similarity >= cutoff
+                        && !sizes[other.node as usize].is_nan()
+                });
+                if found.len() > top_k {
+                    found.select_nth_unstable_by(top_k, Similar::best_first);
+                    found.truncate(top_k);
+                }
+                found.sort_unstable_by(Similar::best_first);
+                *list = found.to_vec();
+            }
+        },
+    )?;
+    let mut outputs = pairs(lists.into_iter().map(Vec::into_iter), given["top_n"].count()?);
+    outputs.push(sizes.iter().filter(|size| !size.is_nan()).count().into());
+    Ok(outputs)
+}

@@ -1,0 +1,217 @@
+//! Runs calls of a procedure on the leader of its database, wherever their statement runs (decision 0810).
+//!
+//! The graph catalog of `gds.*` is in the memory of the leader. A follower relays each call as a read of its own, for the same
+//! user, in the way in which a composite database asks a graph on another member.
+
+use std::any::Any;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use samyama_api::TransactionOptions;
+use samyama_exec::procedure::{Declaration, Procedure, ProcedureContext, ProcedureRows, RowCursor};
+use samyama_exec::{ExecError, GraphRows};
+use samyama_graph::{Copied, Map, Value};
+use samyama_raft::{Leadership, MemberId};
+use samyama_replica::writer::ProposalLog;
+use tokio::runtime::Handle;
+
+use super::complete_values;
+use super::part::{Part, PartQuery};
+use super::place::{PartLocation, Remote};
+use crate::failures::{as_error, no_leader};
+use crate::resources::SessionState;
+
+const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// A procedure that runs on the leader. Its arguments have the ids of nodes in place of the nodes.
+pub struct OnLeader(pub Arc<dyn Procedure>);
+
+impl Procedure for OnLeader {
+    fn declaration(&self) -> &Declaration {
+        self.0.declaration()
+    }
+
+    fn open(
+        &self,
+        arguments: &[Value],
+        context: &mut dyn ProcedureContext,
+    ) -> Result<Box<dyn RowCursor>, ExecError> {
+        if !context.wait_limits().may_wait {
+            return Err(ExecError::budget_spent());
+        }
+        let with_ids =
+            |argument: &Value| Ok(nodes_as_ids(argument, context)?.unwrap_or_else(|| argument.clone()));
+        let arguments = arguments.iter().map(with_ids).collect::<Result<Vec<_>, ExecError>>()?;
+        match find_leader(context)? {
+            LeaderPlace::Here(_) => self.0.open(&arguments, context),
+            LeaderPlace::There(leader) => relay(leader, arguments, context),
+        }
+    }
+}
+
+/// Returns None if the value has no node. The id of a node of another database means nothing here, so that node stays.
+fn nodes_as_ids(value: &Value, context: &mut dyn ProcedureContext) -> Result<Option<Value>, ExecError> {
+    context.step()?;
+    let mut convert_all =
+        |items: &mut dyn Iterator<Item = &Value>| -> Result<Vec<(usize, Value)>, ExecError> {
+            let converted = items
+                .enumerate()
+                .map(|(index, item)| Ok(nodes_as_ids(item, context)?.map(|new| (index, new))));
+            converted.filter_map(Result::transpose).collect()
+        };
+    Ok(match value {
+        Value::Node(id) => Some(Value::Integer(id.0.cast_signed())),
+        Value::List(items) => {
+            Some(convert_all(&mut items.iter())?).filter(|changes| !changes.is_empty()).map(|changes| {
+                let mut items = items.to_vec();
+                changes.into_iter().for_each(|(index, new)| items[index] = new);
+                items.into()
+            })
+        }
+        Value::Map(map) => {
+            let changes = convert_all(&mut map.iter().map(|(_, item)| item))?;
+            (!changes.is_empty()).then(|| {
+                let mut entries: Vec<_> =
+                    map.iter().map(|(key, item)| (Arc::clone(key), item.clone())).collect();
+                changes.into_iter().for_each(|(index, new)| entries[index].1 = new);
+                Map::from_pairs(entries).into()
+            })
+        }
+        Value::Copied(copy) => match &**copy {
+            Copied::Node(node) if node.graph == context.caller().resources.database_uuid => {
+                Some(Value::Integer(node.id))
+            }
+            _ => None,
+        },
+        _ => None,
+    })
+}
+
+enum LeaderPlace {
+    Here(Leadership),
+    There(MemberId),
+}
+
+/// Waits for the end of an election as long as a read would.
+fn find_leader(context: &dyn ProcedureContext) -> Result<LeaderPlace, ExecError> {
+    let SessionState { database, node_context, .. } = SessionState::of(context.caller().resources)?;
+    let until = Instant::now() + node_context.settings.read_timeout;
+    while Instant::now() < until {
+        let ready = database.raft.ready().borrow().map(|(leadership, _)| leadership);
+        match (database.raft.leader_now(), ready) {
+            (Some(leader), _) if leader != node_context.settings.node => {
+                return Ok(LeaderPlace::There(leader));
+            }
+            (Some(_), Some(leadership)) => return Ok(LeaderPlace::Here(leadership)),
+            _ => context.wait_limits().wait(LEADER_POLL_INTERVAL)?,
+        }
+    }
+    Err(as_error(no_leader()))
+}
+
+/// Returns what this node keeps for the database as long as its present leadership lasts. The first call makes it.
+///
+/// # Errors
+/// This node does not lead any more.
+pub fn leader_state(
+    context: &dyn ProcedureContext,
+    new: impl FnOnce() -> Arc<dyn Any + Send + Sync>,
+) -> Result<Arc<dyn Any + Send + Sync>, ExecError> {
+    let LeaderPlace::Here(leadership) = find_leader(context)? else { return Err(as_error(no_leader())) };
+    let database = &SessionState::of(context.caller().resources)?.database;
+    let mut kept = database.leader_state.lock();
+    if let Some(state) =
+        kept.as_ref().filter(|(of, _)| *of == leadership).and_then(|(_, state)| state.upgrade())
+    {
+        return Ok(state);
+    }
+    let (state, mut ready, replica) = (new(), database.raft.ready(), Arc::clone(&database.replica));
+    *kept = Some((leadership, Arc::downgrade(&state)));
+    let owned = Arc::clone(&state);
+    Handle::current().spawn(async move {
+        tokio::select! {
+            _ = ready.wait_for(|now| now.is_none_or(|(now, _)| now != leadership)) => {}
+            () = replica.closed() => {}
+        }
+        // Freeing it takes long, and may need Python's interpreter.
+        tokio::task::spawn_blocking(move || drop(owned));
+    });
+    Ok(state)
+}
+
+fn relay(
+    leader: MemberId,
+    arguments: Vec<Value>,
+    context: &dyn ProcedureContext,
+) -> Result<Box<dyn RowCursor>, ExecError> {
+    let (state, declaration) = (SessionState::of(context.caller().resources)?, context.declaration());
+    // The member that has forwarded a call looks for the leader itself, so no call goes in a circle.
+    let client =
+        state.client.as_ref().filter(|client| client.info.forwarded_by.is_none() && !declaration.commits);
+    let (Some(client), Some(memory)) = (client, &state.memory) else { return Err(as_error(no_leader())) };
+    let remote = Remote {
+        forwarder: Arc::clone(&client.forwarder),
+        info: complete_values(&client.info),
+        principal: client.principal.clone(),
+        memory: Arc::clone(memory),
+        members: vec![leader],
+        bookmark_prefix: Arc::clone(&state.database.bookmark_prefix),
+        open: None,
+    };
+    let left_ms = |until: Instant| until.saturating_duration_since(Instant::now()).as_millis() as u64;
+    let options = TransactionOptions {
+        read_only: true,
+        // It says whether the statement reads the past.
+        metadata: state.transaction.metadata(),
+        impersonated_user: context
+            .caller()
+            .security
+            .user
+            .clone()
+            .filter(|user| **user != *client.principal.name()),
+        // 0 means no limit.
+        timeout_ms: Some(context.wait_limits().until.map_or(0, |until| left_ms(until).max(1))),
+        ..TransactionOptions::default()
+    };
+    let parameters =
+        Map::from_pairs(declaration.arguments.iter().map(|one| Arc::clone(&one.name)).zip(arguments));
+    let text = call_of(declaration, context).into();
+    let mut part = Part::open(memory, PartLocation::There(Box::new(remote)), options, None, Arc::default());
+    let rows = part.ask(PartQuery { text, parameters: Arc::new(parameters), writes: false, reserved: None });
+    Ok(Box::new(RelayedRows { rows, part: Some(part) }))
+}
+
+/// Returns the statement that calls a procedure with parameters. It has null for the columns that the caller does not use.
+fn call_of(declaration: &Declaration, context: &dyn ProcedureContext) -> String {
+    let arguments: Vec<_> = declaration.arguments.iter().map(|one| format!("$`{}`", one.name)).collect();
+    let (mut yielded, mut returned) = (Vec::new(), Vec::new());
+    for (index, column) in declaration.columns.iter().enumerate() {
+        let is_used = index == 0 || context.is_yielded(&column.name);
+        yielded.extend(is_used.then(|| format!("`{}` AS c{index}", column.name)));
+        returned.push(if is_used { format!("c{index}") } else { format!("null AS c{index}") });
+    }
+    format!(
+        "CALL {}({}) YIELD {} RETURN {}",
+        declaration.name,
+        arguments.join(", "),
+        yielded.join(", "),
+        returned.join(", ")
+    )
+}
+
+/// Dropping the part ends the call on the leader.
+struct RelayedRows {
+    rows: Box<dyn GraphRows>,
+    part: Option<Part>,
+}
+
+impl RowCursor for RelayedRows {
+    fn next(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
+        let rows = self.rows.next(&context.wait_limits())?;
+        if let Some(part) = self.part.take_if(|_| rows.is_none()) {
+            // This only returns the connection to the pool.
+            Handle::current().spawn(async move { part.commit().await });
+        }
+        Ok(rows)
+    }
+}

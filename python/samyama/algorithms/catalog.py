@@ -1,0 +1,145 @@
+"""The projections and running jobs of one database. The leader keeps them in memory until its leadership ends."""
+
+from __future__ import annotations
+
+import uuid
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+
+from samyama.algorithms.configuration import JobKeys
+from samyama.algorithms.engine import Engine, ProgressGauge
+from samyama.algorithms.projection import Projection
+from samyama.procedures import Context, ProcedureError
+
+__all__ = ["Caller", "Entry", "Job"]
+
+#: Each user can have this many projections of a database.
+PROJECTIONS_MAX = 256
+NAME_CHARACTERS_MAX = 1_000
+
+
+@dataclass(frozen=True)
+class Entry:
+    name: str
+    projection: Projection
+    user: str
+    #: The privileges to read that the user had when the projection was made.
+    privileges: str
+
+
+@dataclass(frozen=True)
+class Job:
+    id: str
+    user_id: str
+    user: str
+    task: str
+    gauge: ProgressGauge
+    began_at: datetime = field(default_factory=lambda: datetime.now(UTC))
+
+
+@dataclass
+class _Catalog:
+    #: By the id of the user and the name of the projection.
+    entries: dict[tuple[str, str], Entry] = field(default_factory=dict)
+    jobs: dict[object, Job] = field(default_factory=dict)
+
+
+class Caller:
+    """The catalog as the user of one call may use it."""
+
+    def __init__(self, context: Context) -> None:
+        self.engine = Engine(context)
+        catalog, *facts = context.request("caller", "", _Catalog())
+        self._catalog: _Catalog = catalog
+        (
+            self.database,
+            self._user_id,
+            self.user,
+            self._privileges,
+            self._sees_all,
+            self.memory_bytes_max,
+        ) = facts
+
+    def find(self, name: str) -> Entry | None:
+        return self._catalog.entries.get((self._user_id, name))
+
+    def get(self, name: str) -> Projection:
+        """Returns a projection of the user, unless it may have what the user may not see any more."""
+        entry = self.find(name)
+        if entry is None:
+            raise self.missing(name)
+        if not self.may_read(entry):
+            raise ProcedureError(
+                f"Your privileges have changed since `{name}` was projected. Drop it, and project it again"
+            )
+        return entry.projection
+
+    def may_read(self, entry: Entry) -> bool:
+        return bool(self._sees_all or entry.privileges == self._privileges)
+
+    def missing(self, name: str) -> ProcedureError:
+        # Clients look for the first sentence, which is that of GDS.
+        return ProcedureError(
+            f"Graph with name `{name[:100]}` does not exist on database `{self.database}`. A projection belongs to one"
+            " user, and is lost when the database gets another leader or restarts. Project it again"
+        )
+
+    def check_new(self, name: str) -> None:
+        if not 0 < len(name) <= NAME_CHARACTERS_MAX or name != name.strip():
+            raise ProcedureError(
+                "`graphName` must not be empty or very long, nor begin or end with a space"
+            )
+        if self.find(name):
+            raise ProcedureError(f"A graph with name '{name}' already exists.")
+        if (
+            sum(owner == self._user_id for owner, _ in list(self._catalog.entries))
+            >= PROJECTIONS_MAX
+        ):
+            raise ProcedureError(
+                f"a user can have {PROJECTIONS_MAX} projections of a database. Drop one"
+            )
+
+    def add(self, name: str, projection: Projection) -> None:
+        self.check_new(name)
+        entry = Entry(name, projection, self.user, self._privileges)
+        if self._catalog.entries.setdefault((self._user_id, name), entry) is not entry:
+            raise ProcedureError(f"A graph with name '{name}' already exists.")
+
+    def _may_manage(self, user_id: str, user: str) -> bool:
+        return user_id == self._user_id or bool(
+            self.engine.context.request("may terminate", user, None)
+        )
+
+    def entries(self) -> list[Entry]:
+        """Returns the user's own projections, and those of the users whose transactions it may terminate."""
+        found = sorted(self._catalog.entries.copy().items())
+        return [entry for (owner, _), entry in found if self._may_manage(owner, entry.user)]
+
+    def remove(self, entry: Entry) -> None:
+        for key, other in list(self._catalog.entries.items()):
+            if other is entry:
+                self._catalog.entries.pop(key, None)
+
+    def jobs(self) -> list[Job]:
+        return [
+            job
+            for job in list(self._catalog.jobs.values())
+            if self._may_manage(job.user_id, job.user)
+        ]
+
+    @contextmanager
+    def job(self, task: str, keys: JobKeys) -> Iterator[None]:
+        """Applies the limits on threads, and shows the call in ``gds.listProgress``."""
+        limits = (keys.concurrency, keys.read_concurrency, self.engine.threads)
+        self.engine.threads = min(limit for limit in limits if limit)
+        keys.job_id, own = keys.job_id or str(uuid.uuid4()), object()
+        try:
+            if keys.log_progress:
+                self._catalog.jobs[own] = Job(
+                    keys.job_id, self._user_id, self.user, task, self.engine.gauge
+                )
+            yield
+        finally:
+            self._catalog.jobs.pop(own, None)

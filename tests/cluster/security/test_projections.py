@@ -1,0 +1,115 @@
+"""Projections of graph algorithms on three members: any member reaches them, and only their user (decision 0810)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import pytest
+from tests.cluster.security.tenants import PASSWORD, administer, connect, create_user, secured
+
+from samyama.cluster.client import transfer_leadership
+from samyama.testing import Cluster, Node, wait_until
+from samyama.testing.bolt import BoltFailure
+
+pytestmark = pytest.mark.cluster
+
+DEGREES = "CALL gds.degree.stream($name) YIELD nodeId, score RETURN gds.util.asNode(nodeId).k AS k, score ORDER BY k"
+PROJECT = "CALL gds.graph.project($name, '*', '*') YIELD nodeCount"
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("SAMYAMA_PASSWORD", PASSWORD)
+        with secured(3, tmp_path_factory.mktemp("projections")) as cluster:
+            administer(
+                cluster.nodes[0],
+                "CREATE (a:A {k: 0})-[:R]->(:A {k: 1})-[:R]->(a)-[:R]->(:Secret {k: 2})",
+            )
+            yield cluster
+
+
+def read(node: Node, query: str, name: str, user: str = "neo4j", **extra: Any) -> list[list[Any]]:
+    """Run a statement in a read transaction, which a follower does not forward."""
+    with connect(node, user) as connection:
+        connection.begin(mode="r", **extra)
+        return connection.run(query, {"name": name}).rows
+
+
+def test_every_member_reaches_a_projection(cluster: Cluster) -> None:
+    one, other = cluster.followers()
+    assert read(
+        one, "MATCH (a)-->(b) RETURN gds.graph.project($name, a, b).nodeCount", "shared"
+    ) == [[3]]
+    read(other, "CALL gds.wcc.mutate($name, {mutateProperty: 'c'})", "shared")
+    path = """
+        MATCH (a {k: 1}), (b {k: 2}) CALL gds.shortestPath.dijkstra.stream($name, {sourceNode: a, targetNode: b})
+        YIELD path RETURN [node IN nodes(path) | node.k]"""
+    for node in cluster:
+        assert read(node, DEGREES, "shared") == [[0, 2.0], [1, 1.0], [2, 0.0]]
+        assert read(node, path, "shared") == [[[1, 0, 2]]]
+    assert administer(
+        one, "CALL gds.graph.nodeProperties.write('shared', 'c') YIELD propertiesWritten"
+    ).rows == [[3]]
+    read(other, "CALL gds.graph.drop($name)", "shared")
+    assert read(one, "RETURN gds.graph.exists($name)", "shared") == [[False]]
+
+
+def test_a_follower_projects_the_past_that_its_transaction_reads(cluster: Cluster) -> None:
+    follower = cluster.followers()[0]
+    ((number,),) = administer(follower, "CALL samyama.history.range() YIELD latest").rows
+    administer(follower, "CREATE (:Later)")
+    assert read(follower, PROJECT, "past", tx_metadata={"samyama.as_of": number}) == [[3]]
+    administer(follower, "MATCH (n:Later) DELETE n", "CALL gds.graph.drop('past')")
+
+
+def test_a_projection_has_what_its_user_may_see(cluster: Cluster) -> None:
+    follower = cluster.followers()[0]
+    administer(follower, "CREATE ROLE limited", "DENY TRAVERSE ON GRAPH * NODES Secret TO limited")
+    create_user(follower, "ada", "reader")
+    create_user(follower, "bob", "reader", "limited")
+    assert read(follower, PROJECT, "g", "ada") == [[3]]
+    with pytest.raises(BoltFailure, match="does not exist"):
+        read(follower, DEGREES, "g", "bob")
+    assert read(follower, "CALL gds.graph.drop($name, false, '', 'ada')", "g", "bob") == []
+    assert read(follower, PROJECT, "g", imp_user="bob") == [[2]]
+    assert read(follower, DEGREES, "g", "bob") == [[0, 1.0], [1, 1.0]]
+
+    administer(follower, "GRANT ROLE limited TO ada")
+    for node in cluster:
+        # A member of a busy machine may need longer than a command waits for it.
+        administer(node, "SHOW USERS")
+    with pytest.raises(BoltFailure, match="privileges have changed"):
+        read(follower, DEGREES, "g", "ada")
+    create_user(follower, "bob", "reader")
+    assert read(follower, "RETURN gds.graph.exists($name)", "g", "bob") == [[False]]
+    for user in ("ada", "bob"):
+        assert read(
+            follower, f"CALL gds.graph.drop($name, true, '', '{user}') YIELD graphName", "g"
+        ) == [["g"]]
+
+
+def test_a_relayed_call_shows_its_progress_and_ends_with_its_statement(cluster: Cluster) -> None:
+    follower, jobs = cluster.followers()[0], "CALL gds.listProgress() YIELD jobId"
+    endless = "CALL gds.hits.stats({}, {hitsIterations: 2000000000, jobId: $name})"
+    with ThreadPoolExecutor(1) as pool:
+        running = pool.submit(read, follower, endless, "long")
+        wait_until("the job", lambda: administer(follower, jobs).rows == [["long"]])
+        administer(follower, "CREATE (n) DELETE n")
+        shown = "SHOW TRANSACTIONS YIELD transactionId, currentQuery WHERE currentQuery STARTS WITH 'CALL gds.hits'"
+        ((transaction, _),) = administer(follower, shown).rows
+        administer(follower, f"TERMINATE TRANSACTIONS '{transaction}'")
+        with pytest.raises(BoltFailure, match="Terminated"):
+            running.result()
+    wait_until("the end of the job", lambda: not administer(follower, jobs).rows)
+
+
+def test_a_leader_that_returns_has_no_old_projection(cluster: Cluster) -> None:
+    first, second = cluster.leader(), cluster.followers()[0]
+    read(first, PROJECT, "old")
+    for node in (second, first):
+        transfer_leadership(cluster.leader().http, node.id)
+        wait_until("the handover", lambda node=node: cluster.leader() is node)
+        assert read(second, "RETURN gds.graph.exists($name)", "old") == [[False]]

@@ -1,0 +1,209 @@
+"""The graph algorithms on one node: GDS's answers, and what must hold where it has no single answer."""
+
+from __future__ import annotations
+
+import json
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import Any
+
+import networkx as nx
+import numpy as np
+import pytest
+from tests.language.algorithms.__main__ import ANSWERS, KEPT_NODES, KEPT_SEED
+from tests.language.algorithms.planted import communities, load_planted, modularity, planted
+from tests.language.algorithms.questions import Ask, answers, differs, load
+
+import samyama
+from samyama.algorithms.modes import mode_keys
+from samyama.algorithms.procedures import ALGORITHMS
+from samyama.errors import SamyamaError
+from samyama.procedures import built_in
+
+#: More than two chunks of parallel work.
+NODES = 4_500
+ENDS = planted(NODES, 18_000, 1)
+#: The keys that have no default, and those that make an algorithm repeatable or quick.
+KEYS: dict[str, dict[str, Any]] = {
+    "betweenness": {"samplingSize": 40, "samplingSeed": 1},
+    "leiden": {"randomSeed": 1},
+    "fastRP": {"embeddingDimension": 8, "randomSeed": 1},
+    "knn": {"nodeProperties": "k", "randomSeed": 1},
+    "shortestPath.dijkstra": {"targetNode": 1},
+    "shortestPath.yens": {"targetNode": 1, "k": 3},
+    "shortestPath.astar": {"targetNode": 1, "latitudeProperty": "k", "longitudeProperty": "k"},
+}
+PROJECT = "CALL gds.graph.project('g', {N: {properties: 'k'}}, {R: {orientation: 'UNDIRECTED'}})"
+
+
+def asking(db: samyama.Database) -> Ask:
+    return lambda query, parameters: db.execute(query, parameters).values()
+
+
+def keys_of(kind: Any) -> dict[str, Any]:
+    return KEYS.get(kind.NAME, {}) | (
+        {"sourceNode": 0} if "source_node" in kind.__struct_fields__ else {}
+    )
+
+
+@pytest.fixture(scope="module")
+def ask() -> Iterator[Ask]:
+    with samyama.open() as db:
+        load_planted(asking(db), NODES, ENDS)
+        db.execute(PROJECT).consume()
+        yield asking(db)
+
+
+def test_the_answers_are_those_of_gds() -> None:
+    """``make against-gds KEEP=1`` writes them."""
+    kept = map(json.loads, ANSWERS.read_text("utf-8").splitlines())
+    with samyama.open() as db:
+        load(asking(db), KEPT_SEED, KEPT_NODES)
+        for (statement, ours), theirs in zip(answers(asking(db)), kept, strict=True):
+            assert not differs(ours, theirs), statement
+
+
+def test_every_mode_of_every_algorithm_runs() -> None:
+    with samyama.open() as db:
+        load_planted(asking(db), 4, [[0, 1], [1, 2], [2, 0], [3, 1]])
+        db.execute(PROJECT).consume()
+        for number, kind in enumerate(ALGORITHMS):
+            for mode in ("stream", "stats", *mode_keys(kind)):
+                own = (
+                    mode_keys(kind)[mode].__struct_encode_fields__
+                    if mode in mode_keys(kind)
+                    else ()
+                )
+                names = {key: f"made{number}" for key in own if key.endswith(("Property", "Type"))}
+                keys = keys_of(kind) | names | {"relationshipTypes": "R"}
+                for name in (f"gds.{kind.NAME}.{mode}", f"gds.{kind.NAME}.{mode}.estimate"):
+                    (row, *_) = db.execute(f"CALL {name}('g', $keys)", keys=keys).data()
+                    assert row.get(kind.RESULT.COUNT, 1) > 0, name
+        listed = db.execute(
+            "CALL gds.list() YIELD name, type WHERE type = 'procedure' RETURN name"
+        ).value()
+    assert set(listed) == {name for name in built_in().names() if name.startswith("gds.")}
+
+
+def test_no_algorithm_fails_without_relationships() -> None:
+    with samyama.open() as db:
+        for graph in ("nothing", "one"):
+            nodes = "{N: {label: '*', properties: {k: {defaultValue: 0}}}}"
+            types = "{R: {type: '*', orientation: 'UNDIRECTED'}}"
+            db.execute(f"CALL gds.graph.project('{graph}', {nodes}, {types})")
+            for kind in (kind for kind in ALGORITHMS if "sourceNode" not in keys_of(kind)):
+                db.execute(
+                    f"CALL gds.{kind.NAME}.stats('{graph}', $keys)", keys=keys_of(kind)
+                ).consume()
+            db.execute("CREATE ()").consume()
+
+
+@pytest.mark.parametrize(
+    "kind",
+    [kind for kind in ALGORITHMS if "sourceNode" not in keys_of(kind)],
+    ids=lambda kind: kind.NAME,
+)
+def test_a_result_does_not_depend_on_the_threads(ask: Ask, kind: Any) -> None:
+    call = f"CALL gds.{kind.NAME}.stream('g', $keys)"
+    one, many = (
+        ask(call, {"keys": keys_of(kind) | {"concurrency": threads}}) for threads in (1, 8)
+    )
+    assert one == many
+
+
+@pytest.mark.parametrize("name", ["louvain", "leiden"])
+def test_communities_are_as_good_as_those_of_networkx(ask: Ask, name: str) -> None:
+    graph = nx.MultiGraph(map(tuple, ENDS))
+    graph.add_nodes_from(range(NODES))
+    found = communities(ask, name, "g", KEYS.get(name, {}))
+    theirs = nx.community.louvain_communities(graph, seed=1)
+    best = modularity(ENDS, {node: number for number, nodes in enumerate(theirs) for node in nodes})
+    assert modularity(ENDS, found) >= 0.99 * best
+    ((told,),) = ask(
+        f"CALL gds.{name}.stats('g', $keys) YIELD modularity", {"keys": KEYS.get(name, {})}
+    )
+    assert told == pytest.approx(modularity(ENDS, found))
+    members = defaultdict(list)
+    for node, community in found.items():
+        members[community].append(node)
+    assert name == "louvain" or all(
+        nx.is_connected(graph.subgraph(nodes)) for nodes in members.values()
+    )
+
+
+def test_knn_finds_most_neighbors_and_fast_rp_keeps_groups_together(ask: Ask) -> None:
+    keys = {"embeddingDimension": 32, "randomSeed": 1}
+    embedded = ask("CALL gds.fastRP.stream('g', $keys)", {"keys": keys})
+    ask("CALL gds.fastRP.mutate('g', $keys)", {"keys": keys | {"mutateProperty": "e"}})
+    vectors = np.array([vector for _, vector in embedded])
+    vectors /= np.maximum(np.linalg.norm(vectors, axis=1, keepdims=True), 1e-9)
+    pairs = ask("CALL gds.knn.stream('g', {nodeProperties: 'e', topK: 10, randomSeed: 1})", {})
+    sampled = [(one, other) for one, other, _ in pairs if one < 200]
+    tenth_best = np.sort(vectors[:200] @ vectors.T)[:, -11]
+    assert (
+        np.mean([vectors[one] @ vectors[other] >= tenth_best[one] - 1e-6 for one, other in sampled])
+        > 0.9
+    )
+    group = communities(ask, "louvain", "g", {})
+    assert np.mean([group[one] == group[other] for one, other in sampled]) > 0.4
+
+
+def test_personalized_page_rank_needs_no_projection(ask: Ask) -> None:
+    keys = {"tolerance": 1e-3, "relationshipWeightProperty": "w"}
+    graph = {"relationshipProjection": {"R": {"properties": "w"}}}
+    local = "CALL samyama.personalizedPageRank($sources, $keys) YIELD node, score RETURN id(node), score"
+    whole = "CALL gds.pageRank.stream($graph, $keys) YIELD nodeId, score WHERE score > 0 RETURN nodeId, score"
+    sources = [ENDS[0][0], ENDS[1][0]]
+    found = {row[0]: row[1] for row in ask(local, {"sources": sources, "keys": keys})}
+    expected = ask(whole, {"graph": graph, "keys": keys | {"sourceNodes": sources}})
+    assert found == pytest.approx({row[0]: row[1] for row in expected})
+    assert len(sources) < len(found) < NODES / 4
+
+
+def test_the_nodes_of_a_path_are_those_of_the_graph(ask: Ask) -> None:
+    query = """
+        CALL gds.bfs.stream('g', {sourceNode: $source, maxDepth: 1}) YIELD nodeIds, path
+        RETURN size(nodeIds), COUNT { MATCH (n) WHERE n IN nodes(path) }"""
+    ((visited, matched),) = ask(query, {"source": ENDS[0][0]})
+    assert visited == matched > 1
+
+
+def test_a_write_skips_deleted_nodes() -> None:
+    with samyama.open() as db:
+        load_planted(asking(db), 3, [[0, 1], [1, 2]])
+        db.execute(PROJECT).consume()
+        db.execute("MATCH (n {k: 2}) DETACH DELETE n CREATE (:N {k: 3})").consume()
+        assert db.execute(
+            "CALL gds.degree.write('g', {writeProperty: 'd'}) YIELD nodePropertiesWritten"
+        ).value() == [2]
+        assert db.execute("MATCH (n) RETURN n.d ORDER BY n.k").value() == [1.0, 2.0, None]
+
+
+@pytest.mark.parametrize(
+    ("statement", "told"),
+    [
+        ("CALL gds.pageRank.stream('g', {maxIteration: 3})", "Did you mean maxIterations"),
+        ("CALL gds.pageRank.stream('g', {dampingFactor: 1})", "dampingFactor"),
+        ("CALL gds.pageRank.stream('g', {sourceNodes: [99999]})", "do not exist"),
+        ("CALL gds.pageRank.stream('g', {relationshipWeightProperty: 'w'})", "not found"),
+        ("CALL gds.pageRank.stream('other')", "Project it again"),
+        ("CALL gds.wcc.mutate('g', {mutateProperty: 'k'})", "already exists"),
+        ("CALL gds.leiden.stream({relationshipProjection: 'R'})", "UNDIRECTED"),
+        ("CALL gds.graph.project('g', 'N', 'R')", "already exists"),
+        ("CALL gds.graph.project('h', 'M', 'R')", "labels not found"),
+        (
+            "CALL gds.louvain.stats({relationshipProperties: 'k'}, {relationshipWeightProperty: 'k'})",
+            "NaN",
+        ),
+        ("CALL gds.fastRP.stream('g', {embeddingDimension: 4097})", "embeddingDimension"),
+        ("RETURN gds.graph.project('h', 'text')", "must be a node"),
+        (
+            "RETURN gds.graph.project('h', 1, 2, {relationshipType: apoc.text.repeat('x', 1001)})",
+            "at most",
+        ),
+    ],
+)
+def test_a_wrong_call_is_refused(ask: Ask, statement: str, told: str) -> None:
+    with pytest.raises(SamyamaError, match=told):
+        ask(statement, {})
+    assert ask("CALL gds.graph.list() YIELD graphName", {}) == [["g"]]
