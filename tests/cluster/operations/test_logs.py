@@ -45,12 +45,14 @@ def test_members_and_leaders_are_told_in_words() -> None:
             assert all("nobody leads" in line for line in early)
             assert " WARN " not in running, "it is well"
 
+        # A warning from the first election does not show that the leader has stepped down.
+        warned = len(of_neo4j(leader, "nobody leads"))
         for follower in followers:
             follower.kill()
-        wait_until("the line", lambda: bool(of_neo4j(leader, "nobody leads")))
+        wait_until("the line", lambda: len(of_neo4j(leader, "nobody leads")) > warned)
         followers[0].start()
         wait_until("the next leader", lambda: len(of_neo4j(leader, " leads in term")) > len(led))
-        assert len(of_neo4j(leader, "nobody leads")) == 1
+        assert len(of_neo4j(leader, "nobody leads")) == warned + 1
 
 
 def test_a_thousand_refusals_are_a_line() -> None:
