@@ -113,7 +113,12 @@ def write_node_properties(
     caller: Caller, name: str, properties: Any, labels: object, given: Map
 ) -> Iterator[Map]:
     """Write properties of a projection to the database, in transactions of their own. A map gives them other keys."""
-    stopwatch, job, projection, renamed = Stopwatch(), read(given, JobKeys), caller.get(name), {}
+    stopwatch, job, projection, renamed = (
+        Stopwatch(),
+        read(given, JobKeys),
+        caller.get(name),
+        dict[str, str](),
+    )
     for one in properties if isinstance(properties, list) else [properties]:
         for key, new in one.items() if isinstance(one, Mapping) else [(one, one)]:
             if _name(key) in renamed or _name(new) in renamed.values():

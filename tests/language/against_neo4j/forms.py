@@ -70,7 +70,7 @@ def all_forms() -> list[Form]:
     forms = [Form(text, (VALUES,) * (2 if "$b" in text else 1)) for text in _OPERATORS]
     for function in FUNCTIONS:
         if function.name not in NOT_COMPARED | SYNTAX | _OF_CYPHER_25 and not (
-            function.body or function.name.startswith("apoc.")
+            function.body or function.name.startswith(("apoc.", "gds."))
         ):
             forms += _calls(function)
     return [*forms, _STORED, *_temporal_fields(), *_selections()]
