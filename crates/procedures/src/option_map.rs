@@ -42,6 +42,11 @@ impl OptionMap {
         Ok(self.read(key, "true or false", convert)?.unwrap_or(default))
     }
 
+    /// Accepts an option only if it asks for what is always done.
+    pub fn always_true(&mut self, key: &'static str) -> Result<(), ExecError> {
+        self.read(key, "true", |value| (*value == true.into()).then_some(())).map(drop)
+    }
+
     pub fn string(&mut self, key: &'static str) -> Result<Option<Arc<str>>, ExecError> {
         self.read(key, "a string that is not empty", |value| string_of(value).filter(|text| !text.is_empty()))
     }
@@ -95,4 +100,8 @@ impl OptionMap {
 
 pub fn string_of(value: &Value) -> Option<Arc<str>> {
     if let Value::String(text) = value { Some(Arc::clone(text)) } else { None }
+}
+
+pub fn strings_of(value: &Value) -> Option<Vec<Arc<str>>> {
+    if let Value::List(items) = value { items.iter().map(string_of).collect() } else { None }
 }

@@ -16,7 +16,7 @@ use super::entities::{ExportedNode, ExportedRelationship, Subgraph};
 use super::{BATCH_ROWS, Selection, check_growth};
 use crate::exchange::Progress;
 use crate::native::{Opened, failed};
-use crate::option_map::{OptionMap, string_of};
+use crate::option_map::{OptionMap, string_of, strings_of};
 
 /// The label, the key and the constraint by which a script finds nodes without a unique key.
 const TEMPORARY_NAMES: [&str; 3] = ["UNIQUE IMPORT LABEL", "UNIQUE IMPORT ID", "UNIQUE_IMPORT_NAME"];
@@ -81,7 +81,7 @@ pub fn export(
     let (separates_parts, if_not_exists) =
         (options.flag("separateFiles", false)?, options.flag("ifNotExists", false)?);
     for key in ["saveIndexNames", "saveConstraintNames"] {
-        options.read(key, "true", |value| (*value == true.into()).then_some(()))?;
+        options.always_true(key)?;
     }
     let batch_size = options.count("batchSize", BATCH_ROWS)? as i64;
     let left = selection.subgraph(options, context)?;
@@ -104,7 +104,7 @@ pub fn export(
 }
 
 fn strings(list: &Value) -> Vec<Arc<str>> {
-    if let Value::List(items) = list { items.iter().filter_map(string_of).collect() } else { Vec::new() }
+    strings_of(list).unwrap_or_default()
 }
 
 fn fetch(query: &str, context: &mut dyn ProcedureContext) -> Result<ProcedureRows, ExecError> {

@@ -84,7 +84,7 @@ pub fn export(
 ) -> Opened {
     let has_types = options.flag("useTypes", false)?;
     // Labels are always written. Applications pass this key of the import because APOC's manual does.
-    options.read("readLabels", "true", |value| (*value == true.into()).then_some(()))?;
+    options.always_true("readLabels")?;
     let subgraph = selection.subgraph(options, context)?;
     let mut progress = Progress::new("graphml", subgraph.source());
     let [node_keys, edge_keys] = keys_of(&subgraph, context)?;

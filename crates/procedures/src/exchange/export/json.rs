@@ -36,7 +36,7 @@ pub fn export(
 ) -> Opened {
     let layout = options.choice("jsonFormat", LAYOUTS)?;
     // JSON always shows the types that it has. Applications pass this key because APOC's manual does.
-    options.read("useTypes", "true", |value| (*value == true.into()).then_some(()))?;
+    options.always_true("useTypes")?;
     let has_node_properties = options.flag("writeNodeProperties", true)?;
     let has_relationship_properties = options.flag("writeRelationshipProperties", has_node_properties)?;
     let mut progress = Progress::new("json", String::new());

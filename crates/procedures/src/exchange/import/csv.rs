@@ -13,7 +13,7 @@ use samyama_import::{ColumnType, value_of_text};
 use super::{open, options_of};
 use crate::exchange::Progress;
 use crate::native::{Opened, failed, rows};
-use crate::option_map::{OptionMap, string_of};
+use crate::option_map::{OptionMap, strings_of};
 
 /// What an item of a list takes beside its text, with its copies.
 const ITEM_BYTES: usize = 96;
@@ -169,9 +169,7 @@ impl CsvImport {
         let data =
             options.read("data", "bytes", |value| matches!(value, Value::Bytes(_)).then(|| value.clone()))?;
         let names: Vec<_> = if has_nodes {
-            let strings = |value: &Value| {
-                if let Value::List(items) = value { items.iter().map(string_of).collect() } else { None }
-            };
+            let strings = strings_of;
             options.read("labels", "a list of strings", strings)?.unwrap_or_default()
         } else {
             Vec::from_iter(options.string("type")?)

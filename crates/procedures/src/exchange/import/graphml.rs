@@ -117,7 +117,7 @@ struct GraphmlImport<'a> {
 pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let mut options = options_of(&arguments[1], context)?;
     // The types that a file declares are always used. Applications pass this key of the export.
-    options.read("useTypes", "true", |value| (*value == true.into()).then_some(()))?;
+    options.always_true("useTypes")?;
     let mut import = GraphmlImport {
         reads_labels: options.flag("readLabels", false)?,
         stores_ids: options.flag("storeNodeIds", false)?,

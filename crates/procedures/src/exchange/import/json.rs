@@ -13,7 +13,7 @@ use serde::de::IgnoredAny;
 use super::{open, options_of, progress_of, read_all};
 use crate::exchange::Progress;
 use crate::native::{Opened, failed, rows};
-use crate::option_map::{OptionMap, string_of};
+use crate::option_map::{OptionMap, string_of, strings_of};
 use crate::queries::quoted_name;
 
 /// The names of types in a mapping, each with the function of Cypher that makes such a value.
@@ -82,10 +82,6 @@ impl PropertyRules {
 
 fn map_of(value: &Value) -> Option<&Map> {
     if let Value::Map(map) = value { Some(map) } else { None }
-}
-
-fn strings_of(value: &Value) -> Option<Vec<Arc<str>>> {
-    if let Value::List(items) = value { items.iter().map(string_of).collect() } else { None }
 }
 
 fn construct(constructor: &str, value: &Value) -> Result<Value, String> {
