@@ -102,6 +102,10 @@ bench-neo4j: shipped ## long: the same social network and queries in Samyama and
 chart: ## draw the README's chart from docs/against_neo4j.md; REPORTS='target/bench-neo4j/report-*.json' puts a new run there first
 	@$(PYTHON) -m tools.bench_neo4j.chart $(REPORTS)
 
+bench-arrow: shipped ## a million rows as an Arrow table, here and from Ladybug
+	@$(PIP) --quiet --upgrade --target target/ladybug ladybug==0.22.0
+	@PYTHONPATH=$(SHIPPED):target/ladybug $(BIN)/python tools/bench_arrow.py
+
 bench-import: shipped ## long: 10 M relationships are imported into three nodes: time, memory, and the copies
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m tools.bench_neo4j.importing
 

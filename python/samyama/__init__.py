@@ -17,6 +17,10 @@ from samyama._summary import Counters, Summary
 from samyama.changes import Change, ChangeFeed
 from samyama.config.schema import Settings
 from samyama.errors import SamyamaError
+from samyama.procedures.context import ProcedureContext, ProcedureError
+from samyama.procedures.declaration import Row, procedure
+from samyama.procedures.functions import function
+from samyama.procedures.graph_arrays import GraphArrays
 from samyama.types import Duration, Node, Path, Point, Relationship, Temporal, Vector
 
 if TYPE_CHECKING:
@@ -45,13 +49,17 @@ __all__ = [
     "Database",
     "Duration",
     "EagerResult",
+    "GraphArrays",
     "Node",
     "Path",
     "Point",
+    "ProcedureContext",
+    "ProcedureError",
     "Query",
     "Record",
     "Relationship",
     "Result",
+    "Row",
     "SamyamaError",
     "Session",
     "Settings",
@@ -60,5 +68,7 @@ __all__ = [
     "Transaction",
     "Vector",
     "__version__",
+    "function",
     "open",
+    "procedure",
 ]

@@ -23,6 +23,7 @@ from samyama._results import FETCH_ROWS, EagerResult
 from samyama._session import AccessMode, Backoff, Query, Session, Transaction, access_mode_of
 from samyama.config.schema import Settings
 from samyama.errors import TransientError
+from samyama.procedures.user_code import UserCode
 
 __all__ = ["AsyncDatabase", "AsyncResult", "AsyncSession", "AsyncTransaction"]
 
@@ -145,6 +146,21 @@ class AsyncDatabase:
             lambda: database.define_procedure(
                 signature, body, rows=rows, mode=mode, description=description
             ),
+        )
+
+    async def register(self, code: UserCode) -> None:
+        """Let queries of this database call Python code; see :meth:`Database.register`.
+
+        Args:
+            code: A function with the decorator :func:`samyama.procedure` or :func:`samyama.function`. It is not async.
+
+        Raises:
+            TypeError: It has no such decorator.
+            ValueError: Its name has no namespace, or is that of something built in.
+            RuntimeError: The database has not been opened.
+        """
+        await asyncio.get_running_loop().run_in_executor(
+            self._threads, self._opened().register, code
         )
 
     def session(

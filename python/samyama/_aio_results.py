@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
@@ -260,8 +260,11 @@ class AsyncResult:
         """
         return await self._worker.do(lambda: self._result.to_df(expand))
 
-    async def to_arrow(self) -> pyarrow.Table:
+    async def to_arrow(self, column_types: Mapping[str, str] | None = None) -> pyarrow.Table:
         """Return all remaining rows as an Arrow table; see :meth:`Result.to_arrow`.
+
+        Args:
+            column_types: The types of some columns.
 
         Returns:
             A table of the shape (rows, columns).
@@ -279,7 +282,7 @@ class AsyncResult:
             >>> asyncio.run(main()).to_pydict()
             {'x': [1]}
         """
-        return await self._worker.do(self._result.to_arrow)
+        return await self._worker.do(lambda: self._result.to_arrow(column_types))
 
     async def to_networkx(self) -> networkx.MultiDiGraph[str]:
         """Return the nodes and relationships of all remaining rows as a graph; see :meth:`Result.to_networkx`.

@@ -12,10 +12,13 @@ Both kinds of engine have the same calls (``_core.Session`` and ``_core.Client``
 from __future__ import annotations
 
 import weakref
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from samyama._parameters import refuse_driver_values
 from samyama._results import Result
+
+if TYPE_CHECKING:
+    from samyama._core import ArrowEncoder
 
 __all__ = ["Conversation", "Statements"]
 
@@ -28,7 +31,7 @@ class Statements(Protocol):
         self, query: str, parameters: dict[str, Any], options: dict[str, Any] | None
     ) -> tuple[list[str], int]: ...
     def pull(
-        self, qid: int, n: int | None, discard: bool
+        self, qid: int, n: int | None, discard: bool, into: ArrowEncoder | None
     ) -> tuple[list[tuple[Any, ...]], dict[str, Any] | None]: ...
     def commit(self) -> str: ...
     def rollback(self) -> None: ...
@@ -90,10 +93,10 @@ class Conversation:
         return result
 
     def pull(
-        self, qid: int, n: int | None, discard: bool
+        self, qid: int, n: int | None, discard: bool, into: ArrowEncoder | None
     ) -> tuple[list[tuple[Any, ...]], dict[str, Any] | None]:
         try:
-            return self._statements.pull(qid, n, discard)
+            return self._statements.pull(qid, n, discard, into)
         except BaseException as error:
             self._fail(error)
             raise

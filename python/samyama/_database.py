@@ -24,6 +24,8 @@ from samyama._results import FETCH_ROWS, EagerResult, Result
 from samyama._session import AccessMode, Query, Session, Transaction, access_mode_of, retried
 from samyama.config.schema import Cluster, Listen, Log, Reads, Settings
 from samyama.procedures import defined
+from samyama.procedures.own import OwnProcedures
+from samyama.procedures.user_code import InProcess, UserCode, check_declaration
 
 __all__ = ["Database", "open"]
 
@@ -92,7 +94,7 @@ class Database:
         self._start(path, Settings() if settings is None else settings, log_level)
         members = self._node.members()
         if len(members) > 1:
-            self._node.stop(False)
+            self.close()
             raise OSError(
                 f"{path} belongs to node {node_id_of(Path(str(path)))} of a cluster of {len(members)}:"
                 " run `samyama server` on it, or connect to the cluster"
@@ -108,10 +110,13 @@ class Database:
             listen=Listen(bolt="", peer="127.0.0.1:0", http=""),
             log=Log(level=log_level, format=base.log.format),
         )
-        self._procedures = _defined_in(settings.procedures.file)
-        self._node = _core.Node.start(
-            msgspec.json.encode(settings).decode(), defined.encode(self._procedures.values())
-        )
+        self._procedures = OwnProcedures(settings)
+        try:
+            document = msgspec.json.encode(settings).decode()
+            self._node = _core.Node.start(document, self._procedures.definitions)
+        except BaseException:
+            self._procedures.close()
+            raise
 
     def __enter__(self) -> Database:
         return self
@@ -122,6 +127,7 @@ class Database:
     def close(self) -> None:
         """Stop the engine. Sessions that are still open end with an error. Closing twice is allowed."""
         self._node.stop(False)
+        self._procedures.close()
 
     def define_procedure(
         self,
@@ -158,10 +164,30 @@ class Database:
             definition = defined.table(signature, rows, description)
         else:
             definition = defined.Definition(signature, str(body), description, mode)
-        name = defined.parse_signature(signature)[0].lower()
-        procedures = {**self._procedures, name: definition}
-        self._node.define_procedures(defined.encode(procedures.values()))
-        self._procedures = procedures
+        self._procedures.replace(definition, self._node.define_procedures)
+
+    def register(self, code: UserCode) -> None:
+        """Let queries of this database call Python code. It replaces a procedure or function with the same name.
+
+        The code runs on threads of this process, and several calls can run at once.
+
+        Args:
+            code: A function with the decorator :func:`samyama.procedure` or :func:`samyama.function`.
+
+        Raises:
+            TypeError: It has no such decorator.
+            ValueError: Its name has no namespace, or is that of something built in.
+
+        Examples:
+            >>> @samyama.function("math.double")
+            ... def double(number: int) -> int:
+            ...     return 2 * number
+            >>> db.register(double)
+            >>> db.execute("UNWIND [1, 2] AS x RETURN math.double(x)").value()
+            [2, 4]
+        """
+        check_declaration(code)
+        self._procedures.replace(InProcess(code), self._node.define_procedures)
 
     def session(
         self,
@@ -335,8 +361,3 @@ def open_lost_member(path: str | Path) -> Database:
     database = Database.__new__(Database)
     database._start(path, settings, "off")
     return database
-
-
-def _defined_in(file: str) -> dict[str, defined.Definition]:
-    definitions = defined.read_file(Path(file)) if file else []
-    return {defined.parse_signature(one.signature)[0].lower(): one for one in definitions}

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, overload
 
+from samyama._core import ArrowEncoder
 from samyama._record import Record
 from samyama._summary import Summary
 from samyama.errors import ResultError
+from samyama.export import require
 
 if TYPE_CHECKING:
     import networkx
@@ -21,6 +23,8 @@ __all__ = ["EagerResult", "Result"]
 
 #: Rows that are fetched at a time, as in Neo4j's driver.
 FETCH_ROWS = 1_000
+#: The same for Arrow, whose rows need less memory.
+ARROW_FETCH_ROWS = 8_192
 
 
 class EagerResult(NamedTuple):
@@ -295,8 +299,12 @@ class Result:
 
         return to_pandas(self.keys(), self.fetch_all(), expand=expand)
 
-    def to_arrow(self) -> pyarrow.Table:
+    def to_arrow(self, column_types: Mapping[str, str] | None = None) -> pyarrow.Table:
         """Return all remaining rows as an Arrow table; needs ``pip install 'samyama-db[arrow]'``.
+
+        Args:
+            column_types: The types of some columns, such as ``{"price": "FLOAT", "tags": "LIST<STRING>"}``. The types
+                of the others follow from their values.
 
         Returns:
             A table of the shape (rows, columns).
@@ -304,14 +312,44 @@ class Result:
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
             TypeError: A column holds nodes, relationships or paths, or values of different types.
+            ValueError: ``column_types`` names an unknown column or type.
 
         Examples:
             >>> db.execute("UNWIND [1, 2] AS x RETURN x").to_arrow().to_pydict()
             {'x': [1, 2]}
         """
-        from samyama.export.arrow import to_arrow
+        from samyama.export.arrow import read_table
 
-        return to_arrow(self.keys(), self.fetch_all())
+        (stream,) = self._arrow_parts(column_types, is_whole=True)
+        return read_table(stream)
+
+    def to_arrow_reader(
+        self, column_types: Mapping[str, str] | None = None
+    ) -> pyarrow.RecordBatchReader:
+        """Return the remaining rows as Arrow batches, which are computed as they are read.
+
+        The types of the columns follow from the first batch, about 2 MB of rows. A later value that does not fit makes
+        the reader raise TypeError, so declare the type of a column that may begin with nulls or integers only.
+
+        Args:
+            column_types: As for :meth:`to_arrow`.
+
+        Returns:
+            The reader. It takes the place of this result.
+
+        Raises:
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+            TypeError: A column holds nodes, relationships or paths, or values of different types.
+            ValueError: ``column_types`` names an unknown column or type.
+
+        Examples:
+            >>> reader = db.execute("UNWIND [1, 2] AS x RETURN x").to_arrow_reader({"x": "FLOAT"})
+            >>> [batch.to_pydict() for batch in reader]
+            [{'x': [1.0, 2.0]}]
+        """
+        from samyama.export.arrow import open_reader
+
+        return open_reader(self._arrow_parts(column_types, is_whole=False))
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         """Return the rows to libraries that read Arrow, for example ``polars.DataFrame(db.execute(...))``."""
@@ -364,6 +402,26 @@ class Result:
             self._fetch(self._fetch_rows)
         return True
 
+    def _arrow_parts(
+        self, column_types: Mapping[str, str] | None, *, is_whole: bool
+    ) -> Iterator[bytes]:
+        """Yield the remaining rows as the parts of an Arrow stream: one if ``is_whole``."""
+        require("pyarrow", "arrow")
+        encoder = ArrowEncoder(self.keys(), list((column_types or {}).items()))
+        while True:
+            if self._consumed:
+                raise ResultError(f"the result has been consumed: {self._query}")
+            # Rows wait here at the beginning, and after the session has run another statement.
+            encoder.add(self._rows[self._next :])
+            self._rows, self._next = [], 0
+            if self._summary is not None:
+                break
+            self._require_open()
+            self._fetch(None if is_whole else ARROW_FETCH_ROWS, into=encoder)
+            if not is_whole and encoder.has_full_batch():
+                yield encoder.encode(False)
+        yield encoder.encode(True)
+
     def _take(self) -> Record:
         row = self._rows[self._next]
         self._next += 1
@@ -385,9 +443,11 @@ class Result:
         if self._closed is not None:
             raise ResultError(f"{self._closed}: {self._query}")
 
-    def _fetch(self, n: int | None, discard: bool = False) -> None:
+    def _fetch(
+        self, n: int | None, discard: bool = False, into: ArrowEncoder | None = None
+    ) -> None:
         try:
-            rows, summary = self._conversation.pull(self._qid, n, discard)
+            rows, summary = self._conversation.pull(self._qid, n, discard, into)
         except BaseException:
             self._closed = "the result ended with an error"
             raise
@@ -408,7 +468,7 @@ class Result:
 
     def _discard(self, why: str) -> None:
         """Make the engine drop the rows that are not fetched yet. ``why`` is told to whoever asks for them."""
-        self._conversation.pull(self._qid, None, True)
+        self._conversation.pull(self._qid, None, True, None)
         self._closed = why
 
     def _end(self, why: str) -> None:

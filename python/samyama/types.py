@@ -76,6 +76,9 @@ class Node(_Entity):
         super().__init__(id, element_id, properties)
         self.labels = frozenset(labels)
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Node, (self.id, self.element_id, list(self.labels), dict(self._properties))
+
     def __repr__(self) -> str:
         labels = "".join(f":{label}" for label in sorted(self.labels))
         return f"<Node {self.id} {labels} {dict(self)}>"
@@ -117,6 +120,10 @@ class Relationship(_Entity):
         self.type = type
         self.start_node = start_node
         self.end_node = end_node
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        own = (self.id, self.element_id, self.type, dict(self._properties))
+        return Relationship, (*own, self.start_node, self.end_node)
 
     def __repr__(self) -> str:
         return f"<Relationship {self.id} :{self.type} {dict(self)}>"
@@ -359,6 +366,10 @@ def to_parts(value: object) -> tuple[str, tuple[Any, ...]]:
             return "local_time", (_nanoseconds(value),)
         case dt.time():
             return "time", (_nanoseconds(value), _seconds_of(value.utcoffset()))
+        case _ if hasattr(value, "__arrow_c_stream__"):
+            from samyama.export.arrow import encode_table
+
+            return "table", (encode_table(value),)
         case _:
             hint = (
                 "; pass its properties or element_id" if isinstance(value, _Entity | Path) else ""
@@ -366,6 +377,20 @@ def to_parts(value: object) -> tuple[str, tuple[Any, ...]]:
             if type(value).__module__.startswith("neo4j.vector"):
                 hint = " if it is of Neo4j's driver; use samyama.Vector"
             raise TypeError(f"a {type(value).__name__} cannot be a parameter{hint}")
+
+
+def path_parts(path: Path) -> tuple[int, list[tuple[int, bool, int]]]:
+    """Return the id of the first node, and for each step the relationship, whether it leads forward, and the next node.
+
+    Raises: ValueError: the relationships do not connect the nodes.
+    """
+    steps = []
+    for before, one, after in zip(path.nodes[:-1], path.relationships, path.nodes[1:], strict=True):
+        ends = (one.start_node, one.end_node)
+        if ends not in ((before, after), (after, before), (None, None)):
+            raise ValueError(f"{one} does not connect the nodes beside it in its path")
+        steps.append((one.id, one.start_node == before, after.id))
+    return path.start_node.id, steps
 
 
 def _temporal_parts(value: Temporal) -> tuple[str, tuple[Any, ...]]:

@@ -131,14 +131,15 @@ def _started(plan: Plan, directory: Path, timeout_s: float) -> Iterator[Run]:
         yield run
 
 
-def _write_files(directory: Path) -> dict[str, str]:
+def _write_files(directory: Path) -> dict[str, object]:
     """Write the files that the nodes are configured with, and return the settings that name them."""
     paths = {name: directory / file for name, file in FILES.items()}
     paths["load.csv_directory"].mkdir()
     paths["procedures.file"].write_text(PROCEDURES)
     Files.write(paths["security.initial_password_file"], ADMIN.password.encode())
     Files(directory)
-    return {name: str(path) for name, path in paths.items()}
+    shutil.copy(Path(__file__).with_name("user_code.py"), module := paths.pop("procedures.modules"))
+    return {name: str(path) for name, path in paths.items()} | {"procedures.modules": [str(module)]}
 
 
 def shrink(found: Result, attempt: Callable[[Plan], Result], budget_s: float) -> Result:

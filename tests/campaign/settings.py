@@ -37,6 +37,10 @@ DRAWN: dict[str, tuple[int, int] | list[Any] | None] = {
     "history.bytes_max": WHOLE,
     "history.retention_ms": WHOLE,
     "procedures.edition": ["community"],
+    "procedures.workers_max": WHOLE,
+    # With less, NumPy cannot be imported, and a busy machine would fail calls.
+    "procedures.worker_memory_bytes_max": (1_024 * MIB, NUMBER_MAX),
+    "procedures.timeout_ms": (60_000, 3_600_000),
     "reads.level": WHOLE,
     "reads.leases_allowed": WHOLE,
     "limits.spill_bytes_max": WHOLE,
@@ -72,6 +76,7 @@ DRAWN: dict[str, tuple[int, int] | list[Any] | None] = {
 FILES = {
     "load.csv_directory": "csv",
     "procedures.file": "procedures.toml",
+    "procedures.modules": "user_code.py",
     "security.initial_password_file": "password",
     "tls.certificate_file": "node.pem",
     "tls.key_file": "node.key",
@@ -100,11 +105,11 @@ def schema() -> dict[str, tuple[inspect.Type, Any]]:
 
 def draw_settings(random: Random) -> dict[str, Any]:
     """Return some settings, by their full names, that a node must accept together."""
-    types = schema()
+    types, files = schema(), FILES | {"procedures.modules": []}
     while True:
         names = [name for name in DRAWN if random.random() < SHARE]
         drawn = {name: _draw(random, DRAWN[name], *types[name]) for name in names}
-        if not any(contradictions(msgspec.convert(by_section(FILES | drawn), Settings))):
+        if not any(contradictions(msgspec.convert(by_section(files | drawn), Settings))):
             return drawn
 
 

@@ -94,6 +94,7 @@ def test_the_engine_is_imported_where_it_may_be() -> None:
         "cli/server.py",
         "bench/load.py",
         "_remote.py",
+        "_conversation.py",
         "importer/encoder.py",
         "backup/cluster/graphs.py",
         "shell/connection.py",

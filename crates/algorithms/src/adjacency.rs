@@ -29,6 +29,14 @@ impl Adjacency {
         self.targets.len()
     }
 
+    pub fn offsets(&self) -> &[usize] {
+        &self.offsets
+    }
+
+    pub fn targets(&self) -> &[u32] {
+        &self.targets
+    }
+
     pub fn memory_bytes(&self) -> usize {
         self.offsets.capacity() * size_of::<usize>() + self.targets.capacity() * size_of::<u32>()
     }

@@ -40,6 +40,9 @@ pub struct Config {
     /// The help text of each metric, by its name. This is no setting either.
     #[serde(skip)]
     pub metric_help: Arc<BTreeMap<String, String>>,
+    /// The hash of the operator's procedures, which is empty if there are none. This is no setting either.
+    #[serde(skip)]
+    pub procedures_hash: String,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -168,8 +171,12 @@ pub struct Load {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ProceduresSection {
-    /// Read in Python. It is here only so that the document is complete.
+    /// This and the next four are read in Python. They are here only so that the document is complete.
     pub file: String,
+    pub modules: Vec<String>,
+    pub workers_max: u64,
+    pub worker_memory_bytes_max: u64,
+    pub timeout_ms: u64,
     pub edition: String,
 }
 

@@ -23,6 +23,7 @@ pub mod plan;
 mod procedure_context;
 mod profile;
 mod reads;
+mod row_size;
 pub mod schema_graph;
 mod stack;
 mod value_size;

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use samyama_base::allocator::untracked;
 use samyama_graph::{Action, Graph, Map, NodeId, RelationshipId, Value};
 
-use crate::execution::row_size::row_bytes;
 use crate::expression::transfer::export_map;
 use crate::expression::{Context, functions};
 use crate::interface::procedure::{
@@ -15,6 +14,7 @@ use crate::interface::procedure::{
 use crate::operators::nested_query::NestedQuery;
 use crate::operators::procedure::{CallContext, all_rows};
 use crate::operators::writes::{create, set};
+use crate::row_size::row_bytes;
 use crate::{
     Caller, CompiledText, ExecError, InnerOutcome, Parameters, Plan, PlanKind, PlanMode, Read, WaitLimits,
 };

@@ -76,6 +76,7 @@ impl Native {
             commits: false,
             is_internal: self.is_internal,
             is_built_in_query: false,
+            is_function: false,
         };
         Arc::new(NativeProcedure { declaration, open: self.open, runs_query: self.runs_query })
     }

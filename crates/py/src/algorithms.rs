@@ -9,7 +9,7 @@ use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyTuple};
 use samyama_algorithms::rows::{self, TableRows};
-use samyama_algorithms::{Computation, Operand, Operands, TaskProgress};
+use samyama_algorithms::{Array, Computation, Operand, Operands, TaskProgress};
 use samyama_base::allocator::untracked;
 use samyama_exec::procedure::{ProcedureContext, RowCursor};
 use samyama_exec::{ExecError, Read};
@@ -42,6 +42,27 @@ pub struct EngineArray {
     #[pyo3(get)]
     type_name: &'static str,
     _charge: Option<Charge>,
+}
+
+#[pymethods]
+impl EngineArray {
+    /// Returns the address and the size in bytes of each buffer: the values, or the offsets and the targets of an adjacency. Lists of
+    /// any lengths have none. The buffers never change or move, and live as long as this object.
+    fn buffers(&self) -> Vec<(usize, usize)> {
+        fn buffer<T>(items: &[T]) -> (usize, usize) {
+            (items.as_ptr().expose_provenance(), size_of_val(items))
+        }
+        match &self.operand {
+            Operand::Adjacency(adjacency) => vec![buffer(adjacency.offsets()), buffer(adjacency.targets())],
+            Operand::Array(array) => match &**array {
+                Array::Integers(items) => vec![buffer(items)],
+                Array::Floats(items) => vec![buffer(items)],
+                Array::Embeddings { coordinates, .. } => vec![buffer(coordinates)],
+                Array::Values(_) => Vec::new(),
+            },
+            Operand::Value(_) | Operand::List(_) => Vec::new(),
+        }
+    }
 }
 
 /// The progress of the operation that a call runs at present.

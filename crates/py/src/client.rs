@@ -28,6 +28,7 @@ use tokio::sync::Notify;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 
+use crate::arrow::ArrowEncoder;
 use crate::convert::{self, Collected, Pulled, of_failure};
 use crate::panics::detached;
 use crate::session::read_options;
@@ -137,15 +138,14 @@ impl Connection {
         Ok(())
     }
 
-    /// Returns the last answer to the oldest unanswered request. The records before it are added to
-    /// `collected`.
-    async fn answer(&mut self, mut collected: Option<&mut Collected>) -> Result<Map, Failed> {
+    /// Returns the last answer to the oldest unanswered request. The records before it are given to
+    /// `take`.
+    async fn answer(&mut self, mut take: Option<&mut (dyn FnMut(Vec<Value>) + Send)>) -> Result<Map, Failed> {
         loop {
             let answer = match self.client.response().await? {
                 Response::Record(record) => {
-                    if let Some(collected) = collected.as_deref_mut() {
-                        let row = self.records.read(record).map_err(ClientError::from)?;
-                        collected.rows.push(row);
+                    if let Some(take) = &mut take {
+                        take(self.records.read(record).map_err(ClientError::from)?);
                     }
                     continue;
                 }
@@ -309,13 +309,24 @@ impl Client {
     }
 
     /// Returns the next rows of a result, at most `n` (all if None). Also returns the summary if these were
-    /// the last rows.
-    fn pull<'py>(&self, py: Python<'py>, qid: i64, n: Option<u64>, discard: bool) -> PyResult<Pulled<'py>> {
+    /// the last rows. With `into`, the rows go there and are not returned.
+    fn pull<'py>(
+        &self,
+        py: Python<'py>,
+        qid: i64,
+        n: Option<u64>,
+        discard: bool,
+        into: Option<&ArrowEncoder>,
+    ) -> PyResult<Pulled<'py>> {
         let (collected, success) = self.with(py, async move |connection| {
             let mut collected = Collected::default();
             connection.client.send_pull((qid >= 0).then_some(qid), n, discard);
             connection.send().await?;
-            let success = connection.answer(Some(&mut collected)).await?;
+            let mut take = |row: Vec<Value>| match into {
+                Some(encoder) => encoder.push(&row),
+                None => collected.rows.push(row),
+            };
+            let success = connection.answer(Some(&mut take)).await?;
             Ok((collected, success))
         })?;
         let rows = convert::rows_to_python(py, &collected)?;

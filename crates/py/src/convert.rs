@@ -18,7 +18,7 @@ use samyama_exec::expression::value_bytes;
 use samyama_graph::entity_records::{Entities, EntityRecords};
 use samyama_graph::{
     CoordinateType, Copied, CopiedNode, CopiedRelationship, Date, DateTime, Duration, LocalDateTime,
-    LocalTime, Map, NodeId, Path, Point, RelationshipId, Time, TypedVector, Value, Zone,
+    LocalTime, Map, NodeId, Path, PathStep, Point, RelationshipId, Time, TypedVector, Value, Zone,
 };
 
 use crate::panics::converted;
@@ -69,7 +69,7 @@ impl Drop for Opaque {
 /// Converts a value whose type is not built into Python.
 type OtherToRust = fn(&Bound<'_, PyAny>) -> PyResult<Value>;
 
-/// Converts a value of a Python procedure. Unlike a parameter of a client, it may contain nodes and relationships.
+/// Converts a value of a Python procedure. Unlike a parameter of a client, it may contain nodes, relationships and paths.
 pub fn from_procedure(value: &Bound<'_, PyAny>) -> PyResult<Value> {
     to_rust(value, 0, |value| {
         if let Ok(opaque) = value.cast::<Opaque>() {
@@ -80,6 +80,18 @@ pub fn from_procedure(value: &Bound<'_, PyAny>) -> PyResult<Value> {
             Ok(Value::Node(NodeId(value.getattr("id")?.extract()?)))
         } else if value.is_instance(&types.getattr("Relationship")?)? {
             Ok(Value::Relationship(RelationshipId(value.getattr("id")?.extract()?)))
+        } else if value.is_instance(&types.getattr("Path")?)? {
+            let (start, steps): (u64, Vec<(u64, bool, u64)>) =
+                types.call_method1("path_parts", (value,))?.extract()?;
+            let step = |(id, forward, node)| PathStep {
+                relationship: RelationshipId(id),
+                forward,
+                node: NodeId(node),
+            };
+            Ok(Value::Path(Arc::new(Path {
+                start: NodeId(start),
+                steps: steps.into_iter().map(step).collect(),
+            })))
         } else {
             other_to_rust(value)
         }
@@ -171,6 +183,10 @@ fn other_to_rust(value: &Bound<'_, PyAny>) -> PyResult<Value> {
             };
             let vector = TypedVector::from_numbers(coordinate_type, &numbers);
             vector.map(Value::from).map_err(|why| PyValueError::new_err(why.to_string()))
+        }
+        "table" => {
+            let rows = samyama_arrow::decode_table(parts.get_item(0)?.cast::<PyBytes>()?.as_bytes());
+            rows.map(Value::from).map_err(|why| PyTypeError::new_err(why.to_string()))
         }
         "uuid" => Ok(Value::Uuid(parts.get_item(0)?.extract::<u128>()?.to_be_bytes())),
         other => Err(PyTypeError::new_err(format!("samyama.types.to_parts gave the unknown tag `{other}`"))),

@@ -5,6 +5,7 @@
 //! of the pool enter Python on behalf of a query. A panic becomes an exception and never ends the host process.
 
 mod algorithms;
+mod arrow;
 mod backup;
 mod client;
 mod convert;
@@ -74,6 +75,8 @@ fn move_log(py: Python<'_>, directory: PathBuf, to: &str) -> PyResult<Option<u64
 mod _core {
     #[pymodule_export]
     use super::algorithms::{EngineArray, ProgressGauge};
+    #[pymodule_export]
+    use super::arrow::ArrowEncoder;
     #[pymodule_export]
     use super::backup::{HistoryRun, LoadedGraph};
     #[pymodule_export]

@@ -19,7 +19,7 @@ use samyama_session::run::ContainedSession;
 use crate::convert::map_to_rust;
 use crate::frontend::PythonFrontend;
 use crate::panics::detached;
-use crate::procedures::{built_in, named_queries};
+use crate::procedures::{built_in, defined};
 use crate::session::{Session, forked};
 
 /// A running node: a server, or an embedded database if it has no listeners.
@@ -53,11 +53,17 @@ impl Node {
     /// that `define_procedures` takes. `console` is the directory with the files of the console.
     #[staticmethod]
     #[pyo3(signature = (config, procedures, console=None))]
-    fn start(py: Python<'_>, config: &str, procedures: &[u8], console: Option<PathBuf>) -> PyResult<Self> {
+    fn start(
+        py: Python<'_>,
+        config: &str,
+        procedures: &Bound<'_, PyAny>,
+        console: Option<PathBuf>,
+    ) -> PyResult<Self> {
         let mut config =
             Config::from_json(config).map_err(|error| PyValueError::new_err(error.to_string()))?;
         let registry = built_in(py)?;
-        registry.define(named_queries(procedures)?).map_err(PyValueError::new_err)?;
+        registry.define(defined(procedures)?).map_err(PyValueError::new_err)?;
+        config.procedures_hash = procedures.getattr("hash")?.extract()?;
         config.console = console;
         if !config.listen.http.is_empty() {
             config.metric_help =
@@ -99,9 +105,9 @@ impl Node {
         self.inner.addresses().http.map(|address| address.to_string())
     }
 
-    /// Replaces the procedures that are not built in by those in `document` (`samyama.procedures.defined.encode`).
-    fn define_procedures(&self, document: &[u8]) -> PyResult<()> {
-        self.inner.node_context().define_procedures(named_queries(document)?).map_err(PyValueError::new_err)
+    /// Replaces the procedures that are not built in by those of a `samyama.procedures.defined.Definitions`.
+    fn define_procedures(&self, procedures: &Bound<'_, PyAny>) -> PyResult<()> {
+        self.inner.node_context().define_procedures(defined(procedures)?).map_err(PyValueError::new_err)
     }
 
     /// For benchmarks: returns the mean time in nanoseconds to find the plan of a query that was run before,

@@ -35,17 +35,31 @@ pub fn built_in(py: Python<'_>) -> PyResult<ProcedureRegistry> {
     let mut all = samyama_session::procedures::native();
     let host = py.import("samyama.procedures.host")?;
     all.extend(named_queries(&host.call_method0("queries")?.extract::<Vec<u8>>()?)?);
-    for entry in host.call_method0("library")?.try_iter()? {
+    all.extend(hosted(&host.call_method0("library")?)?);
+    ProcedureRegistry::new(all).map_err(invalid)
+}
+
+/// Returns the procedures of a user. `definitions` is a `samyama.procedures.defined.Definitions`.
+pub fn defined(definitions: &Bound<'_, PyAny>) -> PyResult<Vec<Arc<dyn Procedure>>> {
+    let mut all = named_queries(&definitions.getattr("queries")?.extract::<Vec<u8>>()?)?;
+    all.extend(hosted(&definitions.getattr("hosted")?)?);
+    Ok(all)
+}
+
+/// Converts a list of `samyama.procedures.host.Entry`.
+fn hosted(entries: &Bound<'_, PyAny>) -> PyResult<Vec<Arc<dyn Procedure>>> {
+    let mut all = Vec::<Arc<dyn Procedure>>::new();
+    for entry in entries.try_iter()? {
         let (declaration, start, is_on_leader, engine_arguments): (Vec<u8>, _, bool, _) = entry?.extract()?;
         let declaration = rmp_serde::from_slice(&declaration).map_err(invalid)?;
         let procedure = Arc::new(PythonProcedure { declaration, start, engine_arguments });
         all.push(if is_on_leader { Arc::new(OnLeader(procedure)) } else { procedure });
     }
-    ProcedureRegistry::new(all).map_err(invalid)
+    Ok(all)
 }
 
-/// Decodes what `samyama.procedures.defined.encode` returns.
-pub fn named_queries(document: &[u8]) -> PyResult<Vec<Arc<dyn Procedure>>> {
+/// Decodes procedures that are defined by queries.
+fn named_queries(document: &[u8]) -> PyResult<Vec<Arc<dyn Procedure>>> {
     let queries: Vec<NamedQuery> = rmp_serde::from_slice(document).map_err(invalid)?;
     Ok(queries.into_iter().map(|query| Arc::new(query) as _).collect())
 }
@@ -61,7 +75,7 @@ fn invalid(error: impl ToString) -> PyErr {
 
 struct PythonProcedure {
     declaration: Declaration,
-    /// Returns a new `samyama.procedures.host.Call`.
+    /// Takes the id of a statement, and returns a new `samyama.procedures.host.Call`.
     start: Py<PyAny>,
     /// The arguments for which Python gets None.
     engine_arguments: Vec<String>,
@@ -120,7 +134,8 @@ enum HostReply {
 }
 
 fn failed(context: &dyn ProcedureContext, why: &str) -> ExecError {
-    ExecError::call_failed("procedure", &context.declaration().name, why)
+    let Declaration { name, is_function, .. } = context.declaration();
+    ExecError::call_failed(if *is_function { "function" } else { "procedure" }, name, why)
 }
 
 fn in_python<T>(
@@ -165,7 +180,7 @@ impl Procedure for PythonProcedure {
         let _permit = scheduler.map(|one| one.reserve_call().ok_or_else(too_many_calls)).transpose()?;
         let reply = Some(HostReply::table(&[], &[arguments], context)?);
         Ok(Box::new(PythonCall {
-            call: in_python(context, |py| self.start.call0(py))?,
+            call: in_python(context, |py| self.start.call1(py, (context.caller().waits.statement_id(),)))?,
             reply,
             stream: None,
             emitted: None,

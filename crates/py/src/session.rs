@@ -12,6 +12,7 @@ use samyama_graph::Value;
 use samyama_server::Node as ServerNode;
 use samyama_session::run::ContainedSession;
 
+use crate::arrow::ArrowEncoder;
 use crate::convert::{self, Collected, Pulled, of_failure};
 use crate::panics::detached;
 use crate::signals::watched;
@@ -120,12 +121,22 @@ impl Session {
     }
 
     /// Returns the next rows of a result, at most `n` (all if None). Also returns the summary if these were
-    /// the last rows.
-    fn pull<'py>(&self, py: Python<'py>, qid: i64, n: Option<u64>, discard: bool) -> PyResult<Pulled<'py>> {
+    /// the last rows. With `into`, the rows go there and are not returned.
+    fn pull<'py>(
+        &self,
+        py: Python<'py>,
+        qid: i64,
+        n: Option<u64>,
+        discard: bool,
+        into: Option<&ArrowEncoder>,
+    ) -> PyResult<Pulled<'py>> {
         let (collected, reply) = self.with(py, async move |session| {
             let mut collected = Collected::default();
             let qid = (qid >= 0).then_some(qid);
-            let reply = session.pull(qid, n, discard, &mut collected).await?;
+            let reply = match into {
+                Some(mut encoder) => session.pull(qid, n, discard, &mut encoder).await?,
+                None => session.pull(qid, n, discard, &mut collected).await?,
+            };
             Ok((collected, reply))
         })?;
         let rows = convert::rows_to_python(py, &collected)?;

@@ -341,6 +341,7 @@ async fn serve(
         statements,
         encryption,
         console,
+        procedures_hash: config.procedures_hash.clone(),
         downloads,
         repeated: http::RepeatedRequests::default(),
         queries,

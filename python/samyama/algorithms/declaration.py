@@ -31,6 +31,7 @@ class GdsProcedure:
     body: Body
     engine_arguments: tuple[str, ...] = ()
     is_on_leader: bool = True
+    is_interruptible: bool = True
 
     def rows(self, context: Context, values: Sequence[object]) -> Iterator[tuple[object, ...]]:
         for argument, value in zip(self.declaration.arguments, values, strict=True):

@@ -14,7 +14,7 @@ from samyama.cli.output import echo
 from samyama.config import ConfigError, Loaded, load
 from samyama.config.schema import Settings
 from samyama.exits import Exit
-from samyama.procedures import defined
+from samyama.procedures.own import OwnProcedures
 
 __all__ = ["command"]
 
@@ -50,19 +50,18 @@ def _load(config_file: Path | None) -> Loaded:
 def check(config_file: Path | None) -> None:
     """Check whether a node would start with this configuration, and print warnings.
 
-    The file, the environment and the file of procedures are read as the server reads them. Ports
+    The file, the environment and the procedures are read as the server reads them. Ports
     and directories are not tested. Exit code 0: the configuration is accepted. 2: it is not.
 
     \b
     Example: samyama config check --config /etc/samyama.toml
     """
     loaded = _load(config_file)
-    if file := loaded.settings.procedures.file:
-        try:
-            defined.read_file(Path(file))
-        except ValueError as error:
-            echo(f"samyama config: procedures.file: {error}", err=True)
-            sys.exit(Exit.WRONG_USE)
+    try:
+        OwnProcedures(loaded.settings).close()
+    except ValueError as error:
+        echo(f"samyama config: {error}", err=True)
+        sys.exit(Exit.WRONG_USE)
     for warning in _warnings(loaded.settings):
         echo(f"warning: {warning}")
     origins = sorted({o for o in loaded.origins.values() if o != "default"})

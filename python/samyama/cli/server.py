@@ -16,7 +16,8 @@ from samyama.cli.output import echo
 from samyama.cluster.joining import CannotJoin, resolve_join
 from samyama.config import ConfigError, load
 from samyama.exits import Exit
-from samyama.procedures import defined
+from samyama.procedures.defined import Definitions
+from samyama.procedures.own import OwnProcedures
 
 __all__ = ["command"]
 
@@ -115,12 +116,12 @@ def command(
     if not settings.storage.fsync:
         echo("WARNING: storage.fsync is off: a power cut loses acknowledged writes", err=True)
     try:
-        file = settings.procedures.file
-        procedures = defined.encode(defined.read_file(Path(file)) if file else [])
+        procedures = OwnProcedures(settings)
     except ValueError as error:
-        echo(f"samyama server: procedures.file: {error}", err=True)
+        echo(f"samyama server: {error}", err=True)
         sys.exit(Exit.WRONG_USE)
-    code = run(msgspec.json.encode(settings).decode(), procedures)
+    code = run(msgspec.json.encode(settings).decode(), procedures.definitions)
+    procedures.close()
     # While Python shuts down, signals have their default effect again. A signal at that moment
     # would change the exit code, although the node has stopped in order. os._exit() skips the
     # shutdown.
@@ -135,7 +136,7 @@ CONSOLE = Path(__file__).parent.parent / "console"
 SWITCH_INTERVAL_S = 0.001
 
 
-def run(document: str, procedures: bytes = b"") -> int:
+def run(document: str, procedures: Definitions) -> int:
     """Run a node with this configuration and these procedures, and return the exit code."""
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     from samyama._core import Node

@@ -178,6 +178,8 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
     #: The lowest id that a new node may have.
     next_id: int = 1
     version: str = ""
+    #: The hash of ``procedures.file`` and ``procedures.modules``. Empty if the node has neither.
+    procedures_hash: str = ""
 
     @property
     def system(self) -> DatabaseStatus:

@@ -46,6 +46,7 @@ def diagnose(survey: Survey) -> list[Finding]:
         *_standings(survey),
         *_databases(survey),
         *_versions(survey),
+        *_procedures(survey),
     ]
     order = ("critical", "warning", "note")
     return sorted(found, key=lambda finding: order.index(finding.severity))
@@ -278,6 +279,16 @@ def _versions(survey: Survey) -> Iterator[Finding]:
             text="the nodes run different versions: "
             + ", ".join(f"{version} on {count}" for version, count in sorted(versions.items())),
             advice="finish the upgrade",
+        )
+
+
+def _procedures(survey: Survey) -> Iterator[Finding]:
+    if len({status.procedures_hash for status in survey.statuses}) > 1:
+        hashes = (f"node {one.id} has {one.procedures_hash or 'none'}" for one in survey.statuses)
+        yield Finding(
+            severity="warning",
+            text=f"the nodes have different procedures, so answers may depend on the node: {', '.join(hashes)}",
+            advice="give all the same procedures.file and procedures.modules, and restart those that differ",
         )
 
 

@@ -439,6 +439,32 @@ class Procedures(_Section, frozen=True):
             description="A TOML file of procedures (docs/cypher/own_procedures.md), equal on all nodes. Empty: none."
         ),
     ] = ""
+    modules: Annotated[
+        tuple[str, ...],
+        Meta(
+            description="Python modules with procedures and functions (docs/howto/write_procedures_in_python.md),"
+            " equal on all nodes: names of installed modules, or paths that end in .py."
+        ),
+    ] = ()
+    workers_max: Annotated[
+        int,
+        Meta(
+            ge=1,
+            le=1024,
+            description="The processes that run these modules. Each serves one statement at a time.",
+        ),
+    ] = 4
+    worker_memory_bytes_max: Annotated[
+        int,
+        Meta(
+            ge=64 * 1024 * 1024,
+            description="What the modules may allocate in one worker. It is not a part of limits.memory_bytes_max.",
+        ),
+    ] = 2 * 1024 * 1024 * 1024
+    timeout_ms: Annotated[
+        Milliseconds,
+        Meta(description="How long one call, or one batch of a function, may compute in a worker."),
+    ] = 60_000
     edition: Annotated[
         Literal["enterprise", "community"],
         Meta(

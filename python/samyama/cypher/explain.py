@@ -65,7 +65,16 @@ def _arrow(direction: str, what: str) -> str:
 
 def _relationship_scan(operator: p.RelationshipScan) -> str:
     what = f"{_slot(operator.relationship)}:{'|'.join(operator.types)}"
-    return f"({_slot(operator.start)}){_arrow(operator.direction, what)}({_slot(operator.end)})"
+    pattern = f"({_slot(operator.start)}){_arrow(operator.direction, what)}({_slot(operator.end)})"
+    return pattern + _id_bounds(operator.relationship, operator.ids)
+
+
+def _id_bounds(slot: int, ids: p.IdBounds | None) -> str:
+    if ids is None:
+        return ""
+    lower = "" if ids.lower is None else f"{_text(ids.lower)} <= "
+    upper = "" if ids.upper is None else f" <= {_text(ids.upper)}"
+    return f" WHERE {lower}id({_slot(slot)}){upper}"
 
 
 def _relationship_seek(operator: p.RelationshipIndexSeek) -> str:
@@ -207,8 +216,8 @@ def _run_on_graph(operator: p.RunOnGraph) -> str:
 _ARROWS = {"out": ("-", "->"), "in": ("<-", "-"), "both": ("-", "-")}
 #: Writes the description of an operator. Operators that are missing here have no description.
 _DETAILS: dict[type, Callable[[Any], str]] = {
-    p.NodeByLabelScan: lambda o: f"{_slot(o.slot)}:{o.label}",
-    p.AllNodesScan: lambda o: f"{_slot(o.slot)}",
+    p.NodeByLabelScan: lambda o: f"{_slot(o.slot)}:{o.label}{_id_bounds(o.slot, o.ids)}",
+    p.AllNodesScan: lambda o: f"{_slot(o.slot)}{_id_bounds(o.slot, o.ids)}",
     p.NodeByIdSeek: lambda o: f"{_slot(o.slot)} = {_text(o.ids)}",
     p.NodeIndexSeek: lambda o: f"{_slot(o.slot)}:{o.label}({_seek(o)})",
     p.RelationshipIndexSeek: _relationship_seek,

@@ -301,11 +301,19 @@ class Argument(Operator_, tag="Argument", frozen=True):
     """Returns the row that the enclosing operator passes in."""
 
 
+class IdBounds(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Bounds of the ids that a scan returns, both included. They use no slots. A filter has to follow."""
+
+    lower: Expression | None
+    upper: Expression | None
+
+
 class AllNodesScan(Operator_, tag="AllNodesScan", frozen=True):
     """Writes every node into ``slot``, for each input row."""
 
     input: Operator
     slot: int
+    ids: IdBounds | None = None
 
 
 class NodeByLabelScan(Operator_, tag="NodeByLabelScan", frozen=True):
@@ -314,6 +322,7 @@ class NodeByLabelScan(Operator_, tag="NodeByLabelScan", frozen=True):
     input: Operator
     slot: int
     label: str
+    ids: IdBounds | None = None
 
 
 class DynamicLabelNodeLookup(Operator_, tag="DynamicLabelNodeLookup", frozen=True):
@@ -413,6 +422,7 @@ class RelationshipScan(Operator_, tag="RelationshipScan", frozen=True):
     end: int
     types: list[str]
     direction: Direction
+    ids: IdBounds | None = None
 
 
 class Expand(Operator_, tag="Expand", frozen=True):
@@ -901,6 +911,8 @@ class ProcedureCall(Operator_, tag="ProcedureCall", frozen=True):
     arguments: list[Expression]
     yield_columns: list[str]
     yield_slots: list[int]
+    #: The procedure is a function with one column. It is called for a batch of input rows, so the operator reads ahead.
+    is_function: bool = False
 
 
 class LoadCsv(Operator_, tag="LoadCsv", frozen=True):

@@ -1,61 +1,98 @@
-"""Converts results to Arrow tables. A column of Arrow has one type; values that do not fit any are refused."""
+"""Converts between Arrow tables and the streams that the engine reads and writes (``crates/arrow``)."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sized
 from typing import TYPE_CHECKING, Any
-from uuid import UUID
 
-from samyama._record import Record
 from samyama.export import require
-from samyama.types import Duration, Node, Path, Point, Relationship, Temporal, Vector
 
 if TYPE_CHECKING:
     import pyarrow
 
-__all__ = ["to_arrow"]
+__all__ = ["encode_table", "open_reader", "read_table"]
 
 
-def to_arrow(keys: Sequence[str], records: Sequence[Record]) -> pyarrow.Table:
-    """Return a table of all rows.
+def read_table(stream: bytes) -> pyarrow.Table:
+    """Return a table whose columns are views of a whole stream."""
+    return require("pyarrow", "arrow").ipc.open_stream(stream).read_all()
 
-    Raises: TypeError: a column holds values that Arrow has no type for, or of different types; the message names it.
-    """
+
+def open_reader(parts: Iterator[bytes]) -> pyarrow.RecordBatchReader:
+    """Return a reader of a stream. Each part has whole messages, and the first begins with the schema."""
     arrow = require("pyarrow", "arrow")
-    columns: dict[str, Any] = {}
-    for place, key in enumerate(keys):
-        values = [_value(arrow, key, record[place]) for record in records]
-        try:
-            columns[key] = arrow.array(values)
-        except (arrow.ArrowInvalid, arrow.ArrowTypeError) as error:
-            raise TypeError(f"column `{key}` has no single Arrow type: {error}") from error
-    table: pyarrow.Table = arrow.table(columns)
-    return table
+    first = arrow.ipc.open_stream(next(parts))
+
+    def batches() -> Iterator[Any]:
+        yield from first
+        for part in parts:
+            for message in arrow.ipc.MessageReader.open_stream(part):
+                yield arrow.ipc.read_record_batch(message, first.schema)
+
+    return arrow.RecordBatchReader.from_batches(first.schema, batches())
 
 
-def _value(arrow: Any, key: str, value: Any) -> Any:
-    match value:
-        case Node() | Relationship() | Path():
-            kind = type(value).__name__.lower()
-            raise TypeError(
-                f"column `{key}` holds a {kind}, which Arrow has no type for; return its properties instead"
-            )
-        case Temporal():
-            raise TypeError(f"column `{key}` holds {value}, which Arrow cannot hold exactly")
-        case Duration():
-            # Arrow's third part is in nanoseconds and includes the seconds.
-            nanoseconds = value.seconds * 1_000_000_000 + value.nanoseconds
-            return arrow.MonthDayNano([value.months, value.days, nanoseconds])
-        case Point():
-            return {"srid": value.srid, "x": value.x, "y": value.y, "z": value.z}
-        case Vector():
-            return list(value.coordinates)
-        case UUID():
-            # pyarrow cannot put its own type for UUIDs into lists or maps.
-            return str(value)
-        case list():
-            return [_value(arrow, key, item) for item in value]
-        case dict():
-            return {name: _value(arrow, key, item) for name, item in value.items()}
-        case _:
-            return value
+def encode_table(source: object) -> bytes:
+    """Return an object with ``__arrow_c_stream__`` as a stream that has only types which the engine reads.
+
+    Raises: TypeError: it is no table, or Cypher has no type for one of its columns.
+    """
+    name = type(source).__name__
+    if not isinstance(source, Sized):
+        # A transaction that runs again would find the stream empty, and write nothing.
+        raise TypeError(
+            f"a {name} can be read only once; pass pyarrow.table() of it as the parameter"
+        )
+    arrow = require("pyarrow", "arrow")
+    try:
+        table = arrow.table(source)
+        columns = []
+        for key, column in zip(table.column_names, table.columns, strict=True):
+            columns.append(column.cast(_plain_type(arrow, column.type, key)))
+        table = arrow.table(columns, names=table.column_names) if columns else table
+        table.validate(full=True)
+    except (arrow.ArrowException, ValueError) as error:
+        raise TypeError(f"this {name} cannot be a parameter: {error}") from error
+    sink = arrow.BufferOutputStream()
+    with arrow.ipc.new_stream(sink, table.schema) as writer:
+        writer.write_table(table)
+    return bytes(sink.getvalue())
+
+
+def _plain_type(arrow: Any, own: Any, column: str) -> Any:
+    """Return the widest type of the same kind."""
+    types = arrow.types
+    if types.is_dictionary(own):
+        return _plain_type(arrow, own.value_type, column)
+    if types.is_list(own) or types.is_large_list(own) or types.is_fixed_size_list(own):
+        return arrow.large_list(_plain_type(arrow, own.value_type, column))
+    if types.is_struct(own):
+        return arrow.struct([(one.name, _plain_type(arrow, one.type, column)) for one in own])
+    kinds = {
+        arrow.int64(): [types.is_integer],
+        arrow.float64(): [types.is_floating],
+        arrow.large_string(): [types.is_string, types.is_large_string, types.is_string_view],
+        arrow.large_binary(): [
+            types.is_binary,
+            types.is_large_binary,
+            types.is_binary_view,
+            types.is_fixed_size_binary,
+        ],
+        arrow.date32(): [types.is_date],
+        arrow.time64("ns"): [types.is_time],
+    }
+    for plain, tests in kinds.items():
+        if any(test(own) for test in tests):
+            return plain
+    kept = (
+        types.is_null,
+        types.is_boolean,
+        types.is_timestamp,
+        types.is_duration,
+        types.is_interval,
+    )
+    if any(test(own) for test in kept):
+        return own
+    raise TypeError(
+        f"column `{column}` has the type {own}, which Cypher lacks; cast it, for example to a float or a string"
+    )

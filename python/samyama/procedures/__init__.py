@@ -4,6 +4,9 @@ A procedure is a generator with type hints and the decorator :func:`procedure`. 
 loaded when a node starts, so a new procedure is one file there. ``host`` runs the calls, and ``defined`` has the
 procedures that users define by a query. Procedures that work on each row or entity are written in Rust, in
 ``crates/procedures``.
+
+Users write theirs with the same decorator. ``own`` collects those of a node, ``user_code`` calls them, and
+``workers`` has the processes in which a server does that.
 """
 
 from samyama.procedures.context import Context, ProcedureError

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
-__all__ = ["Context", "Outcome", "ProcedureError", "StatusError"]
+from samyama.procedures.graph_arrays import GraphArrays
+
+__all__ = ["Context", "Outcome", "ProcedureContext", "ProcedureError", "StatusError"]
 
 
 class ProcedureError(Exception):
@@ -21,7 +23,7 @@ class StatusError(Exception):
 
 
 class Outcome(NamedTuple):
-    """How a transaction of :meth:`Context.commit` has ended."""
+    """How a transaction of :meth:`ProcedureContext.commit` has ended."""
 
     #: The message of its error if it was rolled back, and None if it was committed.
     error: str | None
@@ -31,7 +33,7 @@ class Outcome(NamedTuple):
     counters: tuple[tuple[str, int], ...] = ()
 
 
-class Context:
+class ProcedureContext:
     """Runs Cypher in the transaction of the caller, with the privileges of the caller's user.
 
     A query that fails ends the procedure and fails the calling statement, because its changes may be half done.
@@ -42,12 +44,111 @@ class Context:
     graph.
     """
 
-    def __init__(self, request: Callable[[str, str, object], Any]) -> None:
-        self._request = request
+    def __init__(
+        self, request: Callable[[str, str, object], Any], *, commits: bool = False
+    ) -> None:
+        self._request, self._commits = request, commits
 
     def run(self, query: str, /, **parameters: object) -> list[dict[str, Any]]:
-        """Runs a query, and returns all its rows by the names of their columns."""
+        """Runs a query as a part of the calling statement.
+
+        Args:
+            query: The Cypher query. It may write only if the procedure has the mode ``WRITE``.
+            **parameters: Its parameters.
+
+        Returns:
+            All its rows, by the names of their columns.
+        """
         return self._table("run", query, parameters)
+
+    def columns(self, query: str, /, **parameters: object) -> list[str]:
+        """Compiles a query without running it.
+
+        Args:
+            query: The Cypher query.
+            **parameters: Its parameters.
+
+        Returns:
+            The names of its columns.
+        """
+        return list(self._request("columns", query, parameters)[0])
+
+    def commit(self, query: str, /, **parameters: object) -> Outcome:
+        """Runs a query as a transaction of its own. The procedure must be declared with ``commits=True``.
+
+        Args:
+            query: The Cypher query.
+            **parameters: Its parameters.
+
+        Returns:
+            How the transaction has ended. Its ``error`` is None if it was committed.
+        """
+        reply = self._request("commit", query, parameters)
+        return (
+            Outcome(reply) if isinstance(reply, str) else Outcome(None, reply[0], tuple(reply[1]))
+        )
+
+    def projection(
+        self,
+        name: str,
+        *,
+        labels: Sequence[str] = ("*",),
+        types: Sequence[str] = ("*",),
+        weight: str | None = None,
+        properties: Sequence[str] = (),
+    ) -> GraphArrays:
+        """Reads a projection that the caller's user has made with ``gds.graph.project``.
+
+        The procedure must be declared with ``uses_projections=True``. In an embedded database, the arrays of a whole
+        projection with one type are the engine's own memory. A worker process gets one copy of them.
+
+        Args:
+            name: The name of the projection.
+            labels: Only the nodes with one of these labels are read.
+            types: Only the relationships of these types are read.
+            weight: The projected property of the relationships that is their weight.
+            properties: The properties of the nodes that are read.
+
+        Returns:
+            The arrays.
+        """
+        if any(isinstance(names, str) for names in (labels, types, properties)):
+            raise TypeError("labels, types and properties are lists of names")
+        arrays, values, are_stored = self._request(
+            "projection", name, (labels, types, weight, properties)
+        )
+
+        def write(query: str, **parameters: object) -> int:
+            if not are_stored:
+                raise ProcedureError(f"the ids in `{name}` are not those of nodes in the database")
+            if not self._commits:
+                return int(self.run(query, **parameters)[0]["written"])
+            outcome = self.commit(query, **parameters)
+            if outcome.error is not None:
+                raise ProcedureError(f"{outcome.error} (Earlier batches stay written.)")
+            return outcome.first_value or 0
+
+        return GraphArrays(arrays, values, write)
+
+    def _table(self, kind: str, text: str, data: object) -> list[dict[str, Any]]:
+        columns, rows = self._request(kind, text, data)
+        return [dict(zip(columns, row, strict=True)) for row in rows]
+
+
+class Context(ProcedureContext):
+    """What a built-in procedure can ask besides."""
+
+    def __init__(
+        self,
+        request: Callable[[str, str, object], Any],
+        statement_id: int,
+        check: Callable[[], None],
+    ) -> None:
+        super().__init__(request)
+        #: All calls and all runs of one statement have the same id.
+        self.statement_id = statement_id
+        #: Ends the procedure with an exception if its statement has ended.
+        self.check = check
 
     def call(self, procedure: str, /, *arguments: object) -> list[dict[str, Any]]:
         """Returns the rows of another procedure that only reads. All arguments must be given.
@@ -55,10 +156,6 @@ class Context:
         The privileges of that procedure are not checked. A procedure that passes its rows on must declare them itself.
         """
         return self._table("call", procedure, arguments)
-
-    def columns(self, query: str, /, **parameters: object) -> list[str]:
-        """Compiles a query without running it, and returns the names of its columns."""
-        return list(self._request("columns", query, parameters)[0])
 
     def stream(self, query: str, /, **parameters: object) -> Iterator[object]:
         """Yields the rows of a query while it runs. Only one stream can be open at a time.
@@ -69,17 +166,6 @@ class Context:
         while batch := self._request("fetch", "", None):
             yield from batch
 
-    def commit(self, query: str, /, **parameters: object) -> Outcome:
-        """Runs a query as a transaction of its own. The procedure must be declared with ``commits=True``."""
-        reply = self._request("commit", query, parameters)
-        return (
-            Outcome(reply) if isinstance(reply, str) else Outcome(None, reply[0], tuple(reply[1]))
-        )
-
     def request(self, kind: str, text: str, data: object) -> Any:
-        """Sends a request of the graph algorithms to the engine. It is only for ``samyama.algorithms.engine``."""
+        """Sends any request to the engine. It is for the graph algorithms, and for passing on those of users' code."""
         return self._request(kind, text, data)
-
-    def _table(self, kind: str, text: str, data: object) -> list[dict[str, Any]]:
-        columns, rows = self._request(kind, text, data)
-        return [dict(zip(columns, row, strict=True)) for row in rows]

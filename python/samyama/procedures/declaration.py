@@ -2,21 +2,31 @@
 
 from __future__ import annotations
 
+import datetime as dt
 import inspect
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from types import MappingProxyType, NoneType, UnionType
-from typing import Any, get_args, get_origin, get_type_hints
+from typing import Any, Union, get_args, get_origin, get_type_hints
 
 import msgspec
 
 from samyama.cypher.procedures import Field, Mode, Procedure
-from samyama.procedures.context import Context, ProcedureError
+from samyama.procedures.context import ProcedureContext, ProcedureError
 from samyama.procedures.defined import constant
-from samyama.types import Node, Relationship
+from samyama.procedures.values import CLASSES
 
-__all__ = ["EMPTY", "Map", "PythonProcedure", "Row", "procedure"]
+__all__ = [
+    "EMPTY",
+    "Map",
+    "PythonProcedure",
+    "Row",
+    "arguments_of",
+    "description_of",
+    "field_of",
+    "procedure",
+]
 
 Map = Mapping[str, Any]
 #: The default of an argument that is a map.
@@ -32,8 +42,8 @@ _TYPES: Mapping[object, str] = {
     str: "STRING",
     dict: "MAP",
     Mapping: "MAP",
-    Node: "NODE",
-    Relationship: "RELATIONSHIP",
+    list: "LIST<ANY>",
+    **{kind: name for kind, name in CLASSES.items() if name != "ANY" and kind is not dt.timedelta},
 }
 
 
@@ -43,7 +53,7 @@ class Row(msgspec.Struct):
 
 @dataclass(frozen=True)
 class PythonProcedure:
-    """A function with its declaration."""
+    """A function with its declaration. Calling it calls the function, as a test would."""
 
     declaration: Procedure
     function: Function
@@ -53,8 +63,14 @@ class PythonProcedure:
     #: ``samyama.procedures.host.Hosted`` explains these.
     is_on_leader: bool = False
     engine_arguments: tuple[str, ...] = ()
+    is_interruptible: bool = True
 
-    def rows(self, context: Context, values: Sequence[object]) -> Iterator[tuple[object, ...]]:
+    def __call__(self, *arguments: Any, **named: Any) -> Any:
+        return self.function(*arguments, **named)
+
+    def rows(
+        self, context: ProcedureContext, values: Sequence[object]
+    ) -> Iterator[tuple[object, ...]]:
         """Calls the function, and yields the values of its rows."""
         arguments = []
         for argument, value in zip(self.declaration.arguments, values, strict=True):
@@ -73,12 +89,13 @@ def procedure(
     mode: Mode = "READ",
     privileges: Sequence[str] = (),
     commits: bool = False,
+    uses_projections: bool = False,
     is_internal: bool = False,
     is_deterministic: bool = False,
 ) -> Callable[[Function], PythonProcedure]:
     """Declares a function as a procedure.
 
-    The function takes a :class:`Context` and then the arguments. It yields objects of one subclass of
+    The function takes a :class:`ProcedureContext` and then the arguments. It yields objects of one subclass of
     :class:`Row`, or returns None if it has no columns. The first paragraph of its docstring is its description.
     Names become camel case in Cypher. A null argument is None if its type allows that; otherwise it stands for the
     default, or is refused if there is none.
@@ -87,35 +104,38 @@ def procedure(
         name: The name after CALL.
         mode: What the queries of the procedure may change.
         privileges: The actions that a caller needs besides ``execute``, such as ``show_index``.
-        commits: Whether the procedure writes with :meth:`Context.commit`, and not in the transaction of its caller.
-        is_internal: Whether only commands and other procedures can call it, and CALL cannot.
+        commits: Whether the procedure writes with :meth:`ProcedureContext.commit`, and not in the transaction of
+            its caller.
+        uses_projections: Whether it calls :meth:`ProcedureContext.projection`. It then runs on the leader, and gets the
+            ids of nodes in place of nodes.
+        is_internal: Whether only commands and other procedures can call it, and CALL cannot. Only for built-in ones.
         is_deterministic: Whether its rows depend only on its arguments and the graph.
+
+    Returns:
+        The decorator. Pass its result to :meth:`Database.register`, or put it into a module of a server.
 
     Raises:
         TypeError: A type hint is missing, or Cypher has no such type.
 
     Examples:
-        >>> class Number(Row):
+        >>> from collections.abc import Iterator
+        >>> class Number(samyama.Row):
         ...     value: int
-        >>> def count(context: Context, up_to: int = 3) -> Iterator[Number]:
+        >>> @samyama.procedure("example.count")
+        ... def count(context: samyama.ProcedureContext, up_to: int = 3) -> Iterator[Number]:
         ...     yield from map(Number, range(up_to))
-        >>> procedure("example.count")(count).declaration.signature
-        'example.count(upTo = 3 :: INTEGER) :: (value :: INTEGER)'
+        >>> db.register(count)
+        >>> db.execute("CALL example.count()").value()
+        [0, 1, 2]
     """
 
     def declare(function: Function) -> PythonProcedure:
         hints = get_type_hints(function)
-        arguments, for_null = [], dict[str, Any]()
-        for parameter in list(inspect.signature(function).parameters.values())[1:]:
-            hint, has_default = hints.get(parameter.name), parameter.default is not parameter.empty
-            argument = _field(
-                parameter.name, hint, constant(parameter.default) if has_default else None
+        arguments, for_null = arguments_of(function, hints, skipped=1)
+        if uses_projections and any("NODE" in argument.type for argument in arguments):
+            raise TypeError(
+                f"{name} uses projections, so it must take the ids of nodes, and no nodes"
             )
-            arguments.append(argument)
-            if hint is Any or (isinstance(hint, UnionType) and NoneType in get_args(hint)):
-                for_null[argument.name] = None
-            elif has_default:
-                for_null[argument.name] = parameter.default
         row_type = (
             Row
             if hints.get("return") is NoneType
@@ -124,26 +144,59 @@ def procedure(
         if not (isinstance(row_type, type) and issubclass(row_type, Row)):
             raise TypeError(f"{name} must return None, or an Iterator of a subclass of Row")
         columns = tuple(
-            _field(field.encode_name, field.type) for field in msgspec.structs.fields(row_type)
+            field_of(field.encode_name, field.type) for field in msgspec.structs.fields(row_type)
         )
-        description = " ".join(inspect.cleandoc(function.__doc__ or "").split("\n\n")[0].split())
         declaration = Procedure(
             name,
-            tuple(arguments),
+            arguments,
             columns,
-            description,
+            description_of(function),
             mode,
             tuple(privileges),
             is_deterministic,
             commits,
             is_internal,
         )
-        return PythonProcedure(declaration, function, row_type, for_null)
+        return PythonProcedure(declaration, function, row_type, for_null, uses_projections)
 
     return declare
 
 
-def _field(name: str, hint: object, default: str | None = None) -> Field:
+def arguments_of(
+    function: Callable[..., object], hints: Mapping[str, object], *, skipped: int
+) -> tuple[tuple[Field, ...], Map]:
+    """Returns the arguments behind the first ``skipped``, and the value for null of each that has one."""
+    parameters = list(inspect.signature(function).parameters.values())
+    if len(parameters) < skipped or any(one.kind > one.POSITIONAL_OR_KEYWORD for one in parameters):
+        first = "a context and then " if skipped else ""
+        raise TypeError(
+            f"{function.__name__} must take {first}positional arguments, without * or **"
+        )
+    if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
+        raise TypeError(f"{function.__name__} must not be async")
+    arguments, for_null = [], dict[str, Any]()
+    for parameter in parameters[skipped:]:
+        hint, has_default = hints.get(parameter.name), parameter.default is not parameter.empty
+        argument = field_of(
+            parameter.name, hint, constant(parameter.default) if has_default else None
+        )
+        arguments.append(argument)
+        if hint is Any or (_is_union(hint) and NoneType in get_args(hint)):
+            for_null[argument.name] = None
+        elif has_default:
+            for_null[argument.name] = parameter.default
+    return tuple(arguments), for_null
+
+
+def description_of(function: object) -> str:
+    return " ".join(inspect.cleandoc(function.__doc__ or "").split("\n\n")[0].split())
+
+
+def _is_union(hint: object) -> bool:
+    return get_origin(hint) in (UnionType, Union)
+
+
+def field_of(name: str, hint: object, default: str | None = None) -> Field:
     return Field(
         re.sub(r"_(\w)", lambda found: found[1].upper(), name), _cypher_type(name, hint), default
     )
@@ -153,7 +206,7 @@ def _cypher_type(name: str, hint: object) -> str:
     """Returns the type of Cypher for a type hint. Every such type contains null."""
     origin = get_origin(hint) or hint
     inner = [one for one in get_args(hint) if one is not NoneType]
-    if isinstance(hint, UnionType) and len(inner) == 1:
+    if _is_union(hint) and len(inner) == 1:
         return _cypher_type(name, inner[0])
     if origin in (list, Sequence) and inner:
         return f"LIST<{_cypher_type(name, inner[0])}>"

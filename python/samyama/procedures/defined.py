@@ -10,7 +10,7 @@ import tomllib
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
 from pathlib import Path
-from typing import Any, cast
+from typing import Any, NamedTuple, cast
 
 import msgspec
 
@@ -27,6 +27,7 @@ from samyama.cypher.semantic import analyse_body
 
 __all__ = [
     "Definition",
+    "Definitions",
     "built_in",
     "constant",
     "encode",
@@ -48,6 +49,17 @@ class Definition(msgspec.Struct, frozen=True):
     body: str
     description: str = ""
     mode: str = "READ"
+
+
+class Definitions(NamedTuple):
+    """All procedures of a node that are not built in, as the engine reads them."""
+
+    #: The result of :func:`encode`.
+    queries: bytes = msgspec.msgpack.encode([])
+    #: A ``samyama.procedures.host.Entry`` for each one that is written in Python.
+    hosted: Sequence[object] = ()
+    #: Equal on all nodes that have the same files. Empty if there are none.
+    hash: str = ""
 
 
 def procedure_of(definition: Definition) -> Procedure:
@@ -124,11 +136,11 @@ def constant(value: object) -> str:
             raise ValueError(f"{value!r} cannot stand in the table of a procedure")
 
 
-def read_file(path: Path) -> list[Definition]:
+def read_file(path: Path, hosted: Sequence[Procedure] = ()) -> list[Definition]:
     """Reads the definitions of a TOML file.
 
     Each ``[[procedure]]`` has a ``signature`` and a ``body``, and can have a ``description`` and a
-    ``mode``.
+    ``mode``. The bodies may call the procedures in ``hosted``.
 
     Raises: ValueError: the file cannot be read or is wrong; the message names the file and the
     reason.
@@ -138,7 +150,7 @@ def read_file(path: Path) -> list[Definition]:
         if set(document) - {"procedure"}:
             raise ValueError("there is only [[procedure]]")
         definitions = msgspec.convert(document.get("procedure", []), list[Definition])
-        encode(definitions)
+        encode(definitions, hosted)
     except OSError as error:
         raise ValueError(f"{path}: cannot be read: {error.strerror}") from None
     except (ValueError, msgspec.ValidationError) as error:
@@ -152,19 +164,19 @@ def built_in() -> Registry:
     return decode(_core.built_in_procedures())
 
 
-def encode(definitions: Iterable[Definition]) -> bytes:
-    """Checks definitions, and encodes them for the engine.
+def encode(definitions: Iterable[Definition], hosted: Sequence[Procedure] = ()) -> bytes:
+    """Checks definitions, and encodes them for the engine. ``hosted`` are the user's procedures in Python.
 
     Raises: ValueError: a signature, a mode or a body is wrong, or a name is taken; the message says where.
     """
     bodies = [(procedure_of(definition), definition.body) for definition in definitions]
-    encoded = []
-    for procedure, body in bodies:
-        others = Registry(
-            [*built_in().all(), *(other for other, _ in bodies if other is not procedure)]
-        )
-        if others.find(procedure.name):
+    own, encoded, names = [*hosted, *(procedure for procedure, _ in bodies)], [], set[str]()
+    for procedure in own:
+        if procedure.name.lower() in names or built_in().find(procedure.name):
             raise ValueError(f"there is already a procedure with the name `{procedure.name}`")
+        names.add(procedure.name.lower())
+    for procedure, body in bodies:
+        others = Registry([*built_in().all(), *(other for other in own if other is not procedure)])
         try:
             encoded.append({"declaration": procedure, "query": _query(procedure, body, others)})
         except CypherError as error:

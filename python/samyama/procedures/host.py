@@ -28,11 +28,12 @@ from samyama.cypher.procedures.signature import Mode, Procedure, parse_signature
 from samyama.procedures.context import Context, ProcedureError, StatusError
 from samyama.procedures.declaration import PythonProcedure
 
-__all__ = ["Call", "library", "queries"]
+__all__ = ["BATCH_ROWS", "Call", "Entry", "Hosted", "described", "entry_of", "library", "queries"]
 
 #: Every procedure in a module of these packages is built in.
 PACKAGES = ("samyama.procedures.library", "samyama.admin")
 BATCH_ROWS = 128
+MESSAGE_BYTES_MAX = 64 << 10
 
 atexit.register(_core.close_interpreter)
 
@@ -56,12 +57,24 @@ class Hosted(Protocol):
     def engine_arguments(self) -> tuple[str, ...]:
         """The arguments that are too large for Python. It gets None, and the operations of algorithms read them."""
 
+    @property
+    def is_interruptible(self) -> bool:
+        """Whether an exception may be raised at any point of ``rows`` to end it. If not, it calls ``Context.check``."""
+
+
+#: An encoded declaration, the function that starts a call for a statement, ``is_on_leader`` and ``engine_arguments``.
+Entry = tuple[bytes, Callable[[int], "Call"], bool, tuple[str, ...]]
+
+
+def entry_of(procedure: Hosted) -> Entry:
+    """Returns a procedure as the engine reads it."""
+    encoded = msgspec.msgpack.encode(procedure.declaration)
+    return encoded, partial(Call, procedure), procedure.is_on_leader, procedure.engine_arguments
+
 
 @cache
-def library() -> list[tuple[bytes, Callable[[], Call], bool, tuple[str, ...]]]:
-    """Returns each built-in procedure: its encoded declaration, the function that starts a call, and the last two
-    properties of :class:`Hosted`.
-    """
+def library() -> list[Entry]:
+    """Returns the built-in procedures."""
     names = (
         module.name
         for package in PACKAGES
@@ -73,18 +86,8 @@ def library() -> list[tuple[bytes, Callable[[], Call], bool, tuple[str, ...]]]:
         for found in vars(importlib.import_module(name)).values()
         if isinstance(found, PythonProcedure) and found.function.__module__ == name
     ]
-    return [
-        (
-            msgspec.msgpack.encode(one.declaration),
-            partial(Call, one),
-            one.is_on_leader,
-            one.engine_arguments,
-        )
-        for one in (
-            *declared,
-            *importlib.import_module("samyama.algorithms.procedures").procedures(),
-        )
-    ]
+    algorithms = importlib.import_module("samyama.algorithms.procedures").procedures()
+    return [entry_of(one) for one in (*declared, *algorithms)]
 
 
 @cache
@@ -105,6 +108,20 @@ def queries() -> bytes:
     return msgspec.msgpack.encode(found)
 
 
+def described(error: BaseException) -> str:
+    """Returns the message for a client. For an unexpected error, it names the line that has raised it."""
+    if isinstance(error, ProcedureError):
+        return _printable(str(error))
+    *_, (frame, line) = traceback.walk_tb(error.__traceback__)
+    # A worker appends a number to the name of a module that it has loaded from a file.
+    module = str(frame.f_globals.get("__name__")).partition("#")[0]
+    return _printable(f"{type(error).__name__}: {error} ({module}, line {line})")
+
+
+def _printable(message: str) -> str:
+    return message.encode(errors="backslashreplace")[:MESSAGE_BYTES_MAX].decode(errors="ignore")
+
+
 class _Interrupted(SystemExit):
     """Ends a procedure whose statement has ended.
 
@@ -115,7 +132,8 @@ class _Interrupted(SystemExit):
 class Call:
     """One call of a procedure. The thread of the statement calls the public methods."""
 
-    def __init__(self, procedure: Hosted) -> None:
+    def __init__(self, procedure: Hosted, statement_id: int) -> None:
+        self._is_interruptible = procedure.is_interruptible
         self._requests: SimpleQueue[Request] = SimpleQueue()
         self._replies: SimpleQueue[object] = SimpleQueue()
         self._is_closed = False
@@ -125,7 +143,7 @@ class Call:
         self._lock = _thread.allocate_lock()
         self._has_ended = False
         # `threading.Thread` runs code of its own after the function, which an interrupt must not hit.
-        self._thread = _thread.start_new_thread(self._run, (procedure,))
+        self._thread = _thread.start_new_thread(self._run, (procedure, statement_id))
 
     def reply(self, reply: object) -> None:
         self._is_computing = True
@@ -144,25 +162,29 @@ class Call:
         self._is_closed = True
         self._replies.put(None)
         with self._lock:
-            if self._is_computing and not self._has_ended:
+            if self._is_interruptible and self._is_computing and not self._has_ended:
                 ctypes.pythonapi.PyThreadState_SetAsyncExc(
                     ctypes.c_ulong(self._thread), ctypes.py_object(_Interrupted)
                 )
 
-    def _receive(self) -> Any:
-        reply = None if self._is_closed else self._replies.get()
+    def _check(self) -> None:
         if self._is_closed:
             raise _Interrupted
+
+    def _receive(self) -> Any:
+        self._check()
+        reply = self._replies.get()
+        self._check()
         return reply
 
     def _request(self, kind: str, text: str, data: object) -> Any:
         self._requests.put((kind, text, data))
         return self._receive()
 
-    def _run(self, procedure: Hosted) -> None:
+    def _run(self, procedure: Hosted, statement_id: int) -> None:
         try:
             _, (arguments,) = self._receive()
-            rows = procedure.rows(Context(self._request), arguments)
+            rows = procedure.rows(Context(self._request, statement_id, self._check), arguments)
             while len(batch := list(islice(rows, BATCH_ROWS))) == BATCH_ROWS:
                 self._request("rows", "", batch)
             self._requests.put(("last rows", "", batch))
@@ -170,12 +192,8 @@ class Call:
             pass  # Nobody waits for an answer. Keeping its frames would delay the cleanup of the generator.
         except StatusError as error:
             self._requests.put(("refuse", str(error), error.status))
-        except ProcedureError as error:
-            self._requests.put(("fail", str(error), None))
         except BaseException as error:
-            *_, (frame, line) = traceback.walk_tb(error.__traceback__)
-            place = f"{frame.f_globals.get('__name__')}, line {line}"
-            self._requests.put(("fail", f"{type(error).__name__}: {error} ({place})", None))
+            self._requests.put(("fail", described(error), None))
         finally:
             with self._lock:
                 self._has_ended = True

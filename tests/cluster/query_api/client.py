@@ -17,9 +17,10 @@ from tests.cluster.query_api.typed_json import TypedJson
 
 from samyama.testing.bolt import BoltFailure, ConnectionLost, Reply
 
-__all__ = ["QUERY", "Answer", "QueryConnection", "request"]
+__all__ = ["ARROW", "QUERY", "Answer", "QueryConnection", "request"]
 
 QUERY = "/db/neo4j/query/v2"
+ARROW = "application/vnd.apache.arrow.stream"
 _TYPED = "application/vnd.neo4j.query.v1.2"
 
 
@@ -27,7 +28,18 @@ _TYPED = "application/vnd.neo4j.query.v1.2"
 class Answer:
     status: int
     headers: http.client.HTTPMessage
-    text: str
+    body: bytes
+
+    @property
+    def text(self) -> str:
+        return self.body.decode()
+
+    @property
+    def table(self) -> Any:
+        """The rows of an answer in Arrow."""
+        import pyarrow
+
+        return pyarrow.ipc.open_stream(self.body).read_all()
 
     @property
     def json(self) -> Any:
@@ -61,7 +73,7 @@ def request(
     }
     via.request(method, path, text, {key: one for key, one in named.items() if one})
     response = via.getresponse()
-    return Answer(response.status, response.headers, response.read().decode())
+    return Answer(response.status, response.headers, response.read())
 
 
 class QueryConnection:
@@ -85,16 +97,19 @@ class QueryConnection:
     def __exit__(self, *_: object) -> None:
         self._connection.close()
 
-    def _send(self, path: str, body: dict[str, Any], method: str = "POST") -> Any:
+    def _request(self, path: str, body: dict[str, Any], method: str, **headers: str) -> Answer:
         try:
             self._connection.close()
             self._connection.connect()
         except OSError as error:
             raise ConnectionLost(str(error), asked=False) from None
         try:
-            answer = request(self._connection, path, body, method, **self._headers).json
+            return request(self._connection, path, body, method, **self._headers | headers)
         except (OSError, http.client.HTTPException) as error:
             raise ConnectionLost(str(error), asked=True) from None
+
+    def _send(self, path: str, body: dict[str, Any], method: str = "POST") -> Any:
+        answer = self._request(path, body, method).json
         if "errors" in answer:
             self._transaction = None
             raise BoltFailure(answer["errors"][0])
@@ -111,6 +126,16 @@ class QueryConnection:
             re.sub("([A-Z])", r"-\1", name).lower(): n for name, n in answer["counters"].items()
         }
         return Reply(answer["data"]["fields"], rows, {"stats": counters})
+
+    def arrow(self, query: str, db: str) -> Any:
+        """Return the rows of a linearizable read as an Arrow table."""
+        body = {"statement": query, "txMetadata": {"samyama.read": "linearizable"}}
+        answer = self._request(
+            _addressed(db)[0], body, "POST", Accept=ARROW, Content_Type="application/json"
+        )
+        if (last_line := answer.body.rpartition(b"\n")[2]).startswith(b'{"errors"'):
+            raise BoltFailure(json.loads(last_line)["errors"][0])
+        return answer.table
 
     def begin(self, **extra: Any) -> None:
         path, options = _addressed(**extra)

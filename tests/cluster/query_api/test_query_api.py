@@ -9,7 +9,7 @@ from contextlib import ExitStack, closing
 from typing import Any
 
 import pytest
-from tests.cluster.query_api.client import QUERY, Answer, request
+from tests.cluster.query_api.client import ARROW, QUERY, Answer, request
 from tests.cluster.query_api.like_neo4j import ANSWERS, transcript
 from tests.cluster.security.tenants import PASSWORD, administer, basic_auth, create_user, secured
 from tests.cluster.steady import STEADY
@@ -180,3 +180,33 @@ def test_probes_find_the_leader_and_a_transaction_outlives_it(cluster: Cluster) 
     assert ask(node, None, path=f"{path}/commit").status == 202
     assert ask(node, "MATCH (n:Survivor) RETURN count(n)").values == [[1]]
     leader.restart()
+
+
+def test_rows_come_as_an_arrow_stream_that_never_ends_early_unnoticed(cluster: Cluster) -> None:
+    node, many = cluster.followers()[0], "UNWIND range(150000, 0, -1) AS i"
+
+    def arrow(statement: str, path: str = QUERY, **keys: Any) -> Answer:
+        body = {"statement": statement, **keys}
+        return request(node.http, path, body, Accept=ARROW, Authorization=basic_auth("ada"))
+
+    late = f"{many} RETURN i, CASE WHEN i = 0 THEN 'last' END AS late"
+    answer = arrow(late, columnTypes={"late": "STRING"})
+    assert answer.headers["Content-Type"] == ARROW
+    assert answer.table["i"].to_pylist() == list(range(150_000, -1, -1))
+    assert answer.table["late"].drop_null().to_pylist() == ["last"]
+    assert arrow("UNWIND [] AS x RETURN x").table.column_names == ["x"]
+    for statement, word in [(late, "TypeError"), (f"{many} RETURN 1 / i", "ArithmeticError")]:
+        answer = arrow(statement)
+        with pytest.raises(ValueError, match="Expected to read"):
+            _ = answer.table
+        assert json.loads(answer.body.rpartition(b"\n")[2])["errors"][0]["code"].endswith(word)
+    assert arrow("UNWIND [1, 'a'] AS x RETURN x").error == (400, "TypeError")
+    assert arrow(f"{ENDLESS} RETURN time()").error == (400, "TypeError")
+    assert arrow("CREATE (n:FromArrow) RETURN n").error == (400, "AccessMode")
+    for refused in (
+        arrow("RETURN 1", f"{QUERY}/tx"),
+        arrow("RETURN 1", accessMode="WRITE"),
+        arrow("RETURN 1 AS x", columnTypes={"y": "FLOAT"}),
+        ask(node, "RETURN 1 AS x", columnTypes={"x": "FLOAT"}),
+    ):
+        assert refused.error == (400, "Invalid")

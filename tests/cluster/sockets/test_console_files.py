@@ -24,7 +24,7 @@ def start(console: Path) -> Node:
     settings = Settings(
         node=NodeSection(data_directory=""), listen=Listen(bolt=nowhere, peer=nowhere, http=nowhere)
     )
-    return Node.start(msgspec.json.encode(settings).decode(), defined.encode([]), console)
+    return Node.start(msgspec.json.encode(settings).decode(), defined.Definitions(), console)
 
 
 @pytest.fixture(scope="module")

@@ -16,6 +16,7 @@ only `same` where the rule must not apply. `--update` writes the plans anew; who
 from __future__ import annotations
 
 import re
+from functools import cache
 from pathlib import Path
 
 from tests import markdown
@@ -24,6 +25,7 @@ from tests.markdown import Block
 from samyama.cypher.catalog import Catalog, IndexInfo
 from samyama.cypher.compile import compile_plan
 from samyama.cypher.explain import render
+from samyama.cypher.procedures import Field, Procedure, Registry
 from samyama.procedures import built_in
 
 __all__ = ["HERE", "plan_text", "run", "scripts"]
@@ -75,9 +77,16 @@ def catalog_of(text: str) -> Catalog:
     return Catalog(patterns=patterns, labels=labels, types=types, indexes=indexes, **totals)
 
 
+@cache
+def registry() -> Registry:
+    """Returns the built-in procedures, and the function ``own.f`` of a user."""
+    own = Procedure("own.f", (Field("x", "ANY"),), (Field("return", "ANY"),), "", is_function=True)
+    return Registry([*built_in().all(), *built_in().internal.values(), own])
+
+
 def plan_text(query: str, catalog: Catalog, *without: str) -> str:
     return render(
-        compile_plan(query, catalog=catalog, registry=built_in(), without=frozenset(without)).root
+        compile_plan(query, catalog=catalog, registry=registry(), without=frozenset(without)).root
     )
 
 

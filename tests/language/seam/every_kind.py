@@ -84,7 +84,7 @@ def operators() -> list[p.Operator]:
         p.Argument(),
         a,
         p.AllNodesScan(a, 0),
-        p.NodeByLabelScan(a, 0, "A"),
+        p.NodeByLabelScan(a, 0, "A", p.IdBounds(ONE, None)),
         p.NodeByIdSeek(a, 0, ONE),
         p.NodeIndexSeek(a, 0, "A", ["k", "l"], [ONE], lower=ONE, lower_included=True, upper=ONE),
         p.NodeIndexSeek(a, 0, "A", ["k"], in_list=p.ListLiteral([ONE])),

@@ -55,18 +55,6 @@ def test_arrow_tables_have_types(db: samyama.Database) -> None:
     assert arrow.table(db.execute("RETURN 1 AS one")).to_pylist() == [{"one": 1}]
 
 
-def test_arrow_refuses_what_it_has_no_type_for_by_the_column(db: samyama.Database) -> None:
-    pytest.importorskip("pyarrow")
-    with pytest.raises(TypeError, match="column `n` holds a node"):
-        db.execute("CREATE (n) RETURN n").to_arrow()
-    with pytest.raises(TypeError, match="column `x` has no single Arrow type"):
-        db.execute("UNWIND [1, 'a'] AS x RETURN x").to_arrow()
-    nested = db.execute("RETURN [uuid(0, 7)] AS ids, vector([1, 2], 2, INT8) AS v").to_arrow()
-    assert nested.to_pylist() == [{"ids": ["00000000-0000-0000-0000-000000000007"], "v": [1, 2]}]
-    with pytest.raises(TypeError, match="column `t` holds"):
-        db.execute("RETURN localtime('00:00:00.000000001') AS t").to_arrow()
-
-
 def test_graphs_hold_each_entity_once_with_its_properties(db: samyama.Database) -> None:
     networkx = pytest.importorskip("networkx")
     db.execute(GRAPH)

@@ -1,7 +1,6 @@
 //! Runs a plan: `Execution::open` binds it to a graph, `next` returns the rows batch by batch,
 //! `finish` returns the effects.
 
-pub(crate) mod row_size;
 pub(crate) mod runner;
 
 use samyama_base::allocator::untracked;
@@ -147,7 +146,7 @@ impl<'a> Execution<'a> {
                 }
             }
             let row = self.slots.iter().map(|slot| &self.row[*slot]);
-            batch.bytes += row_size::row_bytes(row.clone(), &self.context)?;
+            batch.bytes += crate::row_size::row_bytes(row.clone(), &self.context)?;
             if self.context.memory.used_bytes() < self.context.limits.memory_bytes_max / SHARED_ROWS_DIVISOR {
                 untracked(|| batch.values.extend(row.cloned()));
             } else {

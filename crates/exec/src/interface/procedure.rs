@@ -69,6 +69,9 @@ pub struct Declaration {
     pub is_internal: bool,
     /// Whether it is a built-in query. The procedures and functions in its text are then a part of it, and need no `execute`.
     pub is_built_in_query: bool,
+    /// Whether expressions call it, and CALL does not. [`Procedure::open`] then gets a list of arguments for each of several rows,
+    /// and returns one row with one value for each.
+    pub is_function: bool,
 }
 
 pub trait Procedure: Send + Sync {

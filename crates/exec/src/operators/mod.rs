@@ -18,6 +18,7 @@ mod apply;
 mod build;
 pub(crate) mod csv;
 mod expand;
+mod function_call;
 mod join;
 mod load_csv;
 pub(crate) mod nested_query;
@@ -40,6 +41,7 @@ use samyama_graph::Value;
 use crate::ExecError;
 use crate::expression::Context;
 
+pub(crate) use self::scans::id_range::IdRange;
 pub(crate) use build::OperatorBuilder;
 pub(crate) use rows::row_count;
 pub(crate) use sides::{Sides, type_ids};

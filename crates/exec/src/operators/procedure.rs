@@ -65,7 +65,8 @@ impl Drop for CallContext<'_, '_> {
 impl Callee {
     fn find(name: &str, columns: &[Arc<str>], context: &Context<'_>) -> Result<Self, ExecError> {
         let missing = || ExecError::procedure_not_found(name);
-        let procedure = context.caller.resources.procedures.find(name).ok_or_else(missing)?;
+        let procedure = context.caller.resources.procedures.find(name);
+        let procedure = procedure.filter(|found| !found.declaration().is_function).ok_or_else(missing)?;
         let position =
             |wanted| procedure.declaration().columns.iter().position(|column| column.name.eq(wanted));
         // A column is only missing if the procedure was replaced after the statement had been compiled.
@@ -88,7 +89,7 @@ pub(crate) fn all_rows(
 }
 
 /// Records the nodes and relationships in a value as read, because the query can go on to use their properties.
-fn record_entities(value: &Value, context: &mut Context<'_>) {
+pub(super) fn record_entities(value: &Value, context: &mut Context<'_>) {
     match value {
         Value::Node(id) if id.as_label().is_none() => context.depend_on(|| Read::Node(*id)),
         Value::Relationship(id) if id.as_pattern().is_none() => context.depend_on(|| Read::Relationship(*id)),

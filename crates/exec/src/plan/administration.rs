@@ -48,6 +48,7 @@ impl Plan {
             arguments: (0..argument_count).map(|index| Expression::AutoParameter { index }).collect(),
             yield_columns: Vec::new(),
             yield_slots: Vec::new(),
+            is_function: false,
         };
         let input = Operator::ProcedureCall(Box::new(call));
         Plan {

@@ -118,6 +118,9 @@ impl Operator {
                     .flatten()
                     .for_each(visit);
             }
+            O::AllNodesScan(o) => o.ids.iter().flat_map(IdBounds::expressions).for_each(visit),
+            O::NodeByLabelScan(o) => o.ids.iter().flat_map(IdBounds::expressions).for_each(visit),
+            O::RelationshipScan(o) => o.ids.iter().flat_map(IdBounds::expressions).for_each(visit),
             O::RelationshipIndexSeek(o) => {
                 o.equal.iter().for_each(&mut *visit);
                 [&o.in_list, &o.lower, &o.upper, &o.prefix, &o.fragment, &o.area]

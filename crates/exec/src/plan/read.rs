@@ -46,6 +46,21 @@ pub struct Argument {
     pub info: Info,
 }
 
+/// Bounds of the ids that a scan returns, both included. The scan may return other rows too, so a filter has to test them. The
+/// expressions use no slots.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct IdBounds {
+    pub lower: Option<Expression>,
+    pub upper: Option<Expression>,
+}
+
+impl IdBounds {
+    pub(super) fn expressions(&self) -> impl Iterator<Item = &Expression> {
+        self.lower.iter().chain(&self.upper)
+    }
+}
+
 /// For each input row, returns a row for every node of the graph, with the node in `slot`.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -53,6 +68,7 @@ pub struct AllNodesScan {
     pub info: Info,
     pub input: Operator,
     pub slot: u32,
+    pub ids: Option<IdBounds>,
 }
 
 /// Like [`AllNodesScan`], for the nodes with one label.
@@ -63,6 +79,7 @@ pub struct NodeByLabelScan {
     pub input: Operator,
     pub slot: u32,
     pub label: Arc<str>,
+    pub ids: Option<IdBounds>,
 }
 
 /// For each input row, returns at least the nodes that have the labels which `labels` names, and these values for `keys`. It
@@ -163,6 +180,7 @@ pub struct RelationshipScan {
     pub end: u32,
     pub types: Vec<Arc<str>>,
     pub direction: PatternDirection,
+    pub ids: Option<IdBounds>,
 }
 
 /// Follows one relationship from the node in `from` to the node in `to`. Returns one row for each such

@@ -208,6 +208,8 @@ pub struct ProcedureCall {
     pub arguments: Vec<Expression>,
     pub yield_columns: Vec<Arc<str>>,
     pub yield_slots: Vec<u32>,
+    /// The procedure is a function with one column. It is called for a batch of input rows, so the operator reads ahead.
+    pub is_function: bool,
 }
 
 /// For each input row, returns the records of a CSV file. A record is a list of strings or, with `headers`, a

@@ -89,6 +89,8 @@ pub struct Handlers {
     pub encryption: Arc<Encryption>,
     /// The directory with the files of the console. None if there is none.
     pub console: Option<PathBuf>,
+    /// See [`Config::procedures_hash`].
+    pub procedures_hash: String,
     /// Has a permit for each further copy of a database that may be sent.
     pub downloads: Arc<Semaphore>,
     pub repeated: RepeatedRequests,

@@ -39,6 +39,7 @@ pub fn page(handlers: &Handlers) -> String {
         "peer": status.address.peer,
         "http": status.address.http,
         "next_id": status.next_id,
+        "procedures_hash": handlers.procedures_hash,
         "version": env!("CARGO_PKG_VERSION"),
     });
     if let (Value::Object(page), Value::Object(of_system)) = (&mut page, replica(database, &status)) {

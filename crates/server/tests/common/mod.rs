@@ -21,7 +21,7 @@ pub const SETTINGS: &str = r#"{
     "limits": {"connections_max": 10, "message_bytes_max": 1048576, "memory_bytes_max": 0, "query_memory_bytes_max": 1048576, "spill_bytes_max": 0,
                "query_timeout_ms": 0, "exclusive_write_timeout_ms": 5000, "transactions_max": 10, "plan_cache_bytes_max": 1048576,
                "uncommitted_bytes_max": 1048576, "commit_timeout_ms": 5000},
-    "load": {"csv_directory": "", "csv_web_allowed": [], "csv_web_bytes_max": 1048576, "csv_web_timeout_ms": 1000}, "procedures": {"file": "", "edition": "enterprise"}, "log": {"level": "error", "format": "text",
+    "load": {"csv_directory": "", "csv_web_allowed": [], "csv_web_bytes_max": 1048576, "csv_web_timeout_ms": 1000}, "procedures": {"file": "", "modules": [], "workers_max": 1, "worker_memory_bytes_max": 1, "timeout_ms": 1, "edition": "enterprise"}, "log": {"level": "error", "format": "text",
     "slow_query_ms": 0, "slow_query_parameters": false},
     "security": {"authentication": "auto", "initial_password_file": "", "audit_file": "", "audit_file_bytes_max": 1048576,
                  "staleness_max_ms": 30000, "web_origins": []},

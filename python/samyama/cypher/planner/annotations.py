@@ -193,7 +193,7 @@ _ROWS: dict[type, Callable[[Any, float, float, Catalog], float]] = {
     p.Unwind: lambda o, before, *_: before * list_length(o.list),
     p.LoadCsv: lambda _, before, *__: before * FILE_GUESS,
     p.RunOnGraph: lambda _, before, *__: before * LIST_GUESS,
-    p.ProcedureCall: lambda _, before, *__: before * LIST_GUESS,
+    p.ProcedureCall: lambda o, before, *_: before if o.is_function else before * LIST_GUESS,
     p.HashJoin: lambda _, before, right, __: max(before, right),
     p.CartesianProduct: lambda _, before, right, __: before * right,
     p.OptionalApply: lambda _, before, right, __: max(before, right),

@@ -58,6 +58,7 @@ class Context:
         self.draws = False
         #: The statement reads a file or calls a procedure, so it must not read ahead or run twice.
         self.calls_out = False
+        self.calls_user_function = False
         self.notifications: list[p.Notification] = []
         #: What a user must be allowed to do; see ``Plan.requires``.
         self.requires: list[tuple[str, str]] = []

@@ -21,6 +21,7 @@ from samyama.cypher.semantic.signatures import (
     NEW_FOR_EACH_ROW,
     Argument,
     Function,
+    function_of,
 )
 from samyama.cypher.semantic.types import ANY
 from samyama.cypher.tree import signature, walk
@@ -230,6 +231,8 @@ class Lowering:
 
     def _call(self, node: ast.Call) -> p.Expression:
         name = node.name.lower()
+        if declared := self.context.registry.functions.get(name):
+            return self._user_function(node, function_of(declared))
         if name.startswith(OWN_FUNCTIONS) and not self.is_body:
             self.context.require("execute_function", name=BY_NAME[name].name)
         if name in DEFINED:
@@ -252,8 +255,7 @@ class Lowering:
             self.context.not_supported(
                 node, f"A query with this many calls of {function.name}() is not supported"
             )
-        left_out = function.arguments[len(node.arguments) :]
-        given = [*node.arguments, *(_parsed(one.default or "") for one in left_out)]
+        given = _with_defaults(node, function)
         if function.is_aggregating:
             row = ast.ListLiteral(node.start, node.end, given)
             values = {
@@ -271,6 +273,21 @@ class Lowering:
                 p.ListComprehension(slots[name], p.ListLiteral([value]), None, body), p.Literal(0)
             )
         return body
+
+    def _user_function(self, node: ast.Call, function: Function) -> p.Expression:
+        """Returns a call for one row. The rule ``batch_functions`` finds it by this form."""
+        context = self.context
+        context.require("execute_function", name=function.name)
+        context.calls_out = context.calls_user_function = True
+        pairs = zip(function.arguments, self.all(_with_defaults(node, function)), strict=True)
+        arguments, slot = (
+            [_checked(value, one, function) for one, value in pairs],
+            context.new_slot(),
+        )
+        call = p.ProcedureCall(
+            p.Argument(), function.name, arguments, ["return"], [slot], is_function=True
+        )
+        return p.Index(p.Subplan("collect", call, slot), p.Literal(0))
 
     def _first_column(self, node: ast.Call) -> p.Expression:
         slot, self.context.calls_out = self.context.new_slot(), True
@@ -348,6 +365,11 @@ class Lowering:
 @cache
 def _parsed(text: str) -> ast.Expr:
     return parse_expression(text)
+
+
+def _with_defaults(node: ast.Call, function: Function) -> list[ast.Expr]:
+    left_out = function.arguments[len(node.arguments) :]
+    return [*node.arguments, *(_parsed(one.default or "") for one in left_out)]
 
 
 def _checked(value: p.Expression, argument: Argument, function: Function) -> p.Expression:

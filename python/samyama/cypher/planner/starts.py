@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from samyama.cypher import ast
+from samyama.cypher import plan as p
 from samyama.cypher.planner.access import (
     HINTED,
     Access,
@@ -23,6 +24,7 @@ from samyama.cypher.planner.query_graph import (
 )
 from samyama.cypher.planner.rules import (
     dynamic_label,
+    id_range,
     id_seek,
     index_seek,
     union_seek,
@@ -96,14 +98,20 @@ class Starts:
             found += id_seek.relationship_accesses(relationship, about, bound)
         if len(relationship.types) == 1 and "index_seek" not in self.context.without:
             found += index_seek.relationship_seeks(self.context, relationship, about, bound, hint)
+        bounds = self._id_bounds(relationship.slot, about)
         if (
-            relationship.types
+            (relationship.types or bounds)
             and hint is None
             and not {relationship.left, relationship.right} & set(self.hints)
         ):
-            counts = (self.context.catalog.types.get(name, 0) for name in relationship.types)
-            found.append(relationship_scan(relationship, scan_cost(sum(counts))))
+            catalog = self.context.catalog
+            counts = [catalog.types.get(name, 0) for name in relationship.types]
+            cost = scan_cost(sum(counts) if counts else catalog.relationships)
+            found.append(id_range.narrowed(relationship_scan(relationship, cost), bounds))
         return found
+
+    def _id_bounds(self, slot: int, predicates: Sequence[Predicate]) -> p.IdBounds | None:
+        return None if "id_range" in self.context.without else id_range.bounds_of(slot, predicates)
 
     def node_access(self, slot: int, graph: QueryGraph, bound: set[int]) -> Access:
         """Returns the cheapest way to find one node."""
@@ -119,7 +127,8 @@ class Starts:
     def _single_access(self, slot: int, predicates: Sequence[Predicate], bound: set[int]) -> Access:
         """Returns the cheapest way to find one node with a single scan or seek."""
         catalog = self.context.catalog
-        best = all_nodes(slot, catalog.nodes)
+        bounds = self._id_bounds(slot, predicates)
+        best = id_range.narrowed(all_nodes(slot, catalog.nodes), bounds)
         if "id_seek" not in self.context.without:
             ids = id_seek.access(slot, predicates, bound)
             if ids is not None:
@@ -130,10 +139,11 @@ class Starts:
             if name is None:
                 continue
             scan = label_scan(slot, name, predicate, scan_cost(catalog.labels.get(name, 0)))
+            scan = id_range.narrowed(scan, bounds)
             if hint is not None and hint.kind == "scan" and hint.name == name:
                 scan.cost = HINTED
                 return scan
-            if scan.cost < best.cost:
+            if scan.cost < best.cost or (scan.cost == best.cost and not best.covers):
                 best = scan
             if "index_seek" in self.context.without:
                 continue

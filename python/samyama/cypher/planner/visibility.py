@@ -11,7 +11,7 @@ property.
 from __future__ import annotations
 
 from samyama.cypher import ast
-from samyama.cypher.semantic.signatures import READS, Reads
+from samyama.cypher.semantic.signatures import BY_NAME, READS, Reads
 from samyama.cypher.tree import walk
 
 __all__ = ["reads_graph", "writes_conflict"]
@@ -63,8 +63,10 @@ def _reads(node: ast.Node) -> bool:
 
 
 def _call_reads(call: ast.Call) -> bool:
-    reads = READS.get(call.name.lower())
+    name = call.name.lower()
+    reads = READS.get(name)
     if reads is None:
-        return False
+        # A function of a user gets the labels and properties of each entity among its arguments.
+        return "." in name and name not in BY_NAME
     # `point({x: 1, y: 2})` reads nothing, `point(node)` does.
     return reads != {Reads.PROPERTIES} or not isinstance(call.arguments[0], _NO_ENTITIES)

@@ -17,7 +17,10 @@ class Registry:
 
     def __init__(self, procedures: Iterable[Procedure] = ()) -> None:
         known = list(procedures)
-        self._by_name = {one.name.lower(): one for one in known if not one.is_internal}
+        public = [one for one in known if not one.is_internal]
+        self._by_name = {one.name.lower(): one for one in public if not one.is_function}
+        #: The functions that users have defined, by their lower-case names.
+        self.functions = {one.name.lower(): one for one in public if one.is_function}
         #: The procedures behind commands, which CALL does not find.
         self.internal = {one.name: one for one in known if one.is_internal}
 

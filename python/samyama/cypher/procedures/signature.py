@@ -31,6 +31,11 @@ class Field(msgspec.Struct, frozen=True):
     type: str
     default: str | None = None
 
+    @property
+    def written(self) -> str:
+        default = "" if self.default is None else f" = {self.default}"
+        return f"{self.name}{default} :: {self.type}"
+
 
 class Procedure(msgspec.Struct, frozen=True):
     """The declaration of a procedure. ``crates/exec/src/interface/procedure.rs`` explains the fields."""
@@ -45,6 +50,7 @@ class Procedure(msgspec.Struct, frozen=True):
     commits: bool = False
     is_internal: bool = False
     is_built_in_query: bool = False
+    is_function: bool = False
 
     @property
     def is_write(self) -> bool:
@@ -62,12 +68,8 @@ class Procedure(msgspec.Struct, frozen=True):
 
     @property
     def signature(self) -> str:
-        def shown(argument: Field) -> str:
-            default = "" if argument.default is None else f" = {argument.default}"
-            return f"{argument.name}{default} :: {argument.type}"
-
-        arguments = ", ".join(map(shown, self.arguments))
-        columns = ", ".join(map(shown, self.columns))
+        arguments = ", ".join(argument.written for argument in self.arguments)
+        columns = ", ".join(column.written for column in self.columns)
         return f"{self.name}({arguments})" + (f" :: ({columns})" if columns else "")
 
 

@@ -8,7 +8,7 @@ from samyama.cypher.privileges import OWN_FUNCTIONS
 from samyama.cypher.procedures.registry import Registry
 from samyama.cypher.procedures.shown import Shown
 from samyama.cypher.procedures.signature import Procedure
-from samyama.cypher.semantic.signatures import FUNCTIONS, Function
+from samyama.cypher.semantic.signatures import FUNCTIONS, Function, function_of
 
 __all__ = ["columns", "rows"]
 
@@ -76,5 +76,9 @@ def columns(shown: Shown, registry: Registry) -> list[str]:
 def rows(what: str, registry: Registry) -> list[Row]:
     """Returns the rows of the table ``functions`` or ``procedures``."""
     if what == "functions":
-        return [_function(one) for one in FUNCTIONS]
+        own = [
+            _function(function_of(one)) | {"isBuiltIn": False}
+            for one in registry.functions.values()
+        ]
+        return sorted([*map(_function, FUNCTIONS), *own], key=lambda row: row["name"].lower())
     return [_procedure(one) for one in registry.all()]

@@ -18,7 +18,7 @@ from samyama.cypher.parser.expressions import IS_NORMALIZED, IS_TYPE, MAP_FROM_P
 from samyama.cypher.replacements import advice_for
 from samyama.cypher.semantic import aggregation, arithmetic
 from samyama.cypher.semantic.scope import Scope, Symbol
-from samyama.cypher.semantic.signatures import BY_NAME, SYNTAX, Function
+from samyama.cypher.semantic.signatures import BY_NAME, SYNTAX, Function, function_of
 from samyama.cypher.semantic.types import (
     ANY,
     BOOLEAN,
@@ -231,12 +231,18 @@ class Expressions:
             for argument in node.arguments:
                 self.value(argument, scope)
             return MAP if node.name == MAP_FROM_PAIRS else BOOLEAN
-        function = BY_NAME.get(node.name.lower())
+        own = self.analyser.registry.functions
+        declared = own.get(node.name.lower())
+        function = function_of(declared) if declared else BY_NAME.get(node.name.lower())
         if function is None:
             if node.name.lower() in ("graph.byname", "graph.byelementid"):
                 message = f"`{node.name}` is only allowed at the first position of a USE clause"
                 self.analyser.fail(node, e.GRAPH_FUNCTION_HERE, message)
-            names = [*(one.name for one in BY_NAME.values()), *SYNTAX]
+            names = [
+                *(one.name for one in BY_NAME.values()),
+                *(one.name for one in own.values()),
+                *SYNTAX,
+            ]
             hint = advice_for(node.name) or did_you_mean(node.name, names)
             message = f"Unknown function '{node.name}'{hint}"
             self.analyser.fail(node, e.UNKNOWN_FUNCTION, message)

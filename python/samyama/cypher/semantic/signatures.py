@@ -21,6 +21,7 @@ from enum import Enum
 from pathlib import Path
 
 from samyama.cypher.definitions import definitions_in
+from samyama.cypher.procedures.signature import Procedure
 from samyama.cypher.semantic.types import ANY, LIST, NUMBER, Type, accepting, list_of, parse
 
 __all__ = [
@@ -36,6 +37,7 @@ __all__ = [
     "Reads",
     "Varies",
     "find",
+    "function_of",
 ]
 
 _TABLE = r"""
@@ -447,3 +449,14 @@ READS: dict[str, frozenset[Reads]] = {name: one.reads for name, one in BY_NAME.i
 def find(name: str) -> Function | None:
     """Finds a function by its name in any case."""
     return BY_NAME.get(name.lower())
+
+
+def function_of(declared: Procedure) -> Function:
+    """Returns a function that a user has defined."""
+    arguments = tuple(
+        Argument(one.name, one.type, accepting(one.type), one.default) for one in declared.arguments
+    )
+    result, written = declared.columns[0].type, ", ".join(one.written for one in declared.arguments)
+    return Function(
+        declared.name, "", written, arguments, result, declared.description, parse(result)
+    )

@@ -28,9 +28,19 @@ pub(super) fn build<'a>(step: &PlanStep<'a>, setting: Setting<'a>, context: &mut
     match step.operator {
         // Nothing writes in this runtime, so no row has to wait in an Eager.
         O::Argument(_) | O::Eager(_) => Ok(simple::argument()),
-        O::AllNodesScan(o) => Ok(scan::nodes(o.slot, None, needed, setting.graph)),
-        O::NodeByLabelScan(o) => Ok(scan::nodes(o.slot, Some(&o.label), needed, setting.graph)),
-        O::RelationshipScan(o) => Ok(scan::relationships(o, needed, setting.graph)),
+        O::AllNodesScan(o) => {
+            Ok(scan::nodes(o.slot, None, scan::id_range(o.ids.as_ref(), context)?, needed, setting.graph))
+        }
+        O::NodeByLabelScan(o) => Ok(scan::nodes(
+            o.slot,
+            Some(&o.label),
+            scan::id_range(o.ids.as_ref(), context)?,
+            needed,
+            setting.graph,
+        )),
+        O::RelationshipScan(o) => {
+            Ok(scan::relationships(o, scan::id_range(o.ids.as_ref(), context)?, needed, setting.graph))
+        }
         O::Expand(o) if let Some(first) = step.counted_with => {
             Ok(count_pairs::build([first, o], needed, setting.graph))
         }

@@ -7,7 +7,7 @@ use crate::columns::chunk::Chunk;
 use crate::columns::column::ChunkColumn;
 use crate::columns::pipeline::Stage;
 use crate::expression::Context;
-use crate::operators::type_ids;
+use crate::operators::{IdRange, OperatorBuilder, type_ids};
 use crate::plan::{self, PatternDirection, SlotSet};
 
 /// Where a scan goes on: the position in its list of types, and the next id.
@@ -52,21 +52,26 @@ fn scan<'a>(
     Box::new(Scan { read, needed, input: Chunk::default(), at: 0, place: ScanPosition::default() })
 }
 
+pub(super) fn id_range(ids: Option<&plan::IdBounds>, context: &mut Context<'_>) -> Result<IdRange> {
+    OperatorBuilder::within(context, None, |builder| builder.id_bounds(ids))?.range(&mut [], context)
+}
+
 pub(super) fn nodes<'a>(
     slot: u32,
     label: Option<&str>,
+    range: IdRange,
     needed: SlotSet,
     graph: &'a Graph,
 ) -> Box<dyn Stage<'a> + 'a> {
     let (label, mut ids) = (label.map(|name| graph.label(name)), Vec::new());
     scan(needed, move |(_, from), wanted| {
         ids.clear();
+        let from = NodeId(from.max(range.first));
         let next = match label {
-            None => graph.nodes_from(NodeId(from), wanted, &mut ids),
-            Some(label) => {
-                label.and_then(|label| graph.nodes_with_label_from(label, NodeId(from), wanted, &mut ids))
-            }
+            None => graph.nodes_from(from, wanted, &mut ids),
+            Some(label) => label.and_then(|label| graph.nodes_with_label_from(label, from, wanted, &mut ids)),
         };
+        let next = range.cut(&mut ids, next, |id| id.0);
         let mut found = Chunk::new(ids.len());
         found.set(slot, ChunkColumn::Nodes(ids.iter().map(|id| id.0).collect()));
         (found, next.map(|id| (0, id.0)))
@@ -75,6 +80,7 @@ pub(super) fn nodes<'a>(
 
 pub(super) fn relationships<'a>(
     plan: &'a plan::RelationshipScan,
+    range: IdRange,
     needed: SlotSet,
     graph: &'a Graph,
 ) -> Box<dyn Stage<'a> + 'a> {
@@ -82,7 +88,9 @@ pub(super) fn relationships<'a>(
     scan(needed, move |(place, from), wanted| {
         let Some(type_id) = types.get(place) else { return (Chunk::default(), None) };
         ids.clear();
-        let next = graph.relationships_from(*type_id, RelationshipId(from), wanted, &mut ids);
+        let next =
+            graph.relationships_from(*type_id, RelationshipId(from.max(range.first)), wanted, &mut ids);
+        let next = range.cut(&mut ids, next, |id| id.0);
         let [mut own, mut firsts, mut seconds] = [(); 3].map(|()| Vec::with_capacity(ids.len()));
         for id in &ids {
             let Some(ends) = graph.relationship(*id) else { continue };

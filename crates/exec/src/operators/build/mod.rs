@@ -11,6 +11,7 @@ use samyama_graph::{Direction, Map};
 use super::aggregation::{Aggregate, Aggregation};
 use super::apply::{Apply, Keep};
 use super::expand::Expand;
+use super::function_call::FunctionCall;
 use super::join::{Join, JoinKeys};
 use super::load_csv::LoadCsv;
 use super::nested_query::Bindings;
@@ -19,6 +20,7 @@ use super::rows::*;
 use super::run_on_graph::{GraphQueryTemplate, RunOnGraph, RunOnGraphOnce, with_literals};
 use super::scans::count_store::CountStore;
 use super::scans::dynamic::DynamicLookup;
+use super::scans::id_range::IdBounds;
 use super::scans::index_cursor::IndexCursor;
 use super::scans::relationship_seek::RelationshipIndexSeek;
 use super::scans::scan::{NodeScan, NodeSelection, RelationshipScan};
@@ -170,13 +172,13 @@ impl<'p> OperatorBuilder<'p> {
         Ok(match operator {
             Plan::Argument(_) => Box::new(Argument { is_given: false }),
             Plan::AllNodesScan(o) => {
-                Box::new(NodeScan::new(self.build(&o.input)?, slot(o.slot), NodeSelection::All))
+                let nodes = NodeSelection::Scan(None, self.id_bounds(o.ids.as_ref())?);
+                Box::new(NodeScan::new(self.build(&o.input)?, slot(o.slot), nodes))
             }
-            Plan::NodeByLabelScan(o) => Box::new(NodeScan::new(
-                self.build(&o.input)?,
-                slot(o.slot),
-                NodeSelection::Label(Arc::clone(&o.label)),
-            )),
+            Plan::NodeByLabelScan(o) => {
+                let nodes = NodeSelection::Scan(Some(Arc::clone(&o.label)), self.id_bounds(o.ids.as_ref())?);
+                Box::new(NodeScan::new(self.build(&o.input)?, slot(o.slot), nodes))
+            }
             Plan::NodeByIdSeek(o) => {
                 let nodes = NodeSelection::ByIds(self.compile(&o.ids)?);
                 Box::new(NodeScan::new(self.build(&o.input)?, slot(o.slot), nodes))
@@ -191,7 +193,8 @@ impl<'p> OperatorBuilder<'p> {
             Plan::RelationshipScan(o) => {
                 let (types, places) =
                     (self.types(&o.types), [slot(o.relationship), slot(o.start), slot(o.end)]);
-                Box::new(RelationshipScan::new(self.build(&o.input)?, places, types, o.direction))
+                let bounds = self.id_bounds(o.ids.as_ref())?;
+                Box::new(RelationshipScan::new(self.build(&o.input)?, places, types, o.direction, bounds))
             }
             Plan::Expand(o) => Box::new(Expand {
                 from: slot(o.from),
@@ -363,6 +366,16 @@ impl<'p> OperatorBuilder<'p> {
                 input: self.build(&o.input)?,
             }),
             Plan::RunOnGraph(o) => self.run_on_graph(o)?,
+            Plan::ProcedureCall(o) if let (true, [result]) = (o.is_function, &o.yield_slots[..]) => {
+                Box::new(FunctionCall {
+                    name: Arc::clone(&o.name),
+                    arguments: self.compile_all(&o.arguments)?,
+                    slot: slot(*result),
+                    rows: Default::default(),
+                    has_input_ended: false,
+                    input: self.build(&o.input)?,
+                })
+            }
             Plan::ProcedureCall(o) => Box::new(ProcedureCall {
                 name: Arc::clone(&o.name),
                 arguments: self.compile_all(&o.arguments)?,
@@ -375,6 +388,12 @@ impl<'p> OperatorBuilder<'p> {
             }),
             other => return Err(ExecError::internal(format!("operator {} cannot stand here", other.name()))),
         })
+    }
+
+    pub(crate) fn id_bounds(&mut self, ids: Option<&plan::IdBounds>) -> Result<IdBounds, ExecError> {
+        let Some(plan::IdBounds { lower, upper }) = ids else { return Ok(IdBounds::default()) };
+        let mut compile = |bound: &Option<_>| bound.as_ref().map(|bound| self.compile(bound)).transpose();
+        Ok(IdBounds { lower: compile(lower)?, upper: compile(upper)? })
     }
 
     fn aggregation(&mut self, o: &plan::Aggregation) -> Result<Source, ExecError> {

@@ -2,8 +2,9 @@
 
 pub(crate) mod count_store;
 pub(crate) mod dynamic;
+pub(crate) mod id_range;
 pub(crate) mod index_cursor;
 pub(crate) mod lookahead;
 pub(crate) mod relationship_seek;
-pub(crate) mod scan;
+pub(super) mod scan;
 pub(crate) mod seek;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use samyama_graph::{NodeId, RelationshipId, Value};
 
 use super::dynamic::{Candidates, DynamicLookup};
+use super::id_range::{IdBounds, IdRange};
 use crate::expression::functions::ids_in;
 use crate::expression::{Context, Expression};
 use crate::operators::walk::{Types, write_relationship};
@@ -17,8 +18,8 @@ const CHUNK: usize = 256;
 
 /// Which nodes a scan returns.
 pub(crate) enum NodeSelection {
-    All,
-    Label(Arc<str>),
+    /// Those with a label, or all.
+    Scan(Option<Arc<str>>, IdBounds),
     ByIds(Expression),
     Dynamic(DynamicLookup),
 }
@@ -35,11 +36,21 @@ pub(crate) struct NodeScan {
     pub(crate) next: Option<NodeId>,
     /// The label that is scanned, unless all nodes are.
     label: Option<Arc<str>>,
+    range: IdRange,
 }
 
 impl NodeScan {
     pub(crate) fn new(input: Source, slot: usize, nodes: NodeSelection) -> Self {
-        NodeScan { input, slot, nodes, found: Vec::new(), at: 0, next: None, label: None }
+        NodeScan {
+            input,
+            slot,
+            nodes,
+            found: Vec::new(),
+            at: 0,
+            next: None,
+            label: None,
+            range: IdRange::ALL,
+        }
     }
 
     /// Starts the scan for a new input row.
@@ -47,8 +58,10 @@ impl NodeScan {
         self.found.clear();
         self.at = 0;
         let candidates = match &self.nodes {
-            NodeSelection::All => Candidates::Scan(None),
-            NodeSelection::Label(name) => Candidates::Scan(Some(Arc::clone(name))),
+            NodeSelection::Scan(label, bounds) => {
+                self.range = bounds.range(row, context)?;
+                Candidates::Scan(label.clone())
+            }
             NodeSelection::Dynamic(lookup) => lookup.candidates(row, context)?,
             NodeSelection::ByIds(ids) => {
                 let mut ids: Vec<_> = ids_in(&ids.evaluate(row, context)?).map(NodeId).collect();
@@ -61,7 +74,7 @@ impl NodeScan {
             Candidates::Found(ids) => (self.found, self.next) = (ids, None),
             Candidates::Scan(label) => {
                 context.note(|| label.clone().map_or(Read::AllNodes, Read::Label));
-                (self.label, self.next) = (label, Some(NodeId(0)));
+                (self.label, self.next) = (label, Some(NodeId(self.range.first)));
             }
         }
         Ok(())
@@ -74,13 +87,14 @@ impl NodeScan {
         self.found.clear();
         self.at = 0;
         let graph = context.access.graph();
-        self.next = match &self.label {
+        let next = match &self.label {
             None => graph.nodes_from(from, CHUNK, &mut self.found),
             Some(name) => match graph.label(name) {
                 Some(label) => graph.nodes_with_label_from(label, from, CHUNK, &mut self.found),
                 None => None,
             },
         };
+        self.next = self.range.cut(&mut self.found, next, |id| id.0);
         Ok(!self.found.is_empty())
     }
 }
@@ -127,13 +141,34 @@ pub(crate) struct RelationshipScan {
     next: Option<(usize, RelationshipId)>,
     /// A relationship that must be returned a second time, in the other direction.
     again: Option<RelationshipId>,
+    bounds: IdBounds,
+    range: IdRange,
 }
 
 impl RelationshipScan {
-    pub(crate) fn new(input: Source, slots: [usize; 3], types: Types, direction: PatternDirection) -> Self {
+    pub(crate) fn new(
+        input: Source,
+        slots: [usize; 3],
+        types: Types,
+        direction: PatternDirection,
+        bounds: IdBounds,
+    ) -> Self {
         let [relationship, start, end] = slots;
-        let (found, at, next, again) = (Vec::new(), 0, None, None);
-        RelationshipScan { input, relationship, start, end, types, direction, found, at, next, again }
+        let (found, at, next, again, range) = (Vec::new(), 0, None, None, IdRange::ALL);
+        RelationshipScan {
+            input,
+            relationship,
+            start,
+            end,
+            types,
+            direction,
+            found,
+            at,
+            next,
+            again,
+            bounds,
+            range,
+        }
     }
 
     fn refill(&mut self, context: &mut Context<'_>) -> Result<bool, ExecError> {
@@ -147,9 +182,9 @@ impl RelationshipScan {
                 break;
             };
             let more = context.graph().relationships_from(type_id, from, CHUNK, &mut self.found);
-            self.next = match more {
+            self.next = match self.range.cut(&mut self.found, more, |id| id.0) {
                 Some(from) => Some((place, from)),
-                None => (place + 1 < types.len()).then_some((place + 1, RelationshipId(0))),
+                None => (place + 1 < types.len()).then_some((place + 1, RelationshipId(self.range.first))),
             };
             if !self.found.is_empty() {
                 return Ok(true);
@@ -201,7 +236,8 @@ impl RowOperator for RelationshipScan {
                     return Ok(false);
                 }
                 self.types.note_all(context);
-                self.next = Some((0, RelationshipId(0)));
+                self.range = self.bounds.range(row, context)?;
+                self.next = Some((0, RelationshipId(self.range.first)));
             }
         }
     }

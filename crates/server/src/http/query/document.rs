@@ -8,8 +8,9 @@ use samyama_api::{Failure, RunReply};
 use samyama_exec::expression::functions::to_text;
 use samyama_graph::{DateTime, Map, Value, Zone};
 
+use super::arrow::ArrowBody;
 use super::media::Format;
-use super::request::ResultContents;
+use super::request::{RequestedStatement, ResultContents};
 use super::summary::{self, object};
 use super::values::{JsonWriter, Notation};
 use crate::http::routes::TransactionStep;
@@ -34,6 +35,8 @@ pub struct AnswerDocument {
     /// The keys that follow the results.
     last_keys: Map,
     notifications: Vec<Value>,
+    /// It writes the body in place of all of the above, if the client has asked for Arrow.
+    arrow: Option<ArrowBody>,
 }
 
 struct ResultInProgress {
@@ -68,6 +71,7 @@ impl AnswerDocument {
             open: None,
             last_keys: Map::new(),
             notifications: Vec::new(),
+            arrow: None,
         }
     }
 
@@ -97,13 +101,22 @@ impl AnswerDocument {
             status @ (StatusCode::NOT_FOUND | StatusCode::UNAUTHORIZED) if self.is_transactional() => status,
             _ if self.is_transactional() => StatusCode::OK,
             status => {
-                *self = Self::new(self.format, self.step, None);
+                *self = Self::new(self.format.of_failure(), self.step, None);
                 status
             }
         }
     }
 
-    pub fn begin_result(&mut self, reply: &RunReply, contents: ResultContents) {
+    /// Returns why the rows cannot be written in the format of the answer.
+    pub fn failure(&self) -> Option<&Failure> {
+        self.arrow.as_ref()?.failure.as_ref()
+    }
+
+    pub fn begin_result(&mut self, reply: &RunReply, statement: &RequestedStatement) -> Result<(), Failure> {
+        if self.format.is_arrow() {
+            self.arrow = Some(ArrowBody::new(&reply.fields, &statement.column_types)?);
+            return Ok(());
+        }
         let (before, after) = match (self.is_transactional(), self.results) {
             (true, 0) => (r#"{"results":[{"columns":"#, r#","data":["#),
             (true, _) => (r#",{"columns":"#, r#","data":["#),
@@ -113,13 +126,17 @@ impl AnswerDocument {
         self.writer().raw(before).strings(reply.fields.iter()).raw(after);
         self.results += 1;
         self.open = Some(ResultInProgress {
-            contents,
+            contents: statement.contents,
             first_ms: reply.extra.get("t_first").cloned(),
             has_records: false,
         });
+        Ok(())
     }
 
     pub fn record(&mut self, row: &[Value]) {
+        if let Some(arrow) = &mut self.arrow {
+            return arrow.record(row, &mut self.buffer);
+        }
         let Some(open) = &mut self.open else { return };
         let comma = if std::mem::replace(&mut open.has_records, true) { "," } else { "" };
         let ResultContents { rows, graph, .. } = open.contents;
@@ -145,6 +162,9 @@ impl AnswerDocument {
 
     /// Ends the result that is being written. It has no summary if it has failed.
     pub fn end_result(&mut self, summary: Option<&Map>) {
+        if let (Some(arrow), Some(_)) = (&mut self.arrow, summary) {
+            return arrow.write(true, &mut self.buffer);
+        }
         let Some(ResultInProgress { contents, first_ms, .. }) = self.open.take() else { return };
         if self.is_transactional() {
             let keys = summary.map(|summary| summary::of_transactional_api(summary, contents.counters));
@@ -169,6 +189,12 @@ impl AnswerDocument {
     }
 
     pub fn finish(&mut self, ending: &Ending) {
+        if self.format.is_arrow() {
+            if let Ending::Failed(failure) = ending {
+                self.buffer.extend(ArrowBody::failed_end(failure));
+            }
+            return;
+        }
         self.end_result(None);
         let keys = self.keys_of(ending);
         let (start, separator, end) = match (self.is_transactional(), self.format.has_lines, self.results) {

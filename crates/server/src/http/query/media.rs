@@ -17,11 +17,13 @@ pub struct Format {
     pub has_lines: bool,
 }
 
+const ARROW: &str = "application/vnd.apache.arrow.stream";
 const JSON: &str = "application/json";
 
 /// The media types of the Query API. Its versions of typed JSON differ only in the types that they know, and all are sent in each.
-const QUERY_API: [&str; 9] = [
+const QUERY_API: [&str; 10] = [
     JSON,
+    ARROW,
     "application/jsonl",
     "application/vnd.neo4j.query",
     "application/vnd.neo4j.query.v1.0",
@@ -38,12 +40,22 @@ impl Format {
         Self { media_type: JSON, notation, has_lines: false }
     }
 
+    pub fn is_arrow(self) -> bool {
+        self.media_type == ARROW
+    }
+
+    /// Returns the format of an answer that has nothing but a failure.
+    pub fn of_failure(self) -> Self {
+        if self.is_arrow() { Self::plain(Api::Query) } else { self }
+    }
+
     /// Returns the format of a media type, which may have parameters such as `;charset=UTF-8`.
     fn named(api: Api, written: &str) -> Option<Self> {
         let name = written.split(';').next().unwrap_or_default().trim();
         let known = if api == Api::Query { &QUERY_API[..] } else { &[JSON] };
         let media_type = *known.iter().find(|known| known.eq_ignore_ascii_case(name))?;
-        let notation = if media_type.contains("vnd.") { Notation::Typed } else { Self::plain(api).notation };
+        let notation =
+            if media_type.contains("vnd.neo4j") { Notation::Typed } else { Self::plain(api).notation };
         Some(Self { media_type, notation, has_lines: media_type.ends_with("jsonl") })
     }
 
@@ -62,11 +74,13 @@ impl Format {
 
     /// Returns the format of a request's body. A form of a web page cannot send any of these.
     pub(super) fn of_body(api: Api, headers: &HeaderMap) -> Result<Self, Rejection> {
-        Self::named(api, header(headers, CONTENT_TYPE)).filter(|format| !format.has_lines).ok_or_else(|| {
-            Rejection::invalid(
-                StatusCode::UNSUPPORTED_MEDIA_TYPE,
-                format!("Send the header Content-Type: {JSON}."),
-            )
-        })
+        Self::named(api, header(headers, CONTENT_TYPE))
+            .filter(|format| !format.has_lines && !format.is_arrow())
+            .ok_or_else(|| {
+                Rejection::invalid(
+                    StatusCode::UNSUPPORTED_MEDIA_TYPE,
+                    format!("Send the header Content-Type: {JSON}."),
+                )
+            })
     }
 }

@@ -6,7 +6,9 @@
 //! 1. `media.rs` chooses the formats, `request.rs` reads the body, and `parameters.rs` the values in it.
 //! 2. `run.rs` calls the session, in a task of its own. `transactions.rs` keeps a transaction between its requests.
 //! 3. `document.rs` and `summary.rs` write the answer, `values.rs` the values in it, and `output.rs` sends it while it grows.
+//!    `arrow.rs` writes rows in the stream format of Arrow instead.
 
+mod arrow;
 mod document;
 mod media;
 mod output;
@@ -160,7 +162,10 @@ async fn begin(
 
     let mut memory = RequestMemory::new(&own.connection);
     let body = request::read_body(body, queries.body_bytes_max, &mut memory).await?;
-    let mut request = QueryRequest::parse(endpoint, &head.headers, &body)?;
+    let mut request = QueryRequest::parse(endpoint, format, &head.headers, &body)?;
+    if format.is_arrow() && !memory.add(arrow::PENDING_BYTES) {
+        return Err(Failure::out_of_memory().into());
+    }
     request.options.database = Some(name);
     let (session, transaction) = match endpoint.step {
         TransactionStep::AutoCommit => (own, None),

@@ -81,7 +81,7 @@ fn head(document: &AnswerDocument, status: StatusCode, body: Option<Bytes>) -> H
 
 /// Returns an answer that has nothing but a failure.
 pub fn refusal(format: Format, status: StatusCode, failure: &Failure) -> Answer {
-    let mut document = AnswerDocument::new(format, TransactionStep::AutoCommit, None);
+    let mut document = AnswerDocument::new(format.of_failure(), TransactionStep::AutoCommit, None);
     document.finish(&Ending::Failed(failure.clone()));
     head(&document, status, None).map(|_| Either::Left(Full::from(document.buffer)))
 }
@@ -152,6 +152,7 @@ impl AnswerStream {
         if self.is_broken {
             return;
         }
+        let ending = self.document.failure().cloned().map_or(ending, Ending::Failed);
         let status = match &ending {
             Ending::Failed(failure) if self.head.is_some() => self.document.fail_unsent(failure),
             _ => self.document.status(),
@@ -194,6 +195,9 @@ impl RecordSink for AnswerStream {
     }
 
     async fn flush_if_full(&mut self) -> io::Result<()> {
+        if self.document.failure().is_some() {
+            return Err(io::ErrorKind::InvalidData.into());
+        }
         if self.is_full() {
             self.flush().await;
         }

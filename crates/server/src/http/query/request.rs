@@ -1,5 +1,6 @@
 //! Reads the body of a request. A key that is unknown, or that cannot be obeyed at this step of a transaction, is refused.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -34,6 +35,8 @@ pub struct RequestedStatement {
     pub query: Arc<str>,
     pub parameters: Arc<Map>,
     pub contents: ResultContents,
+    /// For an answer in Arrow: the names of some columns with those of their types.
+    pub column_types: Vec<(String, String)>,
 }
 
 /// What the result of a statement contains.
@@ -58,6 +61,7 @@ struct QueryBody {
     max_execution_time: Option<u32>,
     tx_metadata: Option<JsonObject>,
     notifications_filter: Option<NotificationsBody>,
+    column_types: Option<BTreeMap<String, String>>,
 }
 
 #[derive(Default, Deserialize)]
@@ -140,17 +144,39 @@ fn shared(strings: Option<Vec<String>>) -> Vec<Arc<str>> {
     strings.into_iter().flatten().map(Arc::from).collect()
 }
 
+impl QueryBody {
+    /// Refuses what the format of the answer cannot obey. An answer in Arrow can fail after its statement has succeeded, and has no
+    /// place for a bookmark or a transaction. So its statement may only read.
+    fn for_answer(self, answer: Format, step: TransactionStep) -> Result<Self, String> {
+        if !answer.is_arrow() {
+            let why = "`columnTypes` is for an answer in Arrow. Send the header Accept: application/vnd.apache.arrow.stream.";
+            return if self.column_types.is_some() { Err(why.into()) } else { Ok(self) };
+        }
+        let may_write = !self.access_mode.as_deref().map_or(Ok(true), is_read_only)?;
+        if step != TransactionStep::AutoCommit || may_write || self.include_counters == Some(true) {
+            return Err("An answer in Arrow has only the rows of one auto-commit statement that reads. Ask for JSON instead.".into());
+        }
+        Ok(Self { access_mode: Some("READ".into()), ..self })
+    }
+}
+
 impl QueryRequest {
-    pub(super) fn parse(endpoint: Endpoint, headers: &HeaderMap, body: &[u8]) -> Result<Self, Rejection> {
+    pub(super) fn parse(
+        endpoint: Endpoint,
+        answer: Format,
+        headers: &HeaderMap,
+        body: &[u8],
+    ) -> Result<Self, Rejection> {
         let format = if body.is_empty() {
             Format::plain(endpoint.api)
         } else {
             Format::of_body(endpoint.api, headers)?
         };
         let mut request = match endpoint.api {
-            Api::Query => {
-                Self::of_query_api(endpoint.step, format.notation, body).map_err(Failure::invalid_request)?
-            }
+            Api::Query => decode(body)
+                .and_then(|body: QueryBody| body.for_answer(answer, endpoint.step))
+                .and_then(|body| Self::of_query_api(endpoint.step, format.notation, body))
+                .map_err(Failure::invalid_request)?,
             Api::Transactional => Self::of_transactional_api(endpoint.step, headers, body)
                 .map_err(|why| Failure::new("Neo.ClientError.Request.InvalidFormat", "08N06", why))?,
         };
@@ -161,8 +187,7 @@ impl QueryRequest {
         Ok(request)
     }
 
-    fn of_query_api(step: TransactionStep, notation: Notation, body: &[u8]) -> Result<Self, String> {
-        let body: QueryBody = decode(body)?;
+    fn of_query_api(step: TransactionStep, notation: Notation, body: QueryBody) -> Result<Self, String> {
         let of_transaction = [
             ("accessMode", body.access_mode.is_some()),
             ("bookmarks", body.bookmarks.is_some()),
@@ -179,7 +204,10 @@ impl QueryRequest {
         let contents =
             ResultContents { counters: body.include_counters == Some(true), rows: true, graph: false };
         let statements = match body.statement.filter(|text| !text.is_empty()) {
-            Some(text) => vec![RequestedStatement::new(text, body.parameters, notation, contents)?],
+            Some(text) => vec![RequestedStatement {
+                column_types: body.column_types.into_iter().flatten().collect(),
+                ..RequestedStatement::new(text, body.parameters, notation, contents)?
+            }],
             None if step == TransactionStep::AutoCommit => return Err("The body has no `statement`.".into()),
             None => Vec::new(),
         };
@@ -265,6 +293,11 @@ impl RequestedStatement {
                 "A statement may have {QUERY_BYTES_MAX} bytes and {PARAMETERS_MAX} parameters."
             ));
         }
-        Ok(Self { query: query.into(), parameters: Arc::new(read_map(parameters, notation)?), contents })
+        Ok(Self {
+            query: query.into(),
+            parameters: Arc::new(read_map(parameters, notation)?),
+            contents,
+            column_types: Vec::new(),
+        })
     }
 }

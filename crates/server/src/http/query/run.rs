@@ -103,7 +103,7 @@ impl Exchange {
     ) -> Result<Option<Value>, Failure> {
         let reply =
             session.run(Arc::clone(&statement.query), Arc::clone(&statement.parameters), options).await?;
-        self.output.document.begin_result(&reply, statement.contents);
+        self.output.document.begin_result(&reply, statement)?;
         loop {
             if let PullReply::Done(summary) = session.pull(reply.qid, None, false, &mut self.output).await? {
                 self.output.document.end_result(Some(&summary));

@@ -24,6 +24,7 @@ import msgspec
 from samyama.cypher import plan as p
 from samyama.cypher.planner.context import Context
 from samyama.cypher.planner.rules import (
+    batch_functions,
     count_hops,
     count_store,
     dead_slots,
@@ -63,6 +64,7 @@ CHOICES = (
     "start_point",
     "index_seek",
     "id_seek",
+    "id_range",
     "expand_direction",
     "expand_into",
     "hash_join",
@@ -84,6 +86,7 @@ RULES = (
     "unused_groups",
     "drop_eager",
     "first_subquery",
+    "batch_functions",
     "dead_slots",
 )
 
@@ -111,6 +114,8 @@ def improved(context: Context, source: p.Operator, columns: list[int]) -> p.Prod
         source = drop_eager.apply(source)
     if not (context.writes or context.calls_out or "first_subquery" in context.without):
         source = first_subquery.apply(source)
+    if context.calls_user_function and "batch_functions" not in context.without:
+        source = batch_functions.apply(source)
     root = p.ProduceResults(source, columns)
     return root if "dead_slots" in context.without else dead_slots.apply(root)
 

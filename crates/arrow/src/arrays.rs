@@ -1,0 +1,230 @@
+//! Builds the array of one column of a batch.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use arrow_array::cast::AsArray;
+use arrow_array::types::{
+    Date32Type, Float64Type, Int64Type, IntervalMonthDayNanoType, Time64NanosecondType,
+    TimestampMicrosecondType, TimestampNanosecondType,
+};
+use arrow_array::{
+    Array, ArrayRef, ArrowPrimitiveType, BinaryArray, BooleanArray, ListArray, NullArray, PrimitiveArray,
+    StringArray, StructArray,
+};
+use arrow_buffer::{IntervalMonthDayNano, NullBuffer, OffsetBuffer};
+use samyama_exec::expression::functions::to_text;
+use samyama_graph::{Map, Point, Value};
+
+use crate::column_type::{ColumnType, fields_of, point_fields};
+use crate::{ConversionError, decode};
+
+const SECOND_NS: i128 = 1_000_000_000;
+/// A batch may have one cell for each byte of its values, and this many more.
+const SPARE_CELLS: usize = 1 << 20;
+
+type BuiltArray = Result<ArrayRef, ConversionError>;
+
+/// The cells of one column.
+#[derive(Clone, Copy)]
+struct Cells<'a>(&'a ColumnType, &'a [&'a Value]);
+
+pub struct ArrayBuilder {
+    /// A map has a cell for each key of all other maps in its column, so few values could need much memory and time.
+    cells_left: usize,
+}
+
+impl ArrayBuilder {
+    pub fn new(value_bytes: usize) -> Self {
+        Self { cells_left: value_bytes + SPARE_CELLS }
+    }
+
+    pub fn build(&mut self, column_type: &ColumnType, values: &[&Value]) -> BuiltArray {
+        self.cells_left = self.cells_left.checked_sub(values.len()).ok_or_else(|| {
+            ConversionError(
+                "has maps with too many different keys; return apoc.convert.toJson() of them".into(),
+            )
+        })?;
+        let cells = Cells(column_type, values);
+        match column_type {
+            ColumnType::Null => {
+                cells.convert(|_| None::<()>).map(|_| Arc::new(NullArray::new(values.len())) as _)
+            }
+            ColumnType::Boolean => {
+                let booleans =
+                    cells.convert(|value| if let Value::Boolean(one) = value { Some(*one) } else { None })?;
+                Ok(Arc::new(BooleanArray::new(booleans.into(), cells.nulls())))
+            }
+            ColumnType::Integer => {
+                cells.numbers::<Int64Type>(
+                    |value| if let Value::Integer(one) = value { Some(*one) } else { None },
+                )
+            }
+            ColumnType::Float => cells.numbers::<Float64Type>(|value| match *value {
+                Value::Float(float) => Some(float),
+                Value::Integer(integer) => {
+                    Some(integer as f64).filter(|float| *float as i128 == integer.into())
+                }
+                _ => None,
+            }),
+            ColumnType::String => {
+                let (offsets, bytes) = cells.concatenated(|value| match value {
+                    Value::String(text) => Some(Cow::Borrowed(text.as_bytes())),
+                    Value::Uuid(_) => Some(Cow::Owned(to_text(value).into_bytes())),
+                    _ => None,
+                })?;
+                Ok(Arc::new(StringArray::try_new(offsets, bytes.into(), cells.nulls())?))
+            }
+            ColumnType::Bytes => {
+                let (offsets, bytes) = cells.concatenated(|value| {
+                    if let Value::Bytes(one) = value { Some(Cow::Borrowed(one)) } else { None }
+                })?;
+                Ok(Arc::new(BinaryArray::try_new(offsets, bytes.into(), cells.nulls())?))
+            }
+            ColumnType::Date => cells.numbers::<Date32Type>(|value| {
+                if let Value::Date(one) = value { one.days.try_into().ok() } else { None }
+            }),
+            ColumnType::LocalTime => cells.numbers::<Time64NanosecondType>(|value| {
+                if let Value::LocalTime(one) = value { one.nanoseconds.try_into().ok() } else { None }
+            }),
+            ColumnType::Timestamp { is_zoned, has_nanoseconds: true } => {
+                cells.numbers::<TimestampNanosecondType>(|value| ticks(value, *is_zoned, 1))
+            }
+            ColumnType::Timestamp { is_zoned, has_nanoseconds: false } => {
+                cells.numbers::<TimestampMicrosecondType>(|value| ticks(value, *is_zoned, 1_000))
+            }
+            ColumnType::Duration => cells.numbers::<IntervalMonthDayNanoType>(interval),
+            ColumnType::List(item_type) => self.lists(cells, item_type),
+            ColumnType::Map(fields) => self.structs(cells, fields),
+            ColumnType::Point => {
+                let maps = cells
+                    .convert(|value| if let Value::Point(one) = value { Some(as_map(one)) } else { None })?;
+                self.structs(Cells(column_type, &Vec::from_iter(&maps)), &point_fields())
+            }
+        }
+    }
+
+    /// Converts an array to a type that later rows have made wider.
+    pub fn widen(&mut self, array: &ArrayRef, narrow: &ColumnType, wide: &ColumnType) -> BuiltArray {
+        let nulls = array.nulls().cloned();
+        match (narrow, wide) {
+            _ if narrow == wide => Ok(Arc::clone(array)),
+            (ColumnType::List(narrow), ColumnType::List(wide)) => {
+                let lists = array.as_list::<i32>();
+                let items = self.widen(lists.values(), narrow, wide)?;
+                Ok(Arc::new(ListArray::try_new(wide.item_field(), lists.offsets().clone(), items, nulls)?))
+            }
+            (ColumnType::Map(narrow), ColumnType::Map(wide)) => {
+                let known: BTreeMap<_, _> = narrow.keys().zip(array.as_struct().columns()).collect();
+                let fields = wide.iter().map(|(key, field_type)| match known.get(key) {
+                    Some(field) => self.widen(field, &narrow[key], field_type),
+                    None => self.build(field_type, &vec![&Value::Null; array.len()]),
+                });
+                let fields = fields.collect::<Result<_, _>>()?;
+                Ok(Arc::new(StructArray::try_new_with_length(fields_of(wide), fields, nulls, array.len())?))
+            }
+            _ => self.build(wide, &decode::values(array)?.iter().collect::<Vec<_>>()),
+        }
+    }
+
+    fn lists(&mut self, cells: Cells<'_>, item_type: &ColumnType) -> BuiltArray {
+        let lists: Vec<Cow<'_, [Value]>> = cells.convert(|value| match value {
+            Value::List(items) => Some(Cow::Borrowed(&items[..])),
+            Value::Vector(vector) => Some(vector.coordinates().collect()),
+            _ => None,
+        })?;
+        let items = self.build(item_type, &lists.iter().flat_map(|list| list.iter()).collect::<Vec<_>>())?;
+        Ok(Arc::new(ListArray::try_new(item_type.item_field(), offsets(&lists)?, items, cells.nulls())?))
+    }
+
+    fn structs(&mut self, cells: Cells<'_>, fields: &BTreeMap<Arc<str>, ColumnType>) -> BuiltArray {
+        let maps = cells.convert(|value| match value {
+            Value::Map(map) if map.iter().all(|(key, _)| fields.contains_key(key)) => Some(Some(map)),
+            _ => None,
+        })?;
+        let arrays = fields.iter().map(|(key, field_type)| {
+            let values = maps.iter().map(|map| map.and_then(|map| map.get(key)).unwrap_or(&Value::Null));
+            self.build(field_type, &values.collect::<Vec<_>>())
+        });
+        let arrays = arrays.collect::<Result<_, _>>()?;
+        Ok(Arc::new(StructArray::try_new_with_length(fields_of(fields), arrays, cells.nulls(), maps.len())?))
+    }
+}
+
+impl<'a> Cells<'a> {
+    /// Converts each value, and gives the default for null. `convert` returns None for a value that does not fit.
+    fn convert<T: Default>(
+        self,
+        convert: impl Fn(&'a Value) -> Option<T>,
+    ) -> Result<Vec<T>, ConversionError> {
+        let mut converted = Vec::with_capacity(self.1.len());
+        for value in self.1 {
+            let own = if value.is_null() { Some(T::default()) } else { convert(value) };
+            converted.push(own.ok_or_else(|| self.mismatch(value))?);
+        }
+        Ok(converted)
+    }
+
+    fn mismatch(self, value: &Value) -> ConversionError {
+        ColumnType::outermost(value).err().unwrap_or_else(|| {
+            ConversionError(format!(
+                "holds a {}, which its type {} cannot hold exactly. A stream takes its types from its first rows: \
+                 declare the type of the column, or convert the values in the query",
+                value.type_name(),
+                self.0.name()
+            ))
+        })
+    }
+
+    fn nulls(self) -> Option<NullBuffer> {
+        self.1
+            .iter()
+            .any(|value| value.is_null())
+            .then(|| self.1.iter().map(|value| !value.is_null()).collect())
+    }
+
+    fn numbers<T: ArrowPrimitiveType>(self, convert: impl Fn(&Value) -> Option<T::Native>) -> BuiltArray {
+        let array = PrimitiveArray::<T>::try_new(self.convert(convert)?.into(), self.nulls())?;
+        Ok(Arc::new(array.with_data_type(self.0.data_type())))
+    }
+
+    fn concatenated(
+        self,
+        convert: impl Fn(&'a Value) -> Option<Cow<'a, [u8]>>,
+    ) -> Result<(OffsetBuffer<i32>, Vec<u8>), ConversionError> {
+        let parts = self.convert(convert)?;
+        Ok((offsets(&parts)?, parts.concat()))
+    }
+}
+
+fn offsets<T: Clone>(parts: &[Cow<'_, [T]>]) -> Result<OffsetBuffer<i32>, ConversionError> {
+    let lengths = parts.iter().map(|part| part.len());
+    if i32::try_from(lengths.clone().sum::<usize>()).is_err() {
+        return Err(ConversionError("holds a value of more than 2 GiB".into()));
+    }
+    Ok(OffsetBuffer::from_lengths(lengths))
+}
+
+/// Returns the number of ticks since 1970, if that is exact.
+fn ticks(value: &Value, is_zoned: bool, tick_ns: i128) -> Option<i64> {
+    let (seconds, nanoseconds) = match value {
+        Value::LocalDateTime(at) if !is_zoned => (at.seconds, at.nanoseconds),
+        Value::DateTime(at) if is_zoned => (at.seconds, at.nanoseconds),
+        _ => return None,
+    };
+    let total_ns = i128::from(seconds) * SECOND_NS + i128::from(nanoseconds);
+    i64::try_from(total_ns / tick_ns).ok().filter(|_| total_ns % tick_ns == 0)
+}
+
+fn interval(value: &Value) -> Option<IntervalMonthDayNano> {
+    let Value::Duration(one) = value else { return None };
+    let nanoseconds = (i128::from(one.seconds) * SECOND_NS + i128::from(one.nanoseconds)).try_into().ok()?;
+    Some(IntervalMonthDayNano::new(one.months.try_into().ok()?, one.days.try_into().ok()?, nanoseconds))
+}
+
+fn as_map(point: &Point) -> Value {
+    let (srid, z) = (Value::Integer(point.srid.into()), point.z.map_or(Value::Null, Value::Float));
+    let pairs = [("srid", srid), ("x", Value::Float(point.x)), ("y", Value::Float(point.y)), ("z", z)];
+    Map::from_pairs(pairs.map(|(key, value)| (key.into(), value))).into()
+}

@@ -1,0 +1,160 @@
+//! Converts rows to the stream format of Apache Arrow, and back. `docs/howto/take_results_elsewhere.md` lists the types.
+//!
+//! A column of Arrow has one type, and a column of Cypher has none. So the encoder derives each type from the rows that it has when
+//! it writes for the first time, unless the caller has declared it. A value that does not fit exactly is an error.
+
+mod arrays;
+mod column_type;
+mod decode;
+
+use std::fmt;
+use std::sync::Arc;
+
+use arrow_array::{ArrayRef, RecordBatch, RecordBatchOptions};
+use arrow_ipc::writer::StreamWriter;
+use arrow_schema::{ArrowError, Field, Schema};
+use samyama_exec::expression::value_bytes;
+use samyama_graph::Value;
+
+use self::arrays::ArrayBuilder;
+use self::column_type::ColumnType;
+pub use self::decode::decode_table;
+
+/// A batch ends when its values take this much memory.
+pub const BATCH_BYTES: usize = 2 << 20;
+
+/// Says why values cannot be converted, and what to do about it.
+#[derive(Debug)]
+pub struct ConversionError(String);
+
+impl fmt::Display for ConversionError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl From<ArrowError> for ConversionError {
+    fn from(error: ArrowError) -> Self {
+        Self(error.to_string())
+    }
+}
+
+struct Column {
+    name: Arc<str>,
+    column_type: ColumnType,
+    /// The number of keys of all maps in the type.
+    keys: usize,
+    /// Whether the caller has declared the type, or the schema has been written.
+    is_fixed: bool,
+}
+
+impl Column {
+    fn error(&self, ConversionError(why): ConversionError) -> ConversionError {
+        ConversionError(format!("column `{}` {why}", self.name))
+    }
+}
+
+/// A batch with the types that its columns had when it was built.
+struct ArrayBatch {
+    arrays: Vec<(ColumnType, ArrayRef)>,
+    rows: usize,
+    builder: ArrayBuilder,
+}
+
+/// Writes one stream. It must not be used after an error.
+#[derive(Default)]
+pub struct ArrowEncoder {
+    columns: Vec<Column>,
+    /// The open batch: its values, row after row, their number of rows and their size.
+    values: Vec<Value>,
+    rows: usize,
+    bytes: usize,
+    full: Vec<Result<ArrayBatch, ConversionError>>,
+    writer: Option<StreamWriter<Vec<u8>>>,
+}
+
+impl ArrowEncoder {
+    /// `declared` has the names of some columns with those of their types, such as `LIST<FLOAT>`.
+    ///
+    /// # Errors
+    /// There is no such column or type.
+    pub fn new(names: &[Arc<str>], declared: &[(String, String)]) -> Result<Self, ConversionError> {
+        let column = |name| Column { name, column_type: ColumnType::Null, keys: 0, is_fixed: false };
+        let mut columns: Vec<_> = names.iter().cloned().map(column).collect();
+        for (name, type_name) in declared {
+            let missing = || ConversionError(format!("a type is declared for `{name}`, which is no column"));
+            let column = columns.iter_mut().find(|column| *column.name == **name).ok_or_else(missing)?;
+            column.column_type = ColumnType::named(type_name).map_err(|why| column.error(why))?;
+            column.is_fixed = true;
+        }
+        Ok(Self { columns, ..Self::default() })
+    }
+
+    /// Adds a row, which has one value for each column.
+    pub fn push(&mut self, row: &[Value]) {
+        self.values.extend_from_slice(row);
+        self.rows += 1;
+        self.bytes += row.iter().map(value_bytes).sum::<usize>();
+        if self.bytes >= BATCH_BYTES {
+            self.close_batch();
+        }
+    }
+
+    /// Builds the arrays at once, while the values are in the processor's cache.
+    fn close_batch(&mut self) {
+        let (width, mut builder) = (self.columns.len(), ArrayBuilder::new(self.bytes));
+        let arrays = self.columns.iter_mut().enumerate().map(|(position, column)| {
+            let values: Vec<_> = self.values.iter().skip(position).step_by(width).collect();
+            let mut to_widen = values.iter().take_while(|_| !column.is_fixed);
+            let widened = to_widen.try_for_each(|value| column.column_type.widen(value, 0, &mut column.keys));
+            let array = widened.and_then(|()| builder.build(&column.column_type, &values));
+            Ok((column.column_type.clone(), array.map_err(|why| column.error(why))?))
+        });
+        let arrays = arrays.collect::<Result<_, _>>();
+        self.full.push(arrays.map(|arrays| ArrayBatch { arrays, rows: self.rows, builder }));
+        self.values.clear();
+        (self.rows, self.bytes) = (0, 0);
+    }
+
+    pub fn has_full_batch(&self) -> bool {
+        !self.full.is_empty()
+    }
+
+    /// Returns the next part of the stream: the full batches, or all rows and the end marker if `is_last`. The first part begins
+    /// with the schema.
+    ///
+    /// # Errors
+    /// A value has no type in Arrow, or not that of its column.
+    pub fn encode(&mut self, is_last: bool) -> Result<Vec<u8>, ConversionError> {
+        if is_last && self.rows > 0 {
+            self.close_batch();
+        }
+        let batches = self.full.drain(..).collect::<Result<Vec<_>, _>>()?;
+        self.columns.iter_mut().for_each(|column| column.is_fixed = true);
+        let field = |column: &Column| Field::new(&*column.name, column.column_type.data_type(), true);
+        let schema = Arc::new(Schema::new(self.columns.iter().map(field).collect::<Vec<_>>()));
+        let writer = match &mut self.writer {
+            Some(writer) => writer,
+            none => none.insert(StreamWriter::try_new(Vec::new(), &schema)?),
+        };
+        for ArrayBatch { arrays, rows, mut builder } in batches {
+            let arrays = self.columns.iter().zip(&arrays).map(|(column, (narrow, array))| {
+                builder.widen(array, narrow, &column.column_type).map_err(|why| column.error(why))
+            });
+            let (arrays, options) = (arrays.collect::<Result<_, _>>()?, RecordBatchOptions::new());
+            let options = options.with_row_count(Some(rows));
+            writer.write(&RecordBatch::try_new_with_options(Arc::clone(&schema), arrays, &options)?)?;
+        }
+        if is_last {
+            writer.finish()?;
+        }
+        Ok(std::mem::take(writer.get_mut()))
+    }
+}
+
+/// Returns what follows the last batch of a stream that has failed. The format has no message for errors, and readers accept a stream
+/// without its end marker. So this begins a message that is longer than `text`, which no reader accepts.
+pub fn broken_end(text: &[u8]) -> Vec<u8> {
+    let length = i32::try_from(text.len() + 8).unwrap_or(i32::MAX);
+    [&[0xff; 4], &length.to_le_bytes(), text].concat()
+}

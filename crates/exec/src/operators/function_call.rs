@@ -1,0 +1,75 @@
+//! Calls a function that a user has defined, for many rows at a time.
+
+use std::sync::Arc;
+
+use samyama_graph::Value;
+
+use super::procedure::{CallContext, all_rows, record_entities};
+use super::{RowOperator, Source};
+use crate::ExecError;
+use crate::expression::{Context, Expression};
+use crate::row_size::row_bytes;
+
+/// A batch ends at this number of rows, or when these take this much memory with their arguments.
+const BATCH_ROWS: usize = 512;
+const BATCH_BYTES: usize = 256 << 10;
+
+/// Runs a [`crate::plan::ProcedureCall`] with `is_function`.
+pub(super) struct FunctionCall {
+    pub(super) input: Source,
+    pub(super) name: Arc<str>,
+    pub(super) arguments: Vec<Expression>,
+    pub(super) slot: usize,
+    /// The rest of the batch, with the results.
+    pub(super) rows: std::vec::IntoIter<Vec<Value>>,
+    pub(super) has_input_ended: bool,
+}
+
+impl FunctionCall {
+    /// `row` has the last row of the batch before, which is where the input has left off.
+    fn next_batch(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
+        let (mut rows, mut calls, mut bytes) = (Vec::new(), Vec::new(), 0);
+        while rows.len() < BATCH_ROWS && bytes < BATCH_BYTES && !self.has_input_ended {
+            self.has_input_ended = !self.input.next(row, context)?;
+            if !self.has_input_ended {
+                let arguments = self.arguments.iter().map(|argument| argument.evaluate(row, context));
+                let arguments = arguments.collect::<Result<Vec<_>, _>>()?;
+                bytes += row_bytes(arguments.iter().chain(&*row), context)?;
+                calls.push(Value::from(arguments));
+                rows.push(row.to_vec());
+            }
+        }
+        if !rows.is_empty() {
+            let function = context.caller.resources.procedures.find(&self.name);
+            let function = function.filter(|found| found.declaration().is_function);
+            let function = function.ok_or_else(|| ExecError::procedure_not_found(&self.name))?;
+            let mut call = CallContext::new(context, function.declaration());
+            let results = all_rows(function.open(&calls, &mut call)?, &mut call)?;
+            drop(call);
+            if results.len() != rows.len() {
+                return Err(ExecError::internal("a function has not returned one value for each row"));
+            }
+            for (row, mut result) in rows.iter_mut().zip(results) {
+                row[self.slot] = result.pop().unwrap_or_default();
+                record_entities(&row[self.slot], context);
+            }
+        }
+        self.rows = rows.into_iter();
+        Ok(())
+    }
+}
+
+impl RowOperator for FunctionCall {
+    fn restart(&mut self, context: &mut Context<'_>) {
+        self.input.restart(context);
+        (self.rows, self.has_input_ended) = Default::default();
+    }
+
+    fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
+        context.step()?;
+        if self.rows.len() == 0 {
+            self.next_batch(row, context)?;
+        }
+        Ok(self.rows.next().map(|mut next| row.swap_with_slice(&mut next)).is_some())
+    }
+}

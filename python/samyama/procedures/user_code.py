@@ -1,0 +1,83 @@
+"""Calls the procedures and functions that a user has written in Python, in a worker or in an embedded database."""
+
+from __future__ import annotations
+
+import importlib
+import re
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+from samyama.cypher.procedures import Procedure
+from samyama.cypher.semantic.signatures import BY_NAME
+from samyama.procedures.context import Context, ProcedureContext, ProcedureError
+from samyama.procedures.declaration import PythonProcedure
+from samyama.procedures.functions import PythonFunction
+from samyama.procedures.values import checked
+
+__all__ = ["InProcess", "UserCode", "check_declaration", "checked_rows", "serve"]
+
+UserCode = PythonProcedure | PythonFunction
+_QUERIES = ("run", "columns", "commit")
+
+
+def check_declaration(code: object) -> None:
+    """Raises: TypeError, ValueError: a user cannot define this."""
+    if not isinstance(code, UserCode):
+        raise TypeError(f"{code!r} needs the decorator samyama.procedure or samyama.function")
+    declaration = code.declaration
+    name = declaration.name
+    if not re.fullmatch(r"[^\W\d]\w*(\.[^\W\d]\w*)+", name):
+        raise ValueError(f"`{name}` is no name with a namespace, such as `shop.price`")
+    if name.lower() in BY_NAME or name.lower().startswith("graph.by"):
+        raise ValueError(f"there is already a function with the name `{name}`")
+    if declaration.is_internal:
+        raise ValueError(f"{name}: only a built-in procedure can be internal")
+    if declaration.mode not in ("READ", "WRITE"):
+        raise ValueError(f"{name}: the mode is READ or WRITE")
+    if declaration.commits and declaration.mode != "WRITE":
+        raise ValueError(f"{name}: a procedure that commits needs the mode WRITE")
+
+
+def checked_rows(
+    code: UserCode, request: Callable[[str, str, object], Any], values: Sequence[object]
+) -> Iterator[tuple[object, ...]]:
+    """Calls the code. Its rows and the parameters of its queries are checked."""
+
+    def checking(kind: str, text: str, data: object) -> Any:
+        return request(kind, str(checked(text, "STRING")), checked(data))
+
+    context = ProcedureContext(checking, commits=code.declaration.commits)
+    types = [column.type for column in code.declaration.columns]
+    for row in code.rows(context, values):
+        yield tuple(map(checked, row, types))
+
+
+def serve(context: Context, is_on_leader: bool, kind: str, text: str, data: Any) -> Any:
+    """Answers a request of a :class:`ProcedureContext`, in the process of the engine."""
+    if kind in _QUERIES:
+        return context.request(kind, text, data)
+    if kind != "projection" or not is_on_leader:
+        raise ProcedureError("to read a projection, it must be declared with uses_projections=True")
+    return importlib.import_module("samyama.algorithms.buffers").lend(context, text, *data)
+
+
+@dataclass(frozen=True)
+class InProcess:
+    """Code that a program has registered with its embedded database. See ``samyama.procedures.host.Hosted``."""
+
+    code: UserCode
+    engine_arguments: tuple[str, ...] = ()
+    is_interruptible: bool = True
+
+    @property
+    def declaration(self) -> Procedure:
+        return self.code.declaration
+
+    @property
+    def is_on_leader(self) -> bool:
+        return self.code.is_on_leader
+
+    def rows(self, context: Context, values: Sequence[object]) -> Iterator[tuple[object, ...]]:
+        return checked_rows(self.code, partial(serve, context, self.is_on_leader), values)

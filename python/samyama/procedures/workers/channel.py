@@ -1,0 +1,79 @@
+"""Sends Python values over a socket between a node and its worker.
+
+A message is the number of its parts, their sizes, a pickle, and the large buffers to which that refers. Both ends are
+the same program, and nothing is stored, so the format has no version.
+"""
+
+from __future__ import annotations
+
+import io
+import pickle
+import socket
+import struct
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+__all__ = ["Channel", "MessageTooLarge"]
+
+#: How long a read or write waits before it calls ``check`` again.
+POLL_INTERVAL_S = 0.02
+_SIZE = struct.Struct("<Q")
+#: The modules of the classes that a message may have. Any other would be imported into the node.
+_MODULES = ("datetime", "uuid", "samyama.types", "zoneinfo")
+
+
+class MessageTooLarge(Exception):
+    """The other end has announced a message above the limit."""
+
+
+class _Unpickler(pickle.Unpickler):
+    def find_class(self, module: str, name: str) -> Any:
+        # ZoneInfo is pickled as a call of one of its methods.
+        if module not in _MODULES and (module, name) != ("builtins", "getattr"):
+            raise pickle.UnpicklingError(f"{module}.{name} is no value of Cypher")
+        return super().find_class(module, name)
+
+
+class Channel:
+    """One end of a socket.
+
+    ``check`` is called while the channel waits, and ends the wait by raising an exception. Without it, a wait has no
+    end. Both methods raise ConnectionError if the other end is closed.
+    """
+
+    def __init__(
+        self, end: socket.socket, check: Callable[[], None] | None = None, bytes_max: int = 2**63
+    ) -> None:
+        end.settimeout(None if check is None else POLL_INTERVAL_S)
+        self._end, self._check, self._bytes_max = end, check or (lambda: None), bytes_max
+
+    def send(self, message: object) -> None:
+        buffers: list[pickle.PickleBuffer] = []
+        pickled = pickle.dumps(message, 5, buffer_callback=buffers.append)
+        views = [buffer.raw() for buffer in buffers]
+        sizes = [1 + len(views), len(pickled), *map(len, views)]
+        for view in (memoryview(b"".join([*map(_SIZE.pack, sizes), pickled])), *views):
+            self._transfer(self._end.send, view)
+
+    def receive(self) -> Any:
+        """Raises: MessageTooLarge."""
+        (count,) = _SIZE.unpack(self._read(_SIZE.size))
+        sizes = [size for (size,) in _SIZE.iter_unpack(self._read(count * _SIZE.size))]
+        pickled, *buffers = map(self._read, sizes)
+        return _Unpickler(io.BytesIO(pickled), buffers=buffers).load()
+
+    def _read(self, size_bytes: int) -> bytearray:
+        if size_bytes > self._bytes_max:
+            raise MessageTooLarge
+        data = bytearray(size_bytes)
+        self._transfer(self._end.recv_into, memoryview(data))
+        return data
+
+    def _transfer(self, move: Callable[[memoryview], int], rest: memoryview) -> None:
+        while rest:
+            self._check()
+            with suppress(TimeoutError):
+                if not (moved := move(rest)):
+                    raise ConnectionResetError
+                rest = rest[moved:]

@@ -1,0 +1,286 @@
+"""Starts worker processes, and lends each to one statement at a time.
+
+All calls of a statement share its worker. So a statement never waits for a second one, and a worker that is killed
+fails no other statement.
+"""
+
+from __future__ import annotations
+
+import os
+import pickle
+import signal
+import socket
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+
+import msgspec
+
+from samyama.config.schema import Procedures
+from samyama.cypher.procedures import Procedure
+from samyama.procedures.context import Context, ProcedureError, StatusError
+from samyama.procedures.user_code import serve
+from samyama.procedures.workers.channel import POLL_INTERVAL_S, Channel, MessageTooLarge
+
+__all__ = ["InWorker", "WorkerPool"]
+
+#: How long a statement waits for a worker while all are in use.
+WAIT_S_MAX = 30.0
+#: Importing the modules may take this long, or as long as a call if that is more.
+START_S_MAX = 120.0
+#: How long the ``finally`` clauses of a procedure may run when its statement needs no more rows.
+CLEANUP_S_MAX = 10.0
+_BUSY = ("Neo.TransientError.Request.NoThreadsAvailable", "51N73")
+
+
+class _Worker:
+    """One process. It is usable after :meth:`load`."""
+
+    def __init__(self) -> None:
+        self.control, theirs = socket.socketpair()
+        with theirs:
+            self._process = subprocess.Popen(
+                [sys.executable, "-P", "-u", "-m", f"{__package__}.process", str(theirs.fileno())],
+                stdin=subprocess.PIPE,
+                stdout=2,
+                pass_fds=[theirs.fileno()],
+                # The variables of the node may have passwords.
+                env={
+                    key: value
+                    for key, value in os.environ.items()
+                    if not key.startswith("SAMYAMA_")
+                },
+                start_new_session=True,
+            )
+        self._is_killed = False
+
+    def load(
+        self, settings: Procedures, check: Callable[[], None]
+    ) -> tuple[str, list[tuple[bytes, bool]]]:
+        """Returns the hash of the code, and each declaration with whether it runs on the leader."""
+        limit_s = max(START_S_MAX, settings.timeout_ms / 1000)
+        deadline = time.monotonic() + limit_s
+
+        def check_time() -> None:
+            check()
+            if time.monotonic() > deadline:
+                raise ProcedureError(f"importing the modules has taken more than {limit_s:g} s")
+
+        channel = Channel(self.control, check_time)
+        try:
+            channel.send((settings.modules, settings.worker_memory_bytes_max))
+            loaded: str | tuple[str, list[tuple[bytes, bool]]] = channel.receive()
+        except ConnectionError:
+            raise self.crash() from None
+        if isinstance(loaded, str):
+            raise ProcedureError(loaded)
+        return loaded
+
+    @property
+    def is_alive(self) -> bool:
+        return not self._is_killed and self._process.poll() is None
+
+    def crash(self) -> ProcedureError:
+        """Returns the error for a process that has closed its socket."""
+        with suppress(subprocess.TimeoutExpired):
+            self._process.wait(1.0)
+        self.kill()
+        code = self._process.returncode
+        how = f"exit code {code}" if code >= 0 else f"signal {-code} ({signal.strsignal(-code)})"
+        return ProcedureError(
+            f"its worker process has ended with {how}; the node's log may say more"
+        )
+
+    def kill(self) -> None:
+        """Ends the process, and those that it has started."""
+        if not self._is_killed:
+            self._is_killed = True
+            with suppress(ProcessLookupError, PermissionError):
+                os.killpg(self._process.pid, signal.SIGKILL)
+            self.control.close()
+            self._process.communicate()
+        self._process.wait()
+
+
+@dataclass
+class _Lease:
+    """The place of one statement in the pool."""
+
+    worker: _Worker | None
+    calls: int = 0
+
+    def __post_init__(self) -> None:
+        #: Held while a worker is started.
+        self.lock = threading.Lock()
+
+
+class WorkerPool:
+    """The workers of one node. The first one starts at once, and says what the modules declare.
+
+    Raises: ValueError: a module cannot be imported, or a declaration is wrong.
+    """
+
+    def __init__(self, settings: Procedures, message_bytes_max: int) -> None:
+        self.settings, self.message_bytes_max = settings, message_bytes_max
+        self._changed = threading.Condition()
+        self._leases: dict[int, _Lease] = {}
+        self._is_closed = False
+        self._idle = [_Worker()]
+        try:
+            self.code_hash, declared = self._idle[0].load(settings, lambda: None)
+        except BaseException as error:
+            self.close()
+            raise ValueError(str(error)) if isinstance(error, ProcedureError) else error from None
+        self.procedures = [
+            InWorker(self, msgspec.msgpack.decode(declaration, type=Procedure), is_on_leader)
+            for declaration, is_on_leader in declared
+        ]
+
+    def close(self) -> None:
+        """Ends the idle workers. The others end with their calls."""
+        with self._changed:
+            self._is_closed, idle, self._idle = True, self._idle, []
+        for worker in idle:
+            worker.kill()
+
+    @contextmanager
+    def worker_of(self, context: Context) -> Iterator[_Worker]:
+        """Gives the worker of the statement, for one call."""
+        lease = self._acquire(context)
+        try:
+            with lease.lock:
+                if lease.worker is not None and not lease.worker.is_alive:
+                    lease.worker.kill()
+                    lease.worker = None
+                worker = lease.worker = lease.worker or self._start(context)
+            yield worker
+        finally:
+            self._release(context, lease)
+
+    def _acquire(self, context: Context) -> _Lease:
+        deadline = time.monotonic() + WAIT_S_MAX
+        with self._changed:
+            while context.statement_id not in self._leases:
+                context.check()
+                if len(self._leases) < self.settings.workers_max:
+                    self._leases[context.statement_id] = _Lease(
+                        self._idle.pop() if self._idle else None
+                    )
+                elif time.monotonic() < deadline:
+                    self._changed.wait(10 * POLL_INTERVAL_S)
+                else:
+                    why = f"All {self.settings.workers_max} Python workers are in use (procedures.workers_max)."
+                    raise StatusError(_BUSY, f"{why} Read open results to their end, or try again.")
+            lease = self._leases[context.statement_id]
+            lease.calls += 1
+            return lease
+
+    def _release(self, context: Context, lease: _Lease) -> None:
+        with self._changed:
+            lease.calls -= 1
+            if lease.calls == 0:
+                del self._leases[context.statement_id]
+                self._idle += [lease.worker] if lease.worker else []
+                self._changed.notify()
+        if self._is_closed:
+            self.close()
+
+    def _start(self, context: Context) -> _Worker:
+        worker = _Worker()
+        try:
+            if worker.load(self.settings, context.check)[0] != self.code_hash:
+                raise ProcedureError(
+                    "the files of procedures.modules have changed since the node started. Restart the node"
+                )
+        except BaseException:
+            worker.kill()
+            raise
+        return worker
+
+
+class _WorkerCall:
+    """The conversation with a worker about one call."""
+
+    def __init__(self, pool: WorkerPool, worker: _Worker, context: Context) -> None:
+        self._pool, self._worker, self._context = pool, worker, context
+        #: The time for which the worker may still compute. Waiting for queries and for the client does not count.
+        self._left_s = pool.settings.timeout_ms / 1000
+        #: Set while the worker computes.
+        self._deadline: float | None = None
+        self._end, self._theirs = socket.socketpair()
+        self._channel = Channel(self._end, self._check, pool.message_bytes_max)
+
+    def _check(self) -> None:
+        self._context.check()
+        if self._deadline is not None and time.monotonic() > self._deadline:
+            limit = f"{self._pool.settings.timeout_ms} ms (procedures.timeout_ms)"
+            raise ProcedureError(f"it has computed for more than {limit}, and was stopped")
+
+    def exchange(self, message: object) -> tuple[str, str, Sequence[tuple[object, ...]]]:
+        """Sends a message, and returns the next request of the worker."""
+        self._deadline = time.monotonic() + self._left_s
+        try:
+            if self._theirs.fileno() >= 0:
+                with self._theirs:
+                    socket.send_fds(self._worker.control, [b"c"], [self._theirs.fileno()])
+            self._channel.send(message)
+            kind, text, data = self._channel.receive()
+        except OSError:
+            raise self._worker.crash() from None
+        except pickle.UnpicklingError as error:
+            raise ProcedureError(str(error)) from None
+        except MessageTooLarge:
+            limit = f"{self._pool.message_bytes_max} bytes (limits.query_memory_bytes_max)"
+            raise ProcedureError(f"one batch of its rows has more than {limit}") from None
+        if kind == "no memory":
+            limit = f"{self._pool.settings.worker_memory_bytes_max} bytes"
+            raise ProcedureError(
+                f"it needs more memory than {limit} (procedures.worker_memory_bytes_max)"
+            )
+        self._left_s, self._deadline = self._deadline - time.monotonic(), None
+        return kind, text, data
+
+    def close(self) -> None:
+        """Waits until the code has returned. Kills a worker that still computes, or whose state is in doubt."""
+        with self._end, self._theirs, suppress(OSError):
+            if self._deadline is None:
+                self._end.shutdown(socket.SHUT_WR)
+                self._end.settimeout(CLEANUP_S_MAX)
+                deadline = time.monotonic() + CLEANUP_S_MAX
+                while time.monotonic() < deadline:
+                    if not self._end.recv(1 << 16):
+                        return
+        self._worker.kill()
+
+
+@dataclass(frozen=True)
+class InWorker:
+    """A procedure or function of the operator. See ``samyama.procedures.host.Hosted``."""
+
+    pool: WorkerPool
+    declaration: Procedure
+    is_on_leader: bool
+    engine_arguments: tuple[str, ...] = ()
+    is_interruptible: bool = False
+
+    def rows(self, context: Context, values: Sequence[object]) -> Iterator[tuple[object, ...]]:
+        with self.pool.worker_of(context) as worker:
+            call = _WorkerCall(self.pool, worker, context)
+            try:
+                kind, text, data = call.exchange((self.declaration.name, values))
+                while kind not in ("last rows", "fail"):
+                    reply = None
+                    if kind == "rows":
+                        yield from data
+                    else:
+                        reply = serve(context, self.is_on_leader, kind, text, data)
+                    kind, text, data = call.exchange(reply)
+            finally:
+                call.close()
+        if kind == "fail":
+            raise ProcedureError(text)
+        yield from data

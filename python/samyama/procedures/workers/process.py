@@ -1,0 +1,157 @@
+"""The program of a worker. It imports the operator's modules, and runs each call on a thread of its own.
+
+Its argument is the number of a socket. Over that it gets its settings, says what the modules declare, and then gets
+one further socket for each call.
+"""
+
+from __future__ import annotations
+
+import faulthandler
+import fcntl
+import hashlib
+import importlib
+import importlib.util
+import os
+import re
+import resource
+import socket
+import sys
+import threading
+import traceback
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+import msgspec
+
+from samyama.procedures.context import ProcedureError
+from samyama.procedures.host import BATCH_ROWS, described
+from samyama.procedures.user_code import UserCode, check_declaration, checked_rows
+from samyama.procedures.workers.channel import Channel
+
+__all__: list[str] = []
+
+#: A worker gets the processor after the node's own threads.
+NICENESS = 10
+
+
+class _CallEnded(BaseException):
+    """Unwinds a procedure whose statement needs no more rows. ``except Exception`` does not catch it."""
+
+
+def main() -> None:
+    control = socket.socket(fileno=int(sys.argv[1]))
+    control.set_inheritable(False)
+    modules, memory_bytes_max = Channel(control).receive()
+    _restrict(memory_bytes_max)
+    try:
+        by_name, code_hash = _load(modules)
+    except BaseException as error:
+        traceback.print_exc()
+        Channel(control).send(described(error))
+        return
+    declared = [
+        (msgspec.msgpack.encode(one.declaration), one.is_on_leader) for one in by_name.values()
+    ]
+    Channel(control).send((code_hash, declared))
+    while descriptors := socket.recv_fds(control, 1, 1)[1]:
+        end = socket.socket(fileno=descriptors[0])
+        end.set_inheritable(False)
+        threading.Thread(target=_serve, args=(end, by_name), daemon=True).start()
+
+
+def _restrict(memory_bytes_max: int) -> None:
+    faulthandler.enable()
+    os.nice(NICENESS)
+    # The node holds the other end of standard input, and never writes to it. When the node ends, Linux sends SIGIO,
+    # which also ends a worker that is inside a loop of a native library.
+    fcntl.fcntl(0, fcntl.F_SETOWN, os.getpid())
+    fcntl.fcntl(0, fcntl.F_SETFL, fcntl.fcntl(0, fcntl.F_GETFL) | os.O_ASYNC)
+    used_bytes = 0
+    with suppress(OSError):
+        found = re.search(r"VmData:\s*(\d+) kB", Path("/proc/self/status").read_text())
+        used_bytes = int(found[1]) * 1024 if found else 0
+        # If the machine runs out of memory, the kernel ends a worker before it ends the node.
+        Path("/proc/self/oom_score_adj").write_text("1000")
+    hard_limit = resource.getrlimit(resource.RLIMIT_DATA)[1]
+    ceiling = sys.maxsize if hard_limit == resource.RLIM_INFINITY else hard_limit
+    resource.setrlimit(
+        resource.RLIMIT_DATA, (min(used_bytes + memory_bytes_max, ceiling), hard_limit)
+    )
+
+
+def _load(modules: Sequence[str]) -> tuple[dict[str, UserCode], str]:
+    """Returns what the modules declare, and the hash of their sources."""
+    by_name: dict[str, UserCode] = {}
+    digests = []
+    for number, written in enumerate(modules):
+        module = _import(written, number)
+        found = [one for one in vars(module).values() if isinstance(one, UserCode)]
+        if not found:
+            raise ProcedureError(f"{written} has no samyama.procedure and no samyama.function")
+        for one in found:
+            check_declaration(one)
+            if by_name.setdefault(one.declaration.name, one) is not one:
+                raise ProcedureError(f"`{one.declaration.name}` is declared twice")
+        folders = getattr(module, "__path__", ())
+        sources = [path for folder in folders for path in Path(folder).rglob("*.py")]
+        for source in sources or [Path(str(module.__file__))]:
+            digests.append(hashlib.sha256(source.read_bytes()).digest())
+    return by_name, hashlib.sha256(b"".join(sorted(digests))).hexdigest()
+
+
+def _import(written: str, number: int) -> ModuleType:
+    """Imports a module by its name, or from a path that ends in ``.py``."""
+    if not written.endswith(".py"):
+        return importlib.import_module(written)
+    # The name must not hide a module that is installed.
+    name = f"{Path(written).stem}#{number}"
+    module = sys.modules[name] = ModuleType(name)
+    module.__file__ = written
+    exec(compile(Path(written).read_bytes(), written, "exec", dont_inherit=True), vars(module))
+    return module
+
+
+def _serve(end: socket.socket, by_name: Mapping[str, UserCode]) -> None:
+    """Runs one call. Closing the socket tells the node that the code has returned."""
+    channel = Channel(end)
+
+    def request(kind: str, text: str, data: object) -> Any:
+        try:
+            channel.send((kind, text, data))
+            return channel.receive()
+        except ConnectionError:
+            raise _CallEnded from None
+
+    with end, suppress(ConnectionError):
+        name, values = channel.receive()
+        channel.send(_last_request(by_name[name], request, values))
+
+
+def _last_request(
+    code: UserCode, request: Any, values: Sequence[object]
+) -> tuple[str, str, object]:
+    batch = []
+    try:
+        for row in checked_rows(code, request, values):
+            batch.append(row)
+            if len(batch) == BATCH_ROWS:
+                request("rows", "", batch)
+                batch = []
+    except _CallEnded:
+        return "fail", "the call has ended", None
+    except MemoryError:
+        return "no memory", "", None
+    except BaseException as error:
+        if not isinstance(error, ProcedureError):
+            traceback.print_exc()
+        return "fail", described(error), None
+    return "last rows", "", batch
+
+
+if __name__ == "__main__":
+    main()
+    # The modules may have started threads that never end.
+    os._exit(0)

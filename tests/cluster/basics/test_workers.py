@@ -1,0 +1,152 @@
+"""Whatever the operator's Python code does, it fails one statement and nothing else."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import psutil
+import pytest
+from tests.cluster.security.tenants import PASSWORD, administer, connect, create_user, secured
+from tests.cluster.steady import STEADY
+from tests.command import samyama_command
+from tests.python.embedded.procedure_library import user_code
+
+import samyama
+from samyama.config.schema import Procedures, Settings
+from samyama.errors import SamyamaError
+from samyama.testing import Cluster, Node, wait_until
+from samyama.testing.bolt import BoltFailure
+
+pytestmark = pytest.mark.cluster
+
+
+@pytest.fixture(scope="module")
+def module(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return Path(shutil.copy(user_code.__file__, tmp_path_factory.mktemp("module")))
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory, module: Path) -> Iterator[Cluster]:
+    procedures = {"modules": [str(module)], "workers_max": 2, "worker_memory_bytes_max": 512 << 20}
+    limits = {"query_memory_bytes_max": 32 << 20}
+    directory = tmp_path_factory.mktemp("workers")
+    with (
+        pytest.MonkeyPatch.context() as patch,
+        secured(3, directory, procedures=procedures, limits=limits, **STEADY) as cluster,
+    ):
+        patch.setenv("SAMYAMA_PASSWORD", PASSWORD)
+        create_user(cluster.leader(), "ada", "publisher")
+        yield cluster
+
+
+def ask(node: Node, query: str, **parameters: Any) -> list[list[Any]]:
+    with connect(node, "ada") as connection:
+        return connection.run(query, parameters).rows
+
+
+def worker_in(marker: Path) -> psutil.Process:
+    """Waits until `user.misbehave` has begun."""
+    return psutil.Process(
+        int(wait_until("the call", lambda: marker.exists() and marker.read_text(), 120))
+    )
+
+
+def has_ended(process: psutil.Process) -> bool:
+    try:
+        return process.status() == psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:
+        return True
+
+
+def test_a_failure_of_a_worker_touches_no_other_statement(cluster: Cluster, tmp_path: Path) -> None:
+    leader, marker = cluster.leader(), tmp_path / "waiting"
+    with ThreadPoolExecutor(1) as threads:
+        waiting = threads.submit(ask, leader, "RETURN user.misbehave('wait', $m)", m=str(marker))
+        try:
+            worker_in(marker)
+            for how, message in [
+                ("crash", "signal 11"),
+                ("exit", "exit code 3"),
+                ("allocate", "procedures.worker_memory_bytes_max"),
+                ("large", "limits.query_memory_bytes_max"),
+            ]:
+                with pytest.raises(BoltFailure, match=f"user.misbehave.*{message}"):
+                    ask(leader, "CREATE (:Lost) RETURN user.misbehave($how)", how=how)
+        finally:
+            marker.unlink()
+        assert waiting.result() == [[None]]
+    assert ask(leader, "MATCH (n:Lost) RETURN user.same(count(n))") == [[0]]
+
+
+def test_a_native_loop_delays_no_write_and_ends_with_its_statement(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    leader, marker = cluster.leader(), tmp_path / "looping"
+    with ThreadPoolExecutor(1) as threads:
+        looping = threads.submit(
+            ask, leader, "RETURN user.misbehave('native loop', $m)", m=str(marker)
+        )
+        worker = worker_in(marker)
+        assert ask(cluster.followers()[0], "CREATE (n {x: user.scaled(2)}) RETURN n.x") == [[4.0]]
+        [[id]] = ask(
+            leader,
+            "SHOW TRANSACTIONS YIELD transactionId AS id, currentQuery AS q WHERE q STARTS WITH 'RETURN' RETURN id",
+        )
+        ask(leader, "TERMINATE TRANSACTIONS $id", id=id)
+        with pytest.raises(BoltFailure, match="Terminated"):
+            looping.result()
+    wait_until("the end of the worker", lambda: has_ended(worker), 60)
+
+
+def test_a_call_ends_at_its_time_limit() -> None:
+    procedures = Procedures(modules=(user_code.__file__,), timeout_ms=200)
+    with (
+        samyama.open(settings=Settings(procedures=procedures)) as db,
+        pytest.raises(SamyamaError, match=r"procedures\.timeout_ms"),
+    ):
+        db.execute("RETURN user.misbehave('native loop')")
+
+
+def test_the_code_has_the_privileges_of_its_caller_on_every_member(cluster: Cluster) -> None:
+    leader = cluster.leader()
+    ask(leader, "CREATE (:Person {name: 'Ada', n: 1})-[:R]->(:Secret {name: 'hidden'})")
+    administer(leader, "DENY TRAVERSE ON GRAPH * NODES Secret TO publisher")
+    administer(leader, "DENY READ {name} ON GRAPH * TO publisher")
+    administer(leader, "DENY EXECUTE FUNCTION user.inverse ON DBMS TO publisher")
+    ask(leader, "CALL gds.graph.project('g', 'Person', '*')")
+    for node in cluster:
+        assert ask(node, "MATCH (p:Person) RETURN user.name(p)") == [[None]]
+        assert ask(node, "CALL user.read('MATCH (n:Secret) RETURN count(n)')") == [[0]]
+        assert ask(node, "CALL user.arrays('g', []) YIELD value RETURN value.offsets") == [[[0, 0]]]
+        for query in ("RETURN user.inverse(1)", "CALL user.read('RETURN user.inverse(1)')"):
+            with pytest.raises(BoltFailure, match="Forbidden"):
+                ask(node, query)
+
+
+def test_changed_code_is_noticed_and_workers_end_with_their_node(
+    cluster: Cluster, module: Path, tmp_path: Path
+) -> None:
+    changed, other = cluster.followers()
+    module.write_text(module.read_text() + "# changed\n")
+    with pytest.raises(BoltFailure, match="exit code 3"):
+        ask(other, "RETURN user.misbehave('exit')")
+    with pytest.raises(BoltFailure, match="have changed since the node started"):
+        ask(other, "RETURN user.same(1)")
+    with ThreadPoolExecutor(1) as threads:
+        threads.submit(
+            ask, changed, "RETURN user.misbehave('native loop', $m)", m=str(tmp_path / "m")
+        )
+        worker = worker_in(tmp_path / "m")
+        changed.kill()
+    wait_until("the end of the worker", lambda: has_ended(worker), 60)
+    changed.restart()
+    assert (
+        "different procedures"
+        in samyama_command(
+            "cluster", "status", cluster.leader().http, SAMYAMA_PASSWORD=PASSWORD
+        ).stdout
+    )

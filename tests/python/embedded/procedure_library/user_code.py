@@ -1,0 +1,113 @@
+"""Procedures and functions as a user would write them. The tests run them embedded and in workers."""
+
+import ctypes
+import os
+import re
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from samyama import Node, ProcedureContext, ProcedureError, Row, function, procedure
+
+
+class Value(Row):
+    value: Any
+
+
+@function("user.same")
+def same(value: Any) -> Any:
+    return value
+
+
+@function("user.scaled")
+def scaled(number: float, by_factor: int = 2) -> float:
+    """A number times a factor."""
+    return number * by_factor
+
+
+@function("user.inverse")
+def inverse(number: int) -> float:
+    return 1 / number
+
+
+@function("user.name")
+def name(node: Node) -> str | None:
+    return node.get("name")
+
+
+@function("user.batchSize", vectorized=True)
+def batch_size(values: list[int]) -> list[int]:
+    return [len(values)] * len(values)
+
+
+@function("user.integer")
+def integer(value: Any) -> int:
+    return value
+
+
+@function("user.process")
+def process() -> int:
+    return os.getpid()
+
+
+@function("user.misbehave")
+def misbehave(how: str, marker: str = "") -> Any:
+    if marker:
+        Path(marker).write_text(str(os.getpid()))
+    match how:
+        case "refuse":
+            raise ProcedureError("not today")
+        case "object":
+            return {"inside": [object()]}
+        case "native loop":
+            return re.fullmatch("(a+)+b", "a" * 100)
+        case "crash":
+            return ctypes.string_at(0)
+        case "exit":
+            os._exit(3)
+        case "allocate":
+            return len(bytearray(1 << 30))
+        case "large":
+            return "x" * (40 << 20)
+        case "wait":
+            while Path(marker).exists():
+                time.sleep(0.01)
+
+
+@procedure("user.read")
+def read(context: ProcedureContext, query: str, given: Any = None) -> Iterator[Value]:
+    for row in context.run(query, given=given):
+        yield Value(*row.values())
+
+
+@procedure("user.write", mode="WRITE")
+def write(context: ProcedureContext, query: str) -> None:
+    context.run(query)
+
+
+@procedure("user.count")
+def count(_: ProcedureContext) -> Iterator[Value]:
+    yield from map(Value, range(1 << 62))
+
+
+@procedure("user.strength", mode="WRITE", commits=True, uses_projections=True)
+def strength(context: ProcedureContext, graph_name: str) -> Iterator[Value]:
+    graph = context.projection(graph_name, weight="weight")
+    yield Value(graph.write("strength", graph.to_scipy().sum(axis=1)))
+
+
+@procedure("user.arrays", uses_projections=True)
+def arrays(context: ProcedureContext, graph_name: str, keys: list[str]) -> Iterator[Value]:
+    graph = context.projection(graph_name, properties=keys)
+    again = context.projection(graph_name)
+    yield Value(
+        {"offsets": graph.offsets, "targets": graph.targets, **graph.properties}
+        | {"is_shared": graph.targets.ctypes.data == again.targets.ctypes.data}
+        | {"is_writable": graph.targets.flags.writeable}
+    )
+
+
+@procedure("user.undeclared")
+def undeclared(context: ProcedureContext, graph_name: str) -> None:
+    context.projection(graph_name)
