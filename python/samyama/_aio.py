@@ -158,6 +158,18 @@ class AsyncDatabase:
             TypeError: It has no such decorator.
             ValueError: Its name has no namespace, or is that of something built in.
             RuntimeError: The database has not been opened.
+
+        Examples:
+            >>> import asyncio
+            >>> @samyama.function("math.double")
+            ... def double(number: int) -> int:
+            ...     return 2 * number
+            >>> async def main():
+            ...     async with samyama.AsyncDatabase() as db:
+            ...         await db.register(double)
+            ...         return await (await db.execute("RETURN math.double(2)")).value()
+            >>> asyncio.run(main())
+            [4]
         """
         await asyncio.get_running_loop().run_in_executor(
             self._threads, self._opened().register, code

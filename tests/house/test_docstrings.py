@@ -23,6 +23,8 @@ NOT_CONSTRUCTED = {
     samyama.AsyncResult,
     samyama.AsyncSession,
     samyama.AsyncTransaction,
+    samyama.GraphArrays,
+    samyama.ProcedureContext,
     samyama.Record,
     samyama.Result,
     samyama.Session,

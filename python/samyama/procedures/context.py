@@ -42,6 +42,17 @@ class ProcedureContext:
 
     A statement runs again after a conflict, and its procedures with it. So they should have no effects outside the
     graph.
+
+    Examples:
+        >>> @samyama.procedure("example.mark", mode="WRITE", commits=True)
+        ... def mark(context: samyama.ProcedureContext, query: str) -> None:
+        ...     (column,) = context.columns(query)
+        ...     for row in context.run(query):
+        ...         context.commit("CREATE (:Mark {value: $value})", value=row[column])
+        >>> db.register(mark)
+        >>> _ = db.execute("CALL example.mark('UNWIND [1, 2] AS x RETURN x')")
+        >>> db.execute("MATCH (m:Mark) RETURN sum(m.value)").value()
+        [3]
     """
 
     def __init__(
@@ -111,6 +122,13 @@ class ProcedureContext:
 
         Returns:
             The arrays.
+
+        Raises:
+            TypeError: A string is given in place of a list of names.
+            ProcedureError: There is no such projection, or it lacks what is asked for.
+
+        Examples:
+            See :class:`GraphArrays`, whose example calls ``context.projection(name)``.
         """
         if any(isinstance(names, str) for names in (labels, types, properties)):
             raise TypeError("labels, types and properties are lists of names")
@@ -141,12 +159,14 @@ class Context(ProcedureContext):
     def __init__(
         self,
         request: Callable[[str, str, object], Any],
-        statement_id: int,
         check: Callable[[], None],
+        statement_id: int,
+        database_uuid: str,
     ) -> None:
         super().__init__(request)
         #: All calls and all runs of one statement have the same id.
         self.statement_id = statement_id
+        self.database_uuid = database_uuid
         #: Ends the procedure with an exception if its statement has ended.
         self.check = check
 

@@ -48,7 +48,15 @@ _TYPES: Mapping[object, str] = {
 
 
 class Row(msgspec.Struct):
-    """The base of the class whose objects a procedure yields. Its fields are the columns."""
+    """The base of the class whose objects a procedure yields. Its fields are the columns.
+
+    Examples:
+        >>> class Score(samyama.Row):
+        ...     name: str
+        ...     points: int
+        >>> Score("Ada", 3)
+        Score(name='Ada', points=3)
+    """
 
 
 @dataclass(frozen=True)

@@ -33,6 +33,18 @@ class GraphArrays:
         weights: The weight of each relationship, or None if none was asked for. (m,), float64.
         properties: The node properties that were asked for: (n,) of int64 or float64, or (n, dimension) of float32.
             A missing integer is the smallest one, and a missing float is NaN.
+
+    Examples:
+        >>> @samyama.procedure("example.inDegree", mode="WRITE", uses_projections=True)
+        ... def in_degree(context: samyama.ProcedureContext, name: str) -> None:
+        ...     graph = context.projection(name)
+        ...     graph.write("degree", graph.to_scipy().sum(axis=0))
+        >>> db.register(in_degree)
+        >>> _ = db.execute("CREATE (:A)-[:R]->(:B)")
+        >>> _ = db.execute("CALL gds.graph.project('all', '*', '*')").consume()
+        >>> _ = db.execute("CALL example.inDegree('all')")
+        >>> db.execute("MATCH (b:B) RETURN b.degree").value()
+        [1.0]
     """
 
     def __init__(
@@ -54,7 +66,7 @@ class GraphArrays:
         self._write = write
 
     def to_scipy(self) -> Any:
-        """Returns the adjacency matrix, a ``scipy.sparse.csr_array`` of the shape (n, n).
+        """Return the adjacency matrix, a ``scipy.sparse.csr_array`` of the shape (n, n).
 
         It shares ``targets`` and ``weights``, unless there are parallel relationships, whose weights are summed.
         Without weights, each relationship counts 1.

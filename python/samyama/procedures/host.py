@@ -63,7 +63,7 @@ class Hosted(Protocol):
 
 
 #: An encoded declaration, the function that starts a call for a statement, ``is_on_leader`` and ``engine_arguments``.
-Entry = tuple[bytes, Callable[[int], "Call"], bool, tuple[str, ...]]
+Entry = tuple[bytes, Callable[[int, str], "Call"], bool, tuple[str, ...]]
 
 
 def entry_of(procedure: Hosted) -> Entry:
@@ -132,7 +132,7 @@ class _Interrupted(SystemExit):
 class Call:
     """One call of a procedure. The thread of the statement calls the public methods."""
 
-    def __init__(self, procedure: Hosted, statement_id: int) -> None:
+    def __init__(self, procedure: Hosted, statement_id: int, database_uuid: str) -> None:
         self._is_interruptible = procedure.is_interruptible
         self._requests: SimpleQueue[Request] = SimpleQueue()
         self._replies: SimpleQueue[object] = SimpleQueue()
@@ -142,8 +142,9 @@ class Call:
         #: Keeps the thread alive while an exception is raised in it, because another thread may get its id afterwards.
         self._lock = _thread.allocate_lock()
         self._has_ended = False
+        context = Context(self._request, self._check, statement_id, database_uuid)
         # `threading.Thread` runs code of its own after the function, which an interrupt must not hit.
-        self._thread = _thread.start_new_thread(self._run, (procedure, statement_id))
+        self._thread = _thread.start_new_thread(self._run, (procedure, context))
 
     def reply(self, reply: object) -> None:
         self._is_computing = True
@@ -181,10 +182,10 @@ class Call:
         self._requests.put((kind, text, data))
         return self._receive()
 
-    def _run(self, procedure: Hosted, statement_id: int) -> None:
+    def _run(self, procedure: Hosted, context: Context) -> None:
         try:
             _, (arguments,) = self._receive()
-            rows = procedure.rows(Context(self._request, statement_id, self._check), arguments)
+            rows = procedure.rows(context, arguments)
             while len(batch := list(islice(rows, BATCH_ROWS))) == BATCH_ROWS:
                 self._request("rows", "", batch)
             self._requests.put(("last rows", "", batch))

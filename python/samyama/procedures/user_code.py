@@ -41,17 +41,21 @@ def check_declaration(code: object) -> None:
 
 
 def checked_rows(
-    code: UserCode, request: Callable[[str, str, object], Any], values: Sequence[object]
+    code: UserCode,
+    request: Callable[[str, str, object], Any],
+    values: Sequence[object],
+    database_uuid: str,
 ) -> Iterator[tuple[object, ...]]:
     """Calls the code. Its rows and the parameters of its queries are checked."""
+    check = partial(checked, database_uuid)
 
     def checking(kind: str, text: str, data: object) -> Any:
-        return request(kind, str(checked(text, "STRING")), checked(data))
+        return request(kind, str(check(text, "STRING")), check(data))
 
     context = ProcedureContext(checking, commits=code.declaration.commits)
     types = [column.type for column in code.declaration.columns]
     for row in code.rows(context, values):
-        yield tuple(map(checked, row, types))
+        yield tuple(map(check, row, types))
 
 
 def serve(context: Context, is_on_leader: bool, kind: str, text: str, data: Any) -> Any:
@@ -80,4 +84,5 @@ class InProcess:
         return self.code.is_on_leader
 
     def rows(self, context: Context, values: Sequence[object]) -> Iterator[tuple[object, ...]]:
-        return checked_rows(self.code, partial(serve, context, self.is_on_leader), values)
+        request = partial(serve, context, self.is_on_leader)
+        return checked_rows(self.code, request, values, context.database_uuid)

@@ -126,6 +126,19 @@ def test_a_projection_is_read_as_arrays_and_a_result_is_written_back(
     assert db.execute("MATCH (p:P) RETURN p.strength ORDER BY p.n").value() == [2.5, 4.0]
 
 
+def test_a_node_of_another_database_can_be_read_and_not_returned(db: samyama.Database) -> None:
+    for command in ("COMPOSITE DATABASE all", "ALIAS all.part FOR DATABASE neo4j"):
+        db.execute(f"CREATE {command}")
+    db.execute("CREATE (:P {name: 'Ada'})")
+    query, session = (
+        "CALL () { USE all.part MATCH (n) RETURN n } RETURN ",
+        db.session(database="all"),
+    )
+    assert session.run(query + "user.name(n)").value() == ["Ada"]
+    with pytest.raises(SamyamaError, match="not stored in this database"):
+        session.run(query + "user.same([n])")
+
+
 def test_a_wrong_declaration_is_refused_and_the_others_stay(tmp_path: Path) -> None:
     def one() -> int:
         return 1

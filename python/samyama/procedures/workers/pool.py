@@ -271,7 +271,9 @@ class InWorker:
         with self.pool.worker_of(context) as worker:
             call = _WorkerCall(self.pool, worker, context)
             try:
-                kind, text, data = call.exchange((self.declaration.name, values))
+                kind, text, data = call.exchange(
+                    (self.declaration.name, values, context.database_uuid)
+                )
                 while kind not in ("last rows", "fail"):
                     reply = None
                     if kind == "rows":

@@ -18,7 +18,7 @@ import socket
 import sys
 import threading
 import traceback
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from types import ModuleType
@@ -126,16 +126,18 @@ def _serve(end: socket.socket, by_name: Mapping[str, UserCode]) -> None:
             raise _CallEnded from None
 
     with end, suppress(ConnectionError):
-        name, values = channel.receive()
-        channel.send(_last_request(by_name[name], request, values))
+        name, values, database_uuid = channel.receive()
+        channel.send(
+            _last_request(checked_rows(by_name[name], request, values, database_uuid), request)
+        )
 
 
 def _last_request(
-    code: UserCode, request: Any, values: Sequence[object]
+    rows: Iterator[object], request: Callable[..., object]
 ) -> tuple[str, str, object]:
     batch = []
     try:
-        for row in checked_rows(code, request, values):
+        for row in rows:
             batch.append(row)
             if len(batch) == BATCH_ROWS:
                 request("rows", "", batch)

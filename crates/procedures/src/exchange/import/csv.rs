@@ -169,8 +169,7 @@ impl CsvImport {
         let data =
             options.read("data", "bytes", |value| matches!(value, Value::Bytes(_)).then(|| value.clone()))?;
         let names: Vec<_> = if has_nodes {
-            let strings = strings_of;
-            options.read("labels", "a list of strings", strings)?.unwrap_or_default()
+            options.read("labels", "a list of strings", strings_of)?.unwrap_or_default()
         } else {
             Vec::from_iter(options.string("type")?)
         };
