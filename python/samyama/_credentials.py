@@ -5,7 +5,15 @@ from __future__ import annotations
 import os
 from typing import NamedTuple
 
-__all__ = ["PASSWORD_VARIABLE", "USER_DEFAULT", "USER_VARIABLE", "Credentials", "current", "use"]
+__all__ = [
+    "PASSWORD_VARIABLE",
+    "USER_DEFAULT",
+    "USER_VARIABLE",
+    "Credentials",
+    "current",
+    "default_user",
+    "use",
+]
 
 USER_VARIABLE = "SAMYAMA_USER"
 PASSWORD_VARIABLE = "SAMYAMA_PASSWORD"
@@ -35,4 +43,9 @@ def current() -> Credentials | None:
     password = os.environ.get(PASSWORD_VARIABLE)
     if password is None:
         return None
-    return Credentials(os.environ.get(USER_VARIABLE, USER_DEFAULT), password)
+    return Credentials(default_user(), password)
+
+
+def default_user() -> str:
+    """Return the user for a password that comes without a name."""
+    return os.environ.get(USER_VARIABLE, USER_DEFAULT)

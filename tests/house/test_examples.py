@@ -22,8 +22,8 @@ from samyama.testing import Cluster
 
 pytestmark = pytest.mark.cluster
 
-#: The first one starts the program. The second needs the library against which it measures.
-NOT_IMPORTED = {"samyama.__main__", "samyama.bench.fulltext"}
+#: The first one starts the program. The others need libraries that only long targets install.
+NOT_IMPORTED = {"samyama.__main__", "samyama.bench.fulltext", "samyama.tables.spark"}
 MODULES = [
     "samyama",
     *(

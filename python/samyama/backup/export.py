@@ -26,21 +26,24 @@ class Export:
         count = transaction.run("MATCH (n) RETURN count(n) AS nodes")
         nodes = count.single(strict=True)["nodes"]
         summary = count.consume()
-        self._require_everything()
+        self.require_everything()
         relationships = transaction.run("MATCH ()-[r]->() RETURN count(r) AS n")
         self.head: Head = new_head(program, summary.index, summary.term)
-        self._schema = [*self._constraints(), *self._indexes()]
+        self.schema = [*self._constraints(), *self._indexes()]
         self.contents = Contents(
-            schema=len(self._schema),
+            schema=len(self.schema),
             nodes=nodes,
             relationships=relationships.single(strict=True)["n"],
         )
 
-    def _require_everything(self) -> None:
-        """What a user may not see does not exist for them, so no query would notice that it is missing."""
+    def require_everything(self) -> None:
+        """What a user may not see does not exist for them, so no query would notice that it is missing.
+
+        Raises: ValueError: the user may not see all of the database.
+        """
         if not self._transaction.run("CALL samyama.seesEverything()").single(strict=True)[0]:
             raise ValueError(
-                "the privileges of this user hide a part of the database, and a backup must be complete:"
+                "the privileges of this user hide a part of the database, and a copy must be complete:"
                 " use one who has MATCH {*} on all of its graph, and no DENY of TRAVERSE, READ or MATCH"
             )
 
@@ -63,21 +66,21 @@ class Export:
 
         Raises: ValueError: the user's privileges have changed in the meantime, so that something may be missing.
         """
-        yield from self._schema
-        self._require_everything()
+        yield from self.schema
+        self.require_everything()
         nodes = self._transaction.run(
             "MATCH (n) RETURN id(n) AS id, labels(n) AS labels, properties(n) AS properties"
         )
         for id, labels, properties in nodes:
             yield {"n": id, "l": labels, "p": _properties(properties)}
-        self._require_everything()
+        self.require_everything()
         relationships = self._transaction.run(
             "MATCH (s)-[r]->(e) RETURN id(r) AS id, type(r) AS type, id(s) AS s, id(e) AS e,"
             " properties(r) AS properties"
         )
         for id, type, start, end, properties in relationships:
             yield {"r": id, "t": type, "s": start, "e": end, "p": _properties(properties)}
-        self._require_everything()
+        self.require_everything()
 
 
 def _properties(properties: dict[str, Any]) -> dict[str, Any]:

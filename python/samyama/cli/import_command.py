@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import click
+from click.core import ParameterSource
 
 from samyama._remote import Address
 from samyama.cli.addresses import ca_option
@@ -28,6 +29,8 @@ from samyama.importer.rejects import Rejects
 from samyama.importer.targets import NewDatabase, NewDirectory
 
 __all__ = ["command"]
+
+_WITH_AN_EXPORT = ("export", "to", "database", "rejects_file", "timeout_s", "as_json")
 
 
 def _character(_: click.Context, __: click.Parameter, text: str) -> str:
@@ -54,7 +57,6 @@ def _switch(name: str, help: str) -> Callable[[Any], Any]:
 @click.option(
     "--nodes",
     multiple=True,
-    required=True,
     metavar="[LABELS=]FILES",
     help="Files of nodes, separated by commas; the first has the header. Can be repeated.",
 )
@@ -63,6 +65,12 @@ def _switch(name: str, help: str) -> Callable[[Any], Any]:
     multiple=True,
     metavar="[TYPE=]FILES",
     help="Files of relationships, in the same way.",
+)
+@click.option(
+    "--from",
+    "export",
+    type=click.Path(exists=True, file_okay=False, path_type=Path),
+    help="A directory of `samyama export`, instead of --nodes and --relationships.",
 )
 @click.option("--to", required=True, help="A data directory to be made, or the URI of a server.")
 @click.option("--database", help="With a URI: the name of the new database.")
@@ -102,6 +110,7 @@ def _switch(name: str, help: str) -> Callable[[Any], Any]:
 def command(
     nodes: tuple[str, ...],
     relationships: tuple[str, ...],
+    export: Path | None,
     to: str,
     database: str | None,
     skip_duplicate_nodes: bool,
@@ -112,7 +121,7 @@ def command(
     as_json: bool,
     **csv: Any,
 ) -> None:
-    """Make a new database from CSV in neo4j-admin's form, Parquet or Arrow files.
+    """Make a new database from CSV in neo4j-admin's form, Parquet or Arrow files, or from an export.
 
     Exit code 1: the files have mistakes, and nothing was made. 5: the database is not on all members yet.
 
@@ -124,7 +133,10 @@ def command(
     from samyama.importer.files import Dialect
     from samyama.importer.seed import build_seed
     from samyama.importer.sources import parse_source
+    from samyama.tables.loading import check_counts, sources_of
+    from samyama.tables.manifest import read_manifest
 
+    _check_origin(nodes, export)
     skips = {"duplicate node": skip_duplicate_nodes, "missing node": skip_bad_relationships}
     rejects = Rejects(rejects_file, bad_tolerance, [kind for kind, is_on in skips.items() if is_on])
     dialect = Dialect(**csv)
@@ -138,9 +150,14 @@ def command(
         started, started_processor = time.monotonic(), time.process_time()
         sources = [parse_source(text, dialect, of_nodes=True) for text in nodes]
         sources += [parse_source(text, dialect, of_nodes=False) for text in relationships]
+        manifest = read_manifest(export) if export else None
+        if export and manifest:
+            sources = sources_of(export, manifest, progress)
         seed = build_seed(sources, dialect, rejects, records, progress)
+        if manifest:
+            check_counts(manifest, seed)
         build_s, processor_s = time.monotonic() - started, time.process_time() - started_processor
-        place = target.fill(seed, progress)
+        place = target.fill(seed, progress, manifest.statements() if manifest else ())
     total_s = time.monotonic() - started
     if as_json:
         about = {
@@ -155,6 +172,17 @@ def command(
     )
     if rejects.count:
         echo(f"Rejected rows: {rejects.count:,}, listed in {rejects_file}")
+
+
+def _check_origin(nodes: tuple[str, ...], export: Path | None) -> None:
+    """An export is imported whole and as it is, so the options about files and bad rows do not apply to it."""
+    context = click.get_current_context()
+    if export is None and not nodes:
+        raise click.UsageError("give --nodes, or --from with the directory of an export")
+    for option in context.command.params if export else ():
+        is_given = context.get_parameter_source(option.name or "") == ParameterSource.COMMANDLINE
+        if is_given and option.expose_value and option.name not in _WITH_AN_EXPORT:
+            raise click.UsageError(f"{option.opts[0]} does not apply to --from")
 
 
 def _target(to: str, database: str | None, timeout_s: int) -> NewDatabase | NewDirectory:

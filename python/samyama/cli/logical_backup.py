@@ -24,7 +24,17 @@ if TYPE_CHECKING:
     from samyama._session import Session
     from samyama.backup import Contents
 
-__all__ = ["check_file", "dump", "path_option", "restore_file", "source_argument", "write_file"]
+__all__ = [
+    "check_file",
+    "dump",
+    "open_session",
+    "path_option",
+    "program_name",
+    "reporting_errors",
+    "restore_file",
+    "source_argument",
+    "write_file",
+]
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -54,9 +64,9 @@ def write_file(
             " them too, or a stopped database, use `samyama log salvage --standalone` first.",
             err=True,
         )
-    opened = _session(uri, path, database, read_only=True, rescue=rescue)
-    with opened as session, _reporting_errors(target):
-        with export_graph(session, _program()) as export, _progress(export.contents) as note:
+    opened = open_session(uri, path, database, read_only=True, rescue=rescue)
+    with opened as session, reporting_errors(target):
+        with export_graph(session, program_name()) as export, _progress(export.contents) as note:
             contents = BackupFile(target).write(export.head, note(export.records()))
         echo(f"{target}: {_words(contents)}, log index {export.head.index}")
     echo("Users, roles and privileges are not in a logical backup.", err=True)
@@ -126,9 +136,9 @@ def dump(
     from samyama.backup.script import render_script
 
     with (
-        _session(uri, path, database, read_only=True) as session,
-        _reporting_errors(target),
-        export_graph(session, _program()) as export,
+        open_session(uri, path, database, read_only=True) as session,
+        reporting_errors(target),
+        export_graph(session, program_name()) as export,
         _progress(export.contents) as note,
         _output(target) as write,
     ):
@@ -161,7 +171,7 @@ def _output(target: Path | None) -> Iterator[Callable[[bytes], object]]:
 def _load_into_server(
     source: Any, target: str, database: str | None, contents: Contents
 ) -> Contents:
-    with _session(target, None, database, read_only=False) as session:
+    with open_session(target, None, database, read_only=False) as session:
         return _load(session, source, contents, target)
 
 
@@ -175,7 +185,7 @@ def _load_into_directory(source: Any, target: str, contents: Contents) -> Conten
     with tempfile.TemporaryDirectory(".part", f"{directory.name}.", directory.parent) as parent:
         temporary = Path(parent, "data")
         make_private_directory(temporary)
-        with _session(None, str(temporary), None, read_only=False) as session:
+        with open_session(None, str(temporary), None, read_only=False) as session:
             loaded = _load(session, source, contents, target)
         temporary.rename(directory)
     sync_directory(directory.parent)
@@ -192,7 +202,7 @@ def _load(session: Session, source: Any, contents: Contents, target: str) -> Con
         nonlocal has_committed
         has_committed = True
 
-    with _progress(contents) as note, _reporting_errors(Path(target)):
+    with _progress(contents) as note, reporting_errors(Path(target)):
         try:
             return load_graph(session, note(source.read()), note_commit)
         except NotEmpty as error:
@@ -210,14 +220,14 @@ def _load(session: Session, source: Any, contents: Contents, target: str) -> Con
 # ------------------------------------------------------------------------------------------- both directions
 
 
-def _program() -> str:
+def program_name() -> str:
     import samyama
 
     return f"samyama {samyama.__version__}"
 
 
 @contextmanager
-def _session(
+def open_session(
     uri: str | None,
     path: str | None,
     database: str | None,
@@ -235,7 +245,7 @@ def _session(
     mode: Any = "READ" if read_only else "WRITE"
     try:
         if path is None:
-            source: Any = Remote(uri or URI_DEFAULT, _program())
+            source: Any = Remote(uri or URI_DEFAULT, program_name())
         else:
             source = open_lost_member(path) if rescue else open(path)
     except ValueError as error:
@@ -253,7 +263,7 @@ def _session(
 
 
 @contextmanager
-def _reporting_errors(target: Path | None) -> Iterator[None]:
+def reporting_errors(target: Path | None) -> Iterator[None]:
     """Print errors of the database, the disk or the connection, and exit with the matching exit code."""
     from samyama.errors import SamyamaError
 

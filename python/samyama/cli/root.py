@@ -32,6 +32,7 @@ COMMANDS = {
     "history": "history",
     "changes": "changes",
     "dump": "logical_backup:dump",
+    "export": "export_command",
     "import": "import_command",
     "migrate": "migrate",
     "log": "log",

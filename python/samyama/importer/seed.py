@@ -134,7 +134,7 @@ class _Reader:
         stored = sorted(
             (self._token("property keys", one.name), at)
             for at, one in enumerate(fields)
-            if one.name
+            if one.name or one.role == "property"
         )
         used = {at for _, at in stored} | {
             key.columns[0] for key in source.keys if len(key.columns) == 1

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import tempfile
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 from samyama._database import Database
 from samyama._directory import create_private, make_private_directory, sync_directory
+from samyama._remote import Remote
 from samyama.cluster.client import Refused
 from samyama.cluster.remote import RemoteCluster
 from samyama.cluster.seeding import Seed, Seeder, Unfinished, check_database_name
@@ -27,9 +28,12 @@ class NewDirectory:
             raise Refused(f"there is no directory {path.parent}")
         self._path = path
 
-    def fill(self, seed: Seed, progress: Callable[[str], None]) -> str:
-        """Make the database, and return where it is."""
-        with self.staged(seed, progress):
+    def fill(self, seed: Seed, progress: Callable[[str], None], schema: Sequence[str] = ()) -> str:
+        """Make the database, run the statements of ``schema`` in it, and return where it is."""
+        with self.staged(seed, progress) as database:
+            for statement in schema:
+                progress(statement)
+                database.execute(statement).consume()
             return str(self._path)
 
     @contextmanager
@@ -58,7 +62,7 @@ class NewDatabase:
     def __init__(
         self, uri: str, name: str, timeout_s: float, program: str = "samyama import"
     ) -> None:
-        self._name = name.lower()
+        self._uri, self._program, self._name = uri, program, name.lower()
         check_database_name(self._name)
         self._cluster = RemoteCluster(uri, program, timeout_s)
         query = "SHOW DATABASES YIELD name WHERE name = $name RETURN name"
@@ -68,20 +72,33 @@ class NewDatabase:
         #: Whether this object has created the database. None means that CREATE DATABASE has an unknown outcome.
         self.is_created: bool | None = False
 
-    def fill(self, seed: Seed, progress: Callable[[str], None]) -> str:
-        """Make the database, wait until every member has it, and return where it is."""
-        name = self._name
+    def fill(self, seed: Seed, progress: Callable[[str], None], schema: Sequence[str] = ()) -> str:
+        """Make the database on every member, run the statements of ``schema`` in it, and return where it is."""
+        name, missing = self._name, list(schema)
         try:
             self.create(seed, progress)
             self.allow_writes()
+            self._run_each(missing, progress)
         except (SamyamaError, OSError, KeyboardInterrupt) as error:
             if self.is_created is False:
                 raise
             raise Unfinished(
                 f"{str(error) or 'interrupted'}\nIf `{name}` was created, the cluster goes on copying it. When"
                 f" SHOW DATABASES lists it on all members, run: ALTER DATABASE `{name}` SET ACCESS READ WRITE"
+                + "".join(f"\nThen run in it: {statement}" for statement in missing)
             ) from None
         return self.place
+
+    def _run_each(self, statements: list[str], progress: Callable[[str], None]) -> None:
+        """Remove each statement from the list when it is done."""
+        if not statements:
+            return
+        with closing(Remote(self._uri, self._program)) as remote:
+            session = remote.session(database=self._name)
+            while statements:
+                progress(statements[0])
+                session.execute_write(lambda transaction: transaction.run(statements[0]).consume())
+                del statements[0]
 
     @property
     def place(self) -> str:

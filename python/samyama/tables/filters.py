@@ -1,0 +1,72 @@
+"""Translates conditions on columns to Cypher. They mean what they mean in Spark's SQL."""
+
+from __future__ import annotations
+
+import datetime as dt
+import math
+from typing import Any, NamedTuple
+
+import pyarrow as pa
+
+from samyama.tables.columns import Column
+
+__all__ = ["Filter", "condition"]
+
+_ORDERS = ("=", "<", "<=", ">", ">=")
+_OF_STRINGS = ("STARTS WITH", "ENDS WITH", "CONTAINS")
+_PYTHON_TYPES = {
+    pa.int64(): int,
+    pa.float64(): float,
+    pa.bool_(): bool,
+    pa.string(): str,
+    pa.date32(): dt.date,
+    pa.timestamp("us"): dt.datetime,
+    pa.timestamp("us", "UTC"): dt.datetime,
+}
+
+
+class Filter(NamedTuple):
+    """A condition on a column. As in Spark, NaN is greater than all other numbers, and no comparison holds for null.
+
+    Attributes:
+        column: The name of the column.
+        operator: ``=``, ``<``, ``<=``, ``>``, ``>=``, ``IN``, ``STARTS WITH``, ``ENDS WITH``, ``CONTAINS`` or
+            ``IS NULL``.
+        value: A value of the column's type, other than NaN. For ``IN``, a list of such values.
+        is_negated: Whether NOT stands before the condition.
+
+    Examples:
+        >>> Filter("born", "<", 1900).is_negated
+        False
+    """
+
+    column: str
+    operator: str
+    value: Any = None
+    is_negated: bool = False
+
+
+def condition(one: Filter, column: Column, parameter: str) -> str | None:
+    """Return Cypher that finds the filter's value in ``parameter``, or None if Cypher would mean something else."""
+    cell, operator = column.expression, one.operator
+    if operator == "IS NULL":
+        return f"({cell}) IS {'NOT NULL' if one.is_negated else 'NULL'}"
+    if operator not in (*_ORDERS, "IN", *(_OF_STRINGS if column.type == pa.string() else ())):
+        return None
+    if operator == "IN" and not (isinstance(one.value, list) and one.value):
+        return None
+    if not all(_fits(value, column) for value in (one.value if operator == "IN" else [one.value])):
+        return None
+    text = f"({cell}) {operator} ${parameter}"
+    if column.type == pa.float64() and operator in (">", ">="):
+        text = f"{text} OR isNaN({cell})"
+    return f"NOT ({text})" if one.is_negated else text
+
+
+def _fits(value: Any, column: Column) -> bool:
+    if type(value) is not _PYTHON_TYPES.get(column.type):
+        return False
+    if isinstance(value, dt.datetime):
+        # In Cypher, the same instant in another zone is another value.
+        return value.tzinfo is (dt.UTC if column.type.tz else None)
+    return not (isinstance(value, float) and math.isnan(value))

@@ -1,0 +1,159 @@
+"""Partitions are read at one transaction, and written once, on real members. ``make spark`` adds a real Spark."""
+
+from __future__ import annotations
+
+import math
+import pickle
+from collections.abc import Iterator
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pyarrow as pa
+import pytest
+from tests.command import samyama_command
+
+from samyama._credentials import Credentials
+from samyama._remote import Logon, Remote
+from samyama.exits import Exit
+from samyama.tables import Filter, Server, TableReader, TableWriter, selection
+from samyama.testing import Cluster
+
+pytestmark = pytest.mark.cluster
+
+PASSWORD = "password of the test"
+PEOPLE = (
+    "UNWIND range(0, 299) AS i CREATE (p:Person {i: i, name: 'p' + i, f: [0.0 / 0, null, -0.0, 1.5][i % 4],"
+    " mixed: [1, 'a'][i % 2]})-[:KNOWS {i: i}]->(p)"
+)
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    settings = {"storage": {"entity_id_min": 1 << 50}, "security": {"authentication": "on"}}
+    with closing(Cluster(3, settings=settings)) as shared:
+        for node in shared:
+            node.environment["SAMYAMA_INITIAL_PASSWORD"] = PASSWORD
+        shared.start()
+        run(shared, PEOPLE)
+        yield shared
+
+
+@pytest.fixture
+def server(cluster: Cluster) -> Server:
+    return Server(cluster.uri, password=PASSWORD)
+
+
+def run(cluster: Cluster, query: str, database: str = "neo4j") -> list[Any]:
+    logon = Logon(Credentials("neo4j", PASSWORD))
+    with closing(Remote(cluster.uri, "test", logon=logon)) as remote:
+        return remote.session(database=database).execute_write(lambda tx: tx.run(query).value())
+
+
+def column(reader: TableReader, name: str, partitions: int = 1) -> list[Any]:
+    tables = map(reader.read, reader.partitions(partitions))
+    return sorted(pa.concat_tables(tables)[name].to_pylist())
+
+
+def numbers(*values: int) -> list[Any]:
+    return [pa.record_batch({"i": [value]}) for value in values]
+
+
+def test_a_type_and_a_query_are_read_in_partitions(server: Server) -> None:
+    assert column(TableReader(server, type="KNOWS"), "i", 3) == list(range(300))
+    query = "MATCH (p:Person) WHERE $first_id <= id(p) < $end_id RETURN p.i + $more AS j, null AS e"
+    reader = TableReader(server, label="Person", query=query, parameters={"more": 1})
+    assert reader.schema == pa.schema({"j": pa.int64(), "e": pa.string()})
+    assert column(reader, "j", 3) == list(range(1, 301))
+    assert column(TableReader(server, label="Nobody"), ":ID", 3) == []
+    with pytest.raises(ValueError, match="first_id"):
+        TableReader(server, label="Person", query="RETURN 1 AS one")
+    with pytest.raises(ValueError, match="in partitions needs"):
+        TableReader(server, query="RETURN 1 AS one").partitions(2)
+    with pytest.raises(ValueError, match="return its parts"):
+        TableReader(server, query="MATCH (p:Person) RETURN p")
+
+
+def test_filters_mean_what_they_mean_in_spark(server: Server) -> None:
+    reader = TableReader(server, label="Person").where(Filter("i", "<", 4))
+    for filter, expected in [
+        (Filter("f", ">", 0.0), [0, 3]),
+        (Filter("f", ">", 0.0, is_negated=True), [2]),
+        (Filter("f", "IN", [0.0], is_negated=True), [0, 3]),
+        (Filter("mixed:long", "IS NULL"), [1, 3]),
+        (Filter("mixed:long", "=", 2, is_negated=True), [0, 2]),
+        (Filter("name", "ENDS WITH", "2"), [2]),
+    ]:
+        assert column(reader.where(filter).select(["i"]), "i") == expected, filter
+    for wrong in (Filter("f", "=", math.nan), Filter("i", "=", "1"), Filter("i", "> 0 OR 1 =", 1)):
+        with pytest.raises(ValueError, match="does not fit"):
+            reader.where(wrong)
+
+
+def test_a_partition_that_comes_again_is_written_once_or_refused(
+    cluster: Cluster, server: Server
+) -> None:
+    writer = TableWriter(server, "UNWIND $rows AS row CREATE (:Once {i: row.i})", batch_rows=2)
+
+    def interrupted() -> Iterator[Any]:
+        yield from numbers(0, 1, 2)
+        raise InterruptedError
+
+    with pytest.raises(InterruptedError):
+        writer.write(0, interrupted())
+    again = pickle.loads(pickle.dumps(writer))
+    assert again.write(0, [pa.record_batch({"i": [0, 1, 2, 3]})]) == 4
+    for other in (numbers(2, 3, 0, 1), numbers(0, 1), numbers(0, 1, 2, 3, 4)):
+        with pytest.raises(ValueError, match="other rows than in an earlier attempt"):
+            writer.write(0, other)
+    assert run(cluster, "MATCH (n:Once) RETURN n.i ORDER BY n.i") == [0, 1, 2, 3]
+
+
+def test_a_copy_has_the_schema_and_jobs_notice_that_it_is_another_database(
+    cluster: Cluster, server: Server, tmp_path: Path
+) -> None:
+    def command(*words: str, **variables: str) -> Any:
+        return samyama_command(*words, cwd=tmp_path, SAMYAMA_PASSWORD=PASSWORD, **variables)
+
+    run(cluster, "CREATE INDEX names FOR (p:Person) ON p.name")
+    assert command("export", cluster.uri, "--to", "tables").returncode == 0
+    done = command("import", "--from", "tables", "--to", cluster.uri, "--database", "copy")
+    assert done.returncode == 0, done.stderr
+    assert "names" in run(cluster, "SHOW INDEXES YIELD name", "copy")
+    copy = replace(server, database="copy")
+    reader = TableReader(copy, type="KNOWS", as_of=0)
+    writer = TableWriter(copy, "UNWIND $rows AS row CREATE ()")
+    assert column(reader, "i") == list(range(300))
+    run(cluster, "CREATE OR REPLACE DATABASE copy WAIT", "system")
+    with pytest.raises(ValueError, match="another database"):
+        reader.partitions(1)
+    with pytest.raises(ValueError, match="does not remember the idempotency keys"):
+        writer.write(0, numbers(1))
+
+    for statement in (
+        f"CREATE USER half SET PASSWORD '{PASSWORD}' CHANGE NOT REQUIRED",
+        "CREATE ROLE half",
+        "GRANT ACCESS ON DATABASE neo4j TO half",
+        "GRANT MATCH {name} ON GRAPH neo4j TO half",
+        "GRANT ROLE half TO half",
+    ):
+        run(cluster, statement, "system")
+    done = command("export", cluster.uri, "--to", "half", SAMYAMA_USER="half")
+    assert done.returncode == Exit.REFUSED
+    assert "hide a part" in done.stderr
+    assert [path.name for path in tmp_path.iterdir()] == ["tables"]
+
+
+def test_partitions_show_one_transaction_although_their_member_is_killed(
+    cluster: Cluster, server: Server, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(selection, "RANGE_BYTES_MAX", 2_000)
+    reader = pickle.loads(pickle.dumps(TableReader(server, label="Person")))
+    run(cluster, "MATCH (p:Person) WHERE p.i % 3 = 0 DETACH DELETE p CREATE (:Person {i: -1})")
+    streams = list(map(reader.batches, reader.partitions(3)))
+    begun = [next(stream) for stream in streams]
+    cluster.leader().kill()
+    rest = [batch for stream in streams for batch in stream]
+    assert len(begun) == 3 < len(rest)
+    assert sorted(pa.Table.from_batches(begun + rest)["i"].to_pylist()) == list(range(300))
