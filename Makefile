@@ -115,6 +115,9 @@ bench-migrate: shipped ## long: 10 M relationships with values of all types are 
 migration: build ## long: every type of value and index goes from Neo4j 5.26 and 2026 into Samyama, and back (needs mvn, Java 21)
 	@$(BIN)/python -m pytest -m long tests/cluster/migration
 
+spark: build ## long: a real Spark reads and writes while members and tasks are killed; GraphFrames, Dask and DuckDB (needs mvn, Java 17)
+	@$(BIN)/python -m tests.cluster.tables.spark
+
 bench-restore: shipped ## long: 10 M relationships are backed up and restored, as a cluster backup and as a logical one
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m tools.bench_neo4j.restoring
 

@@ -16,6 +16,7 @@ ROOT = Path(__file__).resolve().parents[1]
 PUBLIC_MODULES = (
     "samyama",
     "samyama.errors",
+    "samyama.tables",
     "samyama.testing",
     "samyama.testing.faults",
     "samyama.testing.checkers",
@@ -52,7 +53,8 @@ def pages() -> dict[str, Callable[[], str]]:
 
 PYTHON_HEAD = """# Python API
 
-This page describes `samyama` (the embedded database), `samyama.errors`, and `samyama.testing` (clusters of real
+This page describes `samyama` (the embedded database), `samyama.errors`, `samyama.tables` (partitions for other
+engines), and `samyama.testing` (clusters of real
 processes for tests). Sessions, transactions and results have the same names and meanings as in Neo4j's driver. To
 connect to a server, use [that driver](https://pypi.org/project/neo4j/), unchanged.
 

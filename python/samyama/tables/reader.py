@@ -65,6 +65,13 @@ class TableReader:
         ValueError: The arguments do not fit together, or no column can hold a value.
         SamyamaError: The server refuses the user, the query or the transaction.
         ConnectionError: No member answers.
+
+    Examples:
+        >>> reader = TableReader(Server(cluster.uri), query="UNWIND [1, 2] AS a RETURN a, -a AS b")
+        >>> reader = reader.where(Filter("a", ">", 1)).select(["b"])
+        >>> [partition] = reader.partitions(1)
+        >>> reader.read(partition).to_pylist(), len(list(reader.batches(partition)))
+        ([{'b': -2}], 1)
     """
 
     def __init__(

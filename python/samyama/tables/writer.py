@@ -49,6 +49,12 @@ class TableWriter:
         ValueError: The statement has other parameters than ``$rows``, or ``batch_rows`` is below 1.
         SamyamaError: The server refuses the user or the statement.
         ConnectionError: No member answers.
+
+    Examples:
+        >>> import pyarrow
+        >>> writer = TableWriter(Server(cluster.uri), "UNWIND $rows AS row MATCH (p:Part) SET p.n = row.n")
+        >>> writer.write(0, [pyarrow.record_batch({"n": [1, 2]})])
+        2
     """
 
     def __init__(

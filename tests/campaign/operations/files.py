@@ -20,7 +20,7 @@ def _is_small(database: Database) -> bool:
     return nodes <= NODES_MAX and characters <= CHARACTERS_MAX
 
 
-def _keep_or_drop(run: Run, database: Database, is_complete: bool) -> None:
+def keep_or_drop(run: Run, database: Database, is_complete: bool) -> None:
     if not is_complete:
         run.recover()
         run.administer("DROP DATABASE $name IF EXISTS", name=database.name)
@@ -42,7 +42,7 @@ def _copy(run: Run, save: Callable[..., bool], load: Callable[..., bool]) -> Non
     copy.batches = {number: after[number] | before.get(number, {None}) for number in after}
     copy.schema = dict(source.schema)
     run.administer("CREATE DATABASE $name IF NOT EXISTS WAIT", name=copy.name)
-    _keep_or_drop(run, copy, load(copy.name, f"{copy.name}.file"))
+    keep_or_drop(run, copy, load(copy.name, f"{copy.name}.file"))
 
 
 @operation()
@@ -91,7 +91,7 @@ def _import(run: Run, database: Database, *, is_large: bool) -> bool:
 @operation()
 def import_files(run: Run) -> None:
     database = Database(f"db{run.model.number()}")
-    _keep_or_drop(run, database, _import(run, database, is_large=run.pick([False, True])))
+    keep_or_drop(run, database, _import(run, database, is_large=run.pick([False, True])))
 
 
 @operation(0.5)
@@ -110,7 +110,7 @@ def migrate(run: Run) -> None:
     )
     run.administer("DROP DATABASE $name IF EXISTS", name=source.name)
     copy.batches = source.batches
-    _keep_or_drop(run, copy, is_done)
+    keep_or_drop(run, copy, is_done)
 
 
 @operation(0.5)

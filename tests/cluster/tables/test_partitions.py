@@ -5,17 +5,17 @@ from __future__ import annotations
 import math
 import pickle
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import chdir, closing
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pyarrow as pa
 import pytest
-from tests.command import samyama_command
+from click.testing import CliRunner
 
-from samyama._credentials import Credentials
-from samyama._remote import Logon, Remote
+from samyama._remote import Remote
+from samyama.cli import main
 from samyama.exits import Exit
 from samyama.tables import Filter, Server, TableReader, TableWriter, selection
 from samyama.testing import Cluster
@@ -32,7 +32,8 @@ PEOPLE = (
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[Cluster]:
     settings = {"storage": {"entity_id_min": 1 << 50}, "security": {"authentication": "on"}}
-    with closing(Cluster(3, settings=settings)) as shared:
+    with closing(Cluster(3, settings=settings)) as shared, pytest.MonkeyPatch.context() as patch:
+        patch.setenv("SAMYAMA_PASSWORD", PASSWORD)
         for node in shared:
             node.environment["SAMYAMA_INITIAL_PASSWORD"] = PASSWORD
         shared.start()
@@ -46,8 +47,7 @@ def server(cluster: Cluster) -> Server:
 
 
 def run(cluster: Cluster, query: str, database: str = "neo4j") -> list[Any]:
-    logon = Logon(Credentials("neo4j", PASSWORD))
-    with closing(Remote(cluster.uri, "test", logon=logon)) as remote:
+    with closing(Remote(cluster.uri, "test")) as remote:
         return remote.session(database=database).execute_write(lambda tx: tx.run(query).value())
 
 
@@ -114,15 +114,16 @@ def test_a_copy_has_the_schema_and_jobs_notice_that_it_is_another_database(
     cluster: Cluster, server: Server, tmp_path: Path
 ) -> None:
     def command(*words: str, **variables: str) -> Any:
-        return samyama_command(*words, cwd=tmp_path, SAMYAMA_PASSWORD=PASSWORD, **variables)
+        with chdir(tmp_path):
+            return CliRunner().invoke(main, words, env=variables)
 
     run(cluster, "CREATE INDEX names FOR (p:Person) ON p.name")
-    assert command("export", cluster.uri, "--to", "tables").returncode == 0
+    assert command("export", cluster.uri, "--to", "tables").exit_code == 0
     done = command("import", "--from", "tables", "--to", cluster.uri, "--database", "copy")
-    assert done.returncode == 0, done.stderr
+    assert done.exit_code == 0, done.stderr
     assert "names" in run(cluster, "SHOW INDEXES YIELD name", "copy")
     copy = replace(server, database="copy")
-    reader = TableReader(copy, type="KNOWS", as_of=0)
+    reader = TableReader(copy, type="KNOWS")
     writer = TableWriter(copy, "UNWIND $rows AS row CREATE ()")
     assert column(reader, "i") == list(range(300))
     run(cluster, "CREATE OR REPLACE DATABASE copy WAIT", "system")
@@ -140,7 +141,7 @@ def test_a_copy_has_the_schema_and_jobs_notice_that_it_is_another_database(
     ):
         run(cluster, statement, "system")
     done = command("export", cluster.uri, "--to", "half", SAMYAMA_USER="half")
-    assert done.returncode == Exit.REFUSED
+    assert done.exit_code == Exit.REFUSED
     assert "hide a part" in done.stderr
     assert [path.name for path in tmp_path.iterdir()] == ["tables"]
 

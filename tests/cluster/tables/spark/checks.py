@@ -1,0 +1,253 @@
+"""The data source in a real Spark, against three real members. ``make spark`` runs this file, and nothing else does."""
+
+from __future__ import annotations
+
+import datetime as dt
+import os
+import signal
+import threading
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager, suppress
+from pathlib import Path
+from typing import Any
+
+import pytest
+from pyspark import TaskContext
+from pyspark.sql import SparkSession
+from tests.house.documents import Page
+from tests.house.test_documents import Reader
+from tests.paths import ROOT
+from tests.python.drivers.installed import jars
+
+from samyama import Query, SamyamaError
+from samyama._remote import Remote
+from samyama.tables.spark import register
+from samyama.testing import Cluster
+from samyama.testing.node import wait_until
+
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(1800)]
+
+NODES = 200_000
+WRITTEN_ROWS = 40_000
+GRAPHFRAMES = ("io.graphframes", "graphframes-spark4_2.13", "0.12.3")
+CONDITIONS = [
+    "f > 0 AND i IS NOT NULL",
+    "NOT (f <= 0)",
+    "f = double('NaN')",
+    "f < double('NaN')",
+    "f = 0",
+    "f NOT IN (0, 1.5)",
+    "i IN (1, 9007199254740993, NULL)",
+    "i <> 1",
+    "i > 9007199254740992",
+    "i <=> 1",
+    "s > '\uffff'",
+    "s LIKE 'a%' AND s NOT LIKE '%b'",
+    "b",
+    "`mixed:long` IS NULL",
+    "`mixed:string` <> '1'",
+    "d < DATE '1600-01-01'",
+    "t >= TIMESTAMP '2020-01-01 00:00:00Z'",
+    "t = TIMESTAMP '1500-01-01 00:00:00Z'",
+    "local = TIMESTAMP_NTZ '2020-01-01 00:00:00'",
+]
+ODD_VALUES = """
+UNWIND range(0, 419) AS n CREATE (:Odd {
+    n: n, f: [0.0 / 0, null, -0.0, 0.0, 1.5, -1.0 / 0, 1.0 / 0][n % 7], i: [1, null, 2, 9007199254740993][n % 4],
+    s: ['ab', 'a', null, '\U0001f642', ''][n % 5], b: [true, false, null][n % 3], mixed: [1, '1', 'x', 1.0][n % 4],
+    d: [date('1500-01-01'), date('2020-01-01'), null][n % 3], list: [[], ['a'], null][n % 3],
+    t: [datetime('1500-01-01T00:00Z'), datetime('2020-01-01T00:00Z'), null][n % 3],
+    local: [localdatetime('2020-01-01T00:00'), localdatetime('2020-01-01T01:00')][n % 2],
+    vector: vector([n], 1, FLOAT32), duration: duration({days: n})})"""
+
+
+@pytest.fixture(scope="module")
+def spark(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
+    directory = tmp_path_factory.mktemp("spark")
+    # Two tasks run at a time, and each has four attempts. Relative paths begin in the directory of the JVM.
+    builder = SparkSession.builder.master("local[2,4]").config(
+        map={
+            "spark.driver.extraClassPath": jars("graphframes", *GRAPHFRAMES),
+            "spark.sql.shuffle.partitions": 2,
+            "spark.sql.session.timeZone": "Asia/Kolkata",
+            "spark.ui.enabled": False,
+            "spark.ui.showConsoleProgress": False,
+            "spark.log.level": "OFF",
+        }
+    )
+    with pytest.MonkeyPatch.context() as patch:
+        patch.chdir(directory)
+        with builder.getOrCreate() as session:
+            register(session)
+            yield session
+
+
+@pytest.fixture
+def cluster() -> Iterator[Cluster]:
+    with Cluster(3, settings={"storage": {"entity_id_min": 1 << 50}}) as started:
+        yield started
+
+
+def run(cluster: Cluster, query: str | Query, mode: Any = "WRITE") -> list[list[Any]]:
+    with closing(Remote(cluster.uri, "test")) as remote:
+        return remote.session(default_access_mode=mode).run(query).values()
+
+
+def load(spark: Any, cluster: Cluster, **options: Any) -> Any:
+    return spark.read.format("samyama").options(uri=cluster.uri, **options).load()
+
+
+def save(frame: Any, cluster: Cluster, label: str) -> None:
+    statement = f"UNWIND $rows AS row CREATE (n:{label}) SET n = row"
+    options = {"uri": cluster.uri, "statement": statement, "batch_rows": 500}
+    frame.write.format("samyama").options(**options).mode("append").save()
+
+
+@contextmanager
+def others_writing(cluster: Cluster) -> Iterator[list[int]]:
+    """Change, delete and create items until the block ends. The list gets an entry for each commit."""
+    is_over, commits = threading.Event(), []
+
+    def write() -> None:
+        while not is_over.wait(0.05):
+            i = len(commits) * 7919 % (NODES - 1)
+            with suppress(SamyamaError, OSError):
+                change = f"MATCH (a:Item {{i: {i}}}), (b:Item {{i: {i + 1}}}) SET a.text = 'new' DELETE b"
+                run(cluster, f"{change} CREATE (:Item {{i: -1}})")
+                commits.append(i)
+
+    with ThreadPoolExecutor(1) as thread:
+        writing = thread.submit(write)
+        try:
+            yield commits
+        finally:
+            is_over.set()
+        writing.result()
+
+
+def test_16_partitions_equal_one_read_while_others_write_and_the_leader_is_killed(
+    spark: Any, cluster: Cluster
+) -> None:
+    run(cluster, "CREATE INDEX FOR (n:Item) ON n.i")
+    run(cluster, f"UNWIND range(0, {NODES - 1}) AS i CREATE (:Item {{i: i, text: 'item ' + i}})")
+    reading = "SHOW TRANSACTIONS YIELD metaData WHERE metaData.`samyama.as_of` IS NOT NULL RETURN 1"
+    served: set[int] = set()
+
+    def kill_the_leader_while_it_serves() -> None:
+        remotes = {node.id: Remote(node.bolt_uri, "test") for node in cluster}
+
+        def is_due() -> bool:
+            busy = {id for id, one in remotes.items() if one.session().run(reading).values()}
+            served.update(busy)
+            return len(served) == 3 and leader.id in busy
+
+        wait_until("all members to serve partitions", is_due, 600)
+        leader.kill()
+        for remote in remotes.values():
+            remote.close()
+
+    with others_writing(cluster) as commits, ThreadPoolExecutor(1) as thread:
+        wait_until("a write of the others", lambda: commits, 600)
+        [[as_of]] = run(cluster, "CALL samyama.history.range() YIELD latest", "READ")
+        frame = load(spark, cluster, label="Item", partitions=16, as_of=as_of)
+        leader, before, started = cluster.leader(), len(commits), time.monotonic()
+        killing = thread.submit(kill_the_leader_while_it_serves)
+        table = frame.selectExpr("`:ID`", "i", "text", "spark_partition_id() AS part").toArrow()
+        took_s, meanwhile = time.monotonic() - started, len(commits) - before
+        assert not leader.alive
+        killing.result()
+    query = Query("MATCH (n:Item) RETURN id(n), n.i, n.text", {"samyama.as_of": as_of})
+    found = [list(row.values()) for row in table.drop_columns("part").to_pylist()]
+    assert sorted(found) == sorted(run(cluster, query, "READ"))
+    sizes = table["part"].value_counts().field("counts").to_pylist()
+    assert len(sizes) == 16
+    assert meanwhile > 0
+    print(
+        f"\n{len(found):,} rows in 16 partitions of {min(sizes):,} to {max(sizes):,}, in {took_s:.1f} s;"
+        f" {meanwhile} commits of others meanwhile; node {leader.id} was killed"
+    )
+
+
+def test_a_write_with_killed_tasks_and_a_killed_leader_has_no_row_twice(
+    spark: Any, cluster: Cluster, tmp_path: Path
+) -> None:
+    uri, leader_pid = cluster.uri, cluster.leader().pid
+
+    def written(part: int) -> int:
+        with closing(Remote(uri, "test")) as remote, suppress(SamyamaError, OSError):
+            query = "MATCH (n:Row {part: $part}) RETURN count(n)"
+            return int(remote.session(default_access_mode="READ").run(query, part=part).value()[0])
+        return 0
+
+    def die_midway(batches: Iterator[Any]) -> Iterator[Any]:
+        """The first attempt of each task loses its process, once some of its rows are in the database."""
+        context = TaskContext.get()
+        for number, batch in enumerate(batches):
+            if number == 8 and context.attemptNumber() == 0:
+                count = wait_until("rows", lambda: written(context.partitionId()), 300)
+                (tmp_path / str(context.partitionId())).write_text(str(count))
+                if context.partitionId() == 2:
+                    os.kill(leader_pid, signal.SIGKILL)
+                os.kill(os.getpid(), signal.SIGKILL)
+            yield batch
+
+    columns = ["id", "spark_partition_id() AS part", "repeat('x', 500) AS text"]
+    frame = spark.range(WRITTEN_ROWS, numPartitions=4).selectExpr(*columns)
+    spark.conf.set("spark.sql.execution.arrow.maxRecordsPerBatch", 1_100)
+    started = time.monotonic()
+    save(frame.mapInArrow(die_midway, frame.schema), cluster, "Row")
+    took_s = time.monotonic() - started
+    spark.conf.unset("spark.sql.execution.arrow.maxRecordsPerBatch")
+    before = sorted(int(path.read_text()) for path in tmp_path.iterdir())
+    assert len(before) == 4
+    counts = run(cluster, "MATCH (n:Row) RETURN count(n), count(DISTINCT n.id)")
+    assert counts == [[WRITTEN_ROWS, WRITTEN_ROWS]]
+    print(f"\n{WRITTEN_ROWS:,} rows in {took_s:.1f} s; 4 tasks were killed after {before} rows")
+
+
+def test_filters_that_are_pushed_down_give_what_spark_gives(spark: Any, cluster: Cluster) -> None:
+    run(cluster, ODD_VALUES)
+    frame = load(spark, cluster, label="Odd")
+    own = frame.localCheckpoint()
+    for condition in CONDITIONS:
+        pushed, expected = (
+            sorted(one.filter(condition).select("n").collect()) for one in (frame, own)
+        )
+        assert pushed == expected != [], condition
+    plan = frame.filter("i = 1")._jdf.queryExecution().executedPlan().toString()
+    assert "PushedFilters: [IsNotNull(i), EqualTo(i,1)]" in plan
+    assert frame.count() == 420, "the filter of one action does not stay for the next"
+
+
+def test_values_come_back_as_they_were_written(spark: Any, cluster: Cluster) -> None:
+    moment = dt.datetime(2020, 1, 2, 3, 4, 5, 6)
+    row = (b"\xff", moment.date(), 0.5, 1 << 60, ["a"], moment, "ü", moment.replace(tzinfo=dt.UTC))
+    schema = "b binary, d date, f double, i long, l array<string>, n timestamp_ntz, s string, t timestamp"
+    frame = spark.createDataFrame([row], schema).coalesce(1)
+    save(frame, cluster, "Value")
+    reading = spark.read.format("samyama").options(uri=cluster.uri, label="Value")
+    assert reading.schema(schema).load().collect() == frame.collect()
+    assert load(spark, cluster, label="Value", columns='["s"]').collect() == [("ü",)]
+
+
+def test_wrong_options_are_refused(spark: Any, cluster: Cluster) -> None:
+    for options, words in [
+        ({"labels": "A"}, "there is no option `labels`"),
+        ({"label": "A", "partitions": "many"}, "is an integer"),
+        ({"label": "A", "ca": "ca.pem"}, "neo4j\\+s"),
+    ]:
+        with pytest.raises(Exception, match=words):
+            load(spark, cluster, **options)
+    writing = spark.range(1).write.format("samyama").mode("overwrite")
+    with pytest.raises(Exception, match="append"):
+        writing.options(uri=cluster.uri, statement="UNWIND $rows AS row CREATE ()").save()
+
+
+@pytest.mark.usefixtures("spark")
+def test_what_the_page_says_is_so(cluster: Cluster) -> None:
+    page = Page.read(ROOT / "docs/howto/use_spark.md")
+    with closing(Reader(page, Path.cwd(), {"127.0.0.1:7687": cluster.node(1).bolt})) as reader:
+        for block in page.blocks:
+            reader.do(block)
