@@ -24,6 +24,7 @@ pytestmark = pytest.mark.cluster
 
 #: The first one starts the program. The others need libraries that only long targets install.
 NOT_IMPORTED = {"samyama.__main__", "samyama.bench.fulltext", "samyama.tables.spark"}
+WITH_A_CLUSTER = ("samyama.testing.", "samyama.tables.")
 MODULES = [
     "samyama",
     *(
@@ -65,7 +66,7 @@ def names(example: doctest.DocTest, request: pytest.FixtureRequest) -> Iterator[
     with ExitStack() as stack:
         if re.search(r"\bdb\.", source) and " as db" not in source:
             found["db"] = stack.enter_context(samyama.open())
-        if example.name.startswith("samyama.testing.") and re.search(r"\bcluster\b", source):
+        if example.name.startswith(WITH_A_CLUSTER) and re.search(r"\bcluster\b", source):
             found["cluster"] = cluster = request.getfixturevalue("cluster")
             # In reverse order: the next example gets a healthy cluster.
             stack.callback(cluster.wait_equal)

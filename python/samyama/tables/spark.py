@@ -19,7 +19,16 @@ from samyama.tables.writer import TableWriter
 __all__ = ["SamyamaDataSource", "register"]
 
 _OF_SERVER = ("uri", "database", "user", "password", "ca", "retry_s")
-_OF_READS = ("label", "type", "query", "parameters", "as_of", "partitions", "columns")
+_OF_READS = (
+    "label",
+    "type",
+    "query",
+    "parameters",
+    "as_of",
+    "partitions",
+    "columns",
+    "push_filters",
+)
 _OF_WRITES = ("statement", "batch_rows", "idempotent")
 _OPERATORS = {
     datasource.EqualTo: "=",
@@ -38,14 +47,14 @@ _OPERATORS = {
 _JSON: dict[str, tuple[tuple[type, ...], str]] = {
     **dict.fromkeys(("as_of", "partitions", "batch_rows"), ((int,), "an integer")),
     "retry_s": ((int, float), "a number"),
-    "idempotent": ((bool,), "true or false"),
+    **dict.fromkeys(("idempotent", "push_filters"), ((bool,), "true or false")),
     "parameters": ((dict,), "a JSON object"),
     "columns": ((list,), "a JSON list of names"),
 }
 
 
 def register(spark: Any) -> None:
-    """Make ``format("samyama")`` known to a session, and let the session push filters down.
+    """Make ``format("samyama")`` known to a session, and allow the option ``push_filters`` in it.
 
     Args:
         spark: The ``SparkSession``.
@@ -66,6 +75,7 @@ class SamyamaDataSource(datasource.DataSource):  # type: ignore[misc]
         self._table: TableReader | None = None
         if not is_write:
             self._partitions = given.pop("partitions", 1)
+            self._kind = _FilteringReader if given.pop("push_filters", False) else _Reader
             columns = given.pop("columns", None)
             table = TableReader(self._server, **given)
             self._table = table if columns is None else table.select(columns)
@@ -84,7 +94,7 @@ class SamyamaDataSource(datasource.DataSource):  # type: ignore[misc]
         for one in schema:
             if (own := found[one.name].dataType.simpleString()) != one.dataType.simpleString():
                 raise ValueError(f"the column `{one.name}` is a {own}: read it so, and cast it")
-        return _Reader(table, self._partitions, to_arrow_schema(schema, timezone="UTC"))
+        return self._kind(table, self._partitions, to_arrow_schema(schema, timezone="UTC"))
 
     def writer(self, schema: Any, overwrite: bool) -> _Writer:  # noqa: ARG002
         if overwrite or self._table is not None:
@@ -119,6 +129,19 @@ class _Reader(datasource.DataSourceReader):  # type: ignore[misc]
     def __init__(self, table: TableReader, partitions: int, schema: Any) -> None:
         self._table, self._partitions, self._schema = table, partitions, schema
 
+    def partitions(self) -> list[Any]:
+        return [datasource.InputPartition(one) for one in self._table.partitions(self._partitions)]
+
+    def read(self, partition: Any) -> Iterator[Any]:
+        return (batch.cast(self._schema) for batch in self._table.batches(partition.value))
+
+
+class _FilteringReader(_Reader):
+    """Spark 4.3 keeps one reader for all uses of a loaded frame, with the filters that were pushed last.
+
+    A later use without these filters then lacks rows, and no source can notice that. So users must ask for this reader.
+    """
+
     def pushFilters(self, filters: list[Any]) -> Iterable[Any]:
         """Return the filters that are left to Spark."""
         for one in filters:
@@ -133,12 +156,6 @@ class _Reader(datasource.DataSourceReader):  # type: ignore[misc]
                     self._table = self._table.where(filter)
                     continue
             yield one
-
-    def partitions(self) -> list[Any]:
-        return [datasource.InputPartition(one) for one in self._table.partitions(self._partitions)]
-
-    def read(self, partition: Any) -> Iterator[Any]:
-        return (batch.cast(self._schema) for batch in self._table.batches(partition.value))
 
 
 class _Writer(datasource.DataSourceArrowWriter):  # type: ignore[misc]

@@ -3,6 +3,10 @@
 Each batch has an idempotency key made of the job, the partition and the batch's number. The database compares the
 parameters of a repeated key, so a partition that comes again with other rows, or in another order, is refused.
 
+A task whose input fails in Spark sees an ordinary end, so a later attempt may have more rows. Therefore only full
+batches are written. The key of a batch that is not full gets an empty write, which says that the batch is halved, and
+each half is treated in the same way. Every attempt then cuts the rows at the same places.
+
 The database forgets its oldest keys first. The job therefore begins by storing a random answer under a key of its own.
 As long as that answer comes back, no key of the job has been forgotten.
 """
@@ -13,7 +17,7 @@ import itertools
 import uuid
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack
-from typing import Any, TypeVar
+from typing import Any, Literal, TypeVar
 
 import pyarrow as pa
 
@@ -27,6 +31,7 @@ __all__ = ["TableWriter"]
 T = TypeVar("T")
 
 BATCH_ROWS = 5_000
+_KEY = "samyama.idempotency_key"
 #: A read would not use up its key, so this is a write that changes nothing.
 _NOTHING = "FOREACH (never IN [] | CREATE ()) RETURN randomUUID()"
 _WAY_OUT = (
@@ -81,7 +86,7 @@ class TableWriter:
 
         Args:
             partition: Its number, which no other partition of the job has.
-            batches: Its rows, as Arrow record batches of any sizes. They must be the same each time, in the same order.
+            batches: Its rows, as Arrow record batches of any sizes. They must begin with those of each earlier attempt.
 
         Returns:
             The number of its rows.
@@ -90,30 +95,34 @@ class TableWriter:
             ValueError: An earlier attempt had other rows, or the database no longer knows what was written.
             SamyamaError: The statement fails.
         """
-        count = number = 0
+        count = 0
         with _Connection(self._server, self._members) as connection:
             self._require_keys(connection)
-            for rows in _cut(batches, self._batch_rows):
-                self._send(connection, partition, number, self._statement, rows=rows.to_pylist())
-                count, number = count + len(rows), number + 1
-            if self._job:
-                # The end has a key too, so that an attempt with more or fewer batches is noticed.
-                self._send(connection, partition, number, _NOTHING)
+            for number, rows in enumerate(_cut(batches, self._batch_rows)):
+                if self._job:
+                    self._put(connection, f"{partition} {number} ", rows, self._batch_rows)
+                elif len(rows):
+                    connection.run(self._statement, None, rows=rows.to_pylist())
+                count += len(rows)
             self._require_keys(connection)
         return count
 
-    def _send(
-        self, connection: _Connection, partition: int, number: int, text: str, **parameters: Any
-    ) -> None:
-        try:
-            connection.run(text, self._job and f"{self._job} {partition} {number}", **parameters)
-        except ClientError as error:
-            if self._job is None or self._job not in error.message:
-                raise
+    def _put(self, connection: _Connection, place: str, rows: Any, rows_max: int) -> None:
+        """Write the rows of a batch, or of a half of one, which has room for ``rows_max``."""
+        key = f"{self._job} {place}"
+        if len(rows) == rows_max and connection.offer(self._statement, key, rows=rows.to_pylist()):
+            return
+        if not (halved := connection.offer(_NOTHING, key)):
             raise ValueError(
-                f"batch {number} of partition {partition} has other rows than in an earlier attempt, so the partition"
-                f" is only written in part. Sort each partition, or {_WAY_OUT}"
-            ) from None
+                f"partition {place.split()[0]} has other rows than in an earlier attempt, so it is only written in"
+                f" part. Sort each partition, or {_WAY_OUT}"
+            )
+        # Without rows, the search only goes on to where an earlier attempt may have written some.
+        if len(rows) or halved == "repeated":
+            half = (rows_max + 1) // 2
+            self._put(connection, f"{place}0", rows.slice(0, half), half)
+            if half <= len(rows) and half < rows_max:
+                self._put(connection, f"{place}1", rows.slice(half), rows_max - half)
 
     def _require_keys(self, connection: _Connection) -> None:
         if self._job and connection.run(_NOTHING, self._job) != self._answer:
@@ -134,8 +143,19 @@ class _Connection(ExitStack):
 
     def run(self, text: str, key: str | None, **parameters: Any) -> list[Any]:
         """Return the rows of a statement."""
-        query = Query(text, {"samyama.idempotency_key": key} if key else None)
+        query = Query(text, {_KEY: key} if key else None)
         return self._retried(lambda session: session.run(query, parameters).values())
+
+    def offer(self, text: str, key: str, **parameters: Any) -> Literal["new", "repeated"] | None:
+        """Run a statement under a key. Return None if the key stands for something else."""
+        query = Query(text, {_KEY: key})
+        try:
+            summary = self._retried(lambda session: session.run(query, parameters).consume())
+        except ClientError as error:
+            if error.code.endswith(".ArgumentError") and key in error.message:
+                return None
+            raise
+        return "repeated" if summary._outcome.get("_samyama_repeated") else "new"
 
     def members(self) -> tuple[str, ...]:
         return self._retried(self._server._members)
@@ -156,7 +176,7 @@ class _Connection(ExitStack):
 
 
 def _cut(batches: Iterable[Any], rows: int) -> Iterator[Any]:
-    """Yield tables of exactly so many rows, and the rest, wherever the given batches end."""
+    """Yield tables of exactly so many rows, wherever the given batches end, and then the rest, which may be empty."""
     waiting: list[Any] = []
     count = 0
     for batch in batches:
@@ -166,5 +186,4 @@ def _cut(batches: Iterable[Any], rows: int) -> Iterator[Any]:
             table = pa.Table.from_batches(waiting)
             yield table.slice(0, rows)
             waiting, count = table.slice(rows).to_batches(), count - rows
-    if count:
-        yield pa.Table.from_batches(waiting)
+    yield pa.Table.from_batches(waiting) if count else pa.table({})

@@ -92,15 +92,9 @@ def write_a_partition_twice(run: Run) -> None:
     batch_rows, stop = run.magnitude(1, 4), run.random.randint(0, len(rows))
     run.trace(f"batches {[one.batch for one in writes]} into {database.name}, as a partition")
 
-    def interrupted() -> Iterator[object]:
-        yield from rows[:stop]
-        raise EOFError
-
     with _server(run, database) as server:
         writer = TableWriter(server, statement, batch_rows=batch_rows)
-        try:
-            writer.write(0, interrupted())
-        except EOFError:
-            writer.write(0, rows)
+        writer.write(0, rows[:stop])
+        writer.write(0, rows)
     for one in writes:
         one.note("acknowledged")

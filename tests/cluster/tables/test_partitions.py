@@ -94,20 +94,16 @@ def test_filters_mean_what_they_mean_in_spark(server: Server) -> None:
 def test_a_partition_that_comes_again_is_written_once_or_refused(
     cluster: Cluster, server: Server
 ) -> None:
-    writer = TableWriter(server, "UNWIND $rows AS row CREATE (:Once {i: row.i})", batch_rows=2)
+    writer = TableWriter(server, "UNWIND $rows AS row CREATE (:Once {i: row.i})", batch_rows=3)
 
-    def interrupted() -> Iterator[Any]:
-        yield from numbers(0, 1, 2)
-        raise InterruptedError
-
-    with pytest.raises(InterruptedError):
-        writer.write(0, interrupted())
+    for count in (0, 1, 1, 3, 4):
+        assert writer.write(0, numbers(*range(count))) == count
     again = pickle.loads(pickle.dumps(writer))
-    assert again.write(0, [pa.record_batch({"i": [0, 1, 2, 3]})]) == 4
-    for other in (numbers(2, 3, 0, 1), numbers(0, 1), numbers(0, 1, 2, 3, 4)):
+    assert again.write(0, [pa.record_batch({"i": range(9)})]) == 9
+    for other in (numbers(*range(8, -1, -1)), *(numbers(*range(count)) for count in range(9))):
         with pytest.raises(ValueError, match="other rows than in an earlier attempt"):
             writer.write(0, other)
-    assert run(cluster, "MATCH (n:Once) RETURN n.i ORDER BY n.i") == [0, 1, 2, 3]
+    assert run(cluster, "MATCH (n:Once) RETURN n.i ORDER BY n.i") == list(range(9))
 
 
 def test_a_copy_has_the_schema_and_jobs_notice_that_it_is_another_database(
@@ -127,6 +123,8 @@ def test_a_copy_has_the_schema_and_jobs_notice_that_it_is_another_database(
     writer = TableWriter(copy, "UNWIND $rows AS row CREATE ()")
     assert column(reader, "i") == list(range(300))
     run(cluster, "CREATE OR REPLACE DATABASE copy WAIT", "system")
+    for _ in range(reader.as_of):
+        run(cluster, "CREATE ()", "copy")
     with pytest.raises(ValueError, match="another database"):
         reader.partitions(1)
     with pytest.raises(ValueError, match="does not remember the idempotency keys"):

@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 from pyspark import TaskContext
 from pyspark.sql import SparkSession
+from pyspark.sql.datasource import DataSource, DataSourceReader
 from tests.house.documents import Page
 from tests.house.test_documents import Reader
 from tests.paths import ROOT
@@ -209,16 +210,36 @@ def test_a_write_with_killed_tasks_and_a_killed_leader_has_no_row_twice(
 
 def test_filters_that_are_pushed_down_give_what_spark_gives(spark: Any, cluster: Cluster) -> None:
     run(cluster, ODD_VALUES)
-    frame = load(spark, cluster, label="Odd")
-    own = frame.localCheckpoint()
+    own = load(spark, cluster, label="Odd")
     for condition in CONDITIONS:
-        pushed, expected = (
-            sorted(one.filter(condition).select("n").collect()) for one in (frame, own)
-        )
-        assert pushed == expected != [], condition
+        frame = load(spark, cluster, label="Odd", push_filters=True)
+        pushed, expected = (one.filter(condition).select("n").collect() for one in (frame, own))
+        assert sorted(pushed) == sorted(expected) != [], condition
     plan = frame.filter("i = 1")._jdf.queryExecution().executedPlan().toString()
-    assert "PushedFilters: [IsNotNull(i), EqualTo(i,1)]" in plan
-    assert frame.count() == 420, "the filter of one action does not stay for the next"
+    assert "Filter (" not in plan, "Spark has left the filter to the members"
+    assert own.count() == 420
+
+
+def test_spark_still_keeps_the_filters_of_an_earlier_action(spark: Any) -> None:
+    """This fault of Spark is why ``push_filters`` is off by default. When this test fails, it can be on."""
+
+    class TwoRows(DataSourceReader):
+        rows = ((1,), (2,))
+
+        def pushFilters(self, filters: list[Any]) -> list[Any]:
+            self.rows = ((1,),)
+            return filters
+
+        def read(self, _: Any) -> Iterator[tuple[int]]:
+            return iter(self.rows)
+
+    class Source(DataSource):
+        def reader(self, schema: Any) -> TwoRows:  # noqa: ARG002
+            return TwoRows()
+
+    spark.dataSource.register(Source)
+    frame = spark.read.format("Source").schema("i long").load()
+    assert [one.count() for one in (frame, frame.filter("i = 1"), frame)] == [2, 1, 1]
 
 
 def test_values_come_back_as_they_were_written(spark: Any, cluster: Cluster) -> None:
