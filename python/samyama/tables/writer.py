@@ -186,4 +186,5 @@ def _cut(batches: Iterable[Any], rows: int) -> Iterator[Any]:
             table = pa.Table.from_batches(waiting)
             yield table.slice(0, rows)
             waiting, count = table.slice(rows).to_batches(), count - rows
-    yield pa.Table.from_batches(waiting) if count else pa.table({})
+    # A slice of a table without columns would have as many rows as were asked for.
+    yield pa.Table.from_batches(waiting) if count else pa.table({"nothing": []})

@@ -13,6 +13,7 @@ from typing import Any
 import pyarrow as pa
 import pytest
 from click.testing import CliRunner
+from tests.cluster.security.certificates import Files
 
 from samyama._remote import Remote
 from samyama.cli import main
@@ -96,7 +97,7 @@ def test_a_partition_that_comes_again_is_written_once_or_refused(
 ) -> None:
     writer = TableWriter(server, "UNWIND $rows AS row CREATE (:Once {i: row.i})", batch_rows=3)
 
-    for count in (0, 1, 1, 3, 4):
+    for count in (0, 0, 1, 1, 3, 3, 4):
         assert writer.write(0, numbers(*range(count))) == count
     again = pickle.loads(pickle.dumps(writer))
     assert again.write(0, [pa.record_batch({"i": range(9)})]) == 9
@@ -142,6 +143,21 @@ def test_a_copy_has_the_schema_and_jobs_notice_that_it_is_another_database(
     assert done.exit_code == Exit.REFUSED
     assert "hide a part" in done.stderr
     assert [path.name for path in tmp_path.iterdir()] == ["tables"]
+
+
+def test_a_reader_trusts_the_authority_that_it_is_given(tmp_path: Path) -> None:
+    files = Files(tmp_path)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.delenv("SAMYAMA_PASSWORD", raising=False)
+        patch.setenv("SSL_CERT_FILE", str(files.authority))
+        with Cluster(1, settings=files.settings()) as one:
+            patch.delenv("SSL_CERT_FILE")
+            server = Server(f"neo4j+s://{one.node(1).bolt}", retry_s=0)
+            trusting = replace(server, ca=str(files.authority))
+            assert column(TableReader(trusting, query="RETURN 7 AS n"), "n") == [7]
+            with pytest.raises(ConnectionError, match="certificate"):
+                TableReader(server, label="Person")
+            patch.setenv("SSL_CERT_FILE", str(files.authority))
 
 
 def test_partitions_show_one_transaction_although_their_member_is_killed(
