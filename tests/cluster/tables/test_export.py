@@ -141,3 +141,10 @@ def test_a_damaged_or_hostile_export_is_refused(tmp_path: Path) -> None:
         assert words in said
         assert not (tmp_path / "copy").exists()
         (tables / "manifest.json").write_bytes(whole)
+
+
+def test_a_database_with_only_an_index_comes_back(tmp_path: Path) -> None:
+    export(tmp_path, "CREATE INDEX one FOR (a:A) ON a.x")
+    assert command("import", "--from", tmp_path / "tables", "--to", tmp_path / "copy")[0] == 0
+    with samyama.open(tmp_path / "copy") as copy:
+        assert "one" in copy.execute("SHOW INDEXES YIELD name").value()
