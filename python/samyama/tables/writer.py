@@ -102,7 +102,7 @@ class TableWriter:
                 if self._job:
                     self._put(connection, f"{partition} {number} ", rows, self._batch_rows)
                 elif len(rows):
-                    connection.run(self._statement, None, rows=rows.to_pylist())
+                    connection.run(self._statement, None, rows=rows)
                 count += len(rows)
             self._require_keys(connection)
         return count
@@ -110,7 +110,7 @@ class TableWriter:
     def _put(self, connection: _Connection, place: str, rows: Any, rows_max: int) -> None:
         """Write the rows of a batch, or of a half of one, which has room for ``rows_max``."""
         key = f"{self._job} {place}"
-        if len(rows) == rows_max and connection.offer(self._statement, key, rows=rows.to_pylist()):
+        if len(rows) == rows_max and connection.offer(self._statement, key, rows=rows):
             return
         if not (halved := connection.offer(_NOTHING, key)):
             raise ValueError(
