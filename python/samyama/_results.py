@@ -93,6 +93,8 @@ class Result:
         #: Why no more rows can be fetched; None if they can, or if all have been fetched.
         self._closed: str | None = None
         self._consumed = False
+        #: The rows that other libraries have read as an Arrow stream.
+        self._table: pyarrow.Table | None = None
 
     def __del__(self) -> None:
         """Tell the engine to stop computing rows that nobody will read, for example after ``break`` in a loop."""
@@ -353,7 +355,10 @@ class Result:
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         """Return the rows to libraries that read Arrow, for example ``polars.DataFrame(db.execute(...))``."""
-        return self.to_arrow().__arrow_c_stream__(requested_schema)
+        # DuckDB asks several times, and expects all rows each time.
+        if self._table is None:
+            self._table = self.to_arrow()
+        return self._table.__arrow_c_stream__(requested_schema)
 
     def to_networkx(self) -> networkx.MultiDiGraph[str]:
         """Return the nodes and relationships that remain as a graph; needs ``pip install 'samyama-db[networkx]'``.
@@ -408,19 +413,28 @@ class Result:
         """Yield the remaining rows as the parts of an Arrow stream: one if ``is_whole``."""
         require("pyarrow", "arrow")
         encoder = ArrowEncoder(self.keys(), list((column_types or {}).items()))
-        while True:
-            if self._consumed:
-                raise ResultError(f"the result has been consumed: {self._query}")
-            # Rows wait here at the beginning, and after the session has run another statement.
-            encoder.add(self._rows[self._next :])
-            self._rows, self._next = [], 0
-            if self._summary is not None:
-                break
-            self._require_open()
-            self._fetch(None if is_whole else ARROW_FETCH_ROWS, into=encoder)
-            if not is_whole and encoder.has_full_batch():
-                yield encoder.encode(False)
-        yield encoder.encode(True)
+        try:
+            while self._move_rows(encoder, None if is_whole else ARROW_FETCH_ROWS):
+                if not is_whole and encoder.has_full_batch():
+                    yield encoder.encode(False)
+            yield encoder.encode(True)
+        except BaseException:
+            # The rows in the encoder are lost, so the rest must not pass for all.
+            self._consumed = True
+            raise
+
+    def _move_rows(self, encoder: ArrowEncoder, n: int | None) -> bool:
+        """Give the fetched rows and up to ``n`` more to an encoder. Return False at the end."""
+        if self._consumed:
+            raise ResultError(f"the result has been consumed: {self._query}")
+        # Rows wait here at the beginning, and after the session has run another statement.
+        encoder.add(self._rows[self._next :])
+        self._rows, self._next = [], 0
+        if self._summary is not None:
+            return False
+        self._require_open()
+        self._fetch(n, into=encoder)
+        return True
 
     def _take(self) -> Record:
         row = self._rows[self._next]

@@ -21,6 +21,11 @@ __all__ = ["Duration", "Node", "Path", "Point", "Relationship", "Temporal", "Vec
 _EPOCH_DAY = dt.date(1970, 1, 1).toordinal()
 _DAY_S = 86_400
 _SECOND_NS = 1_000_000_000
+_OFFSET_S_MAX = 18 * 3600
+#: The seconds since 1970 of the years from -999,999,999 to 999,999,999, in any zone.
+_ALL_SECONDS = range(
+    -365_243_219_162 * _DAY_S - _OFFSET_S_MAX, 365_241_780_472 * _DAY_S + _OFFSET_S_MAX
+)
 
 
 class _Entity(Mapping[str, Any]):
@@ -395,6 +400,14 @@ def path_parts(path: Path) -> tuple[int, list[tuple[int, bool, int]]]:
 
 def _temporal_parts(value: Temporal) -> tuple[str, tuple[Any, ...]]:
     of_day = value.seconds * _SECOND_NS + value.nanoseconds
+    seconds = range(_DAY_S) if value.kind in ("local_time", "time") else _ALL_SECONDS
+    if not (
+        value.days * _DAY_S in _ALL_SECONDS
+        and value.seconds in seconds
+        and value.nanoseconds in range(_SECOND_NS)
+        and abs(value.offset_seconds or 0) <= _OFFSET_S_MAX
+    ):
+        raise ValueError(f"{value} is out of range")
     match value.kind:
         case "date":
             return "date", (value.days,)

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterator, Sized
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from samyama.export import require
@@ -45,10 +47,14 @@ def encode_table(source: object) -> bytes:
         )
     arrow = require("pyarrow", "arrow")
     try:
-        table = arrow.table(source)
+        table = _as_table(arrow, source)
         columns = []
         for key, column in zip(table.column_names, table.columns, strict=True):
-            columns.append(column.cast(_plain_type(arrow, column.type, key)))
+            # pyarrow cannot expand a dictionary of string views, so its values are cast first.
+            wide = column.cast(_plain_type(arrow, column.type, key, keeps_dictionaries=True))
+            columns.append(
+                wide.cast(_plain_type(arrow, column.type, key, keeps_dictionaries=False))
+            )
         table = arrow.table(columns, names=table.column_names) if columns else table
         table.validate(full=True)
     except (arrow.ArrowException, ValueError) as error:
@@ -59,15 +65,33 @@ def encode_table(source: object) -> bytes:
     return bytes(sink.getvalue())
 
 
-def _plain_type(arrow: Any, own: Any, column: str) -> Any:
+def _as_table(arrow: Any, source: Any) -> Any:
+    """Of a pandas index, the levels with names become columns. pyarrow would decide that by their values."""
+    pandas = sys.modules.get("pandas")
+    if pandas is None or not isinstance(source, pandas.DataFrame):
+        return arrow.table(source)
+    named = [name for name in source.index.names if name is not None and name not in source.columns]
+    return arrow.Table.from_pandas(
+        source.reset_index(named) if named else source, preserve_index=False
+    )
+
+
+def _plain_type(arrow: Any, own: Any, column: str, *, keeps_dictionaries: bool) -> Any:
     """Return the widest type of the same kind."""
-    types = arrow.types
+    types, inner = (
+        arrow.types,
+        partial(_plain_type, arrow, column=column, keeps_dictionaries=keeps_dictionaries),
+    )
     if types.is_dictionary(own):
-        return _plain_type(arrow, own.value_type, column)
+        values = inner(own.value_type)
+        return arrow.dictionary(own.index_type, values) if keeps_dictionaries else values
     if types.is_list(own) or types.is_large_list(own) or types.is_fixed_size_list(own):
-        return arrow.large_list(_plain_type(arrow, own.value_type, column))
+        return arrow.large_list(inner(own.value_type))
     if types.is_struct(own):
-        return arrow.struct([(one.name, _plain_type(arrow, one.type, column)) for one in own])
+        return arrow.struct([(one.name, inner(one.type)) for one in own])
+    if types.is_timestamp(own) and own.unit == "s":
+        # This cast refuses the years that Cypher does not have.
+        return arrow.timestamp("ms", own.tz)
     kinds = {
         arrow.int64(): [types.is_integer],
         arrow.float64(): [types.is_floating],

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import starmap
 from typing import Any, get_args, get_origin, get_type_hints
 
 from samyama.cypher.procedures import Procedure
@@ -31,14 +32,17 @@ class PythonFunction:
         """Takes a list of arguments for each row, and yields the result of each."""
         rows = [self._without_nulls(call) for call in calls]
         wanted = [row for row in rows if row is not None]
-        if not self.is_vectorized:
-            results = [self.function(*row) for row in wanted]
-        else:
-            results = list(self.function(*map(list, zip(*wanted, strict=True)))) if wanted else []
-        if len(results) != len(wanted):
-            raise ProcedureError(f"it has returned {len(results)} values for {len(wanted)} rows")
-        values = iter(results)
-        return ((None if row is None else next(values),) for row in rows)
+        results = self._vector(wanted) if self.is_vectorized else starmap(self.function, wanted)
+        return ((None if row is None else next(results),) for row in rows)
+
+    def _vector(self, rows: list[list[object]]) -> Iterator[object]:
+        results = self.function(*map(list, zip(*rows, strict=True))) if rows else []
+        is_list = isinstance(results, list | tuple) or hasattr(results, "tolist")
+        if not is_list or len(results) != len(rows):
+            raise ProcedureError(
+                f"it must return a list with one value for each of its {len(rows)} rows"
+            )
+        return iter(results)
 
     def _without_nulls(self, call: list[object]) -> list[object] | None:
         for position, argument in enumerate(self.declaration.arguments):

@@ -14,7 +14,6 @@ import pkgutil
 import traceback
 from collections.abc import Callable, Iterator, Sequence
 from functools import cache, partial
-from itertools import islice
 from pathlib import Path
 from queue import Empty, SimpleQueue
 from typing import Any, Protocol, cast
@@ -28,7 +27,18 @@ from samyama.cypher.procedures.signature import Mode, Procedure, parse_signature
 from samyama.procedures.context import Context, ProcedureError, StatusError
 from samyama.procedures.declaration import PythonProcedure
 
-__all__ = ["BATCH_ROWS", "Call", "Entry", "Hosted", "described", "entry_of", "library", "queries"]
+__all__ = [
+    "Call",
+    "Entry",
+    "Hosted",
+    "Request",
+    "Rows",
+    "described",
+    "entry_of",
+    "library",
+    "queries",
+    "send_rows",
+]
 
 #: Every procedure in a module of these packages is built in.
 PACKAGES = ("samyama.procedures.library", "samyama.admin")
@@ -39,6 +49,8 @@ atexit.register(_core.close_interpreter)
 
 #: The kind of a request, its query or name or message, and its parameters or rows.
 Request = tuple[str, str, object]
+#: The rows of a call. None ends a batch early.
+Rows = Iterator[tuple[object, ...] | None]
 
 
 class Hosted(Protocol):
@@ -47,7 +59,7 @@ class Hosted(Protocol):
     @property
     def declaration(self) -> Procedure: ...
 
-    def rows(self, context: Context, values: Sequence[object]) -> Iterator[tuple[object, ...]]: ...
+    def rows(self, context: Context, values: Sequence[object]) -> Rows: ...
 
     @property
     def is_on_leader(self) -> bool:
@@ -106,6 +118,18 @@ def queries() -> bytes:
         )
         found.append({"declaration": declaration, "query": body})
     return msgspec.msgpack.encode(found)
+
+
+def send_rows(rows: Rows, request: Callable[[str, str, object], object]) -> Request:
+    """Sends the rows in batches. Returns the request with the last one, which gets no reply."""
+    batch = []
+    for row in rows:
+        if row is not None:
+            batch.append(row)
+        if batch and (row is None or len(batch) == BATCH_ROWS):
+            request("rows", "", batch)
+            batch = []
+    return "last rows", "", batch
 
 
 def described(error: BaseException) -> str:
@@ -186,9 +210,7 @@ class Call:
         try:
             _, (arguments,) = self._receive()
             rows = procedure.rows(context, arguments)
-            while len(batch := list(islice(rows, BATCH_ROWS))) == BATCH_ROWS:
-                self._request("rows", "", batch)
-            self._requests.put(("last rows", "", batch))
+            self._requests.put(send_rows(rows, self._request))
         except _Interrupted:
             pass  # Nobody waits for an answer. Keeping its frames would delay the cleanup of the generator.
         except StatusError as error:

@@ -32,7 +32,7 @@ class OwnProcedures:
             if section.modules:
                 from samyama.procedures.workers.pool import WorkerPool
 
-                pool = WorkerPool(section, settings.limits.query_memory_bytes_max)
+                pool = WorkerPool(section)
                 self._code_hash, self.close, hosted = pool.code_hash, pool.close, [*pool.procedures]
                 self._encode([*hosted])
             setting = "procedures.file"

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import importlib
 import re
-from collections.abc import Callable, Iterator, Sequence
+import threading
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -14,11 +15,14 @@ from samyama.cypher.semantic.signatures import BY_NAME
 from samyama.procedures.context import Context, ProcedureContext, ProcedureError
 from samyama.procedures.declaration import PythonProcedure
 from samyama.procedures.functions import PythonFunction
-from samyama.procedures.values import checked
+from samyama.procedures.host import Rows
+from samyama.procedures.values import ValueChecker
 
 __all__ = ["InProcess", "UserCode", "check_declaration", "checked_rows", "serve"]
 
 UserCode = PythonProcedure | PythonFunction
+#: A batch of rows ends early when it has this size.
+BATCH_BYTES = 1 << 20
 _QUERIES = ("run", "columns", "commit")
 
 
@@ -45,17 +49,30 @@ def checked_rows(
     request: Callable[[str, str, object], Any],
     values: Sequence[object],
     database_uuid: str,
-) -> Iterator[tuple[object, ...]]:
+) -> Rows:
     """Calls the code. Its rows and the parameters of its queries are checked."""
-    check = partial(checked, database_uuid)
+    thread: int | None = threading.get_ident()
 
     def checking(kind: str, text: str, data: object) -> Any:
+        # Replies come in the order of the requests, so a second thread would get those of the first.
+        if threading.get_ident() != thread:
+            raise ProcedureError(
+                "a context can be used only during its call, and only on the thread of that call"
+            )
+        check = ValueChecker(database_uuid).checked
         return request(kind, str(check(text, "STRING")), check(data))
 
     context = ProcedureContext(checking, commits=code.declaration.commits)
-    types = [column.type for column in code.declaration.columns]
-    for row in code.rows(context, values):
-        yield tuple(map(check, row, types))
+    types, size_bytes = [column.type for column in code.declaration.columns], 0
+    try:
+        for row in code.rows(context, values):
+            checker = ValueChecker(database_uuid)
+            yield tuple(map(checker.checked, row, types))
+            if (size_bytes := size_bytes + checker.size_bytes) > BATCH_BYTES:
+                size_bytes = 0
+                yield None
+    finally:
+        thread = None
 
 
 def serve(context: Context, is_on_leader: bool, kind: str, text: str, data: Any) -> Any:
@@ -83,6 +100,6 @@ class InProcess:
     def is_on_leader(self) -> bool:
         return self.code.is_on_leader
 
-    def rows(self, context: Context, values: Sequence[object]) -> Iterator[tuple[object, ...]]:
+    def rows(self, context: Context, values: Sequence[object]) -> Rows:
         request = partial(serve, context, self.is_on_leader)
         return checked_rows(self.code, request, values, context.database_uuid)

@@ -10,7 +10,7 @@ from uuid import UUID
 from samyama.procedures.context import ProcedureError
 from samyama.types import Duration, Node, Path, Point, Relationship, Temporal, Vector
 
-__all__ = ["CLASSES", "checked"]
+__all__ = ["CLASSES", "ValueChecker"]
 
 DATETIME = "LOCAL DATETIME | ZONED DATETIME"
 #: The classes of all values that are not built into Python, each with its type. Those with ANY cannot be type hints.
@@ -30,37 +30,60 @@ CLASSES: Mapping[type, str] = {
 }
 _EXACT = {bool: "BOOLEAN", int: "INTEGER", float: "FLOAT", str: "STRING", bytes: "ANY", **CLASSES}
 _TEMPORALS = {"date": "DATE", "datetime": DATETIME, "local_datetime": DATETIME}
+#: One row, or the parameters of one query, may have this size. The node converts them before it can count their memory.
+ROW_BYTES_MAX = 32 << 20
+_VALUE_BYTES = 32
 
 
-def checked(database_uuid: str, value: Any, wanted: str = "ANY") -> object:
-    """Returns a value of a type of Cypher, made of exactly the classes that the engine reads.
+class ValueChecker:
+    """Checks one row, or the parameters of one query."""
 
-    The numbers and arrays of NumPy and PyTorch become those of Python, and an integer becomes a float if needed.
+    def __init__(self, database_uuid: str) -> None:
+        self._database_uuid = database_uuid
+        #: About the memory that the checked values take in the engine, where no part is shared.
+        self.size_bytes = 0
 
-    Raises: ProcedureError: the value has another type, or has an entity that is not stored in this database.
-    """
-    own = _TEMPORALS.get(value.kind, "ANY") if type(value) is Temporal else _EXACT.get(type(value))
-    if own in ("NODE", "RELATIONSHIP", "PATH"):
-        # The engine gets only the id, which would name something else.
-        for one in (*value.nodes, *value.relationships) if own == "PATH" else (value,):
-            if one.id < 0 or not one.element_id.endswith(f":{database_uuid}:{one.id}"):
+    def checked(self, value: Any, wanted: str = "ANY") -> object:
+        """Returns a value of a type of Cypher, made of exactly the classes that the engine reads.
+
+        The numbers and arrays of NumPy and PyTorch become those of Python, and an integer a float if that is wanted.
+
+        Raises: ProcedureError: the value has another type, is too large, or has an entity of another database.
+        """
+        kind = type(value)
+        self.size_bytes += _VALUE_BYTES + (len(value) if kind in (str, bytes) else 0)
+        self.size_bytes += 8 * len(value.coordinates) if kind is Vector else 0
+        if self.size_bytes > ROW_BYTES_MAX:
+            raise ProcedureError(
+                f"it has given more than {ROW_BYTES_MAX >> 20} MiB in one row or query"
+            )
+        own = _TEMPORALS.get(value.kind, "ANY") if kind is Temporal else _EXACT.get(kind)
+        if own in ("NODE", "RELATIONSHIP", "PATH"):
+            self._check_entities([*value.nodes, *value.relationships] if own == "PATH" else [value])
+        if value is None or (own is not None and wanted in (own, "ANY")):
+            return value
+        if own == "INTEGER" and wanted == "FLOAT":
+            return float(value)
+        # NumPy makes integers of times that Python cannot hold.
+        is_time = getattr(getattr(value, "dtype", None), "kind", "") in ("m", "M")
+        if own is None and not is_time:
+            if hasattr(value, "tolist"):
+                return self.checked(value.tolist(), wanted)
+            if isinstance(value, list | tuple) and (wanted == "ANY" or wanted.startswith("LIST<")):
+                item_type = wanted.removeprefix("LIST<").removesuffix(">")
+                return [self.checked(item, item_type) for item in value]
+            if isinstance(value, Mapping) and wanted in ("ANY", "MAP"):
+                return {
+                    self.checked(key, "STRING"): self.checked(item) for key, item in value.items()
+                }
+        what = "a value of Cypher" if wanted == "ANY" else wanted
+        raise ProcedureError(f"it has given a {kind.__name__} where {what} is needed")
+
+    def _check_entities(self, entities: list[Node | Relationship]) -> None:
+        """The engine gets only the id, which in another database would name something else."""
+        self.size_bytes += _VALUE_BYTES * len(entities)
+        for one in entities:
+            if one.id < 0 or not one.element_id.endswith(f":{self._database_uuid}:{one.id}"):
                 raise ProcedureError(
                     f"it has given {one.element_id}, which is not stored in this database"
                 )
-    if value is None or (own is not None and wanted in (own, "ANY")):
-        return value
-    if own == "INTEGER" and wanted == "FLOAT":
-        return float(value)
-    if own is None:
-        if hasattr(value, "tolist"):
-            return checked(database_uuid, value.tolist(), wanted)
-        if isinstance(value, list | tuple) and (wanted == "ANY" or wanted.startswith("LIST<")):
-            item_type = wanted.removeprefix("LIST<").removesuffix(">")
-            return [checked(database_uuid, item, item_type) for item in value]
-        if isinstance(value, Mapping) and wanted in ("ANY", "MAP"):
-            return {
-                checked(database_uuid, key, "STRING"): checked(database_uuid, item)
-                for key, item in value.items()
-            }
-    what = "a value of Cypher" if wanted == "ANY" else wanted
-    raise ProcedureError(f"it has given a {type(value).__name__} where {what} is needed")

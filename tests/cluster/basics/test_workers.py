@@ -32,11 +32,10 @@ def module(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory, module: Path) -> Iterator[Cluster]:
     procedures = {"modules": [str(module)], "workers_max": 2, "worker_memory_bytes_max": 512 << 20}
-    limits = {"query_memory_bytes_max": 32 << 20}
     directory = tmp_path_factory.mktemp("workers")
     with (
         pytest.MonkeyPatch.context() as patch,
-        secured(3, directory, procedures=procedures, limits=limits, **STEADY) as cluster,
+        secured(3, directory, procedures=procedures, **STEADY) as cluster,
     ):
         patch.setenv("SAMYAMA_PASSWORD", PASSWORD)
         create_user(cluster.leader(), "ada", "publisher")
@@ -72,7 +71,7 @@ def test_a_failure_of_a_worker_touches_no_other_statement(cluster: Cluster, tmp_
                 ("crash", "signal 11"),
                 ("exit", "exit code 3"),
                 ("allocate", "procedures.worker_memory_bytes_max"),
-                ("large", "limits.query_memory_bytes_max"),
+                ("large", "more than 32 MiB in one row"),
             ]:
                 with pytest.raises(BoltFailure, match=f"user.misbehave.*{message}"):
                     ask(leader, "CREATE (:Lost) RETURN user.misbehave($how)", how=how)

@@ -117,7 +117,9 @@ def test_tables_of_other_types_are_parameters(db: samyama.Database) -> None:
     table = pa.table(
         {
             "small": pa.array([1, None, 3], pa.uint8()),
-            "word": pa.array(["a", "b", "a"]).dictionary_encode(),
+            "word": pa.DictionaryArray.from_arrays(
+                [0, 1, 0], pa.array(["a", "b"], pa.string_view())
+            ),
             "pair": pa.array([[0, 0], [0.5, 1], None], pa.list_(pa.float32(), 2)),
             "at": pa.array([0, -1, None], pa.timestamp("ms", "Europe/Berlin")),
         }
@@ -135,7 +137,23 @@ def test_tables_of_other_types_are_parameters(db: samyama.Database) -> None:
         (table.to_reader(), "only once"),
         (pa.table({"d": [decimal.Decimal(1)]}), "column `d`"),
         (pa.table({"u": pa.array([2**63], pa.uint64())}), "cannot be a parameter"),
+        (pa.table({"t": pa.array([2**62], pa.timestamp("s"))}), "cannot be a parameter"),
         (pa.table([[1], [2]], names=["x", "x"]), "two columns"),
     ]:
         with pytest.raises(TypeError, match=message):
             db.execute("RETURN $t", t=wrong)
+
+
+def test_the_index_of_a_frame_counts_if_it_has_a_name(db: samyama.Database) -> None:
+    frame = pandas.DataFrame({"id": [1, 2, 3], "a": [7, 8, 7]})
+    for given in (frame[frame.a == 7], frame.set_index("id"), frame.set_index(["id", "a"])):
+        assert db.execute("RETURN $t[0]", t=given).value() == [{"id": 1, "a": 7}]
+
+
+def test_a_second_reader_gets_all_rows_or_an_error(db: samyama.Database) -> None:
+    result = db.execute("UNWIND range(1, 5) AS i RETURN i")
+    assert [len(pa.table(result)) for _ in range(3)] == [5, 5, 5]
+    result = db.execute("UNWIND [1, 'a'] AS x RETURN x")
+    for error in (TypeError, ResultError):
+        with pytest.raises(error):
+            pa.table(result)

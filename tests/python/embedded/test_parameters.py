@@ -57,3 +57,18 @@ def test_the_asynchronous_api_refuses_the_same_options() -> None:
                 await db.execute_query("CREATE ()", routing_="READ")
 
     asyncio.run(main())
+
+
+def test_a_temporal_is_a_parameter_only_within_its_range(db: samyama.Database) -> None:
+    ends = "[datetime('-999999999-01-01T00:00+18:00'), datetime('+999999999-12-31T23:59:59-18:00')]"
+    assert db.execute(f"RETURN $x = {ends}", x=db.execute(f"RETURN {ends}").value()[0]).value() == [
+        True
+    ]
+    for wrong in (
+        samyama.Temporal("local_time", seconds=10**6),
+        samyama.Temporal("date", days=10**12),
+        samyama.Temporal("local_datetime", nanoseconds=10**9),
+        samyama.Temporal("time", offset_seconds=10**5),
+    ):
+        with pytest.raises(ValueError, match="out of range"):
+            db.execute("RETURN $x", x=wrong)

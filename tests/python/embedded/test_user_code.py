@@ -66,6 +66,7 @@ def test_every_value_comes_back_as_it_went(db: samyama.Database) -> None:
             " SET n.name = 'b' RETURN was", [["a"]] * 2),
         ("CALL user.count() YIELD value CALL user.read('RETURN user.same($given)', value) YIELD value AS x"
             " RETURN x LIMIT 2", [0, 1]),
+        ("UNWIND range(1, 40) AS i RETURN sum(size(user.same(apoc.text.repeat('x', 900000))))", [36_000_000]),
         ("CALL user.write('CREATE (:New)') MATCH (n:New) RETURN count(n)", [1]),
         ("SHOW USER DEFINED FUNCTIONS YIELD name, signature WHERE name = 'user.scaled' RETURN signature",
             ["user.scaled(number :: FLOAT, byFactor = 2 :: INTEGER) :: FLOAT"]),
@@ -85,6 +86,9 @@ def test_answers(db: samyama.Database, query: str, values: list[object]) -> None
         ("RETURN user.misbehave('refuse')", "not today$"),
         ("RETURN user.misbehave('object')", "object where a value of Cypher is needed"),
         ("RETURN user.integer('1')", "str where INTEGER is needed"),
+        ("RETURN user.misbehave('large')", "more than 32 MiB"),
+        ("RETURN user.keyed(1)", "must return a list"),
+        ("CALL user.threads()", "only on the thread of that call"),
         ("RETURN user.integer(true)", "bool where INTEGER is needed"),
         ("RETURN user.inverse('1')", "Type mismatch"),
         ("UNWIND [1, 'a'] AS x RETURN user.inverse(x)", "takes INTEGER as `number`"),

@@ -14,17 +14,13 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
-__all__ = ["Channel", "MessageTooLarge"]
+__all__ = ["Channel"]
 
 #: How long a read or write waits before it calls ``check`` again.
 POLL_INTERVAL_S = 0.02
 _SIZE = struct.Struct("<Q")
 #: The modules of the classes that a message may have. Any other would be imported into the node.
 _MODULES = ("datetime", "uuid", "samyama.types", "zoneinfo")
-
-
-class MessageTooLarge(Exception):
-    """The other end has announced a message above the limit."""
 
 
 class _Unpickler(pickle.Unpickler):
@@ -42,11 +38,9 @@ class Channel:
     end. Both methods raise ConnectionError if the other end is closed.
     """
 
-    def __init__(
-        self, end: socket.socket, check: Callable[[], None] | None = None, bytes_max: int = 2**63
-    ) -> None:
+    def __init__(self, end: socket.socket, check: Callable[[], None] | None = None) -> None:
         end.settimeout(None if check is None else POLL_INTERVAL_S)
-        self._end, self._check, self._bytes_max = end, check or (lambda: None), bytes_max
+        self._end, self._check = end, check or (lambda: None)
 
     def send(self, message: object) -> None:
         buffers: list[pickle.PickleBuffer] = []
@@ -57,15 +51,12 @@ class Channel:
             self._transfer(self._end.send, view)
 
     def receive(self) -> Any:
-        """Raises: MessageTooLarge."""
         (count,) = _SIZE.unpack(self._read(_SIZE.size))
         sizes = [size for (size,) in _SIZE.iter_unpack(self._read(count * _SIZE.size))]
         pickled, *buffers = map(self._read, sizes)
         return _Unpickler(io.BytesIO(pickled), buffers=buffers).load()
 
     def _read(self, size_bytes: int) -> bytearray:
-        if size_bytes > self._bytes_max:
-            raise MessageTooLarge
         data = bytearray(size_bytes)
         self._transfer(self._end.recv_into, memoryview(data))
         return data

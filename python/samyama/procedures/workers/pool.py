@@ -23,8 +23,9 @@ import msgspec
 from samyama.config.schema import Procedures
 from samyama.cypher.procedures import Procedure
 from samyama.procedures.context import Context, ProcedureError, StatusError
+from samyama.procedures.host import Rows
 from samyama.procedures.user_code import serve
-from samyama.procedures.workers.channel import POLL_INTERVAL_S, Channel, MessageTooLarge
+from samyama.procedures.workers.channel import POLL_INTERVAL_S, Channel
 
 __all__ = ["InWorker", "WorkerPool"]
 
@@ -124,8 +125,8 @@ class WorkerPool:
     Raises: ValueError: a module cannot be imported, or a declaration is wrong.
     """
 
-    def __init__(self, settings: Procedures, message_bytes_max: int) -> None:
-        self.settings, self.message_bytes_max = settings, message_bytes_max
+    def __init__(self, settings: Procedures) -> None:
+        self.settings = settings
         self._changed = threading.Condition()
         self._leases: dict[int, _Lease] = {}
         self._is_closed = False
@@ -212,7 +213,7 @@ class _WorkerCall:
         #: Set while the worker computes.
         self._deadline: float | None = None
         self._end, self._theirs = socket.socketpair()
-        self._channel = Channel(self._end, self._check, pool.message_bytes_max)
+        self._channel = Channel(self._end, self._check)
 
     def _check(self) -> None:
         self._context.check()
@@ -233,9 +234,6 @@ class _WorkerCall:
             raise self._worker.crash() from None
         except pickle.UnpicklingError as error:
             raise ProcedureError(str(error)) from None
-        except MessageTooLarge:
-            limit = f"{self._pool.message_bytes_max} bytes (limits.query_memory_bytes_max)"
-            raise ProcedureError(f"one batch of its rows has more than {limit}") from None
         if kind == "no memory":
             limit = f"{self._pool.settings.worker_memory_bytes_max} bytes"
             raise ProcedureError(
@@ -267,7 +265,7 @@ class InWorker:
     engine_arguments: tuple[str, ...] = ()
     is_interruptible: bool = False
 
-    def rows(self, context: Context, values: Sequence[object]) -> Iterator[tuple[object, ...]]:
+    def rows(self, context: Context, values: Sequence[object]) -> Rows:
         with self.pool.worker_of(context) as worker:
             call = _WorkerCall(self.pool, worker, context)
             try:
@@ -277,7 +275,7 @@ class InWorker:
                 while kind not in ("last rows", "fail"):
                     reply = None
                     if kind == "rows":
-                        yield from data
+                        yield from (*data, None)
                     else:
                         reply = serve(context, self.is_on_leader, kind, text, data)
                     kind, text, data = call.exchange(reply)

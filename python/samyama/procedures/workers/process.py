@@ -18,7 +18,7 @@ import socket
 import sys
 import threading
 import traceback
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from types import ModuleType
@@ -27,7 +27,7 @@ from typing import Any
 import msgspec
 
 from samyama.procedures.context import ProcedureError
-from samyama.procedures.host import BATCH_ROWS, described
+from samyama.procedures.host import Request, Rows, described, send_rows
 from samyama.procedures.user_code import UserCode, check_declaration, checked_rows
 from samyama.procedures.workers.channel import Channel
 
@@ -132,16 +132,9 @@ def _serve(end: socket.socket, by_name: Mapping[str, UserCode]) -> None:
         )
 
 
-def _last_request(
-    rows: Iterator[object], request: Callable[..., object]
-) -> tuple[str, str, object]:
-    batch = []
+def _last_request(rows: Rows, request: Callable[..., object]) -> Request:
     try:
-        for row in rows:
-            batch.append(row)
-            if len(batch) == BATCH_ROWS:
-                request("rows", "", batch)
-                batch = []
+        return send_rows(rows, request)
     except _CallEnded:
         return "fail", "the call has ended", None
     except MemoryError:
@@ -150,7 +143,6 @@ def _last_request(
         if not isinstance(error, ProcedureError):
             traceback.print_exc()
         return "fail", described(error), None
-    return "last rows", "", batch
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@ import os
 import re
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -41,6 +42,11 @@ def batch_size(values: list[int]) -> list[int]:
     return [len(values)] * len(values)
 
 
+@function("user.keyed", vectorized=True)
+def keyed(values: list[int]) -> list[int]:
+    return {value: -value for value in values}
+
+
 @function("user.integer")
 def integer(value: Any) -> int:
     return value
@@ -69,7 +75,7 @@ def misbehave(how: str, marker: str = "") -> Any:
         case "allocate":
             return len(bytearray(1 << 30))
         case "large":
-            return "x" * (40 << 20)
+            return ["x" * (1 << 20)] * 900
         case "wait":
             while Path(marker).exists():
                 time.sleep(0.01)
@@ -111,3 +117,9 @@ def arrays(context: ProcedureContext, graph_name: str, keys: list[str]) -> Itera
 @procedure("user.undeclared")
 def undeclared(context: ProcedureContext, graph_name: str) -> None:
     context.projection(graph_name)
+
+
+@procedure("user.threads")
+def threads(context: ProcedureContext) -> None:
+    with ThreadPoolExecutor(2) as pool:
+        list(pool.map(context.run, ["RETURN 1", "RETURN 2"]))
