@@ -11,9 +11,9 @@ from msgspec import field
 
 from samyama.algorithms.algorithm import Algorithm, Size
 from samyama.algorithms.catalog import Caller
-from samyama.algorithms.configuration import Count, JobKeys, Keys, Names, as_map, names_in, read_all
+from samyama.algorithms.configuration import JobKeys, Keys, Names, as_map, names_in, read_all
 from samyama.algorithms.declaration import ESTIMATE, GdsProcedure, Stopwatch, declare, estimate_row
-from samyama.algorithms.native import NativeKeys, NativeProjection
+from samyama.algorithms.native import NativeKeys, NativeProjection, SizeKeys
 from samyama.algorithms.projection import Projection, Subgraph
 from samyama.procedures import Map, ProcedureError
 
@@ -41,11 +41,6 @@ class _AnonymousKeys(Keys, kw_only=True):
 
     node_projection: Any = "*"
     relationship_projection: Any = "*"
-
-
-class _SizeKeys(Keys, kw_only=True):
-    node_count: Count | None = None
-    relationship_count: Count | None = None
 
 
 def _native(
@@ -123,8 +118,8 @@ def _estimate(
     if isinstance(graph, str):
         counted, projection_bytes = subgraph_of(caller, graph, selection), 0
     else:
-        counted, (size, _) = _native(caller, graph, _SizeKeys, JobKeys)
-        counted.assume(size.node_count, size.relationship_count)
+        counted, (size, _) = _native(caller, graph, SizeKeys, JobKeys)
+        counted.assume(size)
         projection_bytes = counted.memory_bytes
     nodes, relationships = counted.node_count, counted.relationship_count
     threads = min(caller.engine.threads, job.concurrency or caller.engine.threads)

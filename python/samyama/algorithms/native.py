@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
-from typing import Any
+from typing import Annotated, Any
+
+import msgspec
 
 from samyama._escaping import quoted_name
-from samyama.algorithms.configuration import Keys, Name, as_map, names_in, read
+from samyama.algorithms.configuration import Count, Keys, Name, as_map, names_in, read
 from samyama.algorithms.engine import Array, Engine
 from samyama.algorithms.projection import (
     ALL,
@@ -19,7 +21,7 @@ from samyama.algorithms.projection import (
 )
 from samyama.procedures import ProcedureError
 
-__all__ = ["AGGREGATIONS", "ORIENTATIONS", "NativeKeys", "NativeProjection", "choice"]
+__all__ = ["AGGREGATIONS", "ORIENTATIONS", "NativeKeys", "NativeProjection", "SizeKeys", "choice"]
 
 ORIENTATIONS = ("NATURAL", "REVERSE", "UNDIRECTED")
 AGGREGATIONS = ("DEFAULT", "NONE", "SINGLE", "SUM", "MIN", "MAX", "COUNT")
@@ -42,6 +44,13 @@ class NativeKeys(Keys, kw_only=True):
     relationship_properties: Any = None
     #: Whether a relationship to a node that is not projected is an error.
     validate_relationships: bool = False
+
+
+class SizeKeys(Keys, kw_only=True):
+    """The size of a graph that does not exist yet, for an estimate."""
+
+    node_count: Count | None = None
+    relationship_count: Annotated[int, msgspec.Meta(ge=0, le=2**62)] | None = None
 
 
 class _NodePropertyKeys(Keys, kw_only=True):
@@ -168,12 +177,12 @@ class NativeProjection:
             )
         return properties
 
-    def assume(self, node_count: int | None, relationship_count: int | None) -> None:
+    def assume(self, size: SizeKeys) -> None:
         """Replaces the counts, for an estimate."""
-        if node_count is not None:
-            self.node_count, self._label_counts = node_count, [node_count]
-        if relationship_count is not None:
-            self.relationship_count = min(max(relationship_count, 0), 2**62)
+        if size.node_count is not None:
+            self.node_count, self._label_counts = size.node_count, [size.node_count]
+        if size.relationship_count is not None:
+            self.relationship_count = size.relationship_count
             self._type_counts = dict.fromkeys(
                 self._types, self.relationship_count // len(self._types)
             )

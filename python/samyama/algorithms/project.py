@@ -8,10 +8,10 @@ from typing import Any
 from msgspec import field
 
 from samyama.algorithms.catalog import Caller, Entry
-from samyama.algorithms.configuration import Count, JobKeys, Keys, Name, as_map, names_in, read_all
+from samyama.algorithms.configuration import JobKeys, Keys, Name, as_map, names_in, read_all
 from samyama.algorithms.declaration import ESTIMATE, Stopwatch, estimate_row, gds, size_text
 from samyama.algorithms.distribution import distribution
-from samyama.algorithms.native import NativeKeys, NativeProjection
+from samyama.algorithms.native import NativeKeys, NativeProjection, SizeKeys
 from samyama.algorithms.projection import (
     NodeProperty,
     Projection,
@@ -57,22 +57,15 @@ def project(
     yield {**projection.configuration, **_added(caller, name, projection, stopwatch)}
 
 
-class _SizeKeys(Keys, kw_only=True):
-    """The size of a graph that does not exist yet."""
-
-    node_count: Count | None = None
-    relationship_count: int | None = None
-
-
 @gds(
     "gds.graph.project.estimate(nodeProjection :: ANY, relationshipProjection :: ANY, configuration = {} :: MAP)"
     f" :: ({ESTIMATE})"
 )
 def estimate(caller: Caller, nodes: object, relationships: object, given: Map) -> Iterator[Map]:
     """The memory that gds.graph.project would reserve."""
-    _, keys, size = read_all(given, JobKeys, NativeKeys, _SizeKeys)
+    _, keys, size = read_all(given, JobKeys, NativeKeys, SizeKeys)
     native = NativeProjection(caller.engine, nodes, relationships, keys)
-    native.assume(size.node_count, size.relationship_count)
+    native.assume(size)
     yield estimate_row(caller, native.memory_bytes, native.node_count, native.relationship_count)
 
 
@@ -164,12 +157,13 @@ def _type_text(type_name: str, default: object, *words: str, is_persistent: bool
     return f"{type_name} ({', '.join(parts)})"
 
 
-def _described(caller: Caller, entry: Entry) -> dict[str, Any]:
+def _is_schema_yielded(caller: Caller) -> bool:
+    return any(map(caller.engine.is_yielded, ("schema", "schemaWithOrientation")))
+
+
+def _described(caller: Caller, entry: Entry, *, has_schema: bool) -> dict[str, Any]:
     """Whoever may not read a projection only learns its name and its memory."""
     projection, is_readable = entry.projection, caller.may_read(entry)
-    has_schema = caller.engine.is_yielded("schema") or caller.engine.is_yielded(
-        "schemaWithOrientation"
-    )
     count, relationship_count = projection.ids.count, projection.relationship_count
     nodes = {
         label: {
@@ -224,15 +218,19 @@ def _described(caller: Caller, entry: Entry) -> dict[str, Any]:
 @gds(f"gds.graph.list(graphName = '' :: STRING) :: (degreeDistribution :: MAP, {_DESCRIBED})")
 def list_graphs(caller: Caller, name: str | None) -> Iterator[Map]:
     """Your projections of this database, and those of the users whose transactions you may terminate."""
-    own = caller.find(name or "")
+    own, has_schema = caller.find(name or ""), _is_schema_yielded(caller)
+    has_degrees = caller.engine.is_yielded("degreeDistribution")
     for entry in [own] if own else caller.entries():
         if not name or entry.name == name:
             degrees = None
-            if caller.may_read(entry) and caller.engine.is_yielded("degreeDistribution"):
+            if has_degrees and caller.may_read(entry):
                 graph = Subgraph(caller.engine, entry.projection, "*", "*").topology()
                 (scores,) = caller.engine.compute("degree", graph=graph, orientation="NATURAL")
                 degrees = distribution(caller.engine, scores, "degrees")
-            yield {"degreeDistribution": degrees, **_described(caller, entry)}
+            yield {
+                "degreeDistribution": degrees,
+                **_described(caller, entry, has_schema=has_schema),
+            }
 
 
 @gds("gds.graph.exists(graphName :: STRING) :: (graphName :: STRING, exists :: BOOLEAN)")
@@ -265,4 +263,5 @@ def drop(
         entries += found
     for entry in entries:
         caller.remove(entry)
-    return [_described(caller, entry) for entry in entries]
+    has_schema = _is_schema_yielded(caller)
+    return [_described(caller, entry, has_schema=has_schema) for entry in entries]

@@ -168,6 +168,12 @@ def test_the_nodes_of_a_path_are_those_of_the_graph(ask: Ask) -> None:
     assert visited == matched > 1
 
 
+def test_estimates_take_more_relationships_than_32_bits_can_count(ask: Ask) -> None:
+    size = {"nodeCount": 1_000, "relationshipCount": 2**33}
+    for call in ("wcc.stream.estimate($size)", "graph.project.estimate('*', '*', $size)"):
+        assert ask(f"CALL gds.{call} YIELD relationshipCount", {"size": size}) == [[2**33]]
+
+
 def test_a_write_skips_deleted_nodes() -> None:
     with samyama.open() as db:
         load_planted(asking(db), 3, [[0, 1], [1, 2]])
