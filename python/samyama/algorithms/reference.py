@@ -22,6 +22,14 @@ _HEAD = """# Graph algorithms
 Each algorithm is called as `gds.NAME.MODE(graphName, configuration)`, and has `gds.NAME.MODE.estimate`. A key without
 a default must be given. All algorithms have these keys: {common}.
 The modes other than `stream` also return their times and the `configuration`.
+
+Two limits hold for all of them:
+
+- **A statement that writes and also projects or mutates can starve.** It runs again whenever others have changed
+  what it read, and [never makes them wait](../concepts/transactions.md), so under contention every attempt can fail.
+  Project and mutate in statements of their own, and store results with the mode `write`.
+- **`gds.util.asNode` returns null outside the parts of a composite query**, because an id only has a meaning in one
+  graph. Call it inside the `CALL {{ USE … }}` that runs the algorithm.
 """
 
 
