@@ -64,7 +64,9 @@ def write_in_a_transaction(run: Run) -> None:
 @operation(0.5)
 def write_after_a_statement_for_another_database(run: Run) -> None:
     """A write without USE is refused, or it takes effect in the database that BEGIN has named."""
-    database, other = run.pick(run.model.writable()), run.pick(run.model.writable())
+    database = run.pick(run.model.writable())
+    # USE needs a node that keeps both databases.
+    other = run.pick(one for one in run.model.writable() if one is database or not one.topology)
     write = draw_write(run, database, ("", {"db": database.name}))
     first = run.pick(
         [f"USE {other.name} RETURN 1", "DROP ROLE nobody IF EXISTS", "USE system SHOW USERS"]
