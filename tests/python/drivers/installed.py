@@ -13,9 +13,11 @@ from tests.paths import ROOT
 
 __all__ = [
     "CYPHER_SHELL",
+    "GDS_CLIENTS",
     "GO",
     "JAVA",
     "JAVASCRIPT",
+    "NETWORKIT",
     "PYTHON",
     "NotFetched",
     "browser",
@@ -25,6 +27,7 @@ __all__ = [
     "javascript_driver",
     "neo4j_browser",
     "python_driver",
+    "python_packages",
 ]
 
 CACHE = ROOT / "target/drivers"
@@ -36,6 +39,8 @@ CYPHER_SHELL = "5.26.30"
 #: Controls a browser, and what runs in it besides the driver.
 PLAYWRIGHT, NEOVIS = "1.66.1", "2.1.0"
 NEO4J_BROWSER = "5.24.0"
+GDS_CLIENTS = ("1.22", "2.2")
+NETWORKIT = "11.3"
 
 
 class NotFetched(RuntimeError):
@@ -66,14 +71,19 @@ def python_driver(version: str) -> dict[str, str]:
 
     if neo4j.__version__ == version:
         return dict(os.environ)
-    place = CACHE / f"python-{version}"
-    if not (place / "neo4j").is_dir():
-        fresh = workspace(f"python-{version}.new")
-        command = (sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check")
-        run(*command, "--target", str(fresh), f"neo4j=={version}")
-        shutil.rmtree(place, ignore_errors=True)
-        fresh.rename(place)
+    place = python_packages(f"python-{version}", f"neo4j=={version}")
     return {**os.environ, "PYTHONPATH": str(place)}
+
+
+def python_packages(name: str, *packages: str) -> Path:
+    """The directory from which Python imports these packages. Raises: NotFetched."""
+    place = CACHE / name
+    if not place.is_dir():
+        fresh = workspace(f"{name}.new")
+        command = (sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check")
+        run(*command, "--target", str(fresh), *packages, timeout_s=900)
+        fresh.rename(place)
+    return place
 
 
 def workspace(name: str) -> Path:

@@ -30,7 +30,7 @@ from tests.python.drivers.installed import (
     python_driver,
 )
 
-__all__ = ["DRIVERS", "fetched", "in_browser", "judge"]
+__all__ = ["DRIVERS", "HERE", "fetched", "in_browser", "judge", "run"]
 
 HERE = Path(__file__).resolve().parent
 #: Runs a script with these arguments.
