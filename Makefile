@@ -171,8 +171,11 @@ against-neo4j: build ## long: every function and operator with values of all typ
 against-gds: build ## long: the graph algorithms on generated graphs, here and in a real GDS (needs mvn and a JDK); KEEP=1 keeps its answers
 	@$(BIN)/python -m tests.language.algorithms compare $(if $(KEEP),--keep)
 
-bench-gds: shipped ## long: the times of the graph algorithms with their projections, here and in GDS; RELATIONSHIPS
+bench-gds: shipped ## long: the times of the graph algorithms with their projections, here, in GDS and in NetworKit (needs mvn and a JDK); RELATIONSHIPS
 	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m tests.language.algorithms bench $(if $(RELATIONSHIPS),--relationships $(RELATIONSHIPS))
+
+gds-client: build ## long: Neo4j's client graphdatascience, versions 1 and 2, fetched, against one node and three
+	@SAMYAMA_DRIVERS=required $(BIN)/python -m pytest tests/python/drivers/test_gds_client.py
 
 unseen: build ## long: random reads of open transactions against random writes of others; CHECKS, SEED
 	@$(BIN)/python -m tests.cluster.transactions.unseen --checks $(CHECKS) --seed $(SEED)
@@ -248,8 +251,9 @@ site: $(VENV)/.site ## the documentation site, in target/site/html; a dead link 
 licences: ## check the licences and sources of all crates against deny.toml (needs cargo-deny)
 	@cargo deny --locked check licenses sources
 
-pictures: build ## the pictures of the console in docs/tutorial, and others to look at in target/pictures (needs Chromium)
+pictures: build ## the pictures of the console and of a notebook in docs, and others to look at in target/pictures (needs Chromium)
 	@$(BIN)/python -m tests.cluster.console.pictures
+	@$(BIN)/python -m tests.python.examples.communities_picture
 
 bench-console: build ## the console: time and size of a first visit; 5,000 nodes until they stand, and while they are dragged (needs Chromium)
 	@$(BIN)/python -m tests.cluster.console.measure

@@ -96,12 +96,12 @@ class Neo4j:
         shutil.rmtree(self._data, ignore_errors=True)
 
 
-def bulk_import(home: Path, arguments: Sequence[str]) -> None:
-    """Make a store of the current release in ``home`` with ``neo4j-admin database import full``."""
+def bulk_import(home: Path, arguments: Sequence[str], version: str = CURRENT) -> None:
+    """Make a store in ``home`` with ``neo4j-admin database import full``."""
     (home / "conf").mkdir()
     (home / "conf" / "neo4j.conf").write_text("db.tx_log.preallocate=false\n")
     command = [
-        *_java(["-Xmx2g", "-XX:+UseParallelGC", "-XX:TieredStopAtLevel=1"], CURRENT),
+        *_java(["-Xmx2g", "-XX:+UseParallelGC", "-XX:TieredStopAtLevel=1"], version),
         "org.neo4j.cli.AdminTool",
     ]
     done = subprocess.run(

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import json
 import sys
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from statistics import geometric_mean
 
 import click
 from tests.language.against_neo4j.neo4j import Neo4j
+from tests.language.algorithms.bench import bench
 from tests.language.algorithms.planted import communities, load_planted, modularity, planted
 from tests.language.algorithms.questions import Ask, answers, differs, load
 
@@ -19,38 +18,18 @@ from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection
 
 ANSWERS = Path(__file__).with_name("answers.jsonl")
-#: The graph whose answers ``test_answers.py`` compares without Java.
+#: The graph whose answers ``test_algorithms.py`` compares without Java.
 KEPT_SEED, KEPT_NODES = 1, 12
 MODULARITY_RATIO_MIN = 0.99
 _UNDIRECTED = "{R: {orientation: 'UNDIRECTED'}}"
-_WEIGHTED = "{R: {properties: 'w'}}"
-#: The relationships of the projection, and the call.
-TIMED = {
-    "pageRank": ("'R'", "pageRank.stats('g') YIELD ranIterations"),
-    "degree": ("'R'", "degree.stats('g') YIELD computeMillis"),
-    "betweenness": ("'R'", "betweenness.stats('g', {samplingSize: 64}) YIELD computeMillis"),
-    "wcc": ("'R'", "wcc.stats('g') YIELD componentCount"),
-    "scc": ("'R'", "scc.stats('g') YIELD componentCount"),
-    "louvain": (_UNDIRECTED, "louvain.stats('g') YIELD modularity"),
-    "leiden": (_UNDIRECTED, "leiden.stats('g') YIELD modularity"),
-    "labelPropagation": (_UNDIRECTED, "labelPropagation.stats('g') YIELD communityCount"),
-    "triangleCount": (_UNDIRECTED, "triangleCount.stats('g') YIELD globalTriangleCount"),
-    "kcore": (_UNDIRECTED, "kcore.stats('g') YIELD degeneracy"),
-    "dijkstra": (
-        _WEIGHTED,
-        "allShortestPaths.dijkstra.mutate('g', {sourceNode: $source, relationshipWeightProperty: 'w',"
-        " mutateRelationshipType: 'P'}) YIELD relationshipsWritten",
-    ),
-    "fastRP": (_UNDIRECTED, "fastRP.stats('g', {embeddingDimension: 64}) YIELD nodeCount"),
-}
 
 
 @contextmanager
-def both_sides(*java_options: str) -> Iterator[tuple[Ask, Ask]]:
+def both_sides() -> Iterator[tuple[Ask, Ask]]:
     """Yield how to ask Samyama, and how to ask GDS."""
     with (
         Cluster(1) as cluster,
-        Neo4j(options=java_options, has_gds=True) as neo4j,
+        Neo4j(options=["-Xmx2g", "-XX:TieredStopAtLevel=1"], has_gds=True) as neo4j,
         BoltConnection(cluster.nodes[0].bolt, timeout_s=3_600) as ours,
         BoltConnection(neo4j.address, timeout_s=3_600) as theirs,
     ):
@@ -71,7 +50,7 @@ def main() -> None:
 def compare(graphs: int, *, keep: bool) -> None:
     """The deterministic algorithms must give GDS's numbers, and communities nearly its modularity."""
     compared = wrong = 0
-    with both_sides("-Xmx2g", "-XX:TieredStopAtLevel=1") as sides:
+    with both_sides() as sides:
         for seed in range(KEPT_SEED, KEPT_SEED + graphs):
             for ask in sides:
                 load(ask, seed, KEPT_NODES + 3 * (seed - KEPT_SEED))
@@ -106,34 +85,7 @@ def _modularity_ratios(sides: tuple[Ask, Ask], mixing: float) -> Iterator[float]
         yield ours / theirs
 
 
-@main.command()
-@click.option("--relationships", default=1_000_000)
-@click.option("--runs", default=3, help="The best one counts, so that Java has compiled its code.")
-def bench(relationships: int, runs: int) -> None:
-    """Time each algorithm together with its projection, here and in GDS."""
-    ends, ratios = planted(relationships // 10, relationships, 1), []
-    with both_sides("-Xmx6g", "-DpageCacheMiB=2048") as sides:
-        sources = [load_planted(ask, relationships // 10, ends)[ends[0][0]] for ask in sides]
-        for name, (types, call) in TIMED.items():
-            ours, theirs = (
-                min(_time_s(ask, types, call, source) for _ in range(runs))
-                for ask, source in zip(sides, sources, strict=True)
-            )
-            ratios.append(theirs / ours)
-            click.echo(
-                f"{name:<17} {ours:7.3f} s   GDS {theirs:7.3f} s   {theirs / ours:5.1f} times as fast"
-            )
-    click.echo(f"geometric mean: {geometric_mean(ratios):.1f}")
-
-
-def _time_s(ask: Ask, types: str, call: str, source: int) -> float:
-    began_s = time.perf_counter()
-    ask(f"CALL gds.graph.project('g', 'N', {types})", {})
-    ask(f"CALL gds.{call}", {"source": source})
-    elapsed_s = time.perf_counter() - began_s
-    ask("CALL gds.graph.drop('g') YIELD graphName", {})
-    return elapsed_s
-
+main.add_command(bench)
 
 if __name__ == "__main__":
     main()
