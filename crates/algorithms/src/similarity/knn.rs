@@ -25,6 +25,8 @@ type NeighborList = Vec<(Similar, bool)>;
 struct KnnWorker {
     /// For each node, the last node that was compared with it in this round.
     compared_with: Vec<u32>,
+    /// The nodes that the current one is about to be compared with.
+    candidates: Vec<u32>,
     comparisons: usize,
     changes: usize,
 }
@@ -37,10 +39,6 @@ pub fn knn(given: &Operands, job: &Computation<'_>) -> Outputs {
         let [name, values, metric] = property.tuple()?;
         ComparedProperty::new(name.string()?, values.array()?, metric.string()?, job)
     })?;
-    let similarity = |one, other| {
-        properties.iter().map(|property| property.similarity(one, other)).sum::<f64>()
-            / properties.len() as f64
-    };
     let (count, top_k, rounds) = (given["count"].count()?, given["top_k"].count()?, given["rounds"].count()?);
     let length = top_k.max(LIST_LENGTH_MIN).min(count.saturating_sub(1));
     let samples = (2.0 * length as f64 * given["sample_rate"].float()?).ceil() as usize;
@@ -54,25 +52,30 @@ pub fn knn(given: &Operands, job: &Computation<'_>) -> Outputs {
             Xoshiro256PlusPlus::seed_from_u64(seed.rotate_left(32) ^ (round * count + node) as u64)
         };
         let links = sampled_links(&mut lists, samples, &mut random_for(count));
-        let new_worker = || KnnWorker { compared_with: vec![u32::MAX; count], comparisons: 0, changes: 0 };
+        let new_worker = || KnnWorker {
+            compared_with: vec![u32::MAX; count],
+            candidates: Vec::new(),
+            comparisons: 0,
+            changes: 0,
+        };
         let workers = job.in_parallel(&mut lists, CHUNK_NODES, new_worker, |worker, first, chunk| {
             for (list, node) in chunk.iter_mut().zip(first..) {
                 let mut random = random_for(node);
                 let known = list.iter().map(|(known, _)| known.node as usize).chain([node]);
                 known.for_each(|known| worker.compared_with[known] = node as u32);
                 while list.len() < length {
-                    worker.offer(node, random.random_range(0..count), list, length, similarity);
+                    worker.offer(node, random.random_range(0..count));
+                    worker.compare(node, list, length, &properties);
                 }
                 for &(middle, is_new) in &links[node] {
                     let further =
                         links[middle as usize].iter().filter(|(_, is_also_new)| is_new || *is_also_new);
                     for other in further.map(|(other, _)| *other).chain([middle]) {
-                        worker.offer(node, other as usize, list, length, similarity);
+                        worker.offer(node, other as usize);
                     }
                 }
-                (0..random_joins).for_each(|_| {
-                    worker.offer(node, random.random_range(0..count), list, length, similarity)
-                });
+                (0..random_joins).for_each(|_| worker.offer(node, random.random_range(0..count)));
+                worker.compare(node, list, length, &properties);
             }
         })?;
         comparisons += workers.iter().map(|worker| worker.comparisons).sum::<usize>();
@@ -116,24 +119,35 @@ fn sampled_links(
 }
 
 impl KnnWorker {
-    /// Puts `other` into the list of `node`, if it is among the best.
+    /// Makes `other` a candidate, unless it has been one for this node.
     #[inline]
-    fn offer(
+    fn offer(&mut self, node: usize, other: usize) {
+        if std::mem::replace(&mut self.compared_with[other], node as u32) != node as u32 {
+            self.candidates.push(other as u32);
+        }
+    }
+
+    /// Puts the candidates that are among the best into the list of `node`.
+    fn compare(
         &mut self,
         node: usize,
-        other: usize,
         list: &mut NeighborList,
         length: usize,
-        similarity: impl Fn(usize, usize) -> f64,
+        properties: &[ComparedProperty],
     ) {
-        if std::mem::replace(&mut self.compared_with[other], node as u32) == node as u32 {
-            return;
-        }
-        self.comparisons += 1;
-        let found = Similar { node: other as u32, similarity: similarity(node, other) };
-        if list.len() < length || list.pop_if(|(worst, _)| found.similarity > worst.similarity).is_some() {
-            list.insert(list.partition_point(|(better, _)| better.best_first(&found).is_lt()), (found, true));
-            self.changes += 1;
+        properties.iter().for_each(|property| property.prefetch(&self.candidates));
+        self.comparisons += self.candidates.len();
+        for other in self.candidates.drain(..) {
+            let sum: f64 = properties.iter().map(|property| property.similarity(node, other as usize)).sum();
+            let found = Similar { node: other, similarity: sum / properties.len() as f64 };
+            if list.len() < length || list.pop_if(|(worst, _)| found.similarity > worst.similarity).is_some()
+            {
+                list.insert(
+                    list.partition_point(|(better, _)| better.best_first(&found).is_lt()),
+                    (found, true),
+                );
+                self.changes += 1;
+            }
         }
     }
 }

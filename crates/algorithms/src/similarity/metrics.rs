@@ -61,10 +61,30 @@ impl ComparedProperty {
         Ok(Self { metric, offsets, numbers })
     }
 
+    #[inline]
+    fn numbers_of(&self, node: usize) -> &[f64] {
+        match self.metric {
+            // All vectors have the same length, which saves a cache miss.
+            PropertyMetric::Cosine | PropertyMetric::Euclidean => {
+                &self.numbers[node * self.offsets[1]..][..self.offsets[1]]
+            }
+            _ => &self.numbers[self.offsets[node]..self.offsets[node + 1]],
+        }
+    }
+
+    /// Loads the first and the last number of some nodes into the cache. In this short loop the processor waits for many at once.
+    pub fn prefetch(&self, nodes: &[u32]) {
+        let ends = nodes
+            .iter()
+            .map(|node| self.numbers_of(*node as usize))
+            .flat_map(|own| own.first().zip(own.last()));
+        std::hint::black_box(ends.fold(0, |bits, (first, last)| bits ^ first.to_bits() ^ last.to_bits()));
+    }
+
     /// Returns 0 where the metric is undefined, as for the cosine of a vector of zeros.
     #[inline]
     pub fn similarity(&self, one: usize, other: usize) -> f64 {
-        let [one, other] = [one, other].map(|node| &self.numbers[self.offsets[node]..self.offsets[node + 1]]);
+        let (one, other) = (self.numbers_of(one), self.numbers_of(other));
         let similarity = match self.metric {
             PropertyMetric::Cosine => (1.0 + sum_of(one, other, |one, other| one * other)) / 2.0,
             PropertyMetric::Euclidean => {
