@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
+use samyama_base::allocator::{add_to_balance, balance_bytes, untracked};
 use samyama_exec::expression::value_bytes;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{ExecError, Reservation};
@@ -37,6 +38,8 @@ pub struct Computation<'a> {
     reserved: RefCell<Vec<Reservation>>,
     /// The part of `reserved` that is not used yet.
     spare_bytes: Cell<usize>,
+    /// The allocator's balance of this thread when the operation began.
+    balance_before_bytes: isize,
 }
 
 impl<'a> Computation<'a> {
@@ -54,6 +57,7 @@ impl<'a> Computation<'a> {
             round: Cell::new((0, 1)),
             reserved: RefCell::default(),
             spare_bytes: Cell::new(0),
+            balance_before_bytes: balance_bytes(),
         }
     }
 
@@ -61,12 +65,20 @@ impl<'a> Computation<'a> {
         ExecError::call_failed("procedure", &self.context.declaration().name, why)
     }
 
+    /// Fails if the statement has to end. The memory of the operation is reserved, so the statement's own limit must not see it.
+    fn check(&self) -> Result<(), ExecError> {
+        untracked(|| {
+            add_to_balance(self.balance_before_bytes.wrapping_sub(balance_bytes()));
+            self.context.check()
+        })
+    }
+
     /// Counts a node with so many relationships, and fails if the statement has to end.
     #[inline]
     pub(crate) fn step(&self, relationships: usize) -> Result<(), ExecError> {
         let steps = self.steps.get() + 1 + relationships;
         self.steps.set(if steps < CHECK_STEPS { steps } else { 0 });
-        if steps < CHECK_STEPS { Ok(()) } else { self.context.check() }
+        if steps < CHECK_STEPS { Ok(()) } else { self.check() }
     }
 
     /// Counts a value whose size the caller could not know beforehand, and reserves memory for such values.
@@ -92,7 +104,7 @@ impl<'a> Computation<'a> {
     pub(crate) fn begin_round(&self, round: usize, rounds: usize) -> Result<(), ExecError> {
         self.round.set((round, rounds));
         self.report(0.0);
-        self.context.check()
+        self.check()
     }
 
     fn report(&self, part_of_round: f32) {
@@ -141,7 +153,7 @@ impl<'a> Computation<'a> {
         let mut own = || {
             take_part(&mut |number| {
                 self.report(number as f32 / count as f32);
-                outcome = self.context.check();
+                outcome = self.check();
                 is_stopped.store(outcome.is_err(), Ordering::Relaxed);
             });
         };

@@ -28,8 +28,6 @@ __all__ = ["bench"]
 _TIMEOUT_S = 3_600
 #: Both compilers of Java and its usual collector are on, and the page cache holds the whole store.
 _JAVA_OPTIONS = ("-Xms6g", "-Xmx6g", "-XX:+UseG1GC", "-DpageCacheMiB=2048")
-#: A query may use as much memory as in Neo4j, where the limit is 70 % of the heap.
-_SETTINGS = {"limits": {"query_memory_bytes_max": 4_300 << 20}}
 #: An algorithm is not run again once its runs have taken this long together. Java has compiled its code by then.
 _REPEAT_BELOW_S = 20
 _VECTOR_DIMENSION = 16
@@ -110,7 +108,7 @@ def _servers(directory: Path, arguments: list[str]) -> Iterator[tuple[Cluster, N
     subprocess.run(command, stdout=sys.stderr, check=True)
     bulk_import(home, arguments, LTS)
     with (
-        Cluster(1, settings=_SETTINGS, directory=directory / "samyama") as cluster,
+        Cluster(1, directory=directory / "samyama") as cluster,
         Neo4j(home, _JAVA_OPTIONS, has_gds=True) as neo4j,
     ):
         yield cluster, neo4j

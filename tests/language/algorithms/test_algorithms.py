@@ -17,6 +17,7 @@ from tests.language.algorithms.questions import Ask, answers, differs, load
 import samyama
 from samyama.algorithms.modes import mode_keys
 from samyama.algorithms.procedures import ALGORITHMS
+from samyama.config.schema import Limits, Settings
 from samyama.errors import SamyamaError
 from samyama.procedures import built_in
 
@@ -213,3 +214,12 @@ def test_a_wrong_call_is_refused(ask: Ask, statement: str, told: str) -> None:
     with pytest.raises(SamyamaError, match=told):
         ask(statement, {})
     assert ask("CALL gds.graph.list() YIELD graphName", {}) == [["g"]]
+
+
+def test_the_memory_of_an_algorithm_does_not_count_towards_the_limit_of_its_query() -> None:
+    with samyama.open(settings=Settings(limits=Limits(query_memory_bytes_max=1 << 20))) as db:
+        for _ in range(20):
+            db.execute("UNWIND range(1, 1000) AS i CREATE (:N)-[:R]->(:N)")
+        db.execute("CALL gds.graph.project('g', 'N', {R: {orientation: 'UNDIRECTED'}})").consume()
+        for name in ("louvain", "leiden"):
+            assert db.execute(f"CALL gds.{name}.stats('g') YIELD communityCount").value() == [20_000]

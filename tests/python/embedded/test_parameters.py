@@ -60,7 +60,7 @@ def test_the_asynchronous_api_refuses_the_same_options() -> None:
 
 
 def test_a_temporal_is_a_parameter_only_within_its_range(db: samyama.Database) -> None:
-    ends = "[datetime('-999999999-01-01T00:00+18:00'), datetime('+999999999-12-31T23:59:59-18:00')]"
+    ends = "[date('-999999999-01-01'), localdatetime('+999999999-12-31T23:59:59'), time('00:00+18:00')]"
     assert db.execute(f"RETURN $x = {ends}", x=db.execute(f"RETURN {ends}").value()[0]).value() == [
         True
     ]
