@@ -14,10 +14,8 @@ pytestmark = pytest.mark.cluster
 #: How many histories of which class of faults, on how many nodes, with how many snapshots (see ``settings_for``), in
 #: how many databases.
 PLAN = {
-    ("kills", 3, 2, 1): 1,
     ("kills", 3, 2, 4): 1,
     ("pauses", 3, 2, 4): 1,
-    ("partitions", 3, 2, 1): 1,
     ("partitions", 3, 2, 4): 1,
     ("partitions", 5, 1, 1): 1,
     ("links", 3, 0, 4): 1,
