@@ -284,6 +284,32 @@ class AsyncResult:
         """
         return await self._worker.do(lambda: self._result.to_arrow(column_types))
 
+    async def to_arrow_reader(
+        self, column_types: Mapping[str, str] | None = None
+    ) -> pyarrow.RecordBatchReader:
+        """Return the remaining rows as Arrow batches; see :meth:`Result.to_arrow_reader`.
+
+        Args:
+            column_types: The types of some columns.
+
+        Returns:
+            The reader. Reading it blocks, so do that on a thread, and do not use the session meanwhile.
+
+        Raises:
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+            TypeError: A column holds nodes, relationships or paths, or values of different types.
+
+        Examples:
+            >>> import asyncio
+            >>> async def main():
+            ...     async with samyama.AsyncDatabase() as db:
+            ...         reader = await (await db.execute("RETURN 1 AS x")).to_arrow_reader()
+            ...         return await asyncio.to_thread(reader.read_all)
+            >>> asyncio.run(main()).to_pydict()
+            {'x': [1]}
+        """
+        return await self._worker.do(lambda: self._result.to_arrow_reader(column_types))
+
     async def to_networkx(self) -> networkx.MultiDiGraph[str]:
         """Return the nodes and relationships of all remaining rows as a graph; see :meth:`Result.to_networkx`.
 
