@@ -342,7 +342,9 @@ def to_parts(value: object) -> tuple[str, tuple[Any, ...]]:
         case Duration():
             return "duration", (value.months, value.days, value.seconds, value.nanoseconds)
         case dt.timedelta():
-            return "duration", (0, value.days, value.seconds, value.microseconds * 1000)
+            # The subclasses of pandas have nanoseconds.
+            rest = value.microseconds * 1000 + getattr(value, "nanoseconds", 0)
+            return "duration", (0, value.days, value.seconds, rest)
         case Point():
             return "point", (
                 value.srid,
@@ -359,7 +361,7 @@ def to_parts(value: object) -> tuple[str, tuple[Any, ...]]:
         case dt.datetime():
             days = value.toordinal() - _EPOCH_DAY
             seconds, rest = divmod(_nanoseconds(value.time()), _SECOND_NS)
-            local = days * _DAY_S + seconds
+            local, rest = days * _DAY_S + seconds, rest + getattr(value, "nanosecond", 0)
             if value.tzinfo is None:
                 return "local_datetime", (local, rest)
             offset = _seconds_of(value.utcoffset())

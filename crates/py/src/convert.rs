@@ -14,6 +14,7 @@ use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyByteArray, PyBytes, PyDict, PyFloat, PyInt, PyList, PyString, PyTuple};
 use samyama_api::{Failure, RecordSink};
 use samyama_bolt::packstream::Interner;
+use samyama_exec::expression::functions::zone_offset_at_instant;
 use samyama_exec::expression::value_bytes;
 use samyama_graph::entity_records::{Entities, EntityRecords};
 use samyama_graph::{
@@ -162,7 +163,11 @@ fn other_to_rust(value: &Bound<'_, PyAny>) -> PyResult<Value> {
             let (seconds, nanoseconds, offset, zone): (i64, u32, i32, Option<String>) = parts.extract()?;
             let zone = match zone {
                 None => Zone::Offset(offset),
-                Some(name) => Zone::Named { name: name.into(), offset_seconds: offset },
+                // The instant is kept, as over Bolt. Python's rules for the zone may differ, or it may have a time that was skipped.
+                Some(name) => match zone_offset_at_instant(&name, seconds) {
+                    Some(offset_seconds) => Zone::Named { name: name.into(), offset_seconds },
+                    None => return Err(PyValueError::new_err(format!("the time zone `{name}` is unknown"))),
+                },
             };
             Ok(Value::DateTime(Arc::new(DateTime { seconds, nanoseconds, zone })))
         }

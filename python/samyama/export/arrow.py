@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Iterator, Sized
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from samyama.export import require
+from samyama.export.frame_parameters import as_table
 
 if TYPE_CHECKING:
     import pyarrow
@@ -47,7 +47,7 @@ def encode_table(source: object) -> bytes:
         )
     arrow = require("pyarrow", "arrow")
     try:
-        table = _as_table(arrow, source)
+        table = as_table(arrow, source)
         columns = []
         for key, column in zip(table.column_names, table.columns, strict=True):
             # pyarrow cannot expand a dictionary of string views, so its values are cast first.
@@ -65,23 +65,10 @@ def encode_table(source: object) -> bytes:
     return bytes(sink.getvalue())
 
 
-def _as_table(arrow: Any, source: Any) -> Any:
-    """Of a pandas index, the levels with names become columns. pyarrow would decide that by their values."""
-    pandas = sys.modules.get("pandas")
-    if pandas is None or not isinstance(source, pandas.DataFrame):
-        return arrow.table(source)
-    named = [name for name in source.index.names if name is not None and name not in source.columns]
-    return arrow.Table.from_pandas(
-        source.reset_index(named) if named else source, preserve_index=False
-    )
-
-
 def _plain_type(arrow: Any, own: Any, column: str, *, keeps_dictionaries: bool) -> Any:
     """Return the widest type of the same kind."""
-    types, inner = (
-        arrow.types,
-        partial(_plain_type, arrow, column=column, keeps_dictionaries=keeps_dictionaries),
-    )
+    types = arrow.types
+    inner = partial(_plain_type, arrow, column=column, keeps_dictionaries=keeps_dictionaries)
     if types.is_dictionary(own):
         values = inner(own.value_type)
         return arrow.dictionary(own.index_type, values) if keeps_dictionaries else values

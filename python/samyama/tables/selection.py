@@ -90,6 +90,12 @@ class Selection:
         items = ", ".join(f"{one.expression} AS c{at}" for at, one in enumerate(columns))
         schema = schema_of(columns)
         table = self._run(transaction, f"RETURN {items}", ids).to_arrow()
+        for found, wanted in zip(table.schema.types, schema, strict=True):
+            if not _fits(found, wanted.type):
+                raise ValueError(
+                    f"the column `{wanted.name}` had the type {wanted.type}, and now has {found}: the query gives other"
+                    " rows each time, or the user's privileges have changed"
+                )
         return table.rename_columns(schema.names).cast(schema)
 
     def ranges(
@@ -124,6 +130,14 @@ class Selection:
     def _run(self, transaction: Transaction, rest: str, ids: IdRange, **more: int) -> Any:
         parameters = {**self.parameters, "first_id": ids.first, "end_id": ids.end, **more}
         return transaction.run(f"{self.text}\n{rest}", parameters)
+
+
+def _fits(found: Any, wanted: Any) -> bool:
+    """Return whether a cast changes no value. The coordinates of vectors arrive with 64 bits."""
+    if pa.types.is_list(found) and pa.types.is_list(wanted):
+        return _fits(found.value_type, wanted.value_type)
+    kinds = (pa.types.is_integer, pa.types.is_floating)
+    return found in (wanted, pa.null()) or any(kind(found) and kind(wanted) for kind in kinds)
 
 
 def _joined(pieces: Iterator[IdRange], total_bytes: int, count: int) -> list[list[IdRange]]:

@@ -51,7 +51,7 @@ class TableWriter:
         idempotent: Whether the statement does no harm when it is repeated. It then gets no idempotency keys.
 
     Raises:
-        ValueError: The statement has other parameters than ``$rows``, or ``batch_rows`` is below 1.
+        ValueError: The statement returns rows, or has other parameters than ``$rows``, or ``batch_rows`` is below 1.
         SamyamaError: The server refuses the user or the statement.
         ConnectionError: No member answers.
 
@@ -77,7 +77,11 @@ class TableWriter:
         self._server, self._statement, self._batch_rows = server, statement, batch_rows
         self._job = None if idempotent else f"tables {uuid.uuid4()}"
         with _Connection(server, (server.uri,)) as connection:
-            connection.run(f"EXPLAIN {statement}", None, rows=[])
+            if connection.columns(statement):
+                # The database keeps only small answers with a key, so a repeated batch could fail.
+                raise ValueError(
+                    "nobody would read the rows of the statement: leave out its RETURN"
+                )
             self._members = connection.members()
             self._answer = self._job and connection.run(_NOTHING, self._job)
 
@@ -145,6 +149,10 @@ class _Connection(ExitStack):
         """Return the rows of a statement."""
         query = Query(text, {_KEY: key} if key else None)
         return self._retried(lambda session: session.run(query, parameters).values())
+
+    def columns(self, text: str) -> list[str]:
+        """Compile a statement, and return the names of its columns."""
+        return self._retried(lambda session: session.run(f"EXPLAIN {text}", rows=[]).keys())
 
     def offer(self, text: str, key: str, **parameters: Any) -> Literal["new", "repeated"] | None:
         """Run a statement under a key. Return None if the key stands for something else."""

@@ -18,7 +18,7 @@ from tests.cluster.security.certificates import Files
 from samyama._remote import Remote
 from samyama.cli import main
 from samyama.exits import Exit
-from samyama.tables import Filter, Server, TableReader, TableWriter, selection
+from samyama.tables import Filter, Partition, Server, TableReader, TableWriter, selection
 from samyama.testing import Cluster
 
 pytestmark = pytest.mark.cluster
@@ -74,6 +74,16 @@ def test_a_type_and_a_query_are_read_in_partitions(server: Server) -> None:
         TableReader(server, query="RETURN 1 AS one").partitions(2)
     with pytest.raises(ValueError, match="return its parts"):
         TableReader(server, query="MATCH (p:Person) RETURN p")
+
+
+def test_what_could_not_be_repeated_is_refused(server: Server) -> None:
+    with pytest.raises(ValueError, match="leave out its RETURN"):
+        TableWriter(server, "UNWIND $rows AS row CREATE (n) RETURN n")
+    # The bounds are those of all ids only while the columns are found.
+    query = "RETURN CASE WHEN $first_id = 0 AND $end_id > 2 ^ 60 THEN 'a' ELSE 1 END AS x"
+    reader = TableReader(server, query=query, label="Nothing")
+    with pytest.raises(ValueError, match="had the type string, and now has int64"):
+        reader.read(Partition(0, [selection.IdRange(1, 2)]))
 
 
 def test_filters_mean_what_they_mean_in_spark(server: Server) -> None:

@@ -222,4 +222,6 @@ def test_the_memory_of_an_algorithm_does_not_count_towards_the_limit_of_its_quer
             db.execute("UNWIND range(1, 1000) AS i CREATE (:N)-[:R]->(:N)")
         db.execute("CALL gds.graph.project('g', 'N', {R: {orientation: 'UNDIRECTED'}})").consume()
         for name in ("louvain", "leiden"):
-            assert db.execute(f"CALL gds.{name}.stats('g') YIELD communityCount").value() == [20_000]
+            assert db.execute(f"CALL gds.{name}.stats('g') YIELD communityCount").value() == [
+                20_000
+            ]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import datetime as dt
 import decimal
 
+import numpy
 import pandas
 import pyarrow as pa
 import pytest
@@ -157,3 +158,32 @@ def test_a_second_reader_gets_all_rows_or_an_error(db: samyama.Database) -> None
     for error in (TypeError, ResultError):
         with pytest.raises(error):
             pa.table(result)
+
+
+@pytest.mark.parametrize(
+    "values",
+    [
+        [dt.date(2020, 1, 1), dt.datetime(2020, 1, 1, 5)],
+        [dt.datetime(2020, 1, 1), dt.datetime(2020, 1, 1, tzinfo=dt.UTC)],
+        [dt.time(1, tzinfo=dt.UTC)],
+        [pandas.Timestamp(1)],
+        [[1.5], [True]],
+        [{"k": "a"}, {"k": b"b"}],
+    ],
+)
+def test_objects_that_pyarrow_would_change_are_refused(
+    db: samyama.Database, values: list[object]
+) -> None:
+    with pytest.raises(TypeError, match="column `x`"):
+        db.execute("RETURN $t", t=pandas.DataFrame({"x": pandas.Series(values, dtype=object)}))
+
+
+def test_objects_of_one_kind_are_kept(db: samyama.Database) -> None:
+    frame = pandas.DataFrame(
+        {"x": [numpy.array([0.5]), None, numpy.array([])], "y": [{"a": 1}, {"a": 2.5}, None]}
+    )
+    assert db.execute("UNWIND $t AS row RETURN [row.x, row.y.a]", t=frame).value() == [
+        [[0.5], 1.0],
+        [None, 2.5],
+        [[], None],
+    ]

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import datetime as dt
 from collections import namedtuple
+from zoneinfo import ZoneInfo
 
 import neo4j
+import pandas
 import pytest
 from neo4j.spatial import CartesianPoint, WGS84Point
 from neo4j.time import Duration
@@ -72,3 +75,13 @@ def test_a_temporal_is_a_parameter_only_within_its_range(db: samyama.Database) -
     ):
         with pytest.raises(ValueError, match="out of range"):
             db.execute("RETURN $x", x=wrong)
+
+
+def test_a_time_keeps_its_instant_and_its_nanoseconds(db: samyama.Database) -> None:
+    skipped = dt.datetime(2020, 3, 29, 2, 30, tzinfo=ZoneInfo("Europe/Berlin"))
+    given = [skipped, pandas.Timestamp(1), pandas.Timedelta(1)]
+    assert db.execute("UNWIND $all AS x RETURN toString(x)", all=given).value() == [
+        "2020-03-29T03:30:00+02:00[Europe/Berlin]",
+        "1970-01-01T00:00:00.000000001",
+        "PT0.000000001S",
+    ]
