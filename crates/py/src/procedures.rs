@@ -109,6 +109,8 @@ enum HostRequest {
     /// The next batch of the open stream.
     Fetch,
     Commit(HostQuery),
+    /// Python is about to allocate this many bytes for the statement.
+    Allocate(usize),
     Call {
         name: String,
         arguments: Vec<Value>,
@@ -265,6 +267,7 @@ impl HostRequest {
             "run" => Self::Run(query()?),
             "stream" => Self::Stream(query()?),
             "fetch" => Self::Fetch,
+            "allocate" => Self::Allocate(data.extract()?),
             "commit" => Self::Commit(query()?),
             "call" => Self::Call { arguments: values(&data)?, name: text },
             "refuse" => {
@@ -354,6 +357,7 @@ impl RowCursor for PythonCall {
                     HostReply::Nothing
                 }
                 HostRequest::Fetch => self.fetch(context)?,
+                HostRequest::Allocate(bytes) => context.ensure_memory(bytes).map(|()| HostReply::Nothing)?,
                 HostRequest::Commit(query) => query.commit(context)?,
                 HostRequest::Call { name, arguments } => {
                     let callee = context.caller().resources.procedures.find(&name);

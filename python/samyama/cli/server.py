@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import os
 import signal
 import sys
@@ -134,11 +135,17 @@ def command(
 CONSOLE = Path(__file__).parent.parent / "console"
 #: How long a query that takes long to compile keeps the Python interpreter while a shorter one waits for it.
 SWITCH_INTERVAL_S = 0.001
+#: Python's objects of this size go back to the operating system when they are freed. By default glibc would keep those
+#: of up to 32 MiB for each thread, and the node would count that memory as used.
+MMAP_THRESHOLD_BYTES = 256 << 10
+M_MMAP_THRESHOLD = -3
 
 
 def run(document: str, procedures: Definitions) -> int:
     """Run a node with this configuration and these procedures, and return the exit code."""
     sys.setswitchinterval(SWITCH_INTERVAL_S)
+    if mallopt := getattr(ctypes.CDLL(None), "mallopt", None):
+        mallopt(M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES)
     from samyama._core import Node
 
     # Not an Event, whose lock is not reentrant: a signal that arrived while another one sets it would wait for ever.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -19,7 +20,7 @@ import samyama
 from samyama.config.schema import Procedures, Settings
 from samyama.errors import SamyamaError
 from samyama.testing import Cluster, Node, wait_until
-from samyama.testing.bolt import BoltFailure
+from samyama.testing.bolt import BoltConnection, BoltFailure
 
 pytestmark = pytest.mark.cluster
 
@@ -99,6 +100,28 @@ def test_a_native_loop_delays_no_write_and_ends_with_its_statement(
         with pytest.raises(BoltFailure, match="Terminated"):
             looping.result()
     wait_until("the end of the worker", lambda: has_ended(worker), 60)
+
+
+def test_large_results_do_not_take_the_memory_of_the_node() -> None:
+    limit_bytes = 250 << 20
+    settings = {
+        "procedures": {"modules": [user_code.__file__]},
+        "limits": {"memory_bytes_max": limit_bytes},
+    }
+    with Cluster(1, settings=settings) as cluster, ThreadPoolExecutor(4) as threads:
+        node = cluster.leader()
+
+        def call(_: int) -> object:
+            with BoltConnection(node.bolt) as connection:
+                try:
+                    return connection.run("RETURN size(user.misbehave('string'))").value
+                except BoltFailure as failure:
+                    return "OutOfMemory" in str(failure) or failure
+
+        assert set(threads.map(call, range(12))) <= {30_000_000, True}
+        peak = re.search(r"VmHWM:\s*(\d+) kB", Path(f"/proc/{node.pid}/status").read_text())
+        assert int(peak[1]) << 10 < 1.5 * limit_bytes
+        wait_until("free memory", lambda: not node.status().memory_is_full, 60)
 
 
 def test_a_call_ends_at_its_time_limit() -> None:

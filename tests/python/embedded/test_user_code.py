@@ -66,7 +66,9 @@ def test_every_value_comes_back_as_it_went(db: samyama.Database) -> None:
             " SET n.name = 'b' RETURN was", [["a"]] * 2),
         ("CALL user.count() YIELD value CALL user.read('RETURN user.same($given)', value) YIELD value AS x"
             " RETURN x LIMIT 2", [0, 1]),
-        ("UNWIND range(1, 40) AS i RETURN sum(size(user.same(apoc.text.repeat('x', 900000))))", [36_000_000]),
+        ("UNWIND [apoc.text.repeat('xxxxxxxxx', 100000)] AS s UNWIND range(1, 40) AS i"
+            " RETURN sum(size(user.same(s)))",
+            [36_000_000]),
         ("CALL user.write('CREATE (:New)') MATCH (n:New) RETURN count(n)", [1]),
         ("SHOW USER DEFINED FUNCTIONS YIELD name, signature WHERE name = 'user.scaled' RETURN signature",
             ["user.scaled(number :: FLOAT, byFactor = 2 :: INTEGER) :: FLOAT"]),

@@ -50,9 +50,11 @@ class Channel:
         for view in (memoryview(b"".join([*map(_SIZE.pack, sizes), pickled])), *views):
             self._transfer(self._end.send, view)
 
-    def receive(self) -> Any:
+    def receive(self, admit: Callable[[int], None] = lambda _: None) -> Any:
+        """``admit`` gets the size of the message in bytes before it is read, and may raise an exception."""
         (count,) = _SIZE.unpack(self._read(_SIZE.size))
         sizes = [size for (size,) in _SIZE.iter_unpack(self._read(count * _SIZE.size))]
+        admit(sum(sizes))
         pickled, *buffers = map(self._read, sizes)
         return _Unpickler(io.BytesIO(pickled), buffers=buffers).load()
 

@@ -35,6 +35,10 @@ WAIT_S_MAX = 30.0
 START_S_MAX = 120.0
 #: How long the ``finally`` clauses of a procedure may run when its statement needs no more rows.
 CLEANUP_S_MAX = 10.0
+#: A larger message counts towards the memory of its statement before the node reads it.
+UNCOUNTED_BYTES_MAX = 256 << 10
+#: A message is read, passed to the unpickler, and made into objects.
+MESSAGE_COPIES = 3
 _BUSY = ("Neo.TransientError.Request.NoThreadsAvailable", "51N73")
 
 
@@ -221,6 +225,10 @@ class _WorkerCall:
             limit = f"{self._pool.settings.timeout_ms} ms (procedures.timeout_ms)"
             raise ProcedureError(f"it has computed for more than {limit}, and was stopped")
 
+    def _admit(self, size_bytes: int) -> None:
+        if size_bytes > UNCOUNTED_BYTES_MAX:
+            self._context.request("allocate", "", MESSAGE_COPIES * size_bytes)
+
     def exchange(self, message: object) -> tuple[str, str, Sequence[tuple[object, ...]]]:
         """Sends a message, and returns the next request of the worker."""
         self._deadline = time.monotonic() + self._left_s
@@ -229,7 +237,7 @@ class _WorkerCall:
                 with self._theirs:
                     socket.send_fds(self._worker.control, [b"c"], [self._theirs.fileno()])
             self._channel.send(message)
-            kind, text, data = self._channel.receive()
+            kind, text, data = self._channel.receive(self._admit)
         except OSError:
             raise self._worker.crash() from None
         except pickle.UnpicklingError as error:

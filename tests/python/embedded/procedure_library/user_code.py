@@ -76,6 +76,8 @@ def misbehave(how: str, marker: str = "") -> Any:
             return len(bytearray(1 << 30))
         case "large":
             return ["x" * (1 << 20)] * 900
+        case "string":
+            return "x" * 30_000_000
         case "wait":
             while Path(marker).exists():
                 time.sleep(0.01)
