@@ -14,7 +14,8 @@ NODES_MAX = 5_000
 CHARACTERS_MAX = 4 << 20
 BATCH = "MATCH (n:Item {batch: $batch})-[r:OF]->()"
 #: The formats do not keep the types of these properties.
-TIDY = "YIELD nodes MATCH (n:Item {batch: $batch}) REMOVE n.at, n.key, n.embedding"
+TIDY = """YIELD nodes MATCH (n:Item {batch: $batch})
+    SET n.at = point({x: $batch, y: n.number}) REMOVE n.key, n.embedding"""
 IMPORTS = {
     "json": f"CALL apoc.import.json($data, {{cleanup: true}}) {TIDY}",
     "graphml": f"CALL apoc.import.graphml($data, {{readLabels: true}}) {TIDY}",
@@ -73,4 +74,4 @@ def export_and_import_tables(run: Run) -> None:
     query = (
         "CALL apoc.import.csv([{data: $items, labels: ['Item']}], [{data: $loops, type: 'OF'}], {})"
     )
-    _import(run, new, batch, query, items=items, loops=loops)
+    _import(run, new, batch, f"{query} {TIDY}", items=items, loops=loops)

@@ -135,7 +135,7 @@ def load_csv(run: Run) -> None:
     (run.directory / "csv" / f"{number}.csv").write_text("".join(rows))
     query = (
         "LOAD CSV FROM $url AS row CREATE (n:Item {batch: $batch, number: toInteger(row[0]),"
-        " version: 0, text: row[1], title: 'batch' + $batch})-[:OF]->(n)"
+        " version: 0, text: row[1], title: 'batch' + $batch, at: point({x: $batch, y: 1})})-[:OF]->(n)"
     )
     parameters = {"url": f"file:///{number}.csv", "batch": number}
     run.write(Write(database, number, None, batch, query, parameters, {"db": database.name}))

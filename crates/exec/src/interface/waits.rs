@@ -6,8 +6,8 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -31,7 +31,6 @@ type PlanKey = (Arc<str>, Vec<(Arc<str>, &'static str)>);
 /// What all runs of one statement have waited for.
 #[derive(Default)]
 pub struct CompletedWaits {
-    statement_id: OnceLock<u64>,
     /// The sleep that the current run has asked for so far.
     asked_ms: AtomicU64,
     /// The time that the statement has slept in all its runs.
@@ -43,12 +42,6 @@ pub struct CompletedWaits {
 }
 
 impl CompletedWaits {
-    /// Returns a number that all runs of this statement share, and that no other statement of the process has.
-    pub fn statement_id(&self) -> u64 {
-        static NEXT: AtomicU64 = AtomicU64::new(0);
-        *self.statement_id.get_or_init(|| NEXT.fetch_add(1, Ordering::Relaxed))
-    }
-
     /// Begins a run, whose requested sleep is added up from zero.
     pub fn begin_run(&self) {
         self.asked_ms.store(0, Ordering::Relaxed);
