@@ -340,7 +340,8 @@ def to_parts(value: object) -> tuple[str, tuple[Any, ...]]:
     """
     match value:
         case Duration():
-            return "duration", (value.months, value.days, value.seconds, value.nanoseconds)
+            carried, rest = divmod(value.nanoseconds, _SECOND_NS)
+            return "duration", (value.months, value.days, value.seconds + carried, rest)
         case dt.timedelta():
             # The subclasses of pandas have nanoseconds.
             rest = value.microseconds * 1000 + getattr(value, "nanoseconds", 0)
@@ -364,7 +365,7 @@ def to_parts(value: object) -> tuple[str, tuple[Any, ...]]:
             local, rest = days * _DAY_S + seconds, rest + getattr(value, "nanosecond", 0)
             if value.tzinfo is None:
                 return "local_datetime", (local, rest)
-            offset = _seconds_of(value.utcoffset())
+            offset = _offset_of(value)
             zone = value.tzinfo.key if isinstance(value.tzinfo, ZoneInfo) else None
             return "datetime", (local - offset, rest, offset, zone)
         case dt.date():
@@ -372,7 +373,7 @@ def to_parts(value: object) -> tuple[str, tuple[Any, ...]]:
         case dt.time() if value.tzinfo is None:
             return "local_time", (_nanoseconds(value),)
         case dt.time():
-            return "time", (_nanoseconds(value), _seconds_of(value.utcoffset()))
+            return "time", (_nanoseconds(value), _offset_of(value))
         case _ if hasattr(value, "__arrow_c_stream__"):
             from samyama.export.arrow import encode_table
 
@@ -384,6 +385,12 @@ def to_parts(value: object) -> tuple[str, tuple[Any, ...]]:
             if type(value).__module__.startswith("neo4j.vector"):
                 hint = " if it is of Neo4j's driver; use samyama.Vector"
             raise TypeError(f"a {type(value).__name__} cannot be a parameter{hint}")
+
+
+def _offset_of(value: dt.datetime | dt.time) -> int:
+    if abs(seconds := _seconds_of(value.utcoffset())) > _OFFSET_S_MAX:
+        raise ValueError(f"the offset of {value} is more than 18 hours")
+    return seconds
 
 
 def path_parts(path: Path) -> tuple[int, list[tuple[int, bool, int]]]:

@@ -14,12 +14,12 @@ use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyByteArray, PyBytes, PyDict, PyFloat, PyInt, PyList, PyString, PyTuple};
 use samyama_api::{Failure, RecordSink};
 use samyama_bolt::packstream::Interner;
-use samyama_exec::expression::functions::zone_offset_at_instant;
+use samyama_exec::expression::functions::{point_of_map, zone_offset_at_instant};
 use samyama_exec::expression::value_bytes;
 use samyama_graph::entity_records::{Entities, EntityRecords};
 use samyama_graph::{
     CoordinateType, Copied, CopiedNode, CopiedRelationship, Date, DateTime, Duration, LocalDateTime,
-    LocalTime, Map, NodeId, Path, PathStep, Point, RelationshipId, Time, TypedVector, Value, Zone,
+    LocalTime, Map, NodeId, Path, PathStep, RelationshipId, Time, TypedVector, Value, Zone,
 };
 
 use crate::panics::converted;
@@ -173,11 +173,17 @@ fn other_to_rust(value: &Bound<'_, PyAny>) -> PyResult<Value> {
         }
         "duration" => {
             let (months, days, seconds, nanoseconds) = parts.extract()?;
-            Ok(Value::Duration(Arc::new(Duration { months, days, seconds, nanoseconds })))
+            let duration = Some(Duration { months, days, seconds, nanoseconds }).filter(Duration::has_length);
+            let too_long =
+                || PyValueError::new_err("a duration is too long: its seconds do not fit into 64 bits");
+            Ok(Value::Duration(Arc::new(duration.ok_or_else(too_long)?)))
         }
         "point" => {
-            let (srid, x, y, z) = parts.extract()?;
-            Ok(Value::Point(Arc::new(Point { srid, x, y, z })))
+            let (srid, x, y, z): (i64, f64, f64, Option<f64>) = parts.extract()?;
+            let parts = [("srid", Value::Integer(srid)), ("x", Value::Float(x)), ("y", Value::Float(y))];
+            let parts = parts.into_iter().chain(z.map(|z| ("z", Value::Float(z))));
+            let point = point_of_map(&Map::from_pairs(parts.map(|(key, part)| (key.into(), part))));
+            Ok(Value::Point(Arc::new(point.map_err(|error| PyValueError::new_err(error.message))?)))
         }
         "vector" => {
             let (name, numbers): (String, Bound<'_, PyAny>) = parts.extract()?;

@@ -14,7 +14,7 @@ use samyama_api::RecordSink;
 use samyama_exec::procedure::{
     Declaration, Procedure, ProcedureContext, ProcedureRegistry, ProcedureRows, RowCursor,
 };
-use samyama_exec::{Caller, CompiledText, ExecError, InnerOutcome, Read};
+use samyama_exec::{CompiledText, ExecError, InnerOutcome, Read};
 use samyama_graph::{Map, Value};
 use samyama_procedures::NamedQuery;
 use samyama_replica::entities::GraphEntities;
@@ -75,7 +75,7 @@ fn invalid(error: impl ToString) -> PyErr {
 
 struct PythonProcedure {
     declaration: Declaration,
-    /// Takes the id of a statement and the UUID of its database, and returns a new `samyama.procedures.host.Call`.
+    /// Takes the id of a session and the UUID of its database, and returns a new `samyama.procedures.host.Call`.
     start: Py<PyAny>,
     /// The arguments for which Python gets None.
     engine_arguments: Vec<String>,
@@ -181,11 +181,11 @@ impl Procedure for PythonProcedure {
         let scheduler = context.caller().resources.scheduler.as_ref().filter(|_| !is_command);
         let _permit = scheduler.map(|one| one.reserve_call().ok_or_else(too_many_calls)).transpose()?;
         let reply = Some(HostReply::table(&[], &[arguments], context)?);
-        let Caller { waits, resources, .. } = context.caller();
+        let resources = context.caller().resources;
+        // The transactions that a statement commits by itself have the same state.
+        let session_id = resources.session.as_ref().map_or(0, |state| Arc::as_ptr(state).addr());
         Ok(Box::new(PythonCall {
-            call: in_python(context, |py| {
-                self.start.call1(py, (waits.statement_id(), &*resources.database_uuid))
-            })?,
+            call: in_python(context, |py| self.start.call1(py, (session_id, &*resources.database_uuid)))?,
             reply,
             stream: None,
             emitted: None,

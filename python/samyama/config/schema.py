@@ -451,7 +451,7 @@ class Procedures(_Section, frozen=True):
         Meta(
             ge=1,
             le=1024,
-            description="The processes that run these modules. Each serves one statement at a time.",
+            description="The processes that run these modules. Each serves one session at a time.",
         ),
     ] = 4
     worker_memory_bytes_max: Annotated[

@@ -160,15 +160,18 @@ class Context(ProcedureContext):
         self,
         request: Callable[[str, str, object], Any],
         check: Callable[[], None],
-        statement_id: int,
+        has_ended: Callable[[], bool],
+        session_id: int,
         database_uuid: str,
     ) -> None:
         super().__init__(request)
-        #: All calls and all runs of one statement have the same id.
-        self.statement_id = statement_id
+        #: All calls of a session on one database have the same id. A later session may get it again.
+        self.session_id = session_id
         self.database_uuid = database_uuid
         #: Ends the procedure with an exception if its statement has ended.
         self.check = check
+        #: Returns whether the engine has closed the call. Any thread may ask.
+        self.has_ended = has_ended
 
     def call(self, procedure: str, /, *arguments: object) -> list[dict[str, Any]]:
         """Returns the rows of another procedure that only reads. All arguments must be given.

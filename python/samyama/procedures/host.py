@@ -156,7 +156,7 @@ class _Interrupted(SystemExit):
 class Call:
     """One call of a procedure. The thread of the statement calls the public methods."""
 
-    def __init__(self, procedure: Hosted, statement_id: int, database_uuid: str) -> None:
+    def __init__(self, procedure: Hosted, session_id: int, database_uuid: str) -> None:
         self._is_interruptible = procedure.is_interruptible
         self._requests: SimpleQueue[Request] = SimpleQueue()
         self._replies: SimpleQueue[object] = SimpleQueue()
@@ -166,7 +166,9 @@ class Call:
         #: Keeps the thread alive while an exception is raised in it, because another thread may get its id afterwards.
         self._lock = _thread.allocate_lock()
         self._has_ended = False
-        context = Context(self._request, self._check, statement_id, database_uuid)
+        context = Context(
+            self._request, self._check, lambda: self._is_closed, session_id, database_uuid
+        )
         # `threading.Thread` runs code of its own after the function, which an interrupt must not hit.
         self._thread = _thread.start_new_thread(self._run, (procedure, context))
 

@@ -62,7 +62,7 @@ def test_the_asynchronous_api_refuses_the_same_options() -> None:
     asyncio.run(main())
 
 
-def test_a_temporal_is_a_parameter_only_within_its_range(db: samyama.Database) -> None:
+def test_a_value_is_a_parameter_only_within_its_range(db: samyama.Database) -> None:
     ends = "[date('-999999999-01-01'), localdatetime('+999999999-12-31T23:59:59'), time('00:00+18:00')]"
     assert db.execute(f"RETURN $x = {ends}", x=db.execute(f"RETURN {ends}").value()[0]).value() == [
         True
@@ -70,10 +70,17 @@ def test_a_temporal_is_a_parameter_only_within_its_range(db: samyama.Database) -
     for wrong in (
         samyama.Temporal("local_time", seconds=10**6),
         samyama.Temporal("date", days=10**12),
+        samyama.Point(999, 1, 2),
+        samyama.Point(4326, 1, 2000),
+        samyama.Point(7203, 1, 2, 3),
+        samyama.Duration(months=2**62),
+        dt.time(tzinfo=dt.timezone(dt.timedelta(hours=23))),
         samyama.Temporal("local_datetime", nanoseconds=10**9),
         samyama.Temporal("time", offset_seconds=10**5),
     ):
-        with pytest.raises(ValueError, match="out of range"):
+        with pytest.raises(
+            ValueError, match=r"out of range|srid|latitude|dimensions|too long|18 hours"
+        ):
             db.execute("RETURN $x", x=wrong)
 
 

@@ -69,6 +69,9 @@ def test_every_value_comes_back_as_it_went(db: samyama.Database) -> None:
         ("UNWIND [apoc.text.repeat('xxxxxxxxx', 100000)] AS s UNWIND range(1, 40) AS i"
             " RETURN sum(size(user.same(s)))",
             [36_000_000]),
+        ("CALL user.commit('CREATE ({x: user.same(1)})')", [None]),
+        ("CALL user.read('UNWIND range(1, 300) AS i RETURN i') YIELD value"
+            " CALL (value) { CREATE ({x: user.same(value)}) } IN TRANSACTIONS OF 100 ROWS RETURN count(*)", [300]),
         ("CALL user.write('CREATE (:New)') MATCH (n:New) RETURN count(n)", [1]),
         ("SHOW USER DEFINED FUNCTIONS YIELD name, signature WHERE name = 'user.scaled' RETURN signature",
             ["user.scaled(number :: FLOAT, byFactor = 2 :: INTEGER) :: FLOAT"]),

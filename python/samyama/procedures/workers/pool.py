@@ -1,7 +1,7 @@
-"""Starts worker processes, and lends each to one statement at a time.
+"""Starts worker processes, and lends each to one session at a time.
 
-All calls of a statement share its worker. So a statement never waits for a second one, and a worker that is killed
-fails no other statement.
+All open calls of a session share its worker. So a statement never waits for a second one, nor do the transactions that
+it commits by itself. A worker that is killed fails no other client.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import msgspec
 
@@ -113,14 +113,12 @@ class _Worker:
 
 @dataclass
 class _Lease:
-    """The place of one statement in the pool."""
+    """The place of one session in the pool."""
 
     worker: _Worker | None
-    calls: int = 0
-
-    def __post_init__(self) -> None:
-        #: Held while a worker is started.
-        self.lock = threading.Lock()
+    calls: list[Context] = field(default_factory=list)
+    #: Held while a worker is started.
+    lock: threading.Lock = field(default_factory=threading.Lock)
 
 
 class WorkerPool:
@@ -154,7 +152,7 @@ class WorkerPool:
 
     @contextmanager
     def worker_of(self, context: Context) -> Iterator[_Worker]:
-        """Gives the worker of the statement, for one call."""
+        """Gives the worker of the session, for one call."""
         lease = self._acquire(context)
         try:
             with lease.lock:
@@ -169,28 +167,30 @@ class WorkerPool:
     def _acquire(self, context: Context) -> _Lease:
         deadline = time.monotonic() + WAIT_S_MAX
         with self._changed:
-            while context.statement_id not in self._leases:
+            while (lease := self._free_lease(context.session_id)) is None:
                 context.check()
-                if len(self._leases) < self.settings.workers_max:
-                    self._leases[context.statement_id] = _Lease(
-                        self._idle.pop() if self._idle else None
-                    )
-                elif time.monotonic() < deadline:
-                    self._changed.wait(10 * POLL_INTERVAL_S)
-                else:
+                if time.monotonic() > deadline:
                     why = f"All {self.settings.workers_max} Python workers are in use (procedures.workers_max)."
                     raise StatusError(_BUSY, f"{why} Read open results to their end, or try again.")
-            lease = self._leases[context.statement_id]
-            lease.calls += 1
+                self._changed.wait(10 * POLL_INTERVAL_S)
+            lease.calls.append(context)
             return lease
+
+    def _free_lease(self, session_id: int) -> _Lease | None:
+        if lease := self._leases.get(session_id):
+            # A call that is being closed may still kill the worker.
+            return None if any(call.has_ended() for call in lease.calls) else lease
+        if len(self._leases) < self.settings.workers_max:
+            lease = self._leases[session_id] = _Lease(self._idle.pop() if self._idle else None)
+        return lease
 
     def _release(self, context: Context, lease: _Lease) -> None:
         with self._changed:
-            lease.calls -= 1
-            if lease.calls == 0:
-                del self._leases[context.statement_id]
+            lease.calls.remove(context)
+            if not lease.calls:
+                del self._leases[context.session_id]
                 self._idle += [lease.worker] if lease.worker else []
-                self._changed.notify()
+            self._changed.notify_all()
         if self._is_closed:
             self.close()
 

@@ -65,10 +65,12 @@ def main() -> None:
 def _restrict(memory_bytes_max: int) -> None:
     faulthandler.enable()
     os.nice(NICENESS)
-    # The node holds the other end of standard input, and never writes to it. When the node ends, Linux sends SIGIO,
+    pipe = os.dup(0)
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+    # The node holds the other end of this pipe, and never writes to it. When the node ends, Linux sends SIGIO,
     # which also ends a worker that is inside a loop of a native library.
-    fcntl.fcntl(0, fcntl.F_SETOWN, os.getpid())
-    fcntl.fcntl(0, fcntl.F_SETFL, fcntl.fcntl(0, fcntl.F_GETFL) | os.O_ASYNC)
+    fcntl.fcntl(pipe, fcntl.F_SETOWN, os.getpid())
+    fcntl.fcntl(pipe, fcntl.F_SETFL, fcntl.fcntl(pipe, fcntl.F_GETFL) | os.O_ASYNC)
     used_bytes = 0
     with suppress(OSError):
         found = re.search(r"VmData:\s*(\d+) kB", Path("/proc/self/status").read_text())

@@ -125,3 +125,8 @@ def undeclared(context: ProcedureContext, graph_name: str) -> None:
 def threads(context: ProcedureContext) -> None:
     with ThreadPoolExecutor(2) as pool:
         list(pool.map(context.run, ["RETURN 1", "RETURN 2"]))
+
+
+@procedure("user.commit", mode="WRITE", commits=True)
+def commit(context: ProcedureContext, query: str) -> Iterator[Value]:
+    yield Value(context.commit(query).error)
