@@ -13,9 +13,9 @@ from tests.campaign.run import Run
 NODES_MAX = 5_000
 CHARACTERS_MAX = 4 << 20
 BATCH = "MATCH (n:Item {batch: $batch})-[r:OF]->()"
-#: The formats do not keep the types of these properties.
+#: The formats do not keep the types of these properties. The import of JSON makes several of a point.
 TIDY = """YIELD nodes MATCH (n:Item {batch: $batch})
-    SET n.at = point({x: $batch, y: n.number}) REMOVE n.key, n.embedding"""
+    SET n.at = point({x: $batch, y: n.number}) REMOVE n.key, n.embedding, n.`at.crs`, n.`at.x`, n.`at.y`, n.`at.z`"""
 IMPORTS = {
     "json": f"CALL apoc.import.json($data, {{cleanup: true}}) {TIDY}",
     "graphml": f"CALL apoc.import.graphml($data, {{readLabels: true}}) {TIDY}",
