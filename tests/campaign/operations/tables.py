@@ -22,6 +22,8 @@ from samyama.tables import Server, TableReader, TableWriter
 @contextmanager
 def _server(run: Run, database: Database) -> Iterator[Server]:
     """Give the address of a database. An error in the block is a finding, unless a fault or a limit explains it."""
+    if not any(node.alive for node in run.cluster):
+        raise Skip
     retry_s = FAULT_TIMEOUT_S if run.has_fault else run.timeout_s
     try:
         yield Server(run.cluster.uri, database.name, ADMIN.name, ADMIN.password, retry_s=retry_s)
