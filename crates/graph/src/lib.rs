@@ -49,9 +49,10 @@ pub use store::record::{Adjacent, RelationshipEnds};
 pub use value::borrowed::ValueRef;
 pub use value::copied::{Copied, CopiedNode, CopiedRelationship};
 pub use value::float_list::FloatList;
+pub use value::point::{InvalidPoint, Point};
 pub use value::typed_vector::{CoordinateType, InvalidVector, TypedVector, VECTOR_DIMENSIONS};
 pub use value::types::{ValueType, simple_type};
 pub use value::{
-    Date, DateTime, Duration, LocalDateTime, LocalTime, Map, Path, PathStep, Point, Time, Value,
+    Date, DateTime, Duration, LocalDateTime, LocalTime, Map, Path, PathStep, Time, Value,
     VirtualRelationship, Zone,
 };

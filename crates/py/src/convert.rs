@@ -14,12 +14,12 @@ use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyByteArray, PyBytes, PyDict, PyFloat, PyInt, PyList, PyString, PyTuple};
 use samyama_api::{Failure, RecordSink};
 use samyama_bolt::packstream::Interner;
-use samyama_exec::expression::functions::{point_of_map, zone_offset_at_instant};
+use samyama_exec::expression::functions::zone_offset_at_instant;
 use samyama_exec::expression::value_bytes;
 use samyama_graph::entity_records::{Entities, EntityRecords};
 use samyama_graph::{
     CoordinateType, Copied, CopiedNode, CopiedRelationship, Date, DateTime, Duration, LocalDateTime,
-    LocalTime, Map, NodeId, Path, PathStep, RelationshipId, Time, TypedVector, Value, Zone,
+    LocalTime, Map, NodeId, Path, PathStep, Point, RelationshipId, Time, TypedVector, Value, Zone,
 };
 
 use crate::panics::converted;
@@ -179,11 +179,9 @@ fn other_to_rust(value: &Bound<'_, PyAny>) -> PyResult<Value> {
             Ok(Value::Duration(Arc::new(duration.ok_or_else(too_long)?)))
         }
         "point" => {
-            let (srid, x, y, z): (i64, f64, f64, Option<f64>) = parts.extract()?;
-            let parts = [("srid", Value::Integer(srid)), ("x", Value::Float(x)), ("y", Value::Float(y))];
-            let parts = parts.into_iter().chain(z.map(|z| ("z", Value::Float(z))));
-            let point = point_of_map(&Map::from_pairs(parts.map(|(key, part)| (key.into(), part))));
-            Ok(Value::Point(Arc::new(point.map_err(|error| PyValueError::new_err(error.message))?)))
+            let (srid, x, y, z) = parts.extract()?;
+            let point = Point::new(srid, x, y, z).map_err(|why| PyValueError::new_err(why.to_string()))?;
+            Ok(Value::Point(Arc::new(point)))
         }
         "vector" => {
             let (name, numbers): (String, Bound<'_, PyAny>) = parts.extract()?;

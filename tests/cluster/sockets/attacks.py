@@ -173,6 +173,12 @@ AFTER_LOGON: dict[str, Attack] = {
     "a point in an unknown system": Attack(
         run("RETURN $x", {"x": Structure(0x58, [1, 0.0, 0.0])}) + PULL, "Neo.ClientError.", None
     ),
+    "a point beyond the pole": Attack(
+        run("RETURN $x", {"x": Structure(0x58, [4326, 0.0, 2000.0])}) + PULL, "Neo.ClientError.", None
+    ),
+    "a point at infinity": Attack(
+        run("RETURN $x", {"x": Structure(0x59, [9157, 0.0, 0.0, float("inf")])}) + PULL, "Neo.ClientError.", None
+    ),
     "a point of text": Attack(run("RETURN $x", {"x": Structure(0x58, [7203, "a", "b"])}), "Neo.ClientError.", None),
     # --- Messages
     "an unknown message": Attack(message(0x42, 1, 2), INVALID, True),

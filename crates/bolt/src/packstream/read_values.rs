@@ -43,8 +43,8 @@ impl Decoder<'_, '_> {
                 3,
             ) => self.date_time(tag)?,
             (tag::DURATION, 4) => self.duration()?,
-            (tag::POINT_2D, 3) => self.point(&[7203, 4326], false)?,
-            (tag::POINT_3D, 4) => self.point(&[9157, 4979], true)?,
+            (tag::POINT_2D, 3) => self.point(false)?,
+            (tag::POINT_3D, 4) => self.point(true)?,
             (tag::VECTOR, 2) => self.vector()?,
             _ if self.takes_entities => self.entity(tag, fields)?.into(),
             _ => return Err(DecodeError::UnknownStructure { tag, fields }),
@@ -94,16 +94,11 @@ impl Decoder<'_, '_> {
         Ok(Value::Duration(Arc::new(duration)))
     }
 
-    fn point(&mut self, known: &[i64; 2], has_z: bool) -> Result<Value, DecodeError> {
-        let srid = self.integer()?;
-        if !known.contains(&srid) {
-            let text = format!("{srid} is not the number of a coordinate system; known here are {known:?}");
-            return Err(DecodeError::InvalidValue(text));
-        }
-        let x = self.float()?;
-        let y = self.float()?;
+    fn point(&mut self, has_z: bool) -> Result<Value, DecodeError> {
+        let (srid, x, y) = (self.integer()?, self.float()?, self.float()?);
         let z = if has_z { Some(self.float()?) } else { None };
-        Ok(Value::Point(Arc::new(Point { srid: srid as u32, x, y, z })))
+        let point = Point::new(srid, x, y, z).map_err(|why| DecodeError::InvalidValue(why.to_string()))?;
+        Ok(Value::Point(Arc::new(point)))
     }
 
     fn vector(&mut self) -> Result<Value, DecodeError> {

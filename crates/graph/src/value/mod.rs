@@ -5,12 +5,13 @@ pub(crate) mod borrowed;
 pub(crate) mod copied;
 pub(crate) mod float_list;
 pub(crate) mod interned;
+pub(crate) mod point;
 pub(crate) mod typed_vector;
 pub(crate) mod types;
 
 use std::sync::Arc;
 
-use crate::{Copied, NodeId, RelationshipId, TypedVector};
+use crate::{Copied, NodeId, Point, RelationshipId, TypedVector};
 
 /// A Cypher value. `Node`, `Relationship` and `Path` are references into the graph of the statement, not copies.
 // With a tag of one byte, the compiler moves a value in pieces that are not aligned, for which the processor stalls.
@@ -209,15 +210,6 @@ impl Duration {
         let days = i128::from(self.months) * 2_629_746 + i128::from(self.days) * 86_400;
         i64::try_from(days + i128::from(self.seconds)).is_ok()
     }
-}
-
-/// A point. Only the three-dimensional coordinate systems (9157, 4979) have a `z`.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Point {
-    pub srid: u32,
-    pub x: f64,
-    pub y: f64,
-    pub z: Option<f64>,
 }
 
 impl Value {

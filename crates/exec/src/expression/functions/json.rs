@@ -242,7 +242,7 @@ fn write_copied(copied: &Copied, out: &mut String, context: &mut Context<'_>) ->
 /// Writes a point. In geographic coordinates, `x` is the longitude and `y` the latitude.
 fn write_point(point: &Point, out: &mut String) {
     let crs = super::space::crs_name(point.srid);
-    let is_geographic = crs.starts_with("wgs");
+    let is_geographic = point.is_geographic();
     let names = if is_geographic { ["latitude", "longitude", "height"] } else { ["x", "y", "z"] };
     let (first, second) = if is_geographic { (point.y, point.x) } else { (point.x, point.y) };
     let third = point.z.map_or_else(|| "null".to_owned(), float);

@@ -9,10 +9,6 @@ use super::{Function, float_argument, strict, wrong_type};
 use crate::ExecError;
 use crate::expression::entity_properties;
 
-const WGS_84: u32 = 4326;
-const WGS_84_3D: u32 = 4979;
-const CARTESIAN: u32 = 7203;
-const CARTESIAN_3D: u32 = 9157;
 const EARTH_RADIUS_METRES: f64 = 6_378_140.0;
 
 pub(super) static FUNCTIONS: &[Function] = &[
@@ -58,48 +54,36 @@ pub fn point(map: &Map) -> Result<Point, ExecError> {
     };
     let z = part("z")?.map_or_else(|| part("height"), |z| Ok(Some(z)))?;
     let srid = srid(map, geographic, z.is_some())?;
-    if geographic && matches!(srid, CARTESIAN | CARTESIAN_3D) {
+    if geographic && matches!(u32::try_from(srid), Ok(Point::CARTESIAN | Point::CARTESIAN_3D)) {
         return Err(invalid("longitude and latitude are not of a cartesian system: give x and y"));
     }
-    if z.is_some() != matches!(srid, WGS_84_3D | CARTESIAN_3D) {
-        return Err(invalid(format!("a point in the system {srid} has another number of dimensions")));
-    }
-    if [Some(x), Some(y), z].into_iter().flatten().any(|part| !part.is_finite()) {
-        return Err(invalid("the coordinates of a point must be finite numbers"));
-    }
-    if matches!(srid, WGS_84 | WGS_84_3D) && !(-90.0..=90.0).contains(&y) {
-        return Err(invalid(format!("latitude {y} is not between -90 and 90")));
-    }
-    // Convert a longitude outside the range: 200 is -160.
-    let is_beyond = matches!(srid, WGS_84 | WGS_84_3D) && !(-180.0..=180.0).contains(&x);
-    let x = if is_beyond { (x + 180.0).rem_euclid(360.0) - 180.0 } else { x };
-    Ok(Point { srid, x, y, z })
+    Point::new(srid, x, y, z).map_err(|why| invalid(why.to_string()))
 }
 
-fn srid(map: &Map, geographic: bool, three_dimensional: bool) -> Result<u32, ExecError> {
-    match (map.get("srid"), map.get("crs")) {
-        (Some(Value::Integer(srid)), _) => match u32::try_from(*srid) {
-            Ok(srid @ (WGS_84 | WGS_84_3D | CARTESIAN | CARTESIAN_3D)) => Ok(srid),
-            _ => Err(invalid(format!("unknown srid {srid}: use 4326, 4979, 7203 or 9157"))),
-        },
-        (Some(other), _) => Err(wrong_type("point", "an Integer as srid", other)),
+fn srid(map: &Map, geographic: bool, three_dimensional: bool) -> Result<i64, ExecError> {
+    let srid = match (map.get("srid"), map.get("crs")) {
+        (Some(Value::Integer(srid)), _) => return Ok(*srid),
+        (Some(other), _) => return Err(wrong_type("point", "an Integer as srid", other)),
         (None, Some(Value::String(name))) => match name.to_ascii_lowercase().as_str() {
-            "wgs-84" => Ok(WGS_84),
-            "wgs-84-3d" => Ok(WGS_84_3D),
-            "cartesian" => Ok(CARTESIAN),
-            "cartesian-3d" => Ok(CARTESIAN_3D),
-            _ => Err(invalid(format!(
-                "unknown crs '{name}': use wgs-84, wgs-84-3d, cartesian or cartesian-3d"
-            ))),
+            "wgs-84" => Point::WGS_84,
+            "wgs-84-3d" => Point::WGS_84_3D,
+            "cartesian" => Point::CARTESIAN,
+            "cartesian-3d" => Point::CARTESIAN_3D,
+            _ => {
+                return Err(invalid(format!(
+                    "unknown crs '{name}': use wgs-84, wgs-84-3d, cartesian or cartesian-3d"
+                )));
+            }
         },
-        (None, Some(other)) => Err(wrong_type("point", "a String as crs", other)),
-        (None, None) => Ok(match (geographic, three_dimensional) {
-            (true, true) => WGS_84_3D,
-            (true, false) => WGS_84,
-            (false, true) => CARTESIAN_3D,
-            (false, false) => CARTESIAN,
-        }),
-    }
+        (None, Some(other)) => return Err(wrong_type("point", "a String as crs", other)),
+        (None, None) => match (geographic, three_dimensional) {
+            (true, true) => Point::WGS_84_3D,
+            (true, false) => Point::WGS_84,
+            (false, true) => Point::CARTESIAN_3D,
+            (false, false) => Point::CARTESIAN,
+        },
+    };
+    Ok(srid.into())
 }
 
 /// Returns the distance: in metres on the sphere, including the difference in height, or the euclidean
@@ -109,7 +93,7 @@ fn distance(a: &Point, b: &Point) -> Option<f64> {
         return None;
     }
     let height = a.z.unwrap_or(0.0) - b.z.unwrap_or(0.0);
-    if matches!(a.srid, CARTESIAN | CARTESIAN_3D) {
+    if !a.is_geographic() {
         return Some(((a.x - b.x).powi(2) + (a.y - b.y).powi(2) + height.powi(2)).sqrt());
     }
     let (lat_a, lat_b) = (a.y.to_radians(), b.y.to_radians());
@@ -126,7 +110,7 @@ fn box_around(centre: &Point, radius: f64) -> [Point; 2] {
         [Point { x: west, y: centre.y - dy, ..*centre }, Point { x: east, y: centre.y + dy, ..*centre }]
     };
     let (radius, all) = (radius * (1.0 + 1e-6) + 1e-6, [f64::NEG_INFINITY, f64::INFINITY]);
-    if matches!(centre.srid, CARTESIAN | CARTESIAN_3D) {
+    if !centre.is_geographic() {
         return corners([centre.x - radius, centre.x + radius], radius);
     }
     // The same distance is a wider angle between points that lie deeper.
@@ -142,7 +126,7 @@ fn box_around(centre: &Point, radius: f64) -> [Point; 2] {
 /// Returns whether a point is in a box. If the western edge of a geographic box is greater than its eastern
 /// edge, the box crosses the 180th meridian.
 fn within(point: &Point, low: &Point, high: &Point) -> bool {
-    let geographic = matches!(point.srid, WGS_84 | WGS_84_3D);
+    let geographic = point.is_geographic();
     let x_inside = if geographic && low.x > high.x {
         point.x >= low.x || point.x <= high.x
     } else {
@@ -158,7 +142,7 @@ fn within(point: &Point, low: &Point, high: &Point) -> bool {
 /// Returns a component of a point, such as `x`, `latitude` or `crs`. The result is null if
 /// the point does not have it.
 pub(crate) fn point_component(point: &Point, name: &str) -> Value {
-    let geographic = matches!(point.srid, WGS_84 | WGS_84_3D);
+    let geographic = point.is_geographic();
     match name {
         "x" => Value::Float(point.x),
         "y" => Value::Float(point.y),
@@ -175,9 +159,9 @@ pub(crate) fn point_component(point: &Point, name: &str) -> Value {
 /// Returns the name of a coordinate reference system.
 pub fn crs_name(srid: u32) -> &'static str {
     match srid {
-        WGS_84 => "wgs-84",
-        WGS_84_3D => "wgs-84-3d",
-        CARTESIAN_3D => "cartesian-3d",
+        Point::WGS_84 => "wgs-84",
+        Point::WGS_84_3D => "wgs-84-3d",
+        Point::CARTESIAN_3D => "cartesian-3d",
         _ => "cartesian",
     }
 }

@@ -6,5 +6,5 @@ pub(crate) mod id_range;
 pub(crate) mod index_cursor;
 pub(crate) mod lookahead;
 pub(crate) mod relationship_seek;
-pub(super) mod scan;
+pub(crate) mod scan;
 pub(crate) mod seek;
