@@ -248,7 +248,11 @@ def test_half_received_messages_count() -> None:
         assert run(node, "CREATE (n) RETURN 1") == "1"
 
 
-def test_a_follower_that_installs_a_snapshot_does_not_hold_the_graph_twice() -> None:
+def test_a_follower_that_installs_a_snapshot_does_not_hold_the_graph_twice(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    # By default the allocator keeps freed memory for a second. That adds up to 80 MiB to each of the two measurements.
+    monkeypatch.setenv("MIMALLOC_PURGE_DELAY", "0")
     settings = {"raft": {"snapshot_log_entries": 20, "snapshot_log_percent": 0}}
     with Cluster(3, settings=settings) as cluster:
         leader, follower = cluster.leader(), cluster.followers()[0]
