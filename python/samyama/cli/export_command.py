@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import importlib.util
 import json
 from pathlib import Path
 
@@ -18,6 +17,7 @@ from samyama.cli.logical_backup import (
 )
 from samyama.cli.output import echo
 from samyama.cli.progress import status_line
+from samyama.cli.requirements import require_pyarrow
 
 __all__ = ["command"]
 
@@ -41,8 +41,7 @@ def command(
     \b
     Example: samyama export neo4j://127.0.0.1:7687 --database people --to people-tables
     """
-    if importlib.util.find_spec("pyarrow") is None:
-        raise click.UsageError("this command needs pyarrow: pip install pyarrow")
+    require_pyarrow()
     from samyama.tables.parquet import export_tables
 
     with (

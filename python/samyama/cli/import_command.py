@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import importlib.util
 import json
 import sys
 import tempfile
@@ -20,6 +19,7 @@ from samyama.cli.addresses import ca_option
 from samyama.cli.credentials import credentials_options
 from samyama.cli.output import echo
 from samyama.cli.progress import status_line
+from samyama.cli.requirements import require_pyarrow
 from samyama.cluster.client import NodeUnreachable, Refused
 from samyama.cluster.seeding import Unfinished
 from samyama.errors import SamyamaError
@@ -128,8 +128,7 @@ def command(
     \b
     Example: samyama import --nodes Person=people.csv --relationships KNOWS=knows.parquet --to data
     """
-    if importlib.util.find_spec("pyarrow") is None:
-        raise click.UsageError("this command needs pyarrow: pip install pyarrow")
+    require_pyarrow()
     from samyama.importer.files import Dialect
     from samyama.importer.seed import build_seed
     from samyama.importer.sources import parse_source

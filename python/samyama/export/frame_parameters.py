@@ -19,6 +19,9 @@ def as_table(arrow: Any, source: Any) -> Any:
                 kinds: dict[tuple[object, ...], str] = {}
                 for value in column.dropna():
                     _note_kind(value, (name,), kinds)
+        if frame.columns.empty:
+            # pyarrow would drop the rows.
+            return arrow.table({"": arrow.nulls(len(frame))}).select([])
         return arrow.Table.from_pandas(frame, preserve_index=False)
     if (
         polars is not None
@@ -26,7 +29,8 @@ def as_table(arrow: Any, source: Any) -> Any:
         and polars.Object in source.dtypes
     ):
         raise ValueError("Arrow gets only the addresses of a column with the type Object")
-    return arrow.table(source)
+    # The C interface of Arrow ends a name at its first NUL.
+    return source if isinstance(source, arrow.Table) else arrow.table(source)
 
 
 def _with_index(frame: Any) -> Any:

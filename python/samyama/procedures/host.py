@@ -74,7 +74,7 @@ class Hosted(Protocol):
         """Whether an exception may be raised at any point of ``rows`` to end it. If not, it calls ``Context.check``."""
 
 
-#: An encoded declaration, the function that starts a call for a statement, ``is_on_leader`` and ``engine_arguments``.
+#: An encoded declaration, the function that starts a call for a session, ``is_on_leader`` and ``engine_arguments``.
 Entry = tuple[bytes, Callable[[int, str], "Call"], bool, tuple[str, ...]]
 
 

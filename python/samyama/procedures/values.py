@@ -67,8 +67,9 @@ class ValueChecker:
         # NumPy makes integers of times that Python cannot hold.
         is_time = getattr(getattr(value, "dtype", None), "kind", "") in ("m", "M")
         if own is None and not is_time:
-            if hasattr(value, "tolist"):
-                return self.checked(value.tolist(), wanted)
+            # A `longdouble` stays one, because Python has no float of that precision.
+            if hasattr(value, "tolist") and type(plain := value.tolist()) is not kind:
+                return self.checked(plain, wanted)
             if isinstance(value, list | tuple) and (wanted == "ANY" or wanted.startswith("LIST<")):
                 item_type = wanted.removeprefix("LIST<").removesuffix(">")
                 return [self.checked(item, item_type) for item in value]

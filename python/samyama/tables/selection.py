@@ -13,6 +13,7 @@ import pyarrow as pa
 
 from samyama._escaping import quoted_name
 from samyama._session import Transaction
+from samyama.cypher.parser import parse
 from samyama.tables.columns import SURVEY, Column, property_columns, structural_column
 
 __all__ = ["ALL_IDS", "IdRange", "Selection", "schema_of"]
@@ -71,9 +72,17 @@ class Selection:
 
     @classmethod
     def of_query(cls, query: str, keys: Sequence[str], parameters: Mapping[str, Any]) -> Selection:
-        """Select the rows of a query whose columns are ``keys``."""
+        """Select the rows of a query whose columns are ``keys``. Raises: ValueError: it names a database."""
+        statement = parse(query)
+        if statement.database is not None:
+            raise ValueError("the query has USE; name the database in the options instead")
+        # A subquery cannot have a prefix such as `CYPHER 25`, or a semicolon.
+        prefix, body = (
+            query[: statement.body.start],
+            query[statement.body.start : statement.body.end],
+        )
         row = ", ".join(f"{name}: {name}" for name in map(quoted_name, keys))
-        return cls(f"CALL () {{ {query}\n}} WITH {{{row}}} AS e WHERE true", (), parameters)
+        return cls(f"{prefix}CALL () {{ {body} }} WITH {{{row}}} AS e WHERE true", (), parameters)
 
     def where(self, condition: str, parameters: Mapping[str, Any]) -> Selection:
         """Select those of the rows that meet a condition."""

@@ -122,6 +122,7 @@ def test_large_results_do_not_take_the_memory_of_the_node() -> None:
         peak = re.search(r"VmHWM:\s*(\d+) kB", Path(f"/proc/{node.pid}/status").read_text())
         assert int(peak[1]) << 10 < 1.5 * limit_bytes
         wait_until("free memory", lambda: not node.status().memory_is_full, 60)
+        wait_until("one call alone to succeed", lambda: call(0) == 30_000_000, 60)
 
 
 def test_a_call_ends_at_its_time_limit() -> None:

@@ -68,6 +68,10 @@ def test_a_type_and_a_query_are_read_in_partitions(server: Server) -> None:
     assert reader.schema == pa.schema({"j": pa.int64(), "e": pa.string()})
     assert column(reader, "j", 3) == list(range(1, 301))
     assert column(TableReader(server, label="Nobody"), ":ID", 3) == []
+    whole = TableReader(server, query="CYPHER 25 LET a = 1 RETURN a ORDER BY a DESC; // one row")
+    assert column(whole, "a", 1) == [1]
+    with pytest.raises(ValueError, match="has USE"):
+        TableReader(server, query="USE neo4j RETURN 1 AS one")
     with pytest.raises(ValueError, match="first_id"):
         TableReader(server, label="Person", query="RETURN 1 AS one")
     with pytest.raises(ValueError, match="in partitions needs"):

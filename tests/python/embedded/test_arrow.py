@@ -151,6 +151,11 @@ def test_the_index_of_a_frame_counts_if_it_has_a_name(db: samyama.Database) -> N
         assert db.execute("RETURN $t[0]", t=given).value() == [{"id": 1, "a": 7}]
 
 
+def test_a_table_keeps_its_rows_and_its_names(db: samyama.Database) -> None:
+    assert db.execute("RETURN $t", t=pandas.DataFrame(index=range(2))).value() == [[{}, {}]]
+    assert db.execute("RETURN $t", t=pa.table({"a\0b": [1]})).value() == [[{"a\0b": 1}]]
+
+
 def test_a_second_reader_gets_all_rows_or_an_error(db: samyama.Database) -> None:
     result = db.execute("UNWIND range(1, 5) AS i RETURN i")
     assert [len(pa.table(result)) for _ in range(3)] == [5, 5, 5]

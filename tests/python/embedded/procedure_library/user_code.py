@@ -1,6 +1,7 @@
 """Procedures and functions as a user would write them. The tests run them embedded and in workers."""
 
 import ctypes
+import importlib
 import os
 import re
 import time
@@ -66,6 +67,8 @@ def misbehave(how: str, marker: str = "") -> Any:
             raise ProcedureError("not today")
         case "object":
             return {"inside": [object()]}
+        case "long float":
+            return importlib.import_module("numpy").longdouble(1)
         case "native loop":
             return re.fullmatch("(a+)+b", "a" * 100)
         case "crash":
