@@ -74,6 +74,8 @@ pub struct TransactionOptions {
     pub received: Option<Instant>,
     /// Data that a forwarding member adds for its own purposes. Null if the client itself is connected.
     pub forward: Value,
+    /// The id of the client's session, if this transaction runs a part of one of its statements. A client cannot set it.
+    pub parent_session: Option<i64>,
 }
 
 /// An auto-commit statement that has arrived while an earlier one still runs.

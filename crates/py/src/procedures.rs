@@ -19,6 +19,7 @@ use samyama_graph::{Map, Value};
 use samyama_procedures::NamedQuery;
 use samyama_replica::entities::GraphEntities;
 use samyama_session::failures::interned;
+use samyama_session::resources::SessionState;
 use samyama_session::run::relay::OnLeader;
 
 use crate::algorithms::{AlgorithmReply, AlgorithmRequest, Performed};
@@ -182,8 +183,7 @@ impl Procedure for PythonProcedure {
         let _permit = scheduler.map(|one| one.reserve_call().ok_or_else(too_many_calls)).transpose()?;
         let reply = Some(HostReply::table(&[], &[arguments], context)?);
         let resources = context.caller().resources;
-        // The transactions that a statement commits by itself have the same state.
-        let session_id = resources.session.as_ref().map_or(0, |state| Arc::as_ptr(state).addr());
+        let session_id = SessionState::of(resources).map_or(0, |state| state.transaction.client_session());
         Ok(Box::new(PythonCall {
             call: in_python(context, |py| self.start.call1(py, (session_id, &*resources.database_uuid)))?,
             reply,

@@ -165,7 +165,7 @@ class Context(ProcedureContext):
         database_uuid: str,
     ) -> None:
         super().__init__(request)
-        #: All calls of a session on one database have the same id. A later session may get it again.
+        #: All calls for the statements of one client's session have the same id, on every database and member.
         self.session_id = session_id
         self.database_uuid = database_uuid
         #: Ends the procedure with an exception if its statement has ended.

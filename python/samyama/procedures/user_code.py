@@ -5,7 +5,7 @@ from __future__ import annotations
 import importlib
 import re
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Generator, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -49,7 +49,7 @@ def checked_rows(
     request: Callable[[str, str, object], Any],
     values: Sequence[object],
     database_uuid: str,
-) -> Rows:
+) -> Generator[tuple[object, ...] | None, None, None]:
     """Calls the code. Its rows and the parameters of its queries are checked."""
     thread: int | None = threading.get_ident()
 

@@ -64,9 +64,9 @@ class ValueChecker:
             return value
         if own == "INTEGER" and wanted == "FLOAT":
             return float(value)
-        # NumPy makes integers of times that Python cannot hold.
-        is_time = getattr(getattr(value, "dtype", None), "kind", "") in ("m", "M")
-        if own is None and not is_time:
+        # NumPy makes integers of times that Python cannot hold, also in the fields of a record.
+        may_have_times = getattr(getattr(value, "dtype", None), "kind", "") in ("m", "M", "V")
+        if own is None and not may_have_times:
             # A `longdouble` stays one, because Python has no float of that precision.
             if hasattr(value, "tolist") and type(plain := value.tolist()) is not kind:
                 return self.checked(plain, wanted)

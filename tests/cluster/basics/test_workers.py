@@ -82,6 +82,36 @@ def test_a_failure_of_a_worker_touches_no_other_statement(cluster: Cluster, tmp_
     assert ask(leader, "MATCH (n:Lost) RETURN user.same(count(n))") == [[0]]
 
 
+def test_a_crash_in_the_cleanup_of_a_call_does_not_fail_the_next_one(cluster: Cluster) -> None:
+    with connect(cluster.leader(), "ada") as connection:
+        assert connection.run("CALL user.badCleanup() YIELD value RETURN value LIMIT 1").value == 0
+        assert connection.run("RETURN user.same(1)").value == 1
+
+
+def test_relayed_calls_share_the_worker_of_their_statement(cluster: Cluster) -> None:
+    """Three calls are open at once, and the leader has two workers. The last is dropped while it makes rows ahead."""
+    query = """
+        CALL user.countOnLeader() YIELD value AS a WHERE a % 10000 = 0
+        CALL () { CALL user.countOnLeader() YIELD value AS b
+            CALL user.countOnLeader(0.0001) YIELD value AS c RETURN b + c AS sum LIMIT 1 }
+        RETURN a + sum LIMIT 3"""
+    assert ask(cluster.followers()[0], query) == [[0], [10_000], [20_000]]
+
+
+def test_the_parts_of_a_composite_query_share_its_worker(cluster: Cluster) -> None:
+    leader = cluster.leader()
+    administer(leader, "CREATE COMPOSITE DATABASE both WAIT")
+    administer(leader, "CREATE DATABASE second WAIT")
+    for name in ("neo4j", "second"):
+        administer(leader, f"CREATE ALIAS both.{name} FOR DATABASE {name}")
+    query = """
+        CALL { USE both.neo4j CALL user.count() YIELD value RETURN value AS a }
+        CALL { USE both.second CALL user.count() YIELD value RETURN value AS b }
+        RETURN user.same(a + b) LIMIT 2"""
+    with connect(leader) as connection:
+        assert connection.run(query, db="both").rows == [[0], [1]]
+
+
 def test_a_native_loop_delays_no_write_and_ends_with_its_statement(
     cluster: Cluster, tmp_path: Path
 ) -> None:

@@ -91,6 +91,7 @@ def test_answers(db: samyama.Database, query: str, values: list[object]) -> None
         ("RETURN user.misbehave('refuse')", "not today$"),
         ("RETURN user.misbehave('object')", "object where a value of Cypher is needed"),
         ("RETURN user.misbehave('long float')", "longdouble where a value of Cypher is needed"),
+        ("RETURN user.misbehave('record')", "ndarray where a value of Cypher is needed"),
         ("RETURN user.integer('1')", "str where INTEGER is needed"),
         ("RETURN user.misbehave('large')", "more than 32 MiB"),
         ("RETURN user.keyed(1)", "must return a list"),

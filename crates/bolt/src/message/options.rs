@@ -10,6 +10,7 @@ use crate::packstream::{DecodeError, Decoder};
 
 /// The key under which a forwarding member adds its own data to a request.
 pub(crate) const FORWARD: &str = "samyama_relay";
+pub(super) const PARENT_SESSION: &str = "samyama_parent_session";
 
 /// The arguments of PULL and DISCARD.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,6 +85,7 @@ pub(super) fn read_options(
                 options.notifications_disabled = read_strings(decoder, key)?;
             }
             FORWARD if from_member => options.forward = decoder.value()?,
+            PARENT_SESSION if from_member => options.parent_session = Some(decoder.integer()?),
             _ => drop(decoder.value()?),
         }
         Ok(())

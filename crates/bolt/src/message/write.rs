@@ -6,6 +6,7 @@ use samyama_api::TransactionOptions;
 use samyama_graph::entity_records::NoEntities;
 use samyama_graph::{Map, Value};
 
+use super::options::PARENT_SESSION;
 use super::{FORWARD, tag};
 use crate::chunk::{begin_message, end_message};
 use crate::limits::RESULT_NESTING_DEPTH_MAX;
@@ -128,6 +129,7 @@ pub(crate) fn write_options(
         (disabled, has_disabled.then(|| strings(&options.notifications_disabled))),
         ("tx_metadata", (!options.metadata.is_empty()).then(|| Value::Map(Arc::clone(&options.metadata)))),
         (FORWARD, (!options.forward.is_null()).then(|| options.forward.clone())),
+        (PARENT_SESSION, options.parent_session.map(Value::Integer)),
     ];
     let given = || entries.iter().filter_map(|(key, value)| Some((key, value.as_ref()?)));
     Encoder::new(out).dictionary(given().count());
@@ -160,6 +162,7 @@ mod tests {
             notifications_disabled: vec![Arc::from("HINT")],
             received: None,
             forward: Value::Integer(7),
+            parent_session: Some(-8),
         };
         let (mut bytes, mut interner, version) = (Vec::new(), Interner::new(), Version::new(5, 8));
         write_options(&mut bytes, &options, version, Dialect::of(version, true)).unwrap();
@@ -170,5 +173,7 @@ mod tests {
             format!("{options:?}"),
             "`write_options` and `read_options` differ in an option"
         );
+        let of_client = read_options(&mut Decoder::new(&bytes, 8, &mut interner, &UtcOnly), false).unwrap();
+        assert!(of_client.forward.is_null() && of_client.parent_session.is_none());
     }
 }

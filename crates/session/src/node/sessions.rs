@@ -6,12 +6,13 @@
 //! is listed on this node, and on the leader as a statement of the forwarding node.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
-use samyama_api::{ConnectionInfo, Failure};
+use samyama_api::{ConnectionInfo, Failure, TransactionOptions};
 use samyama_base::clock::now_ns;
 use samyama_exec::expression::functions::to_text;
 use samyama_exec::expression::map_bytes;
@@ -37,6 +38,8 @@ pub struct SessionRegistry {
 /// One session and what it does.
 struct SessionActivity {
     connection: u64,
+    /// A random number, which tells this session from those of all members.
+    id: i64,
     info: Arc<ConnectionInfo>,
     connected_ns: i128,
     principal: Mutex<Principal>,
@@ -68,6 +71,7 @@ struct Current {
     results_open: u64,
     began_ns: i128,
     metadata: Arc<Map>,
+    parent_session: Option<i64>,
     is_explicit: bool,
     /// Whether an operator has ended it.
     is_terminated: bool,
@@ -118,12 +122,21 @@ impl Drop for SessionRegistration {
 
 /// The open transaction of a session, for procedures that ask about it.
 #[derive(Clone, Default)]
-pub struct OwnTransaction(Arc<Mutex<Option<Current>>>);
+pub struct OwnTransaction {
+    session_id: i64,
+    current: Arc<Mutex<Option<Current>>>,
+}
 
 impl OwnTransaction {
+    /// Returns the id of the client's session. Relayed calls and the parts of a composite query have sessions of their own, but
+    /// return that of their statement.
+    pub fn client_session(&self) -> i64 {
+        self.current.lock().as_ref().and_then(|current| current.parent_session).unwrap_or(self.session_id)
+    }
+
     /// Notes what the running command changes. The command may run more than once.
     pub fn note_change(&self, fields: serde_json::Value, is_permanent: bool) {
-        if let Some(current) = self.0.lock().as_mut() {
+        if let Some(current) = self.current.lock().as_mut() {
             let change = AuditedChange {
                 statement: redaction::of_admitted(&current.query).into(),
                 fields,
@@ -136,26 +149,26 @@ impl OwnTransaction {
     }
 
     pub fn take_changes(&self) -> Vec<AuditedChange> {
-        self.0.lock().as_mut().map(|current| std::mem::take(&mut current.changes)).unwrap_or_default()
+        self.current.lock().as_mut().map(|current| std::mem::take(&mut current.changes)).unwrap_or_default()
     }
 
     /// Returns `end` as it was at the first call of this transaction. `seen` is the transaction number of its graph. An auto-commit
     /// statement that runs again on another graph begins anew.
     pub fn fix_history_end(&self, seen: u64, end: u64) -> u64 {
-        let mut current = self.0.lock();
+        let mut current = self.current.lock();
         let Some(Current { history_end, is_explicit, .. }) = current.as_mut() else { return end };
         history_end.take_if(|(before, _)| !*is_explicit && *before != seen);
         history_end.get_or_insert((seen, end)).1
     }
 
     pub fn metadata(&self) -> Arc<Map> {
-        self.0.lock().as_ref().map(|current| Arc::clone(&current.metadata)).unwrap_or_default()
+        self.current.lock().as_ref().map(|current| Arc::clone(&current.metadata)).unwrap_or_default()
     }
 
     /// # Errors
     /// The metadata would be too large.
     pub fn add_metadata(&self, more: &Map) -> Result<(), Failure> {
-        if let Some(current) = self.0.lock().as_mut() {
+        if let Some(current) = self.current.lock().as_mut() {
             check_metadata(more)?;
             let mut metadata = Map::clone(&current.metadata);
             more.iter().for_each(|(key, value)| metadata.insert(Arc::clone(key), value.clone()));
@@ -184,7 +197,7 @@ impl SessionRegistration {
     }
 
     pub fn own_transaction(&self) -> OwnTransaction {
-        OwnTransaction(Arc::clone(&self.doing.current))
+        OwnTransaction { session_id: self.doing.id, current: Arc::clone(&self.doing.current) }
     }
 
     /// Notes who has logged on.
@@ -193,9 +206,10 @@ impl SessionRegistration {
     }
 
     /// Notes that an explicit transaction begins.
-    pub fn begin(&self, database: &Arc<str>, metadata: &Arc<Map>) {
-        let current = self.registry.current(&self.doing, database, Arc::from(""), Some(metadata), true);
-        *self.doing.current.lock() = Some(current);
+    pub fn begin(&self, database: &Arc<str>, options: &TransactionOptions) {
+        let current =
+            self.registry.current(&self.doing, database, Arc::from(""), Some(&options.metadata), true);
+        *self.doing.current.lock() = Some(Current { parent_session: options.parent_session, ..current });
     }
 
     /// Notes that a statement begins, in the open transaction or as a transaction of its own.
@@ -264,6 +278,7 @@ impl SessionRegistry {
         let principal = Mutex::default();
         let doing = SessionActivity {
             connection,
+            id: RandomState::new().hash_one(connection).cast_signed(),
             info,
             connected_ns: now_ns(),
             principal,
@@ -303,6 +318,7 @@ impl SessionRegistry {
             results_open: 0,
             began_ns: now_ns(),
             metadata: metadata.cloned().unwrap_or_default(),
+            parent_session: None,
             is_explicit,
             is_terminated: false,
             changes: Vec::new(),

@@ -149,7 +149,7 @@ impl Session for ClientSession {
         let mode = self.mode_of(&settings, &options);
         let open =
             ExplicitTransaction::new(settings, options, mode, &self.client.node_context.shares.transactions)?;
-        self.client.registration.begin(&open.settings.database.name, &open.options.metadata);
+        self.client.registration.begin(&open.settings.database.name, &open.options);
         self.open = Some(open);
         Ok(reply)
     }

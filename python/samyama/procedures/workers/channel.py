@@ -14,8 +14,10 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
-__all__ = ["Channel"]
+__all__ = ["POLL_INTERVAL_S", "RETURNED", "Channel"]
 
+#: The last bytes from a worker on the socket of a call. A socket that ends without them is that of a dying process.
+RETURNED = b"the code has returned"
 #: How long a read or write waits before it calls ``check`` again.
 POLL_INTERVAL_S = 0.02
 _SIZE = struct.Struct("<Q")

@@ -1,7 +1,7 @@
 """Starts worker processes, and lends each to one session at a time.
 
-All open calls of a session share its worker. So a statement never waits for a second one, nor do the transactions that
-it commits by itself. A worker that is killed fails no other client.
+All open calls of a session share its worker. So a statement never waits for a second one on the same node, nor do its
+inner transactions, relayed calls and composite parts. A worker that is killed fails no other client.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from samyama.cypher.procedures import Procedure
 from samyama.procedures.context import Context, ProcedureError, StatusError
 from samyama.procedures.host import Rows
 from samyama.procedures.user_code import serve
-from samyama.procedures.workers.channel import POLL_INTERVAL_S, Channel
+from samyama.procedures.workers.channel import POLL_INTERVAL_S, RETURNED, Channel
 
 __all__ = ["InWorker", "WorkerPool"]
 
@@ -33,7 +33,8 @@ __all__ = ["InWorker", "WorkerPool"]
 WAIT_S_MAX = 30.0
 #: Importing the modules may take this long, or as long as a call if that is more.
 START_S_MAX = 120.0
-#: How long the ``finally`` clauses of a procedure may run when its statement needs no more rows.
+#: How long the ``finally`` clauses of a procedure may run when its statement needs no more rows, unless
+#: ``procedures.timeout_ms`` is less.
 CLEANUP_S_MAX = 10.0
 #: A larger message counts towards the memory of its statement before the node reads it.
 UNCOUNTED_BYTES_MAX = 256 << 10
@@ -164,6 +165,11 @@ class WorkerPool:
         finally:
             self._release(context, lease)
 
+    def is_in_use(self, session_id: int) -> bool:
+        """Returns whether the engine still needs one of the calls of a session that has a worker."""
+        with self._changed:
+            return not all(call.has_ended() for call in self._leases[session_id].calls)
+
     def _acquire(self, context: Context) -> _Lease:
         deadline = time.monotonic() + WAIT_S_MAX
         with self._changed:
@@ -251,16 +257,30 @@ class _WorkerCall:
         return kind, text, data
 
     def close(self) -> None:
-        """Waits until the code has returned. Kills a worker that still computes, or whose state is in doubt."""
+        """Waits until the code has returned, and kills the worker if it does not."""
         with self._end, self._theirs, suppress(OSError):
-            if self._deadline is None:
-                self._end.shutdown(socket.SHUT_WR)
-                self._end.settimeout(CLEANUP_S_MAX)
-                deadline = time.monotonic() + CLEANUP_S_MAX
-                while time.monotonic() < deadline:
-                    if not self._end.recv(1 << 16):
-                        return
+            self._end.shutdown(socket.SHUT_WR)
+            if self._returns():
+                return
         self._worker.kill()
+
+    def _returns(self) -> bool:
+        """Code that still computes gets its time only if the session has other calls in the worker.
+
+        That happens under a ``LIMIT``, because the rows of a relayed call or a composite part are made ahead.
+        """
+        cleanup_s = min(CLEANUP_S_MAX, self._pool.settings.timeout_ms / 1000)
+        deadline, last_bytes = self._deadline or time.monotonic() + cleanup_s, b""
+        while time.monotonic() < deadline and (self._deadline is None or self._is_awaited()):
+            with suppress(TimeoutError):
+                if not (data := self._end.recv(1 << 16)):
+                    return last_bytes == RETURNED
+                last_bytes = (last_bytes + data)[-len(RETURNED) :]
+        return False
+
+    def _is_awaited(self) -> bool:
+        """A call that the engine has not closed has failed, so nobody needs its worker."""
+        return self._context.has_ended() and self._pool.is_in_use(self._context.session_id)
 
 
 @dataclass(frozen=True)

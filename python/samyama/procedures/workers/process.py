@@ -19,7 +19,7 @@ import sys
 import threading
 import traceback
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -29,7 +29,7 @@ import msgspec
 from samyama.procedures.context import ProcedureError
 from samyama.procedures.host import Request, Rows, described, send_rows
 from samyama.procedures.user_code import UserCode, check_declaration, checked_rows
-from samyama.procedures.workers.channel import Channel
+from samyama.procedures.workers.channel import RETURNED, Channel
 
 __all__: list[str] = []
 
@@ -117,7 +117,7 @@ def _import(written: str, number: int) -> ModuleType:
 
 
 def _serve(end: socket.socket, by_name: Mapping[str, UserCode]) -> None:
-    """Runs one call. Closing the socket tells the node that the code has returned."""
+    """Runs one call, and tells the node when the code has returned."""
     channel = Channel(end)
 
     def request(kind: str, text: str, data: object) -> Any:
@@ -128,10 +128,11 @@ def _serve(end: socket.socket, by_name: Mapping[str, UserCode]) -> None:
             raise _CallEnded from None
 
     with end, suppress(ConnectionError):
-        name, values, database_uuid = channel.receive()
-        channel.send(
-            _last_request(checked_rows(by_name[name], request, values, database_uuid), request)
-        )
+        with suppress(ConnectionError):
+            name, values, database_uuid = channel.receive()
+            with closing(checked_rows(by_name[name], request, values, database_uuid)) as rows:
+                channel.send(_last_request(rows, request))
+        end.sendall(RETURNED)
 
 
 def _last_request(rows: Rows, request: Callable[..., object]) -> Request:

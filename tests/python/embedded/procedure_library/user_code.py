@@ -4,9 +4,12 @@ import ctypes
 import importlib
 import os
 import re
+import stat
+import sys
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -69,6 +72,8 @@ def misbehave(how: str, marker: str = "") -> Any:
             return {"inside": [object()]}
         case "long float":
             return importlib.import_module("numpy").longdouble(1)
+        case "record":
+            return importlib.import_module("numpy").zeros(1, [("at", "datetime64[ns]")])
         case "native loop":
             return re.fullmatch("(a+)+b", "a" * 100)
         case "crash":
@@ -100,6 +105,27 @@ def write(context: ProcedureContext, query: str) -> None:
 @procedure("user.count")
 def count(_: ProcedureContext) -> Iterator[Value]:
     yield from map(Value, range(1 << 62))
+
+
+@procedure("user.countOnLeader", uses_projections=True)
+def count_on_leader(_: ProcedureContext, pause_s: float = 0.0) -> Iterator[Value]:
+    for number in range(1 << 62):
+        time.sleep(pause_s)
+        yield Value(number)
+
+
+@procedure("user.badCleanup")
+def bad_cleanup(context: ProcedureContext) -> Iterator[Value]:
+    try:
+        yield from count(context)
+    finally:
+        # A dying process closes its sockets a moment before it has ended. This makes the moment long.
+        for descriptor in map(int, os.listdir("/proc/self/fd")):
+            with suppress(OSError):
+                if descriptor > int(sys.argv[1]) and stat.S_ISSOCK(os.fstat(descriptor).st_mode):
+                    os.close(descriptor)
+        ctypes.PyDLL(None).sleep(2)
+        os._exit(7)
 
 
 @procedure("user.strength", mode="WRITE", commits=True, uses_projections=True)

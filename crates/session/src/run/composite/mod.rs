@@ -53,7 +53,9 @@ impl ClientSession {
             principal: self.client.identity.principal().clone(),
             memory: Arc::clone(&settings.database.memory),
         };
-        CompositeTransaction::new(&settings.database.name, client, options.clone(), settings.deadline)
+        let parent_session = Some(self.client.registration.own_transaction().client_session());
+        let options = TransactionOptions { parent_session, ..options.clone() };
+        CompositeTransaction::new(&settings.database.name, client, options, settings.deadline)
     }
 
     /// Starts a statement on a composite database. One that only reads sends its rows while they are made. One that

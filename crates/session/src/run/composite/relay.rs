@@ -171,6 +171,7 @@ fn relay(
             .filter(|user| **user != *client.principal.name()),
         // 0 means no limit.
         timeout_ms: Some(context.wait_limits().until.map_or(0, |until| left_ms(until).max(1))),
+        parent_session: Some(state.transaction.client_session()),
         ..TransactionOptions::default()
     };
     let parameters =

@@ -61,7 +61,7 @@ pub struct CompositeTransaction {
     /// The name of the composite database.
     name: Arc<str>,
     client: PartClient,
-    /// The options as the client has sent them.
+    /// The options as the client has sent them, and the id of its session.
     options: TransactionOptions,
     deadline: Option<Instant>,
     parts: Mutex<OpenParts>,
