@@ -246,6 +246,13 @@ def test_parts_on_different_nodes_are_asked_from_every_node() -> None:
                     before = transaction.run(SUMS).values()
                     transaction.run("CALL { USE spread.part0 CREATE (:Other) }").consume()
                     assert transaction.run(SUMS).values() == before
+                # The LIMIT leaves rows unread in a part, which is then committed, or written to.
+                for name in parts:
+                    some = f"CALL {{ USE spread.{name} UNWIND range(1, 5000) AS v RETURN v }} RETURN v LIMIT 2"
+                    assert session.run(some).value() == [1, 2]
+                    with session.begin_transaction() as transaction:
+                        assert transaction.run(some).value() == [1, 2]
+                        transaction.run(f"CALL {{ USE spread.{name} CREATE (:Other) }}").consume()
         # The connections that the other nodes have pooled end with the process.
         addresses = {row["address"] for row in keepers if row["name"] in parts}
         next(node for node in cluster if node.bolt in addresses).restart()

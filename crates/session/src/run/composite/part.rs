@@ -324,7 +324,7 @@ impl PartServer {
                 Command::Pull(number) => self.pull(number).await,
                 Command::Abandon(number) => {
                     if let Some(open) = self.open.remove(&number) {
-                        self.place.abandon(open.result);
+                        self.abandon(open.result).await;
                     }
                 }
                 Command::Finish(reply) => {
@@ -334,6 +334,9 @@ impl PartServer {
                     drop(reply.send(std::mem::take(&mut self.transcript)));
                 }
                 Command::Commit(reply) => {
+                    while let Some((_, open)) = self.open.pop_first() {
+                        self.abandon(open.result).await;
+                    }
                     let committed = match self.failure.take() {
                         Some(failure) => Err(failure),
                         None => self.place.commit().await,
@@ -362,9 +365,18 @@ impl PartServer {
             if received.seen != told.seen || (told.is_over && !is_over) {
                 return Err(failures::changed_since_read());
             }
-            self.place.abandon(result);
+            if !is_over {
+                self.place.abandon(result, &mut received).await?;
+            }
         }
         Ok(())
+    }
+
+    async fn abandon(&mut self, result: Option<i64>) {
+        if self.failure.is_none() {
+            let mut nothing = Received::new(Seen::default(), &self.memory);
+            self.failure = self.place.abandon(result, &mut nothing).await.err();
+        }
     }
 
     async fn run(&mut self, number: u64, asked: PartQuery, answer: PartReply, is_kept: bool) {
@@ -411,8 +423,11 @@ impl PartServer {
                 self.failure = piece.as_ref().err().cloned();
             }
             let sent = open.answer.send(piece);
-            if is_over || has_failed || sent.is_err() && !open.writes {
+            if is_over || has_failed {
                 return;
+            }
+            if sent.is_err() && !open.writes {
+                return self.abandon(open.result).await;
             }
             if !open.writes {
                 self.open.insert(number, open);

@@ -48,7 +48,7 @@ impl PartLocation {
     ) -> Result<PullReply, Failure> {
         match self {
             PartLocation::Here(session) => session.pull(result, n, false, records).await,
-            PartLocation::There(remote) => remote.pull(result.unwrap_or(0), n, records).await,
+            PartLocation::There(remote) => remote.pull(result.unwrap_or(0), n, false, records).await,
         }
     }
 
@@ -62,11 +62,17 @@ impl PartLocation {
         }
     }
 
-    /// Drops a result. Another member keeps it until the transaction ends.
-    pub fn abandon(&mut self, result: Option<i64>) {
-        if let PartLocation::Here(session) = self {
-            session.abandon(result);
+    /// Drops a result that has more rows. Bolt allows no commit while one is open.
+    pub async fn abandon<R: RecordSink>(
+        &mut self,
+        result: Option<i64>,
+        records: &mut R,
+    ) -> Result<(), Failure> {
+        match self {
+            PartLocation::Here(session) => session.abandon(result),
+            PartLocation::There(remote) => drop(remote.pull(result.unwrap_or(0), None, true, records).await?),
         }
+        Ok(())
     }
 
     /// Commits, and returns the bookmark.
@@ -169,12 +175,13 @@ impl Remote {
         &mut self,
         result: i64,
         n: Option<u64>,
+        discard: bool,
         records: &mut R,
     ) -> Result<PullReply, Failure> {
         let open = self.open.as_mut().ok_or_else(failures::leader_lost)?;
         let (node, statement) = (open.forward.node(), result as usize);
         let pulled =
-            open.forward.pull(statement, n, false, records, &mut Seen::default(), Seen::default()).await;
+            open.forward.pull(statement, n, discard, records, &mut Seen::default(), Seen::default()).await;
         pulled.map_err(|error| error.into_failure(node))
     }
 
