@@ -167,6 +167,10 @@ def test_the_nodes_of_a_path_are_those_of_the_graph(ask: Ask) -> None:
         RETURN size(nodeIds), COUNT { MATCH (n) WHERE n IN nodes(path) }"""
     ((visited, matched),) = ask(query, {"source": ENDS[0][0]})
     assert visited == matched > 1
+    query = """
+        CALL gds.bfs.stream('g', {sourceNode: $source, maxDepth: 1}) YIELD path
+        WITH path, relationships(path)[0] AS first RETURN [startNode(first), endNode(first)] = nodes(path)[..2]"""
+    assert ask(query, {"source": ENDS[0][0]}) == [[True]]
 
 
 def test_estimates_take_more_relationships_than_32_bits_can_count(ask: Ask) -> None:

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use samyama_graph::{Copied, NodeId, Path, RelationshipEnds, RelationshipId, Value, VirtualRelationship};
+use samyama_graph::{
+    Copied, CopiedNode, NodeId, Path, RelationshipEnds, RelationshipId, Value, VirtualRelationship,
+};
 
 use super::{Function, lenient, strict, string_argument, wrong_type};
 use crate::expression::{Context, deleted_node, deleted_relationship, entity_properties, property_by_name};
@@ -57,13 +59,17 @@ pub(super) static FUNCTIONS: &[Function] = &[
     strict("startnode", 1..=1, |a, c| match &a[0] {
         Value::Relationship(id) => ends(*id, c).map(|ends| end_node(ends.start, c)),
         Value::VirtualRelationship(one) => Ok(Value::Node(one.start)),
-        Value::Copied(copied) if matches!(**copied, Copied::Relationship(_)) => Err(end_of_copy()),
+        Value::Copied(copied) if let Copied::Relationship(one) = &**copied => {
+            end_of_copy(&one.graph, one.start, c)
+        }
         other => Err(wrong_type("startNode", "a Relationship", other)),
     }),
     strict("endnode", 1..=1, |a, c| match &a[0] {
         Value::Relationship(id) => ends(*id, c).map(|ends| end_node(ends.end, c)),
         Value::VirtualRelationship(one) => Ok(Value::Node(one.end)),
-        Value::Copied(copied) if matches!(**copied, Copied::Relationship(_)) => Err(end_of_copy()),
+        Value::Copied(copied) if let Copied::Relationship(one) = &**copied => {
+            end_of_copy(&one.graph, one.end, c)
+        }
         other => Err(wrong_type("endNode", "a Relationship", other)),
     }),
     strict("keys", 1..=1, |a, c| match entity_properties(&a[0], c.graph())? {
@@ -153,9 +159,13 @@ fn every_other(parts: &[Arc<Copied>]) -> Value {
     parts.iter().step_by(2).map(|part| Value::Copied(Arc::clone(part))).collect::<Vec<_>>().into()
 }
 
-/// A relationship from another graph has only the ids of its nodes.
-fn end_of_copy() -> ExecError {
-    ExecError::no_graph_here()
+/// A copied relationship has only the ids of its nodes. They can be looked up if it is from a path of a graph algorithm.
+fn end_of_copy(graph: &Arc<str>, id: i64, context: &mut Context<'_>) -> Result<Value, ExecError> {
+    if *graph != context.caller.resources.database_uuid {
+        return Err(ExecError::no_graph_here());
+    }
+    let node = CopiedNode { graph: Arc::clone(graph), id, labels: Vec::new(), properties: Arc::default() };
+    Ok(stored_or_copied(&Arc::new(Copied::Node(node)), context))
 }
 
 fn path<'v>(function: &str, value: &'v Value) -> Result<&'v Arc<Path>, ExecError> {
