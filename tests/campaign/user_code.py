@@ -31,7 +31,7 @@ def raise_version(context: ProcedureContext, batch: int) -> None:
     )
 
 
-@procedure("campaign.loops", uses_projections=True)
+@procedure("campaign.loops")
 def count_loops(context: ProcedureContext, graph_name: str) -> Iterator[Count]:
     graph = context.projection(graph_name)
     yield Count(sum(target == position for position, target in enumerate(graph.targets.tolist())))

@@ -16,7 +16,7 @@ use samyama_exec::{ExecError, Read};
 use samyama_graph::Value;
 use samyama_session::procedures::may_terminate;
 use samyama_session::resources::SessionState;
-use samyama_session::run::relay::leader_state;
+use samyama_session::run::relay::{is_on_leader, leader_state};
 use samyama_session::shares::memory::Charge;
 
 use crate::convert::{Opaque, from_procedure, plain_to_python};
@@ -93,6 +93,7 @@ impl Drop for OwnedObject {
 pub enum AlgorithmRequest {
     /// The argument is the catalog for a leader that has none yet.
     Caller(Py<PyAny>),
+    IsOnLeader,
     MayTerminate(String),
     IsYielded(String),
     Compute {
@@ -143,6 +144,7 @@ impl AlgorithmRequest {
     pub fn from_python(kind: &str, name: String, data: &Bound<'_, PyAny>) -> PyResult<Option<Self>> {
         Ok(Some(match kind {
             "caller" => Self::Caller(data.clone().unbind()),
+            "is on leader" => Self::IsOnLeader,
             "may terminate" => Self::MayTerminate(name),
             "is yielded" => Self::IsYielded(name),
             "compute" => {
@@ -174,6 +176,7 @@ impl AlgorithmRequest {
     ) -> Result<Performed, ExecError> {
         Ok(Performed::Reply(match self {
             Self::Caller(catalog) => caller(catalog, context)?,
+            Self::IsOnLeader => AlgorithmReply::Value(is_on_leader(context)?.into()),
             Self::MayTerminate(user) => AlgorithmReply::Value(may_terminate(context, &user)?.into()),
             Self::IsYielded(column) => AlgorithmReply::Value(context.is_yielded(&column).into()),
             Self::Emit { name, operands } => return rows::open(&name, operands).map(Performed::Rows),

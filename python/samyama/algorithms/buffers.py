@@ -3,16 +3,26 @@
 from __future__ import annotations
 
 import ctypes
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+from operator import itemgetter
 from pickle import PickleBuffer
+from typing import Any
 
 from samyama.algorithms.catalog import Caller
+from samyama.algorithms.declaration import gds
 from samyama.algorithms.engine import Array
 from samyama.algorithms.projection import Subgraph
-from samyama.procedures import Context, ProcedureError
+from samyama.procedures import Context, Map, ProcedureError
 from samyama.procedures.graph_arrays import Buffer
 
-__all__ = ["lend"]
+__all__ = ["lend", "stream_arrays"]
+
+#: The arrays of the graph, those of node properties, and whether the ids are those of stored nodes.
+_Arrays = tuple[dict[str, Buffer], dict[str, Buffer], bool]
+
+_PIECE_BYTES = 16 << 10
+_STREAM = "CALL gds.graph.arrays.stream($name, $labels, $types, $keys, $weight)"
 
 
 def lend(
@@ -22,9 +32,59 @@ def lend(
     types: Sequence[str],
     weight_key: str | None,
     keys: Sequence[str],
-) -> tuple[dict[str, Buffer], dict[str, Buffer], bool]:
-    """Returns the arrays of the graph, those of node properties, and whether the ids are those of stored nodes."""
-    caller = Caller(context)
+) -> _Arrays:
+    """Returns the engine's own memory on the leader. Another member gets a copy, which counts towards its statement."""
+    given = {"name": name, "labels": labels, "types": types, "weight": weight_key, "keys": keys}
+    if not context.request("is on leader", "", None):
+        return _joined(context.run(_STREAM, **given))
+    # This checks the privilege to execute it, so that all members give the same answer.
+    context.columns(_STREAM, **given)
+    return _arrays(Caller(context), name, labels, types, weight_key, keys)
+
+
+@gds(
+    "gds.graph.arrays.stream(graphName :: STRING, nodeLabels :: LIST<STRING>, relationshipTypes :: LIST<STRING>,"
+    " nodeProperties :: LIST<STRING>, relationshipWeightProperty = null :: STRING) :: (name :: STRING,"
+    " isProperty :: BOOLEAN, type :: STRING, shape :: LIST<INTEGER>, hasStoredIds :: BOOLEAN, bytes :: ANY)"
+)
+def stream_arrays(
+    caller: Caller,
+    name: str,
+    labels: list[str],
+    types: list[str],
+    keys: list[str],
+    weight_key: str | None,
+) -> Iterator[Map]:
+    """The arrays that a procedure in Python gets of a projection, in pieces. GDS does not have this procedure."""
+    arrays, properties, are_stored = _arrays(caller, name, labels, types, weight_key, keys)
+    for is_property, buffers in ((False, arrays), (True, properties)):
+        for key, (item_type, shape, buffer) in buffers.items():
+            about = {"name": key, "isProperty": is_property, "type": item_type, "shape": shape}
+            data = buffer.raw()
+            for first in range(0, max(len(data), 1), _PIECE_BYTES):
+                piece = bytes(data[first : first + _PIECE_BYTES])
+                yield about | {"hasStoredIds": are_stored, "bytes": piece}
+
+
+def _joined(rows: list[dict[str, Any]]) -> _Arrays:
+    arrays: dict[str, Buffer] = {}
+    properties: dict[str, Buffer] = {}
+    for (is_property, key), group in groupby(rows, itemgetter("isProperty", "name")):
+        pieces = list(group)
+        data = PickleBuffer(b"".join(piece.pop("bytes") for piece in pieces))
+        buffers = properties if is_property else arrays
+        buffers[key] = pieces[0]["type"], tuple(pieces[0]["shape"]), data
+    return arrays, properties, rows[0]["hasStoredIds"]
+
+
+def _arrays(
+    caller: Caller,
+    name: str,
+    labels: Sequence[str],
+    types: Sequence[str],
+    weight_key: str | None,
+    keys: Sequence[str],
+) -> _Arrays:
     graph = Subgraph(caller.engine, caller.get(name), labels, types)
     adjacency, weights = graph.topology(weight_key)
     offsets, targets = _views(adjacency)

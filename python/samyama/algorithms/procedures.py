@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from functools import cache
 
 from samyama.algorithms import (
+    buffers,
     centrality,
     communities,
     contents,
@@ -38,7 +39,8 @@ _BAR_CHARACTERS = 10
 
 @cache
 def procedures() -> list[GdsProcedure]:
-    declared = (*vars(project).values(), *vars(contents).values(), *globals().values())
+    modules = (vars(project), vars(contents), vars(buffers), globals())
+    declared = [one for module in modules for one in module.values()]
     generated = (one for kind in ALGORITHMS for one in procedures_of(kind))
     return [*(one for one in declared if isinstance(one, GdsProcedure)), *generated]
 

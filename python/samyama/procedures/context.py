@@ -110,8 +110,9 @@ class ProcedureContext:
     ) -> GraphArrays:
         """Reads a projection that the caller's user has made with ``gds.graph.project``.
 
-        The procedure must be declared with ``uses_projections=True``. In an embedded database, the arrays of a whole
-        projection with one type are the engine's own memory. A worker process gets one copy of them.
+        In an embedded database, the arrays of a whole projection with one type are the engine's own memory. A worker
+        process gets one copy of them. A member that does not lead fetches them from the leader, within the memory
+        limit of the statement. The user needs the privilege to execute ``gds.graph.arrays.stream``.
 
         Args:
             name: The name of the projection.

@@ -97,7 +97,6 @@ def procedure(
     mode: Mode = "READ",
     privileges: Sequence[str] = (),
     commits: bool = False,
-    uses_projections: bool = False,
     is_internal: bool = False,
     is_deterministic: bool = False,
 ) -> Callable[[Function], PythonProcedure]:
@@ -114,8 +113,6 @@ def procedure(
         privileges: The actions that a caller needs besides ``execute``, such as ``show_index``.
         commits: Whether the procedure writes with :meth:`ProcedureContext.commit`, and not in the transaction of
             its caller.
-        uses_projections: Whether it calls :meth:`ProcedureContext.projection`. It then runs on the leader, and gets the
-            ids of nodes in place of nodes.
         is_internal: Whether only commands and other procedures can call it, and CALL cannot. Only for built-in ones.
         is_deterministic: Whether its rows depend only on its arguments and the graph.
 
@@ -140,10 +137,6 @@ def procedure(
     def declare(function: Function) -> PythonProcedure:
         hints = get_type_hints(function)
         arguments, for_null = arguments_of(function, hints, skipped=1)
-        if uses_projections and any("NODE" in argument.type for argument in arguments):
-            raise TypeError(
-                f"{name} uses projections, so it must take the ids of nodes, and no nodes"
-            )
         row_type = (
             Row
             if hints.get("return") is NoneType
@@ -165,7 +158,7 @@ def procedure(
             commits,
             is_internal,
         )
-        return PythonProcedure(declaration, function, row_type, for_null, uses_projections)
+        return PythonProcedure(declaration, function, row_type, for_null)
 
     return declare
 

@@ -23,7 +23,6 @@ class PythonFunction:
     #: The value that each argument gets in place of null. If an argument is missing here, null makes the result null.
     for_null: Map
     is_vectorized: bool
-    is_on_leader: bool = False
 
     def __call__(self, *arguments: Any, **named: Any) -> Any:
         return self.function(*arguments, **named)

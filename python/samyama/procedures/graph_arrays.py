@@ -35,7 +35,7 @@ class GraphArrays:
             A missing integer is the smallest one, and a missing float is NaN.
 
     Examples:
-        >>> @samyama.procedure("example.inDegree", mode="WRITE", uses_projections=True)
+        >>> @samyama.procedure("example.inDegree", mode="WRITE")
         ... def in_degree(context: samyama.ProcedureContext, name: str) -> None:
         ...     graph = context.projection(name)
         ...     graph.write("degree", graph.to_scipy().sum(axis=0))

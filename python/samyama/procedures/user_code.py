@@ -75,12 +75,12 @@ def checked_rows(
         thread = None
 
 
-def serve(context: Context, is_on_leader: bool, kind: str, text: str, data: Any) -> Any:
+def serve(context: Context, kind: str, text: str, data: Any) -> Any:
     """Answers a request of a :class:`ProcedureContext`, in the process of the engine."""
     if kind in _QUERIES:
         return context.request(kind, text, data)
-    if kind != "projection" or not is_on_leader:
-        raise ProcedureError("to read a projection, it must be declared with uses_projections=True")
+    if kind != "projection":
+        raise ProcedureError(f"`{kind}` is no request")
     return importlib.import_module("samyama.algorithms.buffers").lend(context, text, *data)
 
 
@@ -89,6 +89,7 @@ class InProcess:
     """Code that a program has registered with its embedded database. See ``samyama.procedures.host.Hosted``."""
 
     code: UserCode
+    is_on_leader: bool = False
     engine_arguments: tuple[str, ...] = ()
     is_interruptible: bool = True
 
@@ -96,10 +97,5 @@ class InProcess:
     def declaration(self) -> Procedure:
         return self.code.declaration
 
-    @property
-    def is_on_leader(self) -> bool:
-        return self.code.is_on_leader
-
     def rows(self, context: Context, values: Sequence[object]) -> Rows:
-        request = partial(serve, context, self.is_on_leader)
-        return checked_rows(self.code, request, values, context.database_uuid)
+        return checked_rows(self.code, partial(serve, context), values, context.database_uuid)

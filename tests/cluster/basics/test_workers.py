@@ -88,28 +88,36 @@ def test_a_crash_in_the_cleanup_of_a_call_does_not_fail_the_next_one(cluster: Cl
         assert connection.run("RETURN user.same(1)").value == 1
 
 
-def test_relayed_calls_share_the_worker_of_their_statement(cluster: Cluster) -> None:
-    """Three calls are open at once, and the leader has two workers. The last is dropped while it makes rows ahead."""
+def test_a_projection_is_the_same_on_every_member(cluster: Cluster) -> None:
+    leader = cluster.leader()
+    ask(leader, "CREATE (h:Hub) WITH h UNWIND range(1, 5000) AS i CREATE (h)-[:R {w: 1.5}]->(:Hub)")
+    ask(leader, "CALL gds.graph.project('hub', 'Hub', {R: {properties: 'w'}})")
+    ask(leader, "CALL gds.fastRP.mutate('hub', {embeddingDimension: 3, mutateProperty: 'ids'})")
+    arrays = "CALL user.arrays('hub', ['ids']) YIELD value RETURN value {.offsets, .targets, .ids}"
     query = """
-        CALL user.countOnLeader() YIELD value AS a WHERE a % 10000 = 0
-        CALL () { CALL user.countOnLeader() YIELD value AS b
-            CALL user.countOnLeader(0.0001) YIELD value AS c RETURN b + c AS sum LIMIT 1 }
-        RETURN a + sum LIMIT 3"""
-    assert ask(cluster.followers()[0], query) == [[0], [10_000], [20_000]]
+        MATCH (h:Hub) WHERE (h)-->() CALL user.neighbors('hub', h) YIELD value
+        WITH h, collect(value) AS found MATCH (h)-->(n) WHERE n IN found RETURN count(n)"""
+    for node in cluster:
+        assert ask(node, query) == [[5000]]
+        assert ask(node, arrays) == ask(leader, arrays)
+    administer(leader, "DENY EXECUTE PROCEDURE gds.graph.arrays.stream ON DBMS TO publisher")
+    for node in cluster:
+        with pytest.raises(BoltFailure, match="Forbidden"):
+            ask(node, arrays)
+    administer(leader, "REVOKE EXECUTE PROCEDURE gds.graph.arrays.stream ON DBMS FROM publisher")
 
 
 def test_the_parts_of_a_composite_query_share_its_worker(cluster: Cluster) -> None:
+    """Three calls are open at once, and the member has two workers."""
     leader = cluster.leader()
-    administer(leader, "CREATE COMPOSITE DATABASE both WAIT")
-    administer(leader, "CREATE DATABASE second WAIT")
+    administer(leader, "CREATE COMPOSITE DATABASE both WAIT", "CREATE DATABASE second WAIT")
     for name in ("neo4j", "second"):
         administer(leader, f"CREATE ALIAS both.{name} FOR DATABASE {name}")
     query = """
         CALL { USE both.neo4j CALL user.count() YIELD value RETURN value AS a }
         CALL { USE both.second CALL user.count() YIELD value RETURN value AS b }
         RETURN user.same(a + b) LIMIT 2"""
-    with connect(leader) as connection:
-        assert connection.run(query, db="both").rows == [[0], [1]]
+    assert administer(leader, query, db="both").rows == [[0], [1]]
 
 
 def test_a_native_loop_delays_no_write_and_ends_with_its_statement(

@@ -103,7 +103,7 @@ def test_answers(db: samyama.Database, query: str, values: list[object]) -> None
         ("RETURN user.invers(1)", "user.inverse"),
         ("CALL user.same(1)", "no procedure"),
         ("CALL user.read('CREATE (n) RETURN n') YIELD value RETURN 1", "may only read"),
-        ("CALL user.undeclared('g')", "uses_projections=True"),
+        ("CALL user.arrays('none', []) YIELD value RETURN 1", "does not exist"),
     ],
 )
 def test_an_error_fails_its_statement_and_changes_nothing(

@@ -128,8 +128,8 @@ pub struct OwnTransaction {
 }
 
 impl OwnTransaction {
-    /// Returns the id of the client's session. Relayed calls and the parts of a composite query have sessions of their own, but
-    /// return that of their statement.
+    /// Returns the id of the client's session. The parts of a composite query have sessions of their own, but return that of
+    /// their statement.
     pub fn client_session(&self) -> i64 {
         self.current.lock().as_ref().and_then(|current| current.parent_session).unwrap_or(self.session_id)
     }

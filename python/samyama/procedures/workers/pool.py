@@ -1,7 +1,7 @@
 """Starts worker processes, and lends each to one session at a time.
 
 All open calls of a session share its worker. So a statement never waits for a second one on the same node, nor do its
-inner transactions, relayed calls and composite parts. A worker that is killed fails no other client.
+inner transactions or the parts of a composite query. A worker that is killed fails no other client.
 """
 
 from __future__ import annotations
@@ -64,10 +64,8 @@ class _Worker:
             )
         self._is_killed = False
 
-    def load(
-        self, settings: Procedures, check: Callable[[], None]
-    ) -> tuple[str, list[tuple[bytes, bool]]]:
-        """Returns the hash of the code, and each declaration with whether it runs on the leader."""
+    def load(self, settings: Procedures, check: Callable[[], None]) -> tuple[str, list[bytes]]:
+        """Returns the hash of the code, and the encoded declarations."""
         limit_s = max(START_S_MAX, settings.timeout_ms / 1000)
         deadline = time.monotonic() + limit_s
 
@@ -79,7 +77,7 @@ class _Worker:
         channel = Channel(self.control, check_time)
         try:
             channel.send((settings.modules, settings.worker_memory_bytes_max))
-            loaded: str | tuple[str, list[tuple[bytes, bool]]] = channel.receive()
+            loaded: str | tuple[str, list[bytes]] = channel.receive()
         except ConnectionError:
             raise self.crash() from None
         if isinstance(loaded, str):
@@ -140,8 +138,8 @@ class WorkerPool:
             self.close()
             raise ValueError(str(error)) if isinstance(error, ProcedureError) else error from None
         self.procedures = [
-            InWorker(self, msgspec.msgpack.decode(declaration, type=Procedure), is_on_leader)
-            for declaration, is_on_leader in declared
+            InWorker(self, msgspec.msgpack.decode(declaration, type=Procedure))
+            for declaration in declared
         ]
 
     def close(self) -> None:
@@ -164,11 +162,6 @@ class WorkerPool:
             yield worker
         finally:
             self._release(context, lease)
-
-    def is_in_use(self, session_id: int) -> bool:
-        """Returns whether the engine still needs one of the calls of a session that has a worker."""
-        with self._changed:
-            return not all(call.has_ended() for call in self._leases[session_id].calls)
 
     def _acquire(self, context: Context) -> _Lease:
         deadline = time.monotonic() + WAIT_S_MAX
@@ -257,30 +250,20 @@ class _WorkerCall:
         return kind, text, data
 
     def close(self) -> None:
-        """Waits until the code has returned, and kills the worker if it does not."""
+        """Waits until the code has returned. Kills a worker that still computes, or whose state is in doubt."""
         with self._end, self._theirs, suppress(OSError):
-            self._end.shutdown(socket.SHUT_WR)
-            if self._returns():
+            if self._deadline is None and self._returns():
                 return
         self._worker.kill()
 
     def _returns(self) -> bool:
-        """Code that still computes gets its time only if the session has other calls in the worker.
-
-        That happens under a ``LIMIT``, because the rows of a relayed call or a composite part are made ahead.
-        """
         cleanup_s = min(CLEANUP_S_MAX, self._pool.settings.timeout_ms / 1000)
-        deadline, last_bytes = self._deadline or time.monotonic() + cleanup_s, b""
-        while time.monotonic() < deadline and (self._deadline is None or self._is_awaited()):
-            with suppress(TimeoutError):
-                if not (data := self._end.recv(1 << 16)):
-                    return last_bytes == RETURNED
-                last_bytes = (last_bytes + data)[-len(RETURNED) :]
-        return False
-
-    def _is_awaited(self) -> bool:
-        """A call that the engine has not closed has failed, so nobody needs its worker."""
-        return self._context.has_ended() and self._pool.is_in_use(self._context.session_id)
+        deadline, last_bytes = time.monotonic() + cleanup_s, b""
+        self._end.shutdown(socket.SHUT_WR)
+        self._end.settimeout(cleanup_s)
+        while time.monotonic() < deadline and (data := self._end.recv(1 << 16)):
+            last_bytes = (last_bytes + data)[-len(RETURNED) :]
+        return last_bytes == RETURNED
 
 
 @dataclass(frozen=True)
@@ -289,7 +272,7 @@ class InWorker:
 
     pool: WorkerPool
     declaration: Procedure
-    is_on_leader: bool
+    is_on_leader: bool = False
     engine_arguments: tuple[str, ...] = ()
     is_interruptible: bool = False
 
@@ -305,7 +288,7 @@ class InWorker:
                     if kind == "rows":
                         yield from (*data, None)
                     else:
-                        reply = serve(context, self.is_on_leader, kind, text, data)
+                        reply = serve(context, kind, text, data)
                     kind, text, data = call.exchange(reply)
             finally:
                 call.close()

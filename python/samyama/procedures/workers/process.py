@@ -52,9 +52,7 @@ def main() -> None:
         traceback.print_exc()
         Channel(control).send(described(error))
         return
-    declared = [
-        (msgspec.msgpack.encode(one.declaration), one.is_on_leader) for one in by_name.values()
-    ]
+    declared = [msgspec.msgpack.encode(one.declaration) for one in by_name.values()]
     Channel(control).send((code_hash, declared))
     while descriptors := socket.recv_fds(control, 1, 1)[1]:
         end = socket.socket(fileno=descriptors[0])

@@ -107,13 +107,6 @@ def count(_: ProcedureContext) -> Iterator[Value]:
     yield from map(Value, range(1 << 62))
 
 
-@procedure("user.countOnLeader", uses_projections=True)
-def count_on_leader(_: ProcedureContext, pause_s: float = 0.0) -> Iterator[Value]:
-    for number in range(1 << 62):
-        time.sleep(pause_s)
-        yield Value(number)
-
-
 @procedure("user.badCleanup")
 def bad_cleanup(context: ProcedureContext) -> Iterator[Value]:
     try:
@@ -128,13 +121,13 @@ def bad_cleanup(context: ProcedureContext) -> Iterator[Value]:
         os._exit(7)
 
 
-@procedure("user.strength", mode="WRITE", commits=True, uses_projections=True)
+@procedure("user.strength", mode="WRITE", commits=True)
 def strength(context: ProcedureContext, graph_name: str) -> Iterator[Value]:
     graph = context.projection(graph_name, weight="weight")
     yield Value(graph.write("strength", graph.to_scipy().sum(axis=1)))
 
 
-@procedure("user.arrays", uses_projections=True)
+@procedure("user.arrays")
 def arrays(context: ProcedureContext, graph_name: str, keys: list[str]) -> Iterator[Value]:
     graph = context.projection(graph_name, properties=keys)
     again = context.projection(graph_name)
@@ -145,9 +138,12 @@ def arrays(context: ProcedureContext, graph_name: str, keys: list[str]) -> Itera
     )
 
 
-@procedure("user.undeclared")
-def undeclared(context: ProcedureContext, graph_name: str) -> None:
-    context.projection(graph_name)
+@procedure("user.neighbors")
+def neighbors(context: ProcedureContext, graph_name: str, node: Node) -> Iterator[Value]:
+    graph = context.projection(graph_name, weight="w")
+    ids = graph.ids[graph.to_scipy()[[graph.ids.searchsorted(node.id)]].indices]
+    for row in context.run("MATCH (n) WHERE id(n) IN $ids RETURN n", ids=ids):
+        yield Value(row["n"])
 
 
 @procedure("user.threads")

@@ -109,6 +109,14 @@ fn find_leader(context: &dyn ProcedureContext) -> Result<LeaderPlace, ExecError>
     Err(as_error(no_leader()))
 }
 
+/// Returns whether this node leads the database of a call.
+///
+/// # Errors
+/// No node leads.
+pub fn is_on_leader(context: &dyn ProcedureContext) -> Result<bool, ExecError> {
+    Ok(matches!(find_leader(context)?, LeaderPlace::Here(_)))
+}
+
 /// Returns what this node keeps for the database as long as its present leadership lasts. The first call makes it.
 ///
 /// # Errors
@@ -171,7 +179,6 @@ fn relay(
             .filter(|user| **user != *client.principal.name()),
         // 0 means no limit.
         timeout_ms: Some(context.wait_limits().until.map_or(0, |until| left_ms(until).max(1))),
-        parent_session: Some(state.transaction.client_session()),
         ..TransactionOptions::default()
     };
     let parameters =
