@@ -3,9 +3,9 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use samyama_exec::procedure::{ProcedureContext, ProcedureRows, RowCursor};
-use samyama_exec::{ExecError, Read};
-use samyama_graph::{Copied, CopiedNode, CopiedRelationship, Map, NodeId, Value};
+use samyama_exec::ExecError;
+use samyama_exec::procedure::{ProcedureContext, ProcedureRows, RowCursor, copy_of_node};
+use samyama_graph::{Copied, CopiedRelationship, Digest, Map, Value};
 
 use crate::array::Array;
 use crate::operands::{Operand, Operands};
@@ -114,8 +114,12 @@ fn virtual_path(
         if let Some(&(start, before)) = at.checked_sub(1).map(|previous| &steps[previous]) {
             let properties =
                 Arc::new(Map::from_pairs(index.map(|_| ("cost".into(), Value::Float(cost - before)))));
-            // Virtual relationships of different paths must not be equal.
-            let own_id = -(((index.unwrap_or(0) as i64) << 32) + at as i64);
+            // Drivers and DISTINCT merge relationships by their ids, also those of different calls. A counter would not do,
+            // because each call that a follower relays is a statement of its own.
+            let mut content = Digest::default();
+            content.bytes(type_name.as_bytes()).value(&Value::Map(Arc::clone(&properties)));
+            content.value(&Value::Integer(start)).value(&Value::Integer(id));
+            let own_id = content.finish() as i64 | i64::MIN;
             let (graph, type_name) = (Arc::clone(&uuid), Arc::clone(&type_name));
             parts.push(Arc::new(Copied::Relationship(CopiedRelationship {
                 graph,
@@ -126,18 +130,7 @@ fn virtual_path(
                 properties,
             })));
         }
-        let node = NodeId(id as u64);
-        let graph = context.graph_for(Read::Node(node));
-        let mut copy =
-            CopiedNode { graph: Arc::clone(&uuid), id, labels: Vec::new(), properties: Arc::default() };
-        if graph.node_exists(node) {
-            copy.labels.extend(graph.labels(node).map(|label| Arc::clone(graph.label_name(label))));
-            let named = graph
-                .node_properties(node)
-                .map(|(key, value)| (Arc::clone(graph.property_key_name(key)), value));
-            copy.properties = Arc::new(Map::from_pairs(named));
-        }
-        parts.push(Arc::new(Copied::Node(copy)));
+        parts.push(Arc::new(copy_of_node(id, context)));
     }
     Ok(Copied::Path(parts).into())
 }

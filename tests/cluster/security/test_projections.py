@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from typing import Any
 
 import pytest
@@ -55,6 +56,27 @@ def test_every_member_reaches_a_projection(cluster: Cluster) -> None:
     ).rows == [[3]]
     read(other, "CALL gds.graph.drop($name)", "shared")
     assert read(one, "RETURN gds.graph.exists($name)", "shared") == [[False]]
+
+
+def test_a_path_has_the_nodes_that_its_transaction_sees(cluster: Cluster) -> None:
+    administer(cluster.leader(), "CREATE (:Step {v: 'old'})")
+    query = """
+        MATCH (s:Step) CALL gds.bfs.stream('steps', {sourceNode: s}) YIELD path
+        RETURN [node IN nodes(path) | node.v], path"""
+    with ExitStack() as stack:
+        readers = [stack.enter_context(connect(node)) for node in cluster]
+        for reader in readers:
+            reader.begin(mode="r")
+            assert reader.run("MATCH (s:Step) RETURN s.v").value == "old"
+        administer(
+            cluster.leader(),
+            "MATCH (s:Step) SET s.v = 'new' CREATE (s)-[:R]->(:Step {v: 'new'})",
+            "CALL gds.graph.project('steps', 'Step', 'R')",
+        )
+        first, *others = [reader.run(query).rows for reader in readers]
+    administer(cluster.leader(), "MATCH (s:Step) DETACH DELETE s", "CALL gds.graph.drop('steps')")
+    assert first[0][0] == ["old", None]
+    assert others == [first, first]
 
 
 def test_a_follower_projects_the_past_that_its_transaction_reads(cluster: Cluster) -> None:

@@ -173,6 +173,17 @@ def test_the_nodes_of_a_path_are_those_of_the_graph(ask: Ask) -> None:
     assert ask(query, {"source": ENDS[0][0]}) == [[True]]
 
 
+def test_the_relationships_of_paths_are_equal_only_if_their_steps_are() -> None:
+    with samyama.open() as db:
+        db.execute("CREATE (a:A)-[:R {w: 1}]->(:B), (a)-[:R {w: 50}]->(:B)")
+        db.execute("CALL gds.graph.project('g', '*', {R: {properties: 'w'}})").consume()
+        query = """
+            MATCH (a:A), (b:B) UNWIND ['w', 'w', null] AS weight
+            CALL gds.shortestPath.dijkstra.stream('g', {sourceNode: a, targetNode: b, relationshipWeightProperty: weight})
+            YIELD path WITH relationships(path)[0] AS r, count(*) AS paths RETURN r.cost, paths ORDER BY paths"""
+        assert db.execute(query).values() == [[1.0, 1], [50.0, 2], [1.0, 3]]
+
+
 def test_estimates_take_more_relationships_than_32_bits_can_count(ask: Ask) -> None:
     size = {"nodeCount": 1_000, "relationshipCount": 2**33}
     for call in ("wcc.stream.estimate($size)", "graph.project.estimate('*', '*', $size)"):

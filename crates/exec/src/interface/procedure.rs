@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::RwLock;
-use samyama_graph::{Action, Graph, Map, NodeId, RelationshipId, Value};
+use samyama_graph::{Action, Copied, CopiedNode, Graph, Map, NodeId, RelationshipId, Value};
 use serde::{Deserialize, Serialize};
 
 use super::resources::{CompiledText, InnerOutcome};
@@ -197,6 +197,20 @@ pub trait ProcedureContext {
 
     /// Runs a query as a transaction of its own, whose changes the caller does not see. See [`Declaration::commits`].
     fn commit(&self, query: CompiledText) -> Result<InnerOutcome, ExecError>;
+}
+
+/// Returns a copy of a node as the statement sees it. A node that does not exist there has only its id.
+pub fn copy_of_node(id: i64, context: &dyn ProcedureContext) -> Copied {
+    let (node, uuid) = (NodeId(id.cast_unsigned()), Arc::clone(&context.caller().resources.database_uuid));
+    let graph = context.graph_for(Read::Node(node));
+    let mut copy = CopiedNode { graph: uuid, id, labels: Vec::new(), properties: Arc::default() };
+    if graph.node_exists(node) {
+        copy.labels.extend(graph.labels(node).map(|label| Arc::clone(graph.label_name(label))));
+        let named =
+            graph.node_properties(node).map(|(key, value)| (Arc::clone(graph.property_key_name(key)), value));
+        copy.properties = Arc::new(Map::from_pairs(named));
+    }
+    Copied::Node(copy)
 }
 
 type ByName = BTreeMap<String, Arc<dyn Procedure>>;

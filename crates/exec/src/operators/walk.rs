@@ -137,6 +137,12 @@ pub(crate) fn node_of(value: &Value) -> Result<Option<NodeId>, ExecError> {
     match value {
         Value::Node(id) => Ok(Some(*id)),
         Value::Null => Ok(None),
+        Value::Copied(copy) if matches!(**copy, samyama_graph::Copied::Node(_)) => {
+            Err(ExecError::type_error(
+                "InvalidArgumentType",
+                "A node in a pattern is not in this graph: it was deleted since a projection, or is of another database",
+            ))
+        }
         other => Err(ExecError::type_error(
             "InvalidArgumentType",
             format!("Expected a Node in a pattern, but there was a {}", other.type_name()),

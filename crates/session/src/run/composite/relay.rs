@@ -8,7 +8,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use samyama_api::TransactionOptions;
-use samyama_exec::procedure::{Declaration, Procedure, ProcedureContext, ProcedureRows, RowCursor};
+use samyama_exec::procedure::{
+    Declaration, Procedure, ProcedureContext, ProcedureRows, RowCursor, copy_of_node,
+};
 use samyama_exec::{ExecError, GraphRows};
 use samyama_graph::{Copied, Map, Value};
 use samyama_raft::{Leadership, MemberId};
@@ -215,11 +217,31 @@ struct RelayedRows {
 
 impl RowCursor for RelayedRows {
     fn next(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
-        let rows = self.rows.next(&context.wait_limits())?;
+        let mut rows = self.rows.next(&context.wait_limits())?;
+        for value in rows.iter_mut().flatten().flatten() {
+            if let Value::Copied(copy) = value
+                && let Copied::Path(parts) = &**copy
+            {
+                *value = with_own_nodes(parts, context)?;
+            }
+        }
         if let Some(part) = self.part.take_if(|_| rows.is_none()) {
             // This only returns the connection to the pool.
             Handle::current().spawn(async move { part.commit().await });
         }
         Ok(rows)
     }
+}
+
+/// The leader has copied the nodes of a path from its present graph. The statement must see them as they are in its own.
+fn with_own_nodes(parts: &[Arc<Copied>], context: &mut dyn ProcedureContext) -> Result<Value, ExecError> {
+    let own = |part: &Arc<Copied>| {
+        context.step()?;
+        context.ensure_memory(0)?;
+        Ok(match &**part {
+            Copied::Node(node) => Arc::new(copy_of_node(node.id, context)),
+            _ => Arc::clone(part),
+        })
+    };
+    Ok(Copied::Path(parts.iter().map(own).collect::<Result<_, ExecError>>()?).into())
 }
