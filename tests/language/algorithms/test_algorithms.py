@@ -179,7 +179,8 @@ def test_the_relationships_of_paths_are_equal_only_if_their_steps_are() -> None:
         db.execute("CALL gds.graph.project('g', '*', {R: {properties: 'w'}})").consume()
         query = """
             MATCH (a:A), (b:B) UNWIND ['w', 'w', null] AS weight
-            CALL gds.shortestPath.dijkstra.stream('g', {sourceNode: a, targetNode: b, relationshipWeightProperty: weight})
+            CALL gds.shortestPath.dijkstra.stream(
+                'g', {sourceNode: a, targetNode: b, relationshipWeightProperty: weight})
             YIELD path WITH relationships(path)[0] AS r, count(*) AS paths RETURN r.cost, paths ORDER BY paths"""
         assert db.execute(query).values() == [[1.0, 1], [50.0, 2], [1.0, 3]]
 
@@ -218,6 +219,11 @@ def test_a_write_skips_deleted_nodes() -> None:
             "NaN",
         ),
         ("CALL gds.fastRP.stream('g', {embeddingDimension: 4097})", "embeddingDimension"),
+        (
+            "RETURN gds.graph.project('h', 1, 2, {sourceNodeProperties: {x: 9007199254740993},"
+            " targetNodeProperties: {x: 0.5}})",
+            "no float can hold",
+        ),
         ("RETURN gds.graph.project('h', 'text')", "must be a node"),
         (
             "RETURN gds.graph.project('h', 1, 2, {relationshipType: apoc.text.repeat('x', 1001)})",

@@ -22,6 +22,16 @@ fn check_node_count(count: usize, job: &Computation<'_>) -> Result<(), ExecError
 }
 
 fn node_property_array(key: &str, values: Vec<Value>, job: &Computation<'_>) -> Result<Array, ExecError> {
+    let is_rounded =
+        |value: &&Value| matches!(value, Value::Integer(one) if *one as f64 as i128 != i128::from(*one));
+    if let Some(integer) = values.iter().find(is_rounded)
+        && values.iter().any(|value| matches!(value, Value::Float(_)))
+    {
+        let integer = to_text(integer);
+        return Err(job.failed(&format!(
+            "the node property `{key}` has floats, and {integer}, which no float can hold"
+        )));
+    }
     Array::of_property(values).map_err(|value| {
         job.failed(&format!(
             "the node property `{key}` must have only numbers, or only lists of numbers, and has {:.60}",
