@@ -88,6 +88,14 @@ def test_a_crash_in_the_cleanup_of_a_call_does_not_fail_the_next_one(cluster: Cl
         assert connection.run("RETURN user.same(1)").value == 1
 
 
+def test_a_call_leaves_no_garbage_timer_or_child_for_the_next_one(cluster: Cluster) -> None:
+    """Two cycles do not fit into a worker. `alarm` returns what is left of the timer before."""
+    with connect(cluster.leader(), "ada") as connection:
+        for how, value in [("cycle", None), ("alarm", 0), ("fork", "parent")]:
+            for _ in range(3):
+                assert connection.run("RETURN user.misbehave($how)", {"how": how}).value == value
+
+
 def test_a_projection_is_the_same_on_every_member(cluster: Cluster) -> None:
     leader = cluster.leader()
     ask(leader, "CREATE (h:Hub) WITH h UNWIND range(1, 5000) AS i CREATE (h)-[:R {w: 1.5}]->(:Hub)")

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import faulthandler
 import fcntl
+import gc
 import hashlib
 import importlib
 import importlib.util
 import os
-import re
 import resource
+import signal
 import socket
 import sys
 import threading
@@ -35,10 +36,35 @@ __all__: list[str] = []
 
 #: A worker gets the processor after the node's own threads.
 NICENESS = 10
+#: Reference cycles are collected after a call if the worker has grown by this share of its memory limit.
+GARBAGE_SHARE_MAX = 1 / 64
 
 
 class _CallEnded(BaseException):
     """Unwinds a procedure whose statement needs no more rows. ``except Exception`` does not catch it."""
+
+
+class _Leftovers:
+    """Removes what a call has left behind by accident, and what would fail the statement of a later session."""
+
+    def __init__(self, memory_bytes_max: int) -> None:
+        self._growth_bytes_max = memory_bytes_max * GARBAGE_SHARE_MAX
+        self._least_bytes = _data_bytes()
+
+    def remove(self) -> None:
+        signal.setitimer(signal.ITIMER_REAL, 0)
+        size_bytes = _data_bytes()
+        self._least_bytes = min(self._least_bytes, size_bytes)
+        if size_bytes - self._least_bytes > self._growth_bytes_max:
+            gc.collect()
+            self._least_bytes = _data_bytes()
+
+
+def _data_bytes() -> int:
+    """Returns the memory that the limit counts, or 0 outside Linux."""
+    with suppress(OSError), open("/proc/self/statm", "rb", buffering=0) as pages:
+        return int(pages.read().split()[5]) * resource.getpagesize()
+    return 0
 
 
 def main() -> None:
@@ -53,11 +79,14 @@ def main() -> None:
         Channel(control).send(described(error))
         return
     declared = [msgspec.msgpack.encode(one.declaration) for one in by_name.values()]
+    # A collection then need not visit the objects of the imports.
+    gc.freeze()
+    leftovers = _Leftovers(memory_bytes_max)
     Channel(control).send((code_hash, declared))
     while descriptors := socket.recv_fds(control, 1, 1)[1]:
         end = socket.socket(fileno=descriptors[0])
         end.set_inheritable(False)
-        threading.Thread(target=_serve, args=(end, by_name), daemon=True).start()
+        threading.Thread(target=_serve, args=(end, by_name, leftovers), daemon=True).start()
 
 
 def _restrict(memory_bytes_max: int) -> None:
@@ -69,16 +98,13 @@ def _restrict(memory_bytes_max: int) -> None:
     # which also ends a worker that is inside a loop of a native library.
     fcntl.fcntl(pipe, fcntl.F_SETOWN, os.getpid())
     fcntl.fcntl(pipe, fcntl.F_SETFL, fcntl.fcntl(pipe, fcntl.F_GETFL) | os.O_ASYNC)
-    used_bytes = 0
     with suppress(OSError):
-        found = re.search(r"VmData:\s*(\d+) kB", Path("/proc/self/status").read_text())
-        used_bytes = int(found[1]) * 1024 if found else 0
         # If the machine runs out of memory, the kernel ends a worker before it ends the node.
         Path("/proc/self/oom_score_adj").write_text("1000")
     hard_limit = resource.getrlimit(resource.RLIMIT_DATA)[1]
     ceiling = sys.maxsize if hard_limit == resource.RLIM_INFINITY else hard_limit
     resource.setrlimit(
-        resource.RLIMIT_DATA, (min(used_bytes + memory_bytes_max, ceiling), hard_limit)
+        resource.RLIMIT_DATA, (min(_data_bytes() + memory_bytes_max, ceiling), hard_limit)
     )
 
 
@@ -114,13 +140,19 @@ def _import(written: str, number: int) -> ModuleType:
     return module
 
 
-def _serve(end: socket.socket, by_name: Mapping[str, UserCode]) -> None:
+def _serve(end: socket.socket, by_name: Mapping[str, UserCode], leftovers: _Leftovers) -> None:
     """Runs one call, and tells the node when the code has returned."""
-    channel = Channel(end)
+    channel, process = Channel(end), os.getpid()
+
+    def send(message: Request) -> None:
+        if os.getpid() != process:
+            # The code has forked. Only the parent answers.
+            os._exit(0)
+        channel.send(message)
 
     def request(kind: str, text: str, data: object) -> Any:
         try:
-            channel.send((kind, text, data))
+            send((kind, text, data))
             return channel.receive()
         except ConnectionError:
             raise _CallEnded from None
@@ -129,7 +161,8 @@ def _serve(end: socket.socket, by_name: Mapping[str, UserCode]) -> None:
         with suppress(ConnectionError):
             name, values, database_uuid = channel.receive()
             with closing(checked_rows(by_name[name], request, values, database_uuid)) as rows:
-                channel.send(_last_request(rows, request))
+                send(_last_request(rows, request))
+        leftovers.remove()
         end.sendall(RETURNED)
 
 

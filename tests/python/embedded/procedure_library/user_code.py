@@ -1,9 +1,11 @@
 """Procedures and functions as a user would write them. The tests run them embedded and in workers."""
 
 import ctypes
+import gc
 import importlib
 import os
 import re
+import signal
 import stat
 import sys
 import time
@@ -82,6 +84,17 @@ def misbehave(how: str, marker: str = "") -> Any:
             os._exit(3)
         case "allocate":
             return len(bytearray(1 << 30))
+        case "cycle":
+            cycle: list[object] = [bytearray(300 << 20)]
+            cycle.append(cycle)
+            # This moves it to the oldest generation, which is seldom collected.
+            gc.collect()
+        case "alarm":
+            return signal.alarm(600)
+        case "fork":
+            if child := os.fork():
+                os.waitpid(child, 0)
+            return "parent" if child else "child"
         case "large":
             return ["x" * (1 << 20)] * 900
         case "string":
