@@ -185,6 +185,21 @@ def test_the_relationships_of_paths_are_equal_only_if_their_steps_are() -> None:
         assert db.execute(query).values() == [[1.0, 1], [50.0, 2], [1.0, 3]]
 
 
+def test_tiny_weights_are_refused_and_a_projected_property_can_be_summed() -> None:
+    with samyama.open() as db:
+        db.execute("CREATE (:P {n: 1})-[:R {w: 5e-324}]->(:P {n: 2})")
+        db.execute(
+            "CALL gds.graph.project('g', {P: {properties: 'n'}}, {R: {properties: 'w'}})"
+        ).consume()
+        query = "MATCH (p:P) RETURN sum(gds.util.nodeProperty('g', p, 'n'))"
+        assert db.execute(query).value() == [3]
+        for name in ("pageRank", "eigenvector"):
+            with pytest.raises(SamyamaError, match="too close to 0"):
+                db.execute(
+                    f"CALL gds.{name}.stream('g', {{relationshipWeightProperty: 'w'}})"
+                ).consume()
+
+
 def test_estimates_take_more_relationships_than_32_bits_can_count(ask: Ask) -> None:
     size = {"nodeCount": 1_000, "relationshipCount": 2**33}
     for call in ("wcc.stream.estimate($size)", "graph.project.estimate('*', '*', $size)"):

@@ -7,6 +7,9 @@ use crate::adjacency::{OwnedTopology, Topology};
 use crate::computation::Computation;
 use crate::operands::{Operand, Operands, outputs};
 
+/// A score divided by a smaller sum of weights could overflow.
+const STRENGTH_MIN: f64 = 1e-290;
+
 /// Returns `value` for the `sources`, or for all nodes if there are none, and 0 for the others.
 fn initial(given: &Operands, count: usize, value: impl Fn(usize) -> f64) -> Result<Vec<f64>, ExecError> {
     let mut sources = given["sources"].each(Operand::count)?;
@@ -22,6 +25,9 @@ fn strengths(graph: Topology<'_>, job: &Computation<'_>) -> Result<Vec<f64>, Exe
     job.fill(&mut strengths, |node| graph.strength(node))?;
     if strengths.contains(&f64::INFINITY) {
         return Err(job.failed("the sum of the weights of a node is too large for a float"));
+    }
+    if strengths.iter().any(|strength| *strength > 0.0 && *strength < STRENGTH_MIN) {
+        return Err(job.failed("the sum of the weights of a node is too close to 0. Scale the weights"));
     }
     Ok(strengths)
 }

@@ -25,6 +25,9 @@ _INSIDE_ANOTHER = "inside of another"
 #: An aggregate inside one of these works on the rows of the subquery, not on those of the clause.
 _OWN_ROWS = (ast.Subquery, ast.PatternComprehension, ast.PatternPredicate)
 
+#: The functions ``gds.*`` vary only because a projection may change, and GDS allows them in aggregates.
+_RANDOM = frozenset(name for name in NEW_FOR_EACH_ROW if not name.startswith("gds."))
+
 
 def is_aggregate(node: object) -> bool:
     return isinstance(node, ast.Call) and node.name.lower() in AGGREGATES
@@ -55,7 +58,7 @@ def argument(analyser: Analyser, call: ast.Call) -> Iterator[None]:
     waiting = list[ast.Node](call.arguments)
     while waiting:
         node = waiting.pop()
-        if isinstance(node, ast.Call) and node.name.lower() in NEW_FOR_EACH_ROW:
+        if isinstance(node, ast.Call) and node.name.lower() in _RANDOM:
             message = (
                 f"{node.name}() gives a new value for every row and cannot stand inside of"
                 f" {call.name}(): use WITH {node.name}() AS x first"
