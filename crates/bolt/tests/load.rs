@@ -9,7 +9,7 @@ use std::sync::Arc;
 use samyama_bolt::load::{LoadError, Plain, Spec, run};
 use samyama_bolt::{ProtocolLimits, ServerConfig, serve_connection};
 use script::Script;
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket};
 
 /// Starts a server in a thread of its own, which ends with the test's process. Returns its address.
 fn server() -> String {
@@ -93,9 +93,10 @@ fn failures_are_counted_by_code_and_the_connection_goes_on() {
 
 #[test]
 fn what_cannot_be_run_is_refused_in_words() {
-    let nobody = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
+    // The socket does not listen, and stays bound, so that no other test gets its port.
+    let nobody = TcpSocket::new_v4().expect("a socket");
+    nobody.bind(([127, 0, 0, 1], 0).into()).expect("a port is free");
     let address = nobody.local_addr().expect("it is bound");
-    drop(nobody);
     let gone = spec(&format!(r#"{{"addresses": ["{address}"], "statement": "x", "duration_ms": 1}}"#));
     assert!(matches!(run(&gone, &Plain), Err(LoadError::Connect { .. })), "nobody listens there");
     for (change, names) in [

@@ -277,15 +277,10 @@ fn strangers_are_refused() {
     let second = start(&cluster.configs[&victim]).err().expect("the directory is in use");
     assert!(second.to_string().contains("held by another process"), "{second}");
     // A node cannot use the directory of another node.
-    let mut wrong = cluster.configs[&victim].clone();
-    wrong.directory = Some(cluster.path(leader));
     cluster.crash(victim);
     let mut stolen = cluster.configs[&victim].clone();
-    stolen.directory = Some(cluster.path(victim));
     stolen.node_id = leader;
-    let error = wait("the lock", || {
-        start(&stolen).err().filter(|error| !error.to_string().contains("held by another process"))
-    });
+    let error = restart(&stolen).err().expect("the directory belongs to another node");
     assert!(error.to_string().contains("belongs to node"), "{error}");
     // A node with a wiped disk and its old id gets no entries, because its peers remember another
     // incarnation.

@@ -417,9 +417,7 @@ fn a_node_that_waits_does_nothing_by_itself() {
     cluster.crash(2);
     let mut config = cluster.configs[&2].clone();
     config.joins = Some([9; 16]);
-    let error = wait("the lock", || {
-        start(&config).err().filter(|error| !error.to_string().contains("held by another process"))
-    });
+    let error = restart(&config).err().expect("the directory belongs to another cluster");
     assert!(error.to_string().contains("is to join another"), "{error}");
 }
 
@@ -432,7 +430,7 @@ fn a_first_start_that_failed_may_be_corrected() {
     let error = start(&wrong).err().expect("the port is taken");
     assert!(error.to_string().contains("listen.peer = "), "{error}");
     let right = config(1, &at(address()), directory.path().join("n1"));
-    let member = wait("the lock", || start(&right).ok());
+    let member = restart(&right).unwrap();
     wait("the writer", || member.node.writer_ready().borrow().map(|_| ()));
     assert_eq!(member.process.membership_state(), MembershipState::Member);
 }

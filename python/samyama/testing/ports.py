@@ -3,7 +3,8 @@
 A free port that the kernel chooses (bind to port 0) lies in the range for outgoing connections. If
 a node is killed and started again, some client may have taken its port. So the ports here are below
 that range. They are reserved in blocks, and a file lock keeps other test processes away from a
-block until this process closes it or dies.
+block until this process closes it or dies. The Rust tests use the same lock files
+(``crates/raft/tests/support/ports.rs``).
 """
 
 from __future__ import annotations

@@ -2,16 +2,18 @@
 //! runtime acts like a crash.
 #![allow(dead_code, clippy::unwrap_used, clippy::expect_used)]
 
+mod ports;
+
 use std::collections::BTreeMap;
 use std::fs::Permissions;
 use std::io::{self, Read, Write};
-use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+pub use ports::address;
 use samyama_raft::network::PeerStream;
 use samyama_raft::*;
 use tokio::runtime::Runtime;
@@ -138,11 +140,6 @@ pub struct Cluster {
     pub directory: tempfile::TempDir,
 }
 
-/// Returns an address with a free port.
-pub fn address() -> String {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string()
-}
-
 pub fn config(id: MemberId, members: &BTreeMap<MemberId, NodeAddress>, directory: PathBuf) -> NodeConfig {
     NodeConfig {
         node_id: id,
@@ -181,6 +178,15 @@ pub fn start(config: &NodeConfig) -> io::Result<Member> {
     Ok(Member { process, node, journal, runtime: Some(runtime) })
 }
 
+/// Starts a node whose previous run may have just crashed. That run releases the directory's lock and the port
+/// only when its last task has ended, a moment later. Any other error is returned at once.
+pub fn restart(config: &NodeConfig) -> io::Result<Member> {
+    wait("the previous run to release its directory and its port", || match start(config) {
+        Err(error) if matches!(error.kind(), io::ErrorKind::AlreadyExists | io::ErrorKind::AddrInUse) => None,
+        outcome => Some(outcome),
+    })
+}
+
 impl Cluster {
     pub fn new(size: u64, adjust: impl Fn(&mut NodeConfig)) -> Cluster {
         let directory = tempfile::tempdir().unwrap();
@@ -196,8 +202,8 @@ impl Cluster {
             config.secret_file = Some(secret.clone());
             config.unproven_peers_allowed = false;
             adjust(&mut config);
+            cluster.members.insert(id, start(&config).unwrap());
             cluster.configs.insert(id, config);
-            cluster.start(id);
         }
         cluster
     }
@@ -207,10 +213,7 @@ impl Cluster {
     }
 
     pub fn start(&mut self, id: MemberId) {
-        // A crashed member releases its lock only when its last task has ended, a moment later.
-        let config = self.configs[&id].clone();
-        let member = wait("the directory to be free", || start(&config).ok());
-        self.members.insert(id, member);
+        self.members.insert(id, restart(&self.configs[&id]).unwrap());
     }
 
     pub fn crash(&mut self, id: MemberId) {
