@@ -12,7 +12,7 @@ from samyama.cypher.parser import parse_expression
 from samyama.cypher.parser.expressions import PROCEDURE_ARGUMENT
 from samyama.cypher.planner.context import Context, Names
 from samyama.cypher.planner.rules import partial_list, rewrite_subplan
-from samyama.cypher.planner.slots import slots_read
+from samyama.cypher.planner.slots import FIRST_COLUMN_PROCEDURE, slots_read
 from samyama.cypher.privileges import OWN_FUNCTIONS
 from samyama.cypher.semantic.aggregation import is_aggregate
 from samyama.cypher.semantic.signatures import (
@@ -293,7 +293,7 @@ class Lowering:
         slot, self.context.calls_out = self.context.new_slot(), True
         call = p.ProcedureCall(
             input=p.Argument(),
-            name="engine.firstColumn",
+            name=FIRST_COLUMN_PROCEDURE,
             arguments=self.all(node.arguments),
             yield_columns=["value"],
             yield_slots=[slot],

@@ -17,9 +17,9 @@ from samyama.cypher.planner.expressions import Lowering
 from samyama.cypher.planner.patterns import Patterns
 from samyama.cypher.planner.procedures import is_write as is_write_call
 from samyama.cypher.planner.projection import Column
+from samyama.cypher.planner.slots import is_drawing_call
 from samyama.cypher.semantic.queries import WRITES
 from samyama.cypher.semantic.scope import shown
-from samyama.cypher.semantic.signatures import NEW_FOR_EACH_ROW
 from samyama.cypher.tree import walk
 
 __all__ = ["plan_on_graph", "writes"]
@@ -84,9 +84,7 @@ def _is_same_for_all_rows(part: ast.SingleQuery) -> bool:
     if part.imports or (part.use.argument and any(map(_is_variable, walk(part.use.argument)))):
         return False
     return not any(
-        isinstance(node, ast.ProcedureCall)
-        or (isinstance(node, ast.Call) and node.name.lower() in NEW_FOR_EACH_ROW)
-        for node in walk(part)
+        isinstance(node, ast.ProcedureCall) or is_drawing_call(node) for node in walk(part)
     )
 
 

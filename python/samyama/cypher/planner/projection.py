@@ -9,8 +9,9 @@ from samyama.cypher import plan as p
 from samyama.cypher.planner.context import Context, Names
 from samyama.cypher.planner.expressions import Lowering, filtered
 from samyama.cypher.planner.patterns import Patterns
+from samyama.cypher.planner.slots import is_drawing_call
 from samyama.cypher.semantic.aggregation import find_aggregate, is_aggregate, is_simple_key
-from samyama.cypher.tree import conjuncts, signature
+from samyama.cypher.tree import conjuncts, signature, walk
 
 __all__ = ["Column", "plan_projection"]
 
@@ -110,7 +111,7 @@ def _aggregate(
 
 
 class _Aggregates:
-    """Collects the aggregates of a projection. Equal aggregates are computed only once."""
+    """Collects the aggregates of a projection. Equal aggregates are computed only once, unless they are random."""
 
     def __init__(self, context: Context, arguments: Lowering) -> None:
         self.context, self.arguments = context, arguments
@@ -120,7 +121,7 @@ class _Aggregates:
     def make(self, call: ast.Call) -> p.Expression:
         """Returns the expression that reads the result of an aggregate."""
         same = signature(call)
-        if same not in self.slots:
+        if same not in self.slots or any(map(is_drawing_call, walk(call))):
             self.slots[same] = slot = self.context.new_slot()
             function = "count_star" if call.star else call.name.lower()
             given = self.arguments.all(call.arguments)

@@ -9,11 +9,23 @@ from __future__ import annotations
 from collections import Counter
 from typing import Any
 
+from samyama.cypher import ast
 from samyama.cypher import plan as p
 from samyama.cypher.semantic.signatures import NEW_FOR_EACH_ROW, SAME_FOR_ONE_INPUT
 
-__all__ = ["is_drawn", "slot_uses", "slots_read", "slots_written", "varies_with_input"]
+__all__ = [
+    "FIRST_COLUMN_PROCEDURE",
+    "is_drawing_call",
+    "is_drawn",
+    "slot_uses",
+    "slots_read",
+    "slots_written",
+    "varies_with_input",
+]
 
+#: The procedure that runs the query of ``apoc.cypher.runFirstColumnMany``. That query may call rand().
+FIRST_COLUMN_PROCEDURE = "engine.firstColumn"
+_DRAWING = NEW_FOR_EACH_ROW | {FIRST_COLUMN_PROCEDURE}
 #: Fields of the plan that hold an integer which is not a slot.
 _NUMBERS = ("min", "max", "value", "index")
 #: Fields that name a slot which the operator writes. ``to`` is included even if the operator only
@@ -86,9 +98,14 @@ def _collect_written(operator: Any, found: set[int]) -> None:
         found.update(relationship.slot for relationship in created)
 
 
+def is_drawing_call(node: ast.Node) -> bool:
+    """Returns whether a node of the syntax tree calls a function that gives a new value each time."""
+    return isinstance(node, ast.Call) and node.name.lower() in NEW_FOR_EACH_ROW
+
+
 def is_drawn(value: Any) -> bool:
     """Returns whether an expression gives a new value at each evaluation, as rand() does."""
-    return _calls(value, NEW_FOR_EACH_ROW)
+    return _calls(value, _DRAWING)
 
 
 def varies_with_input(value: Any) -> bool:
@@ -97,8 +114,8 @@ def varies_with_input(value: Any) -> bool:
 
 
 def _calls(value: Any, names: frozenset[str]) -> bool:
-    """Returns whether a function with one of these names is called in an expression."""
-    if isinstance(value, p.Function) and value.name in names:
+    """Returns whether a function or procedure with one of these names is called in an expression."""
+    if isinstance(value, p.Function | p.ProcedureCall) and value.name in names:
         return True
     if isinstance(value, list):
         return any(_calls(item, names) for item in value)

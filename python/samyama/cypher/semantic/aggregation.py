@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from samyama.cypher import ast
 from samyama.cypher import errors as e
 from samyama.cypher.semantic.scope import shown
-from samyama.cypher.semantic.signatures import AGGREGATES, NEW_FOR_EACH_ROW
+from samyama.cypher.semantic.signatures import AGGREGATES
 from samyama.cypher.tree import children, signature
 
 if TYPE_CHECKING:
@@ -25,8 +25,8 @@ _INSIDE_ANOTHER = "inside of another"
 #: An aggregate inside one of these works on the rows of the subquery, not on those of the clause.
 _OWN_ROWS = (ast.Subquery, ast.PatternComprehension, ast.PatternPredicate)
 
-#: The functions ``gds.*`` vary only because a projection may change, and GDS allows them in aggregates.
-_RANDOM = frozenset(name for name in NEW_FOR_EACH_ROW if not name.startswith("gds."))
+#: Neo4j refuses only these in aggregates. It allows all others that vary, such as ``uuid`` and ``apoc.text.random``.
+_RANDOM = frozenset({"rand", "randomuuid"})
 
 
 def is_aggregate(node: object) -> bool:

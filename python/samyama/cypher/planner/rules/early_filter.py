@@ -21,8 +21,8 @@ from typing import TypeGuard
 
 from samyama.cypher import ast
 from samyama.cypher.planner.query_graph import type_names
+from samyama.cypher.planner.slots import is_drawing_call
 from samyama.cypher.semantic.aggregation import find_aggregate
-from samyama.cypher.semantic.signatures import NEW_FOR_EACH_ROW
 from samyama.cypher.tree import conjuncts, joined, transform, walk
 
 __all__ = ["apply"]
@@ -114,8 +114,7 @@ def _only_compares(root: ast.Node) -> bool:
 def _is_pure(root: ast.Node) -> bool:
     """Returns whether an expression has neither a pattern, a subquery nor a random value."""
     return not any(
-        isinstance(node, ast.PathPattern | ast.Subquery)
-        or (isinstance(node, ast.Call) and node.name.lower() in NEW_FOR_EACH_ROW)
+        isinstance(node, ast.PathPattern | ast.Subquery) or is_drawing_call(node)
         for node in walk(root)
     )
 
