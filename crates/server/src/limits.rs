@@ -22,6 +22,8 @@ pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 pub const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The longest time for handing over the leadership.
 pub const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a node that stops waits for threads that still run a statement.
+pub const THREAD_END_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long the only voter of a new cluster may take to commit its first transaction.
 pub const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(60);

@@ -42,14 +42,16 @@ use samyama_session::node::old_views::limit_old_views;
 use samyama_session::run::SessionFactory;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Handle, Runtime};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
 
 use crate::encryption::Encryption;
 use crate::first_user::ensure_first_user;
 use crate::http::{self, Handlers, HttpState};
-use crate::limits::{DRAIN_POLL_INTERVAL, DRAIN_TIMEOUT, START_POLL_INTERVAL, TRANSFER_TIMEOUT};
+use crate::limits::{
+    DRAIN_POLL_INTERVAL, DRAIN_TIMEOUT, START_POLL_INTERVAL, THREAD_END_TIMEOUT, TRANSFER_TIMEOUT,
+};
 use crate::replicas::load::load_databases;
 use crate::replicas::reconciler;
 use crate::starting::Starting;
@@ -62,6 +64,8 @@ pub struct Node {
     backend: Arc<SessionFactory>,
     addresses: Addresses,
     threads: Mutex<Option<NodeThreads>>,
+    /// Becomes true before the serving runtime ends. Each thread in [`Node::block_on`] holds a receiver.
+    runtime_ends: watch::Sender<bool>,
 }
 
 /// The addresses on which a node listens. None where the configuration tells it not to listen.
@@ -179,8 +183,8 @@ impl Node {
                 );
             }
         }
-        let threads = NodeThreads { raft: thread, serving };
-        Ok(Node { node_context, backend, addresses, threads: Mutex::new(Some(threads)) })
+        let threads = Mutex::new(Some(NodeThreads { raft: thread, serving }));
+        Ok(Node { node_context, backend, addresses, threads, runtime_ends: watch::Sender::new(false) })
     }
 
     pub fn addresses(&self) -> Addresses {
@@ -197,10 +201,17 @@ impl Node {
         &self.backend
     }
 
-    /// Runs a future on the serving runtime and waits for it. Returns None if the node has stopped.
+    /// Runs a future on the serving runtime and waits for it. Returns None if the node stops first.
     pub fn block_on<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let mut runtime_ends = self.runtime_ends.subscribe();
         let handle = self.threads.lock().as_ref().map(|threads| threads.serving.handle().clone())?;
-        Some(handle.block_on(work))
+        handle.block_on(async {
+            tokio::select! {
+                biased;
+                done = work => Some(done),
+                _ = runtime_ends.wait_for(|ends| *ends) => None,
+            }
+        })
     }
 
     /// Waits until the node ends, for at most `timeout`. Returns None if it still runs.
@@ -226,7 +237,12 @@ impl Node {
                 tracing::error!("the raft thread panicked");
             }
         }
-        threads.serving.shutdown_timeout(Duration::from_secs(1));
+        // A timer panics if it is polled after its runtime has ended, so the threads in `block_on` leave first.
+        self.runtime_ends.send_replace(true);
+        threads.serving.block_on(async {
+            let _ = tokio::time::timeout(THREAD_END_TIMEOUT, self.runtime_ends.closed()).await;
+        });
+        threads.serving.shutdown_timeout(THREAD_END_TIMEOUT);
         tracing::info!(node = self.node_context.settings.node, "the node has stopped");
         self.node_context.lifecycle.end(Ok(()));
     }

@@ -72,6 +72,30 @@ def test_a_child_of_a_fork_is_told_to_open_its_own(tmp_path: Path, durable: bool
     assert lines[3:] == ["[1]", "7 [1]"], "the child ends by itself, and the parent goes on"
 
 
+CLOSED_MEANWHILE = """
+import samyama, threading
+from concurrent.futures import ThreadPoolExecutor
+db, running = samyama.open(), threading.Event()
+
+@samyama.procedure("test.wait")
+def wait(context: samyama.ProcedureContext) -> None:
+    running.set()
+    threading.Event().wait()
+
+db.register(wait)
+with ThreadPoolExecutor() as pool:
+    call = pool.submit(lambda: db.execute("CALL test.wait()").consume())
+    running.wait()
+    db.close()
+    print(call.exception())
+"""
+
+
+def test_closing_ends_the_statement_of_another_thread_without_a_panic() -> None:
+    done = python(CLOSED_MEANWHILE)
+    assert (done.stdout, done.stderr) == ("the database or the session is closed\n", "")
+
+
 #: The planner interrupts the compilation of such texts, because they are slow, and compiles them again later.
 PROFILED = """
 import sys, samyama
