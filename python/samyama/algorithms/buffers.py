@@ -30,16 +30,16 @@ def lend(
     name: str,
     labels: Sequence[str],
     types: Sequence[str],
-    weight_key: str | None,
     keys: Sequence[str],
+    weight_key: str | None,
 ) -> _Arrays:
     """Returns the engine's own memory on the leader. Another member gets a copy, which counts towards its statement."""
-    given = {"name": name, "labels": labels, "types": types, "weight": weight_key, "keys": keys}
+    given = {"name": name, "labels": labels, "types": types, "keys": keys, "weight": weight_key}
     if not context.request("is on leader", "", None):
         return _joined(context.run(_STREAM, **given))
     # This checks the privilege to execute it, so that all members give the same answer.
     context.columns(_STREAM, **given)
-    return _arrays(Caller(context), name, labels, types, weight_key, keys)
+    return _arrays(Caller(context), name, labels, types, keys, weight_key)
 
 
 @gds(
@@ -56,7 +56,7 @@ def stream_arrays(
     weight_key: str | None,
 ) -> Iterator[Map]:
     """The arrays that a procedure in Python gets of a projection, in pieces. GDS does not have this procedure."""
-    arrays, properties, are_stored = _arrays(caller, name, labels, types, weight_key, keys)
+    arrays, properties, are_stored = _arrays(caller, name, labels, types, keys, weight_key)
     for is_property, buffers in ((False, arrays), (True, properties)):
         for key, (item_type, shape, buffer) in buffers.items():
             about = {"name": key, "isProperty": is_property, "type": item_type, "shape": shape}
@@ -82,8 +82,8 @@ def _arrays(
     name: str,
     labels: Sequence[str],
     types: Sequence[str],
-    weight_key: str | None,
     keys: Sequence[str],
+    weight_key: str | None,
 ) -> _Arrays:
     graph = Subgraph(caller.engine, caller.get(name), labels, types)
     adjacency, weights = graph.topology(weight_key)

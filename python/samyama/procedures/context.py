@@ -134,7 +134,7 @@ class ProcedureContext:
         if any(isinstance(names, str) for names in (labels, types, properties)):
             raise TypeError("labels, types and properties are lists of names")
         arrays, values, are_stored = self._request(
-            "projection", name, (labels, types, weight, properties)
+            "projection", name, (labels, types, properties, weight)
         )
 
         def write(query: str, **parameters: object) -> int:

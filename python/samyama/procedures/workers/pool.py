@@ -260,8 +260,10 @@ class _WorkerCall:
         cleanup_s = min(CLEANUP_S_MAX, self._pool.settings.timeout_ms / 1000)
         deadline, last_bytes = time.monotonic() + cleanup_s, b""
         self._end.shutdown(socket.SHUT_WR)
-        self._end.settimeout(cleanup_s)
-        while time.monotonic() < deadline and (data := self._end.recv(1 << 16)):
+        while (left_s := deadline - time.monotonic()) > 0:
+            self._end.settimeout(left_s)
+            if not (data := self._end.recv(1 << 16)):
+                break
             last_bytes = (last_bytes + data)[-len(RETURNED) :]
         return last_bytes == RETURNED
 
