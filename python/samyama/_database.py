@@ -25,7 +25,7 @@ from samyama._session import AccessMode, Query, Session, Transaction, access_mod
 from samyama.config.schema import Cluster, Listen, Log, Reads, Settings
 from samyama.procedures import defined
 from samyama.procedures.own import OwnProcedures
-from samyama.procedures.user_code import InProcess, UserCode, check_declaration
+from samyama.procedures.user_code import InProcess, ThreadState, UserCode, check_declaration
 
 __all__ = ["Database", "open"]
 
@@ -110,6 +110,7 @@ class Database:
             listen=Listen(bolt="", peer="127.0.0.1:0", http=""),
             log=Log(level=log_level, format=base.log.format),
         )
+        self._thread_state = ThreadState()
         self._procedures = OwnProcedures(settings)
         try:
             document = msgspec.json.encode(settings).decode()
@@ -125,7 +126,10 @@ class Database:
         self.close()
 
     def close(self) -> None:
-        """Stop the engine. Sessions that are still open end with an error. Closing twice is allowed."""
+        """Stop the engine. Sessions that are still open end with an error. Closing twice is allowed.
+
+        A statement that another thread is running raises RuntimeError. If it is a write, it may have been committed.
+        """
         self._node.stop(False)
         self._procedures.close()
 
@@ -187,7 +191,7 @@ class Database:
             [2, 4]
         """
         check_declaration(code)
-        self._procedures.replace(InProcess(code), self._node.define_procedures)
+        self._procedures.replace(InProcess(code, self._thread_state), self._node.define_procedures)
 
     def session(
         self,
@@ -212,6 +216,7 @@ class Database:
 
         Raises:
             ValueError: ``default_access_mode`` or ``fetch_size`` is invalid.
+            RuntimeError: The caller is a procedure or function that this database is calling.
 
         Examples:
             >>> _ = db.execute("CREATE DATABASE films WAIT")
@@ -219,6 +224,12 @@ class Database:
             ...     session.run("CREATE (:Film)").consume().database
             'films'
         """
+        if self._thread_state.is_in_call:
+            # The calling statement holds one of a limited number of threads, and the new one would wait for another.
+            raise RuntimeError(
+                "a procedure or function cannot open a session of the database that calls it, because the two"
+                " statements could deadlock: make it a procedure, and use context.run"
+            )
         return Session(
             self._node.session(),
             default_access_mode=default_access_mode,

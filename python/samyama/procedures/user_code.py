@@ -18,7 +18,7 @@ from samyama.procedures.functions import PythonFunction
 from samyama.procedures.host import Rows
 from samyama.procedures.values import ValueChecker
 
-__all__ = ["InProcess", "UserCode", "check_declaration", "checked_rows", "serve"]
+__all__ = ["InProcess", "ThreadState", "UserCode", "check_declaration", "checked_rows", "serve"]
 
 UserCode = PythonProcedure | PythonFunction
 #: A batch of rows ends early when it has this size.
@@ -84,11 +84,19 @@ def serve(context: Context, kind: str, text: str, data: Any) -> Any:
     return importlib.import_module("samyama.algorithms.buffers").lend(context, text, *data)
 
 
+class ThreadState(threading.local):
+    """What one embedded database knows about the current thread."""
+
+    #: Whether the database has started this thread for a call of registered code. The thread ends with that call.
+    is_in_call = False
+
+
 @dataclass(frozen=True)
 class InProcess:
     """Code that a program has registered with its embedded database. See ``samyama.procedures.host.Hosted``."""
 
     code: UserCode
+    thread_state: ThreadState
     is_on_leader: bool = False
     engine_arguments: tuple[str, ...] = ()
     is_interruptible: bool = True
@@ -98,4 +106,5 @@ class InProcess:
         return self.code.declaration
 
     def rows(self, context: Context, values: Sequence[object]) -> Rows:
+        self.thread_state.is_in_call = True
         return checked_rows(self.code, partial(serve, context), values, context.database_uuid)

@@ -150,6 +150,19 @@ def test_a_node_of_another_database_can_be_read_and_not_returned(db: samyama.Dat
         session.run(query + "user.same([n])")
 
 
+def test_a_function_cannot_query_the_database_that_calls_it() -> None:
+    with samyama.open() as db, samyama.open() as other:
+
+        @samyama.function("test.ask")
+        def ask(is_own: bool) -> int:
+            return len((db if is_own else other).execute("RETURN 1").value())
+
+        db.register(ask)
+        with pytest.raises(SamyamaError, match="could deadlock: make it a procedure"):
+            db.execute("RETURN test.ask(true)").consume()
+        assert db.execute("RETURN test.ask(false)").value() == [1]
+
+
 def test_a_wrong_declaration_is_refused_and_the_others_stay(tmp_path: Path) -> None:
     def one() -> int:
         return 1
