@@ -116,16 +116,21 @@ def test_a_projection_is_the_same_on_every_member(cluster: Cluster) -> None:
 
 
 def test_the_parts_of_a_composite_query_share_its_worker(cluster: Cluster) -> None:
-    """Three calls are open at once, and the member has two workers."""
+    """Three calls are open at once, and a member has two workers. Only one member keeps ``second``."""
     leader = cluster.leader()
-    administer(leader, "CREATE COMPOSITE DATABASE both WAIT", "CREATE DATABASE second WAIT")
+    administer(leader, "CREATE COMPOSITE DATABASE both WAIT")
+    administer(leader, "CREATE DATABASE second TOPOLOGY 1 PRIMARY WAIT")
     for name in ("neo4j", "second"):
         administer(leader, f"CREATE ALIAS both.{name} FOR DATABASE {name}")
     query = """
         CALL { USE both.neo4j CALL user.count() YIELD value RETURN value AS a }
         CALL { USE both.second CALL user.count() YIELD value RETURN value AS b }
         RETURN user.same(a + b) LIMIT 2"""
-    assert administer(leader, query, db="both").rows == [[0], [1]]
+    part = "CALL {{ USE both.second CALL user.count() YIELD value RETURN value AS {} }}"
+    on_one_member = " ".join(map(part.format, "abc")) + " RETURN a + b + c LIMIT 2"
+    for node in cluster:
+        assert administer(node, query, db="both").rows == [[0], [1]]
+        assert administer(node, on_one_member, db="both").rows == [[0], [1]]
 
 
 def test_a_native_loop_delays_no_write_and_ends_with_its_statement(
