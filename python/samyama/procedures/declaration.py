@@ -13,7 +13,7 @@ from typing import Any, Union, get_args, get_origin, get_type_hints
 import msgspec
 
 from samyama.cypher.procedures import Field, Mode, Procedure
-from samyama.procedures.context import ProcedureContext, ProcedureError
+from samyama.procedures.context import Context, ProcedureContext, ProcedureError
 from samyama.procedures.defined import constant
 from samyama.procedures.values import CLASSES
 
@@ -120,7 +120,7 @@ def procedure(
         The decorator. Pass its result to :meth:`Database.register`, or put it into a module of a server.
 
     Raises:
-        TypeError: A type hint is missing, or Cypher has no such type.
+        TypeError: The context or a type hint is missing, or Cypher has no such type.
 
     Examples:
         >>> from collections.abc import Iterator
@@ -137,6 +137,9 @@ def procedure(
     def declare(function: Function) -> PythonProcedure:
         hints = get_type_hints(function)
         arguments, for_null = arguments_of(function, hints, skipped=1)
+        first = next(iter(inspect.signature(function).parameters))
+        if hints.get(first, Any) not in (Any, ProcedureContext, Context):
+            raise TypeError(f"{name} must take a samyama.ProcedureContext first, before `{first}`")
         row_type = (
             Row
             if hints.get("return") is NoneType

@@ -167,6 +167,9 @@ def test_a_wrong_declaration_is_refused_and_the_others_stay(tmp_path: Path) -> N
     def one() -> int:
         return 1
 
+    def without_context(number: int) -> None:
+        raise AssertionError(number)
+
     with samyama.open() as db:
         db.register(samyama.function("own.one")(one))
         db.define_procedure("own.two() :: (two :: INTEGER)", "RETURN own.one() + 1 AS two")
@@ -175,6 +178,8 @@ def test_a_wrong_declaration_is_refused_and_the_others_stay(tmp_path: Path) -> N
                 db.register(samyama.function(name)(one))
         with pytest.raises(TypeError, match="needs the decorator"):
             db.register(one)
+        with pytest.raises(TypeError, match="ProcedureContext first, before `number`"):
+            samyama.procedure("own.three")(without_context)
         assert db.execute("CALL own.two()").value() == [2]
     for text, message in [
         ("import nothing_like_it", "ModuleNotFoundError"),
