@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
-use pyo3::types::PyDict;
+use pyo3::types::{PyCFunction, PyDict};
 use samyama_api::RecordSink;
 use samyama_exec::procedure::{
     Declaration, Procedure, ProcedureContext, ProcedureRegistry, ProcedureRows, RowCursor,
@@ -76,7 +76,8 @@ fn invalid(error: impl ToString) -> PyErr {
 
 struct PythonProcedure {
     declaration: Declaration,
-    /// Takes the id of a session and the UUID of its database, and returns a new `samyama.procedures.host.Call`.
+    /// Takes the id of a session, the UUID of its database, and a function that tells whether the statement is cancelled.
+    /// Returns a new `samyama.procedures.host.Call`.
     start: Py<PyAny>,
     /// The arguments for which Python gets None.
     engine_arguments: Vec<String>,
@@ -184,8 +185,13 @@ impl Procedure for PythonProcedure {
         let reply = Some(HostReply::table(&[], &[arguments], context)?);
         let resources = context.caller().resources;
         let session_id = SessionState::of(resources).map_or(0, |state| state.transaction.client_session());
+        let cancel = context.wait_limits().cancel;
+        let call = in_python(context, |py| {
+            let is_cancelled = PyCFunction::new_closure(py, None, None, move |_, _| cancel.is_raised())?;
+            self.start.call1(py, (session_id, &*resources.database_uuid, is_cancelled))
+        })?;
         Ok(Box::new(PythonCall {
-            call: in_python(context, |py| self.start.call1(py, (session_id, &*resources.database_uuid)))?,
+            call,
             reply,
             stream: None,
             emitted: None,

@@ -171,7 +171,8 @@ class Context(ProcedureContext):
         self.database_uuid = database_uuid
         #: Ends the procedure with an exception if its statement has ended.
         self.check = check
-        #: Returns whether the engine has closed the call. Any thread may ask.
+        #: Returns whether the engine has closed the call, or will close it because its statement is cancelled.
+        #: A client's next statement can begin between the two. Any thread may ask.
         self.has_ended = has_ended
 
     def call(self, procedure: str, /, *arguments: object) -> list[dict[str, Any]]:

@@ -75,7 +75,7 @@ class Hosted(Protocol):
 
 
 #: An encoded declaration, the function that starts a call for a session, ``is_on_leader`` and ``engine_arguments``.
-Entry = tuple[bytes, Callable[[int, str], "Call"], bool, tuple[str, ...]]
+Entry = tuple[bytes, Callable[[int, str, Callable[[], bool]], "Call"], bool, tuple[str, ...]]
 
 
 def entry_of(procedure: Hosted) -> Entry:
@@ -156,7 +156,13 @@ class _Interrupted(SystemExit):
 class Call:
     """One call of a procedure. The thread of the statement calls the public methods."""
 
-    def __init__(self, procedure: Hosted, session_id: int, database_uuid: str) -> None:
+    def __init__(
+        self,
+        procedure: Hosted,
+        session_id: int,
+        database_uuid: str,
+        is_cancelled: Callable[[], bool],
+    ) -> None:
         self._is_interruptible = procedure.is_interruptible
         self._requests: SimpleQueue[Request] = SimpleQueue()
         self._replies: SimpleQueue[object] = SimpleQueue()
@@ -167,7 +173,11 @@ class Call:
         self._lock = _thread.allocate_lock()
         self._has_ended = False
         context = Context(
-            self._request, self._check, lambda: self._is_closed, session_id, database_uuid
+            self._request,
+            self._check,
+            lambda: self._is_closed or is_cancelled(),
+            session_id,
+            database_uuid,
         )
         # `threading.Thread` runs code of its own after the function, which an interrupt must not hit.
         self._thread = _thread.start_new_thread(self._run, (procedure, context))

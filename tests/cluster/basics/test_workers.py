@@ -21,6 +21,7 @@ from samyama.config.schema import Procedures, Settings
 from samyama.errors import SamyamaError
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt.connection import PULL, RESET, RUN
 
 pytestmark = pytest.mark.cluster
 
@@ -86,6 +87,19 @@ def test_a_crash_in_the_cleanup_of_a_call_does_not_fail_the_next_one(cluster: Cl
     with connect(cluster.leader(), "ada") as connection:
         assert connection.run("CALL user.badCleanup() YIELD value RETURN value LIMIT 1").value == 0
         assert connection.run("RETURN user.same(1)").value == 1
+
+
+def test_the_call_after_a_reset_does_not_get_the_worker_that_is_being_killed(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    query, first, second = "RETURN user.misbehave('wait', $m)", tmp_path / "1", tmp_path / "2"
+    pull = PULL, {"n": -1}
+    with connect(cluster.leader(), "ada") as connection:
+        connection.send((RUN, query, {"m": str(first)}, {}), pull)
+        killed = worker_in(first)
+        connection.send((RESET,), (RUN, query, {"m": str(second)}, {}), pull)
+        assert worker_in(second).pid != killed.pid
+        second.unlink()
 
 
 def test_a_call_leaves_no_garbage_timer_or_child_for_the_next_one(cluster: Cluster) -> None:
