@@ -167,6 +167,7 @@ class Context(ProcedureContext):
     ) -> None:
         super().__init__(request)
         #: All calls for the statements of one client's session have the same id, on every database and member.
+        #: A rollback or a reset changes it.
         self.session_id = session_id
         self.database_uuid = database_uuid
         #: Ends the procedure with an exception if its statement has ended.

@@ -21,7 +21,7 @@ from samyama.config.schema import Procedures, Settings
 from samyama.errors import SamyamaError
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
-from samyama.testing.bolt.connection import PULL, RESET, RUN
+from samyama.testing.bolt.connection import DISCARD, PULL, RESET, RUN
 
 pytestmark = pytest.mark.cluster
 
@@ -89,19 +89,6 @@ def test_a_crash_in_the_cleanup_of_a_call_does_not_fail_the_next_one(cluster: Cl
         assert connection.run("RETURN user.same(1)").value == 1
 
 
-def test_the_call_after_a_reset_does_not_get_the_worker_that_is_being_killed(
-    cluster: Cluster, tmp_path: Path
-) -> None:
-    query, first, second = "RETURN user.misbehave('wait', $m)", tmp_path / "1", tmp_path / "2"
-    pull = PULL, {"n": -1}
-    with connect(cluster.leader(), "ada") as connection:
-        connection.send((RUN, query, {"m": str(first)}, {}), pull)
-        killed = worker_in(first)
-        connection.send((RESET,), (RUN, query, {"m": str(second)}, {}), pull)
-        assert worker_in(second).pid != killed.pid
-        second.unlink()
-
-
 def test_a_call_leaves_no_garbage_timer_or_child_for_the_next_one(cluster: Cluster) -> None:
     """Two cycles do not fit into a worker. `alarm` returns what is left of the timer before."""
     with connect(cluster.leader(), "ada") as connection:
@@ -129,13 +116,44 @@ def test_a_projection_is_the_same_on_every_member(cluster: Cluster) -> None:
     administer(leader, "REVOKE EXECUTE PROCEDURE gds.graph.arrays.stream ON DBMS FROM publisher")
 
 
-def test_the_parts_of_a_composite_query_share_its_worker(cluster: Cluster) -> None:
-    """Three calls are open at once, and a member has two workers. Only one member keeps ``second``."""
+@pytest.fixture(scope="module")
+def composite(cluster: Cluster) -> str:
+    """A composite database with the parts ``neo4j`` and ``second``. Only one member keeps ``second``."""
     leader = cluster.leader()
     administer(leader, "CREATE COMPOSITE DATABASE both WAIT")
     administer(leader, "CREATE DATABASE second TOPOLOGY 1 PRIMARY WAIT")
     for name in ("neo4j", "second"):
         administer(leader, f"CREATE ALIAS both.{name} FOR DATABASE {name}")
+    return "both"
+
+
+_WAIT = "user.misbehave('wait', $m)"
+_WAIT_IN_LAST_ROW = f"UNWIND range(1, 3000) AS i RETURN CASE WHEN i = 3000 THEN {_WAIT} END"
+
+
+@pytest.mark.parametrize(
+    ("query", "database", "ending"),
+    [
+        (f"CALL {{ USE both.neo4j RETURN {_WAIT} AS x }} RETURN x", "both", (RESET,)),
+        (_WAIT_IN_LAST_ROW, "neo4j", (DISCARD, {"n": -1})),
+    ],
+    ids=["reset", "discard"],
+)
+@pytest.mark.usefixtures("composite")
+def test_the_next_statement_does_not_get_the_worker_that_is_being_killed(
+    cluster: Cluster, tmp_path: Path, query: str, database: str, ending: tuple[object, ...]
+) -> None:
+    first, second, pull = tmp_path / "1", tmp_path / "2", (PULL, {"n": 1})
+    with connect(cluster.leader()) as connection:
+        connection.send((RUN, query, {"m": str(first)}, {"db": database}), pull)
+        killed = worker_in(first)
+        connection.send(ending, (RUN, f"RETURN {_WAIT}", {"m": str(second)}, {}), pull)
+        assert worker_in(second).pid != killed.pid
+        second.unlink()
+
+
+def test_the_parts_of_a_composite_query_share_its_worker(cluster: Cluster, composite: str) -> None:
+    """Three calls are open at once, and a member has two workers."""
     query = """
         CALL { USE both.neo4j CALL user.count() YIELD value RETURN value AS a }
         CALL { USE both.second CALL user.count() YIELD value RETURN value AS b }
@@ -143,8 +161,8 @@ def test_the_parts_of_a_composite_query_share_its_worker(cluster: Cluster) -> No
     part = "CALL {{ USE both.second CALL user.count() YIELD value RETURN value AS {} }}"
     on_one_member = " ".join(map(part.format, "abc")) + " RETURN a + b + c LIMIT 2"
     for node in cluster:
-        assert administer(node, query, db="both").rows == [[0], [1]]
-        assert administer(node, on_one_member, db="both").rows == [[0], [1]]
+        assert administer(node, query, db=composite).rows == [[0], [1]]
+        assert administer(node, on_one_member, db=composite).rows == [[0], [1]]
 
 
 def test_a_native_loop_delays_no_write_and_ends_with_its_statement(

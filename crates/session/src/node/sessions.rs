@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
@@ -38,8 +38,8 @@ pub struct SessionRegistry {
 /// One session and what it does.
 struct SessionActivity {
     connection: u64,
-    /// A random number, which tells this session from those of all members.
-    id: i64,
+    /// A random number, which tells this session from those of all members. [`SessionRegistration::abort`] changes it.
+    id: Arc<AtomicI64>,
     info: Arc<ConnectionInfo>,
     connected_ns: i128,
     principal: Mutex<Principal>,
@@ -123,7 +123,7 @@ impl Drop for SessionRegistration {
 /// The open transaction of a session, for procedures that ask about it.
 #[derive(Clone, Default)]
 pub struct OwnTransaction {
-    session_id: i64,
+    session_id: Arc<AtomicI64>,
     current: Arc<Mutex<Option<Current>>>,
 }
 
@@ -131,7 +131,8 @@ impl OwnTransaction {
     /// Returns the id of the client's session. The parts of a composite query have sessions of their own, but return that of
     /// their statement.
     pub fn client_session(&self) -> i64 {
-        self.current.lock().as_ref().and_then(|current| current.parent_session).unwrap_or(self.session_id)
+        let parent = self.current.lock().as_ref().and_then(|current| current.parent_session);
+        parent.unwrap_or_else(|| self.session_id.load(Ordering::Relaxed))
     }
 
     /// Notes what the running command changes. The command may run more than once.
@@ -197,7 +198,7 @@ impl SessionRegistration {
     }
 
     pub fn own_transaction(&self) -> OwnTransaction {
-        OwnTransaction { session_id: self.doing.id, current: Arc::clone(&self.doing.current) }
+        OwnTransaction { session_id: Arc::clone(&self.doing.id), current: Arc::clone(&self.doing.current) }
     }
 
     /// Notes who has logged on.
@@ -252,6 +253,13 @@ impl SessionRegistration {
             self.doing.interrupt.clear();
         }
     }
+
+    /// Notes that whatever ran or was open has been given up. The session gets a new id, because the parts of a composite
+    /// query may still run under the old one, and their Python workers are about to be killed.
+    pub fn abort(&self) {
+        self.end(true);
+        self.doing.id.fetch_add(1, Ordering::Relaxed);
+    }
 }
 
 /// Returns the id under which a transaction is listed.
@@ -278,7 +286,7 @@ impl SessionRegistry {
         let principal = Mutex::default();
         let doing = SessionActivity {
             connection,
-            id: RandomState::new().hash_one(connection).cast_signed(),
+            id: Arc::new(RandomState::new().hash_one(connection).cast_signed().into()),
             info,
             connected_ns: now_ns(),
             principal,

@@ -330,7 +330,7 @@ impl ClientSession {
         self.results.clear();
         self.pipeline.clear();
         self.open = None;
-        self.client.registration.end(true);
+        self.client.registration.abort();
     }
 
     async fn reset_all(&mut self) {
@@ -340,7 +340,7 @@ impl ClientSession {
         if let Some(open) = self.open.take() {
             Box::pin(open.rollback(&self.forwarder)).await;
         }
-        self.client.registration.end(true);
+        self.client.registration.abort();
     }
 
     /// Returns the last statement, or None if it has started.
