@@ -66,7 +66,10 @@ class AsyncDatabase:
         log_level: LogLevel = "off",
     ) -> None:
         self._make = lambda: Database(path, settings=settings, log_level=log_level)
-        self._threads = ThreadPoolExecutor(_CALLS_MAX, thread_name_prefix="samyama-async")
+        #: None after closing, which stands for the event loop's own pool. Calls then return or fail at once.
+        self._threads: ThreadPoolExecutor | None = ThreadPoolExecutor(
+            _CALLS_MAX, thread_name_prefix="samyama-async"
+        )
         self._database: Database | None = None
 
     async def open(self) -> AsyncDatabase:
@@ -104,6 +107,8 @@ class AsyncDatabase:
     async def close(self) -> None:
         """Stop the engine. Sessions that are still open end with an error. Closing twice is allowed.
 
+        A statement that another task is running raises RuntimeError. If it is a write, it may have been committed.
+
         Examples:
             >>> import asyncio
             >>> async def main():
@@ -114,7 +119,9 @@ class AsyncDatabase:
         if self._database is not None:
             # Not on the database's own threads: all of them may be busy with calls that this ends.
             await asyncio.to_thread(self._database.close)
-        self._threads.shutdown(wait=False)
+            if (threads := self._threads) is not None:
+                self._threads = None
+                threads.shutdown(wait=False)
 
     async def define_procedure(
         self,
@@ -206,7 +213,7 @@ class AsyncDatabase:
             impersonated_user=impersonated_user,
             fetch_size=fetch_size,
         )
-        return AsyncSession(Worker(self._threads, session), session)
+        return AsyncSession(Worker(lambda: self._threads, session), session)
 
     async def execute(
         self, query: str | Query, parameters: Mapping[str, Any] | None = None, /, **named: Any

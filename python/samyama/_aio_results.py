@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
 from samyama._record import Record
@@ -23,16 +24,16 @@ T = TypeVar("T")
 
 
 class Worker:
-    """Runs the calls of one session on threads of the database's pool."""
+    """Runs the calls of one session on threads of the pool that ``threads`` returns."""
 
-    def __init__(self, threads: ThreadPoolExecutor, session: Session) -> None:
+    def __init__(self, threads: Callable[[], ThreadPoolExecutor | None], session: Session) -> None:
         self._threads = threads
         self._session = session
 
     async def do(self, work: Callable[[], T]) -> T:
         """Run ``work`` on a thread. If the waiting task is cancelled, tell the engine to stop and wait for it."""
         loop = asyncio.get_running_loop()
-        future = loop.run_in_executor(self._threads, work)
+        future = loop.run_in_executor(self._threads(), work)
         try:
             return await asyncio.shield(future)
         except asyncio.CancelledError:
@@ -41,8 +42,13 @@ class Worker:
             # A call that failed has reset the session already. If the call succeeded before the
             # interruption reached it, every later call would fail instead: reset the session here.
             if future.exception() is None:
-                await asyncio.wait([loop.run_in_executor(self._threads, self._session._reset)])
+                await asyncio.wait([loop.run_in_executor(self._threads(), self._reset)])
             raise
+
+    def _reset(self) -> None:
+        # A closed session needs no reset.
+        with suppress(RuntimeError):
+            self._session._reset()
 
 
 class AsyncResult:

@@ -64,6 +64,8 @@ pub struct Node {
     backend: Arc<SessionFactory>,
     addresses: Addresses,
     threads: Mutex<Option<NodeThreads>>,
+    /// Held while the node stops, so that a second call of [`Node::stop`] waits for the first.
+    stopping: Mutex<()>,
     /// Becomes true before the serving runtime ends. Each thread in [`Node::block_on`] holds a receiver.
     runtime_ends: watch::Sender<bool>,
 }
@@ -184,7 +186,8 @@ impl Node {
             }
         }
         let threads = Mutex::new(Some(NodeThreads { raft: thread, serving }));
-        Ok(Node { node_context, backend, addresses, threads, runtime_ends: watch::Sender::new(false) })
+        let (stopping, runtime_ends) = (Mutex::new(()), watch::Sender::new(false));
+        Ok(Node { node_context, backend, addresses, threads, stopping, runtime_ends })
     }
 
     pub fn addresses(&self) -> Addresses {
@@ -222,6 +225,7 @@ impl Node {
     /// Stops the node. With `drain`, open transactions may end first, for a limited time, and the leadership
     /// is handed over.
     pub fn stop(&self, drain: bool) {
+        let _stopping = self.stopping.lock();
         let Some(threads) = self.threads.lock().take() else { return };
         self.node_context.lifecycle.begin_to_drain();
         threads.serving.block_on(async {

@@ -126,6 +126,17 @@ async def _runs(db: samyama.AsyncDatabase, text: str) -> bool:
     return any(text in q for q in await shown.value())
 
 
+def test_after_closing_the_errors_are_those_of_the_blocking_api() -> None:
+    async def main() -> None:
+        async with samyama.AsyncDatabase() as db:
+            session, fetched = db.session(), await db.execute("CREATE () RETURN 1")
+        assert await fetched.value() == [1]
+        with pytest.raises(RuntimeError, match="the database or the session is closed"):
+            await session.run("RETURN 1")
+
+    asyncio.run(main())
+
+
 def test_it_has_to_be_opened() -> None:
     async def main() -> None:
         db = samyama.AsyncDatabase()

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import subprocess
 import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -33,6 +35,17 @@ def test_a_second_owner_is_refused_and_the_first_is_not_disturbed(tmp_path: Path
         assert db.execute("MATCH (a:A) RETURN count(a)").value() == [1]
     with samyama.open(tmp_path / "graph") as db:
         assert db.execute("MATCH (a:A) RETURN count(a)").value() == [1]
+
+
+def test_the_directory_is_free_when_either_of_two_closes_returns(tmp_path: Path) -> None:
+    db = samyama.open(tmp_path)
+    with ThreadPoolExecutor(1) as threads:
+        for _ in range(10):
+            threads.submit(db.close)
+            time.sleep(0)
+            db.close()
+            db = samyama.open(tmp_path)
+    db.close()
 
 
 FORK = """
