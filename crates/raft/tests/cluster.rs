@@ -104,7 +104,7 @@ fn a_follower_that_was_away_is_brought_up_by_snapshot() {
     cluster.start(away);
     let found = cluster.wait_equal();
     assert_eq!(found.len(), 401);
-    assert!(cluster.members[&away].node.status().snapshot_index > 0, "it came by snapshot");
+    cluster.wait_for_snapshot(away);
     cluster.crash(away);
     cluster.start(away);
     assert_eq!(cluster.wait_equal().len(), 401, "and restarts from the snapshot it was given");
@@ -197,7 +197,7 @@ fn a_snapshot_that_takes_its_time_to_be_read_is_installed() {
     });
     cluster.start(away);
     assert_eq!(cluster.wait_equal().len(), 201);
-    assert!(cluster.members[&away].node.status().snapshot_index > 0, "it came by snapshot");
+    cluster.wait_for_snapshot(away);
 }
 
 #[test]

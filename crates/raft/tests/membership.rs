@@ -147,7 +147,7 @@ fn a_wiped_node_is_replaced_under_a_new_id_from_a_snapshot() {
     change(&cluster, &Change::Add { id: 4, address }).expect("a step that is asked for again is done");
     change(&cluster, &Change::Promote { id: 4, instead_of: Some(lost) }).unwrap();
     change(&cluster, &Change::Promote { id: 4, instead_of: Some(lost) }).expect("and so is this one");
-    assert!(cluster.members[&4].node.status().snapshot_index > 0, "it came by snapshot");
+    cluster.wait_for_snapshot(4);
     let left: Vec<_> = (1..=4).filter(|id| *id != lost).collect();
     for id in &left {
         wait_members(&cluster, *id, &left);

@@ -233,6 +233,11 @@ impl Cluster {
         wait("a write to be accepted", || self.members[&self.leader()].propose(payload).ok()).0
     }
 
+    /// Waits until a member reports a snapshot. It does so a moment after its state machine has installed one.
+    pub fn wait_for_snapshot(&self, id: MemberId) {
+        wait("a snapshot", || (self.members[&id].node.status().snapshot_index > 0).then_some(()));
+    }
+
     /// Waits until all running members have applied the same payloads, and returns these.
     pub fn wait_equal(&self) -> Vec<String> {
         wait("all members to have the same journal", || {
