@@ -83,10 +83,12 @@ def _check_error(text: str, error: CypherError) -> None:
 
 
 def _without_names(tree: ast.Statement) -> object:
-    """A column without an alias is named by the text that it was read from."""
+    """A column without an alias is named by the text that it was read from. LET is written again as WITH."""
     for node in walk(tree):
         if isinstance(node, ast.Item) and not node.aliased:
             node.name = ""
+        elif isinstance(node, ast.Projection):
+            node.is_let = False
     return shape(tree)
 
 

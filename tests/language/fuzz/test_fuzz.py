@@ -23,14 +23,15 @@ def test_a_slice_of_texts_breaks_nothing() -> None:
 
 
 def test_what_there_is_to_begin_with_is_parsed_and_comes_back() -> None:
-    parsed = sum(check_text(text) for text in corpus()[::12])
-    assert parsed > 50
+    assert sum(map(check_text, corpus())) > 600
 
 
-#: Each was found by ``make fuzz``.
+#: Each stands for a fault that ``make fuzz`` or the corpus has found.
 FOUND = [
     "DETACH DELETE[[a IN EXISTS{MATCH()MATCH()RETURN a ORDER BY a SKIP 1 LIMIT a}WHERE a:a|(a)]^a]RETURN a ORDER BY a",
     "RETURN [a IN [1] WHERE (a:X|a) | a]",
+    "MATCH (d) SEARCH d IN (VECTOR INDEX i FOR [1] WHERE 1 <= d.a <= 2 AND 1 < d.b < 2 AND d.c <> 1 AND d.d IN [1]"
+    " AND d.e IS NULL AND d.f IS NOT NULL AND NOT d.g LIMIT 1) WHERE d.h RETURN vector_norm(d.v, MANHATTAN)",
 ]
 
 

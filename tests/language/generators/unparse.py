@@ -101,6 +101,10 @@ def _comparison(node: ast.Comparison) -> str:
     return " ".join(pieces)
 
 
+#: The functions whose last argument is a word without quotes, with the numbers of their arguments.
+_ENDS_WITH_WORD = {"vector": 3, "vector_distance": 3, "vector_norm": 2}
+
+
 def _call(node: ast.Call) -> str:
     if node.name == "is ::":
         value, kind = node.arguments
@@ -113,6 +117,10 @@ def _call(node: ast.Call) -> str:
     function = ".".join(name(part) for part in node.name.split("."))
     if node.star:
         return f"{function}(*)"
+    if len(node.arguments) == _ENDS_WITH_WORD.get(node.name.lower()):
+        *values, word = node.arguments
+        assert isinstance(word, ast.Literal), "a type of coordinates or a metric is a name"
+        return f"{function}({_list(values)}, {word.value})"
     return f"{function}({'DISTINCT ' if node.distinct else ''}{_list(node.arguments)})"
 
 
@@ -300,7 +308,33 @@ def _match(node: ast.Match) -> str:
     hints = "".join(f" {_hint(hint)}" for hint in node.hints)
     paths = ", ".join(map(path, node.paths))
     paths = f"REPEATABLE ELEMENTS {paths}" if node.paths[0].mode == "walk" else paths
-    return f"{'OPTIONAL ' if node.optional else ''}MATCH {paths}{hints}{_where(node.where)}"
+    search = _search(node.search) if node.search else ""
+    return f"{'OPTIONAL ' if node.optional else ''}MATCH {paths}{hints}{search}{_where(node.where)}"
+
+
+_SEARCH_OPERATORS = {
+    "eq": "=",
+    "ne": "<>",
+    "lt": "<",
+    "lte": "<=",
+    "gt": ">",
+    "gte": ">=",
+    "in": "IN",
+}
+
+
+def _search(node: ast.Search) -> str:
+    def condition(one: ast.SearchCondition) -> str:
+        subject = f"{name(node.variable)}.{name(one.key)}"
+        if one.operator == "isNull":
+            assert isinstance(one.operand, ast.Literal), "it is true or false"
+            return f"{subject} IS {'' if one.operand.value else 'NOT '}NULL"
+        return f"{subject} {_SEARCH_OPERATORS[one.operator]} {_inner(one.operand)}"
+
+    where = f" WHERE {' AND '.join(map(condition, node.conditions))}" if node.conditions else ""
+    nearest = f"VECTOR INDEX {name(node.index)} FOR {_inner(node.vector)}{where} LIMIT {_inner(node.limit)}"
+    score = f" SCORE AS {name(node.score)}" if node.score is not None else ""
+    return f" SEARCH {name(node.variable)} IN ({nearest}){score}"
 
 
 def _hint(node: ast.Hint) -> str:
