@@ -18,6 +18,7 @@ from samyama.testing import Cluster, wait_for_rest
 __all__ = ["AtRest"]
 
 LOG_LINES = 40
+PANIC_LINES = 5
 #: A node that has not come to rest after this time never will, also on a slow machine.
 TIMEOUT_S = 90.0
 
@@ -87,7 +88,10 @@ class AtRest:
 
 def _logs(cluster: Cluster) -> list[tuple[str, str]]:
     return [
-        (f"Log of node {node.id} at {node.bolt}", node.log_tail(LOG_LINES))
+        (
+            f"Log of node {node.id} at {node.bolt}",
+            "\n".join([*node.panics()[:PANIC_LINES], node.log_tail(LOG_LINES)]),
+        )
         for node in cluster.all_nodes
         if node.log_file.exists()
     ]

@@ -4,6 +4,7 @@ Usage: ``python tools/step.py STEP [--and STEP]...``, where a step is ``[--show]
 
 In a terminal, each running step has one line that is rewritten. Elsewhere, these lines are printed every half minute.
 The output of a command is printed in one piece when the command fails, and with ``--show`` also when it succeeds.
+The failed tests are named again at the very end, because the progress of other steps may have pushed them far up.
 ``--estimate`` is for the build of the engine, and adds the time that is left.
 
 This program runs before any package is installed, so it uses the standard library only.
@@ -37,6 +38,7 @@ SOURCE_BYTES_PER_UNIT = 7_000
 SOURCE_BYTES_PER_UNIT_UNOPTIMISED = 25_000
 #: Fewer crates say too little about the speed of the machine. A rebuild therefore gets no estimate.
 COMPILED_CRATES_MIN = 40
+FAILURE_CHARACTERS_MAX = 400
 
 
 @dataclass(frozen=True)
@@ -110,6 +112,12 @@ def _test_counts(output: str) -> str | None:
     return f"{marks.count('.')} passed, {failed} failed{share}"
 
 
+def failed_tests(output: str) -> list[str]:
+    """Returns pytest's summary of each failure with the first line of its error, and cargo's line for each failure."""
+    found = re.findall(r"(?m)^(?:(?:FAILED|ERROR) \S+\.py\b.*|\S+ --- FAILED)$", output)
+    return [line[:FAILURE_CHARACTERS_MAX] for line in found]
+
+
 def _last_line(output: str) -> str:
     return "".join(output.rstrip().splitlines()[-1:]).strip()
 
@@ -150,6 +158,10 @@ class Step:
         if not (code or self._shows_output) and (tests := _test_counts(self._output())):
             result += f", {tests}"
         print(self._line(result), flush=True)
+
+    def report_failed_tests(self) -> None:
+        for line in failed_tests(self._output()):
+            print(f"{self._title}: {line}", flush=True)
 
     def _line(self, text: str) -> str:
         minutes, seconds = divmod(int(time.monotonic() - self._started), 60)
@@ -202,7 +214,10 @@ def main(arguments: list[str]) -> int:
                 step.process.wait()
                 step.report()
             return 130
-    return 1 if any(step.process.returncode for step in steps) else 0
+        failed = [step for step in steps if step.process.returncode]
+        for step in failed:
+            step.report_failed_tests()
+    return 1 if failed else 0
 
 
 if __name__ == "__main__":

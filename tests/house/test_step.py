@@ -17,6 +17,15 @@ def test_one_failure_fails_the_whole(ending: str, capsys: pytest.CaptureFixture[
     assert not any(text in printed for text in ("hidden", "bar")), printed
 
 
+def test_failed_tests_are_named_last(capsys: pytest.CaptureFixture[str]) -> None:
+    failures = ["FAILED tests/test_a.py::test_b - Timeout: waited 9 s", "log::torn --- FAILED"]
+    output = "\n".join(["ERROR node 2 refused", *failures])
+    assert step.main(["A", "sh", "-c", f"echo '{output}'; exit 1", "--and", "B", "true"]) == 1
+    last = capsys.readouterr().out.splitlines()[-3:]
+    assert last[0].endswith("B: done")
+    assert last[1:] == [f"A: {one}" for one in failures]
+
+
 def test_steps_run_in_parallel_and_log_plain_lines(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

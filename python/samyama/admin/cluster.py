@@ -59,10 +59,6 @@ class DatabaseNode(msgspec.Struct, rename="camel"):
         return Demand(self.primaries_count, self.secondaries_count, placement)
 
 
-# This is made while the module is imported. If two threads decode a type for the first time at once, msgspec crashes.
-_DECODER = msgspec.json.Decoder(DatabaseNode)
-
-
 class Cluster:
     """The members, databases and aliases. Changes of ``databases`` take effect with :meth:`save`."""
 

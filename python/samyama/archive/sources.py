@@ -53,7 +53,6 @@ class _Answer(msgspec.Struct):
     databases: dict[str, _Range]
 
 
-# This is made while the module is imported. If two threads decode a type for the first time at once, msgspec crashes.
 _DECODER = msgspec.json.Decoder(_Answer)
 
 

@@ -62,7 +62,6 @@ class _End(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
     sha256: str
 
 
-# These are made while the module is imported. If two threads decode a type for the first time at once, msgspec crashes.
 _HEAD = msgspec.json.Decoder(Head)
 _END = msgspec.json.Decoder(_End)
 

@@ -31,9 +31,6 @@ class _Relationship(msgspec.Struct, forbid_unknown_fields=True):
     properties: dict[str, Any] = msgspec.field(name="p")
 
 
-# If two threads convert to a type for the first time at once, msgspec crashes. A decoder prepares the type now.
-msgspec.json.Decoder(tuple[_Node, _Relationship])
-
 _DEFINITIONS = {"index": ast.CreateIndex, "constraint": ast.CreateConstraint}
 #: What the options of an index consist of. ``Unary`` is the sign of a number.
 _CONSTANTS = (ast.Literal, ast.ListLiteral, ast.MapLiteral, ast.Unary)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import faulthandler
 import os
 import signal
 import sys
@@ -143,6 +144,8 @@ M_MMAP_THRESHOLD = -3
 
 def run(document: str, procedures: Definitions) -> int:
     """Run a node with this configuration and these procedures, and return the exit code."""
+    # Without this, a segmentation fault would end the process without a line in its log.
+    faulthandler.enable()
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     if mallopt := getattr(ctypes.CDLL(None), "mallopt", None):
         mallopt(M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES)

@@ -218,7 +218,6 @@ class _Answer(msgspec.Struct, kw_only=True):
     http: str | None = None
 
 
-# These are made while the module is imported. If two threads decode a type for the first time at once, msgspec crashes.
 _STATUS = msgspec.json.Decoder(NodeStatus)
 _FINGERPRINTS = msgspec.json.Decoder(Fingerprints)
 _ANSWER = msgspec.json.Decoder(_Answer)

@@ -26,9 +26,6 @@ ENVIRONMENT_PREFIX = "SAMYAMA_"
 
 Layer = dict[str, dict[str, Any]]
 
-# If two threads convert to a type for the first time at once, msgspec crashes. A decoder prepares the type now.
-msgspec.json.Decoder(Settings)
-
 
 class ConfigError(Exception):
     """The configuration is wrong; the message names the key, where it was set, and what would be right."""

@@ -173,7 +173,7 @@ class Cluster:
                 stack.callback(node.kill)
 
     def panics(self) -> list[str]:
-        """Return the lines about panics in the logs of all nodes.
+        """Return the panics and crashes of all nodes, as :meth:`Node.panics` does for one.
 
         Examples:
             >>> cluster.panics()

@@ -18,11 +18,17 @@ from samyama.cluster.client import (
     fetch_status,
     fetch_text,
 )
+from samyama.exits import Exit
 from samyama.testing.guard import Guard
 
 __all__ = ["Node", "StartFailed", "Timeout", "wait_until"]
 
 T = TypeVar("T")
+
+#: The exit codes of a node that was stopped, refused to start, or lost its disk. Any other code means a crash.
+_EXPECTED_EXIT_CODES = {Exit.DONE, Exit.WRONG_USE, Exit.REFUSED, Exit.DISK_FAILED} | {
+    -number for number in (signal.SIGKILL, signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
+}
 
 
 class Timeout(AssertionError):
@@ -109,6 +115,7 @@ class Node:
         #: The interpreter that runs the node. One of another environment can have another version of Samyama.
         self.interpreter = sys.executable
         self._process: subprocess.Popen[bytes] | None = None
+        self._earlier_exit_codes: list[int] = []
         self.paused = False
         #: Whether clients must use TLS. Their certificates are checked as the system does it.
         self.requires_tls = False
@@ -157,6 +164,8 @@ class Node:
             AssertionError: The node runs already.
         """
         assert not self.alive, f"node {self.id} runs already"
+        if (code := self.exit_code) is not None:
+            self._earlier_exit_codes.append(code)
         environment = {
             k: v
             for k, v in os.environ.items()
@@ -310,10 +319,17 @@ class Node:
         return table
 
     def panics(self) -> list[str]:
-        """Return the lines about panics in the node's log. There must be none, whatever was done to the node."""
-        if not self.log_file.exists():
-            return []
-        return [line for line in self.log_text().splitlines() if "panicked" in line]
+        """Return the lines about panics in the node's log, and one line for each crash of its process.
+
+        There must be none, whatever was done to the node. A crash, such as a segmentation fault, also counts if the
+        node has been started again since.
+        """
+        lines = self.log_text().splitlines() if self.log_file.exists() else []
+        return [line for line in lines if "panicked" in line] + [
+            f"the process of node {self.id} crashed with exit code {code}"
+            for code in (*self._earlier_exit_codes, self.exit_code)
+            if code is not None and code not in _EXPECTED_EXIT_CODES
+        ]
 
     def log_text(self) -> str:
         """Return the whole log of the node."""

@@ -1,4 +1,4 @@
-"""Checks that a node is at rest: it does nothing and holds nothing for any client, and has never panicked.
+"""Checks that a node is at rest: it does nothing and holds nothing for any client, and has never panicked or crashed.
 
 Many faults leave the answers right and show only here, such as a thread that spins for ever or memory that is never
 returned. No check depends on the speed of the machine: a slow node only comes to rest later.
@@ -34,12 +34,12 @@ POLL_INTERVAL_S = 0.003
 def wait_for_rest(
     node: Node, timeout_s: float = 60.0, *, may_have_panicked: bool = False
 ) -> list[str]:
-    """Wait until the node is at rest. Of a node that is paused or does not run, only the log is checked.
+    """Wait until the node is at rest. Of a node that is paused or does not run, only :meth:`Node.panics` is checked.
 
     Args:
         node: The node, whose clients have disconnected.
         timeout_s: The longest wait, in seconds.
-        may_have_panicked: True accepts panics in the log.
+        may_have_panicked: True accepts panics and crashes.
 
     Returns:
         An empty list, or one sentence for each thing that was still wrong after ``timeout_s``.

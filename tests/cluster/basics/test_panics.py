@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+import resource
+import signal
 from collections.abc import Iterator
 
 import pytest
@@ -9,6 +12,7 @@ from tests.cluster.basics.panics import PanicCase, Place, cases, measure, plant,
 
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.faults import Nemesis
 
 pytestmark = [pytest.mark.cluster, pytest.mark.panics]
 
@@ -52,3 +56,15 @@ def judge(place: Place, case: PanicCase) -> None:
 def test_no_panic_can_be_planted_in_an_ordinary_process() -> None:
     with Cluster(1) as cluster:
         assert plant(cluster.nodes[0], "write") == 404
+
+
+def test_a_crash_is_logged_and_is_not_forgotten_after_a_restart() -> None:
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        assert node.pid is not None, "it runs"
+        resource.prlimit(node.pid, resource.RLIMIT_CORE, (0, 0))
+        os.kill(node.pid, signal.SIGSEGV)
+        wait_until("its end", lambda: not node.alive, 60)
+        assert "Fatal Python error: Segmentation fault" in node.log_text()
+        with pytest.raises(AssertionError, match="node 1 crashed with exit code -11"):
+            Nemesis(cluster, seed=0).settle()

@@ -93,7 +93,8 @@ def test_a_new_cluster_has_no_database_until_all_its_members_have_met(tmp_path: 
         late.start()
         wiped.start()
         wait_until("a refusal", lambda: "was here before with another disk" in wiped.log_text(), 60)
-        assert wiped.status("system").applied_index == 0
+        # A node can be refused before it has started.
+        assert wait_until("its status", lambda: wiped.try_status("system"), 60).applied_index == 0
         late.kill()
         (late.directory / "data/PEERS").unlink()
         assert "PEERS: missing" in refusal(late)

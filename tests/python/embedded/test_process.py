@@ -128,6 +128,35 @@ def test_a_program_can_be_profiled_after_slow_compilations() -> None:
     subprocess.run([sys.executable, "-c", PROFILED], check=True, timeout=300)
 
 
+#: The first compilation makes msgspec evaluate the annotations of ``Procedure``. One of them lets a second thread run.
+FIRST_COMPILATIONS = """
+import msgspec
+from concurrent.futures import ThreadPoolExecutor
+from samyama.cypher.compile import compile
+from samyama.cypher.procedures import signature
+
+procedures = msgspec.msgpack.encode([signature.Procedure("a.b", (), (), "")])
+
+def after_another_thread():
+    signature.annotation = lambda: str
+    with ThreadPoolExecutor() as pool:
+        pool.submit(compile, "CALL a.b()", procedures=procedures).result()
+    print("second")
+    return str
+
+signature.annotation = after_another_thread
+signature.Field.__annotations__["name"] = "annotation()"
+compile("CALL a.b()", procedures=procedures)
+print("first")
+"""
+
+
+def test_the_first_two_compilations_may_overlap() -> None:
+    """With msgspec 0.22 the second one read a type that was half built, and the process crashed."""
+    done = python(FIRST_COMPILATIONS)
+    assert (done.returncode, done.stdout) == (0, "second\nfirst\n"), done.stderr
+
+
 def test_a_folder_with_files_of_others_is_refused_untouched(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
