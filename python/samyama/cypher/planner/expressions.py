@@ -235,6 +235,8 @@ class Lowering:
             return self._user_function(node, function_of(declared))
         if name.startswith(OWN_FUNCTIONS) and not self.is_body:
             self.context.require("execute_function", name=BY_NAME[name].name)
+        if name in NEW_FOR_EACH_ROW:
+            self.context.draws = True
         if name in DEFINED:
             return self._expanded(node, DEFINED[name])
         if is_aggregate(node):
@@ -244,8 +246,6 @@ class Lowering:
             return self._first_column(node)
         if name == "exists":
             return p.Unary("is_not_null", self.lower(node.arguments[0]))
-        if name in NEW_FOR_EACH_ROW:
-            self.context.draws = True
         return self._of_list(p.Function(name, self.all(node.arguments)))
 
     def _expanded(self, node: ast.Call, function: Function) -> p.Expression:
