@@ -98,7 +98,8 @@ class Result:
 
     def __del__(self) -> None:
         """Tell the engine to stop computing rows that nobody will read, for example after ``break`` in a loop."""
-        if self._is_streaming:
+        # Ctrl-C may have interrupted `__init__`.
+        if hasattr(self, "_closed") and self._is_streaming:
             self._conversation.abandon(self._qid)
 
     def __iter__(self) -> Iterator[Record]:

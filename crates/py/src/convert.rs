@@ -36,7 +36,7 @@ thread_local! {
 }
 
 pub fn map_to_rust(dict: &Bound<'_, PyDict>) -> PyResult<Map> {
-    converted(|| map_at(dict, 0, other_to_rust))
+    converted(dict.py(), || map_at(dict, 0, other_to_rust))
 }
 
 /// A value that a Python procedure can only pass on. It loses nothing on the way, and costs no conversion.
@@ -204,12 +204,12 @@ fn other_to_rust(value: &Bound<'_, PyAny>) -> PyResult<Value> {
 
 /// Converts a value that has no nodes or relationships in it.
 pub fn plain_to_python<'py>(py: Python<'py>, value: &Value) -> PyResult<Bound<'py, PyAny>> {
-    converted(|| Converter::new(py, &Collected::default())?.value(value))
+    converted(py, || Converter::new(py, &Collected::default())?.value(value))
 }
 
 /// Converts rows to a list of tuples.
 pub fn rows_to_python<'py>(py: Python<'py>, collected: &Collected) -> PyResult<Bound<'py, PyList>> {
-    converted(|| {
+    converted(py, || {
         let converter = Converter::new(py, collected)?;
         let rows = PyList::empty(py);
         for row in &collected.rows {
@@ -422,7 +422,7 @@ impl RecordSink for Collected {
 
 /// Returns the exception for a failure, which `samyama.errors.from_failure` creates.
 pub fn of_failure(py: Python<'_>, failure: &Failure) -> PyErr {
-    let made = (|| -> PyResult<PyErr> {
+    let made = converted(py, || {
         let diagnostics = PyDict::new(py);
         for (key, value) in failure.diagnostics.iter() {
             diagnostics.set_item(key.as_ref(), plain_to_python(py, value)?)?;
@@ -433,6 +433,6 @@ pub fn of_failure(py: Python<'_>, failure: &Failure) -> PyErr {
             (failure.code.as_str(), failure.gql_status.as_str(), failure.message.as_str(), diagnostics),
         )?;
         Ok(PyErr::from_value(made))
-    })();
+    });
     made.unwrap_or_else(|error| error)
 }

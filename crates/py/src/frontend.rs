@@ -9,6 +9,8 @@ use pyo3::sync::MutexExt;
 use pyo3::types::{PyBytes, PyDict, PyList};
 use samyama_session::compile::frontend::{CompileError, CompileRequest, Frontend};
 
+use crate::interpreter;
+
 pyo3::create_exception!(samyama._core, Interrupted, PyBaseException, "This compilation has to end.");
 
 /// Python's garbage collector is disabled while a text longer than this is compiled. The syntax tree has so
@@ -137,14 +139,20 @@ impl PythonFrontend {
 
 impl Frontend for PythonFrontend {
     fn compile(&self, number: u64, request: &CompileRequest) -> Result<Vec<u8>, CompileError> {
-        let attached =
-            Python::try_attach(|py| self.call(py, number, request).map_err(|error| of_exception(py, &error)));
+        let attached = interpreter::attach(|py| {
+            self.call(py, number, request).map_err(|error| of_exception(py, &error))
+        });
         attached.unwrap_or_else(|| Err(CompileError::internal("the Python interpreter is shutting down")))
     }
 
     fn interrupt(&self, number: u64) {
         // An error can be ignored, because the caller repeats the interrupt as long as the compilation runs.
+        // This runs no Python code, so it is allowed while the shutdown of the interpreter waits for the compilation.
         let _ = Python::try_attach(|py| self.raise(py, number));
+    }
+
+    fn is_closed(&self) -> bool {
+        interpreter::is_closed()
     }
 }
 

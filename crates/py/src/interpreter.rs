@@ -1,30 +1,86 @@
-//! Lets the threads of statements enter Python, and keeps them out of it while the interpreter shuts down.
+//! Keeps Rust code from running Python code while the interpreter shuts down.
 //!
-//! Python ends a thread that waits for the GIL during its shutdown by unwinding its stack. With Rust frames on that stack, the
-//! process aborts.
+//! Before 3.14, Python ends a thread that waits for the GIL during its shutdown by unwinding its stack. With Rust frames on
+//! that stack, the process aborts. That concerns the threads of the engine and the daemon threads of the program.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::cell::Cell;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
 
-use parking_lot::RwLock;
 use pyo3::prelude::*;
 
-/// After a fork, the lock may be held by threads that do not exist.
-const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
+/// After a fork, [`INSIDE`] may count threads that do not exist.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(5);
+const LEAVE_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 static IS_CLOSED: AtomicBool = AtomicBool::new(false);
-/// Each thread holds this for reading while it is in Python.
-static INSIDE: RwLock<()> = RwLock::new(());
+/// The number of threads on which Rust code may be calling Python code.
+static INSIDE: AtomicUsize = AtomicUsize::new(0);
 
-/// Runs `work` with the GIL. Returns None if the interpreter is shutting down.
-pub fn attach<T>(work: impl FnOnce(Python<'_>) -> T) -> Option<T> {
-    let _inside = INSIDE.read();
-    if IS_CLOSED.load(Ordering::SeqCst) { None } else { Python::try_attach(work) }
+thread_local! {
+    /// Whether this thread is counted in [`INSIDE`] already, or is the one that shuts the interpreter down.
+    static IS_ADMITTED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Waits until the engine's threads have left Python, and lets none enter again. Python calls this when it exits.
+/// Counts this thread in [`INSIDE`] until it is dropped.
+struct Admission;
+
+impl Admission {
+    fn new() -> Self {
+        INSIDE.fetch_add(1, Ordering::SeqCst);
+        IS_ADMITTED.set(true);
+        Self
+    }
+}
+
+impl Drop for Admission {
+    fn drop(&mut self) {
+        IS_ADMITTED.set(false);
+        INSIDE.fetch_sub(1, Ordering::SeqCst);
+    }
+}
+
+/// Runs `work`, for which the shutdown waits. Returns None if the shutdown has begun.
+fn admitted<T>(work: impl FnOnce() -> T) -> Option<T> {
+    if IS_ADMITTED.get() {
+        return Some(work());
+    }
+    let _admission = Admission::new();
+    (!is_closed()).then(work)
+}
+
+/// Returns whether the interpreter is shutting down.
+pub fn is_closed() -> bool {
+    IS_CLOSED.load(Ordering::SeqCst)
+}
+
+/// Runs `work` with the GIL on a thread of the engine. Returns None if the interpreter is shutting down.
+pub fn attach<T>(work: impl FnOnce(Python<'_>) -> T) -> Option<T> {
+    admitted(|| Python::try_attach(work)).flatten()
+}
+
+/// Runs `work`, which calls Python code, on a thread of the program. If the interpreter is shutting down, this is a daemon
+/// thread. It then sleeps until the process ends, as it would in Python 3.14.
+pub fn call_back<T>(py: Python<'_>, work: impl FnOnce() -> T) -> T {
+    if let Some(done) = admitted(work) {
+        return done;
+    }
+    loop {
+        py.detach(thread::park);
+    }
+}
+
+/// Waits until all other threads have left the Python code that Rust has called, and lets none enter again. Python calls
+/// this when it exits.
 #[pyfunction]
 pub fn close_interpreter(py: Python<'_>) {
+    IS_ADMITTED.set(true);
     IS_CLOSED.store(true, Ordering::SeqCst);
-    py.detach(|| drop(INSIDE.try_write_for(LEAVE_TIMEOUT)));
+    let deadline = Instant::now() + LEAVE_TIMEOUT;
+    py.detach(|| {
+        while INSIDE.load(Ordering::SeqCst) > 0 && Instant::now() < deadline {
+            thread::sleep(LEAVE_POLL_INTERVAL);
+        }
+    });
 }

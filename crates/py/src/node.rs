@@ -18,7 +18,7 @@ use samyama_session::run::ContainedSession;
 
 use crate::convert::map_to_rust;
 use crate::frontend::PythonFrontend;
-use crate::panics::detached;
+use crate::panics::{converted, detached};
 use crate::procedures::{built_in, defined};
 use crate::session::{Session, forked};
 
@@ -61,15 +61,17 @@ impl Node {
     ) -> PyResult<Self> {
         let mut config =
             Config::from_json(config).map_err(|error| PyValueError::new_err(error.to_string()))?;
-        let registry = built_in(py)?;
-        registry.define(defined(procedures)?).map_err(PyValueError::new_err)?;
-        config.procedures_hash = procedures.getattr("hash")?.extract()?;
         config.console = console;
-        if !config.listen.http.is_empty() {
-            config.metric_help =
-                Arc::new(py.import("samyama.observability.metrics")?.getattr("HELP")?.extract()?);
-        }
-        let frontend = Arc::new(PythonFrontend::new(py)?);
+        let (registry, frontend) = converted(py, || {
+            let registry = built_in(py)?;
+            registry.define(defined(procedures)?).map_err(PyValueError::new_err)?;
+            config.procedures_hash = procedures.getattr("hash")?.extract()?;
+            if !config.listen.http.is_empty() {
+                config.metric_help =
+                    Arc::new(py.import("samyama.observability.metrics")?.getattr("HELP")?.extract()?);
+            }
+            Ok((registry, Arc::new(PythonFrontend::new(py)?)))
+        })?;
         let started = detached(py, || ServerNode::start(&config, frontend, Arc::new(registry)))?;
         let inner = started.map_err(|error| PyOSError::new_err(error.to_string()))?;
         Ok(Self { inner: Arc::new(inner), process: std::process::id() })

@@ -6,6 +6,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use pyo3::exceptions::PyRuntimeError;
 use pyo3::prelude::*;
 
+use crate::interpreter;
+
 /// Runs `work` without the GIL. A panic becomes an exception.
 pub fn detached<T: Send>(py: Python<'_>, work: impl FnOnce() -> T + Send) -> PyResult<T> {
     py.detach(|| catch_unwind(AssertUnwindSafe(work))).map_err(|panic| of_panic(&*panic))
@@ -14,8 +16,9 @@ pub fn detached<T: Send>(py: Python<'_>, work: impl FnOnce() -> T + Send) -> PyR
 /// Runs a conversion of values with the GIL. A panic becomes a RuntimeError, which `except Exception`
 /// catches; it would not catch PyO3's own exception for panics. It is safe to go on after the panic, because
 /// the unfinished result is dropped and the input is only read.
-pub fn converted<T>(work: impl FnOnce() -> PyResult<T>) -> PyResult<T> {
-    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| Err(of_panic(&*panic)))
+pub fn converted<T>(py: Python<'_>, work: impl FnOnce() -> PyResult<T>) -> PyResult<T> {
+    let done = interpreter::call_back(py, || catch_unwind(AssertUnwindSafe(work)));
+    done.unwrap_or_else(|panic| Err(of_panic(&*panic)))
 }
 
 fn of_panic(panic: &(dyn Any + Send)) -> PyErr {

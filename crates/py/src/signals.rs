@@ -50,5 +50,5 @@ pub async fn unless_interrupted<T>(work: impl Future<Output = T>) -> PyResult<T>
 }
 
 fn look() -> Option<PyErr> {
-    Python::attach(|py| py.check_signals()).err()
+    Python::try_attach(|py| py.check_signals())?.err()
 }

@@ -42,7 +42,7 @@ use samyama_session::node::old_views::limit_old_views;
 use samyama_session::run::SessionFactory;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Handle, Runtime};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
 
@@ -66,8 +66,6 @@ pub struct Node {
     threads: Mutex<Option<NodeThreads>>,
     /// Held while the node stops, so that a second call of [`Node::stop`] waits for the first.
     stopping: Mutex<()>,
-    /// Becomes true before the serving runtime ends. Each thread in [`Node::block_on`] holds a receiver.
-    runtime_ends: watch::Sender<bool>,
 }
 
 /// The addresses on which a node listens. None where the configuration tells it not to listen.
@@ -186,8 +184,7 @@ impl Node {
             }
         }
         let threads = Mutex::new(Some(NodeThreads { raft: thread, serving }));
-        let (stopping, runtime_ends) = (Mutex::new(()), watch::Sender::new(false));
-        Ok(Node { node_context, backend, addresses, threads, stopping, runtime_ends })
+        Ok(Node { node_context, backend, addresses, threads, stopping: Mutex::new(()) })
     }
 
     pub fn addresses(&self) -> Addresses {
@@ -206,15 +203,8 @@ impl Node {
 
     /// Runs a future on the serving runtime and waits for it. Returns None if the node stops first.
     pub fn block_on<T>(&self, work: impl Future<Output = T>) -> Option<T> {
-        let mut runtime_ends = self.runtime_ends.subscribe();
         let handle = self.threads.lock().as_ref().map(|threads| threads.serving.handle().clone())?;
-        handle.block_on(async {
-            tokio::select! {
-                biased;
-                done = work => Some(done),
-                _ = runtime_ends.wait_for(|ends| *ends) => None,
-            }
-        })
+        handle.block_on(self.node_context.lifecycle.unless_stopped(work))
     }
 
     /// Waits until the node ends, for at most `timeout`. Returns None if it still runs.
@@ -241,10 +231,9 @@ impl Node {
                 tracing::error!("the raft thread panicked");
             }
         }
-        // A timer panics if it is polled after its runtime has ended, so the threads in `block_on` leave first.
-        self.runtime_ends.send_replace(true);
         threads.serving.block_on(async {
-            let _ = tokio::time::timeout(THREAD_END_TIMEOUT, self.runtime_ends.closed()).await;
+            let leaving = self.node_context.lifecycle.stop_blocked_threads();
+            let _ = tokio::time::timeout(THREAD_END_TIMEOUT, leaving).await;
         });
         threads.serving.shutdown_timeout(THREAD_END_TIMEOUT);
         tracing::info!(node = self.node_context.settings.node, "the node has stopped");

@@ -331,11 +331,8 @@ pub fn of_read(error: &ReadError) -> Failure {
                 "A linearizable read is not possible now: {error}. Reads with samyama.read = \"stale\" are."
             ),
         ),
-        ReadError::Fatal(why) => Failure::new(
-            "Neo.DatabaseError.General.UnknownError",
-            "50N00",
-            format!("The node has failed: {why}"),
-        ),
+        // The node is ending, in order or after a failure. Another member can answer.
+        ReadError::Fatal(why) => Failure::new(UNAVAILABLE, "08N09", format!("This node is ending: {why}")),
     }
 }
 

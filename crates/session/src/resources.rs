@@ -69,7 +69,7 @@ impl SessionState {
         wait_limits: &WaitLimits,
     ) -> Result<Arc<Prepared>, ExecError> {
         let published = self.database.published();
-        let compiled = tokio::runtime::Handle::current().block_on(async {
+        let compiling = async {
             let mut plan = std::pin::pin!(self.database.plans.prepare(
                 text,
                 parameters,
@@ -82,7 +82,8 @@ impl SessionState {
                     return Ok::<_, ExecError>(done);
                 }
             }
-        })?;
+        };
+        let compiled = self.node_context.block_on(compiling)??;
         compiled.map_err(|error| ExecError::call_failed("procedure", procedure, &error.message))
     }
 }

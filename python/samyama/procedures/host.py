@@ -45,12 +45,30 @@ PACKAGES = ("samyama.procedures.library", "samyama.admin")
 BATCH_ROWS = 128
 MESSAGE_BYTES_MAX = 64 << 10
 
-atexit.register(_core.close_interpreter)
-
 #: The kind of a request, its query or name or message, and its parameters or rows.
 Request = tuple[str, str, object]
 #: The rows of a call. None ends a batch early.
 Rows = Iterator[tuple[object, ...] | None]
+
+
+class _LastExitHandler:
+    """Keeps other threads from entering Python through the engine, after all other exit handlers have run.
+
+    Those may still run statements. Python calls its handlers, then drops them, and only then shuts down.
+    """
+
+    _is_exiting = False
+
+    def __call__(self) -> None:
+        self._is_exiting = True
+
+    def __del__(self) -> None:
+        # A child of `multiprocessing` drops the handlers of its parent without calling them.
+        if self._is_exiting:
+            _core.close_interpreter()
+
+
+atexit.register(_LastExitHandler())
 
 
 class Hosted(Protocol):

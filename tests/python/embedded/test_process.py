@@ -109,6 +109,48 @@ def test_closing_ends_the_statement_of_another_thread_without_a_panic() -> None:
     assert (done.stdout, done.stderr) == ("the database or the session is closed\n", "")
 
 
+#: Each program exits while Python code runs below the engine. The sleeps let Python end that thread if nothing prevents it.
+EXIT = """
+import atexit, itertools, sys, threading, time
+atexit.register(lambda: print(db.execute("RETURN 'a text that is new'").value()))
+import samyama, samyama.types
+
+class Slow:
+    def __del__(self, sleep=time.sleep):
+        sleep(0.2)
+
+def pause_in(module, name, steps):
+    original = getattr(module, name)
+    def paused(*arguments):
+        setattr(module, name, original)
+        inside.set()
+        for _ in steps:
+            time.sleep(0.01)
+        return original(*arguments)
+    setattr(module, name, paused)
+
+db, inside, sys.modules["slow"] = samyama.open(), threading.Event(), Slow()
+{}
+threading.Thread(target=work, daemon=True).start()
+inside.wait()
+"""
+LONG_TEXT = "work = lambda: db.execute('RETURN 1' + ' ' * 20_000)"
+
+
+@pytest.mark.parametrize(
+    "work",
+    [
+        f"pause_in(sys.modules['samyama.cypher.compile'], 'parse', itertools.count()); {LONG_TEXT}",
+        "pause_in(samyama.types, 'to_parts', range(10)); work = lambda: db.execute('RETURN $x', x=samyama.Duration())",
+        "pause_in(samyama.procedures.host, 'queries', range(10)); work = samyama.open",
+    ],
+    ids=["compiling", "converting", "opening"],
+)
+def test_a_program_can_exit_while_another_thread_uses_a_database(work: str) -> None:
+    done = python(EXIT.format(work))
+    assert (done.returncode, done.stdout) == (0, "['a text that is new']\n"), done.stderr
+
+
 #: The planner interrupts the compilation of such texts, because they are slow, and compiles them again later.
 PROFILED = """
 import sys, samyama

@@ -83,4 +83,9 @@ pub trait Frontend: Send + Sync + 'static {
     /// compilations are not affected, even if this one ends at the same moment. A front end that cannot do
     /// this lets the compilation run to its end.
     fn interrupt(&self, _number: u64) {}
+
+    /// Returns true if the process is about to exit, and waits until all compilations have ended.
+    fn is_closed(&self) -> bool {
+        false
+    }
 }

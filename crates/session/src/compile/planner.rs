@@ -333,10 +333,10 @@ impl SharedPlanner {
     }
 
     /// The loop of the watching thread. It interrupts the compilations that have to end, again and again
-    /// until each has ended.
+    /// until each has ended, also after the planner was closed.
     fn watch(&self) {
         let mut state = self.lock();
-        while !state.is_closed {
+        while !(state.is_closed && state.running.is_empty()) {
             if state.running.is_empty() {
                 state.is_watched = false;
                 state = self.watch.wait(state).unwrap_or_else(PoisonError::into_inner);
@@ -346,7 +346,7 @@ impl SharedPlanner {
                 self.watch.wait_timeout(state, WATCH_INTERVAL).unwrap_or_else(PoisonError::into_inner);
             let mut ended = Vec::new();
             for running in &mut state.running {
-                if running.has_to_end() {
+                if running.has_to_end() || self.frontend.is_closed() {
                     running.is_interrupted = true;
                     ended.push(running.number);
                 }

@@ -5,6 +5,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use samyama_base::panics::{EndNode, Fatal};
+use tokio::sync::watch;
 
 /// The state that `Node::wait` waits for, and that the HTTP pages and the sessions ask for.
 pub struct Lifecycle {
@@ -19,6 +20,8 @@ pub struct Lifecycle {
     ended: Mutex<Option<Result<(), Fatal>>>,
     /// A thread may wait here while the process forks, which `parking_lot` does not survive (`docs/dependencies.md`).
     changed: Condvar,
+    /// Becomes true before the serving runtime ends. Each thread in [`Lifecycle::unless_stopped`] holds a receiver.
+    runtime_ends: watch::Sender<bool>,
 }
 
 impl Default for Lifecycle {
@@ -29,6 +32,7 @@ impl Default for Lifecycle {
             has_failed: AtomicBool::default(),
             ended: Mutex::default(),
             changed: Condvar::new(),
+            runtime_ends: watch::Sender::new(false),
         }
     }
 }
@@ -71,6 +75,26 @@ impl Lifecycle {
             return None;
         }
         self.lock().as_ref().and_then(|how| how.as_ref().err().cloned())
+    }
+
+    /// Runs `work`, and returns None if the serving runtime is about to end. A future that a thread outside of that runtime
+    /// blocks on needs this, because a timer panics if it is polled after its runtime has ended.
+    pub async fn unless_stopped<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let mut runtime_ends = self.runtime_ends.subscribe();
+        if *runtime_ends.borrow() {
+            return None;
+        }
+        tokio::select! {
+            biased;
+            done = work => Some(done),
+            _ = runtime_ends.wait_for(|ends| *ends) => None,
+        }
+    }
+
+    /// Ends every call of [`Lifecycle::unless_stopped`], and waits until they have returned.
+    pub async fn stop_blocked_threads(&self) {
+        self.runtime_ends.send_replace(true);
+        self.runtime_ends.closed().await;
     }
 
     /// Waits until the node ends, for at most `timeout`. Returns None if it still runs.

@@ -19,8 +19,8 @@ use arc_swap::Guard;
 use parking_lot::Mutex;
 use samyama_base::histogram::{BOUNDS_US, Histogram};
 use samyama_config::{Config, ReadLevel};
-use samyama_exec::Resources;
 use samyama_exec::procedure::{Procedure, ProcedureRegistry};
+use samyama_exec::{ExecError, Resources};
 use samyama_graph::Value;
 use samyama_raft::replicas::{ReplicaHost, Replicas, Reports};
 use samyama_raft::{GroupId, LogIndex, MemberId, MembershipState, RaftProcess, RaftStatus, Tokio};
@@ -326,5 +326,14 @@ impl NodeContext {
         if let Some(raft) = &self.raft {
             raft.shutdown().await;
         }
+    }
+
+    /// Blocks the thread of a statement until `work` is done.
+    ///
+    /// # Errors
+    /// The node has stopped first.
+    pub(crate) fn block_on<T>(&self, work: impl Future<Output = T>) -> Result<T, ExecError> {
+        let done = tokio::runtime::Handle::current().block_on(self.lifecycle.unless_stopped(work));
+        done.ok_or_else(ExecError::cancelled)
     }
 }

@@ -12,7 +12,6 @@ use samyama_replica::catalog::SYSTEM;
 use samyama_replica::engine::require_loaded;
 use samyama_replica::history::changes::{self, CaptureMode};
 use samyama_replica::history::record::Record;
-use tokio::runtime::Handle;
 
 use super::{number, session};
 use crate::admit::databases;
@@ -207,7 +206,7 @@ fn seed_from(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened 
         return Err(ExecError::argument_error("InvalidArgumentValue", message));
     }
     let database = databases::find(node_context, name).map_err(as_error)?;
-    Handle::current().block_on(database.read_index()).map_err(|error| as_error(of_read(&error)))?;
+    node_context.block_on(database.read_index())?.map_err(|error| as_error(of_read(&error)))?;
     let published = database.published();
     require_loaded(&published.view)?;
     if published.is_closed {

@@ -129,7 +129,7 @@ fn members(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
 fn replicas(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let node_context = &session(context)?.node_context;
     let reports =
-        node_context.replicas().map(|all| tokio::runtime::Handle::current().block_on(all.ask_for_reports()));
+        node_context.replicas().map(|all| node_context.block_on(all.ask_for_reports())).transpose()?;
     let (system, catalog, mut found) = (node_context.system(), node_context.catalog(), Vec::new());
     let others = catalog
         .standard_databases()

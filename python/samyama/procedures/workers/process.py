@@ -180,6 +180,8 @@ def _last_request(rows: Rows, request: Callable[..., object]) -> Request:
 
 
 if __name__ == "__main__":
-    main()
+    # The node may end while its worker starts.
+    with suppress(ConnectionError):
+        main()
     # The modules may have started threads that never end.
     os._exit(0)

@@ -124,3 +124,25 @@ async fn a_panic_is_an_error_of_its_text_alone() {
     }
     assert!(planner.compile(request("quick")).await.is_ok());
 }
+
+#[tokio::test]
+async fn a_compilation_ends_when_the_planner_is_closed() {
+    let (frontend, planner) = start();
+    let long = format!("{:20000}", "endless");
+    tokio::select! {
+        _ = planner.compile(request(&long)) => panic!("it has ended by itself"),
+        () = async {
+            while frontend.under_way.lock().is_empty() {
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
+        } => {}
+    }
+    drop(planner);
+    // Each thread holds the front end until it ends.
+    let ended = async {
+        while Arc::strong_count(&frontend) > 1 {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), ended).await.expect("all threads end");
+}
