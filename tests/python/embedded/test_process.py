@@ -109,7 +109,7 @@ def test_closing_ends_the_statement_of_another_thread_without_a_panic() -> None:
     assert (done.stdout, done.stderr) == ("the database or the session is closed\n", "")
 
 
-#: Each program exits while Python code runs below the engine. The sleeps let Python end that thread if nothing prevents it.
+#: Each program exits while Python code runs below the engine. The sleeps give Python time to end that thread.
 EXIT = """
 import atexit, itertools, sys, threading, time
 atexit.register(lambda: print(db.execute("RETURN 'a text that is new'").value()))
