@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Literal, TypeVar, overload
+from weakref import WeakSet
 
 import msgspec
 
@@ -113,6 +114,7 @@ class Database:
         # The engine would import these itself, but the program cannot exit while Python code runs below the engine.
         host.library()
         self._thread_state = ThreadState()
+        self._registered: WeakSet[InProcess] = WeakSet()
         self._procedures = OwnProcedures(settings)
         try:
             document = msgspec.json.encode(settings).decode()
@@ -134,6 +136,8 @@ class Database:
         """
         self._node.stop(False)
         self._procedures.close()
+        for registered in list(self._registered):
+            registered.close()
 
     def define_procedure(
         self,
@@ -193,7 +197,9 @@ class Database:
             [2, 4]
         """
         check_declaration(code)
-        self._procedures.replace(InProcess(code, self._thread_state), self._node.define_procedures)
+        registered = InProcess(code, self._thread_state)
+        self._procedures.replace(registered, self._node.define_procedures)
+        self._registered.add(registered)
 
     def session(
         self,

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use pyo3::exceptions::{PyOverflowError, PyTypeError, PyValueError};
 use pyo3::prelude::*;
+use pyo3::sync::PyOnceLock;
 use pyo3::types::{PyBool, PyByteArray, PyBytes, PyDict, PyFloat, PyInt, PyList, PyString, PyTuple};
 use samyama_api::{Failure, RecordSink};
 use samyama_bolt::packstream::Interner;
@@ -33,6 +34,12 @@ pub type Pulled<'py> = (Bound<'py, PyList>, Option<Bound<'py, PyAny>>);
 thread_local! {
     /// The rows of a bulk write all have the same keys, which therefore share their memory.
     static KEYS: RefCell<Interner> = RefCell::default();
+}
+
+/// Returns the module `samyama.types`. It is kept, because nothing can be imported in a `__del__` that runs at the exit.
+fn types_module(py: Python<'_>) -> PyResult<Bound<'_, PyModule>> {
+    static MODULE: PyOnceLock<Py<PyModule>> = PyOnceLock::new();
+    Ok(MODULE.get_or_try_init(py, || py.import("samyama.types").map(Bound::unbind))?.bind(py).clone())
 }
 
 pub fn map_to_rust(dict: &Bound<'_, PyDict>) -> PyResult<Map> {
@@ -76,7 +83,7 @@ pub fn from_procedure(value: &Bound<'_, PyAny>) -> PyResult<Value> {
         if let Ok(opaque) = value.cast::<Opaque>() {
             return Ok(opaque.get().value.clone());
         }
-        let types = value.py().import("samyama.types")?;
+        let types = types_module(value.py())?;
         if value.is_instance(&types.getattr("Node")?)? {
             Ok(Value::Node(NodeId(value.getattr("id")?.extract()?)))
         } else if value.is_instance(&types.getattr("Relationship")?)? {
@@ -146,7 +153,7 @@ fn to_rust(value: &Bound<'_, PyAny>, depth: usize, other: OtherToRust) -> PyResu
 /// integers, floats or the name of a time zone.
 fn other_to_rust(value: &Bound<'_, PyAny>) -> PyResult<Value> {
     let py = value.py();
-    let parts = py.import("samyama.types")?.call_method1("to_parts", (value,))?;
+    let parts = types_module(py)?.call_method1("to_parts", (value,))?;
     let (tag, parts): (String, Bound<'_, PyTuple>) = parts.extract()?;
     match tag.as_str() {
         "date" => Ok(Value::Date(Date { days: parts.get_item(0)?.extract()? })),
@@ -233,7 +240,7 @@ impl<'a, 'py> Converter<'a, 'py> {
     fn new(py: Python<'py>, collected: &'a Collected) -> PyResult<Self> {
         let mut copies = HashMap::new();
         collected.rows.iter().flatten().for_each(|value| note_copies(value, &mut copies));
-        Ok(Self { py, types: py.import("samyama.types")?, collected, copies })
+        Ok(Self { py, types: types_module(py)?, collected, copies })
     }
 
     fn make(&self, class: &str, parts: impl pyo3::call::PyCallArgs<'py>) -> PyResult<Bound<'py, PyAny>> {

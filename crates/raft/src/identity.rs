@@ -222,7 +222,20 @@ fn refuse(what: String) -> io::Error {
 }
 
 /// The lock on a data directory. A process holds it for as long as it uses the directory.
-pub(crate) struct DirectoryLock(#[allow(dead_code)] File);
+pub(crate) struct DirectoryLock {
+    file: File,
+    /// The id of the process that took the lock.
+    owner: u32,
+}
+
+impl Drop for DirectoryLock {
+    /// A forked child shares the open file, so closing it would not release the lock. The child itself must not release it.
+    fn drop(&mut self) {
+        if std::process::id() == self.owner {
+            let _ = rustix::fs::flock(&self.file, rustix::fs::FlockOperation::Unlock);
+        }
+    }
+}
 
 impl DirectoryLock {
     /// Locks the directory and creates it if it does not exist.
@@ -250,7 +263,7 @@ impl DirectoryLock {
                 ),
             )
         })?;
-        Ok(DirectoryLock(file))
+        Ok(DirectoryLock { file, owner: std::process::id() })
     }
 }
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sized
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from samyama._exit import until_exit
 from samyama.export import require
 from samyama.export.frame_parameters import as_table
 
@@ -31,7 +32,7 @@ def open_reader(parts: Iterator[bytes]) -> pyarrow.RecordBatchReader:
             for message in arrow.ipc.MessageReader.open_stream(part):
                 yield arrow.ipc.read_record_batch(message, first.schema)
 
-    return arrow.RecordBatchReader.from_batches(first.schema, batches())
+    return arrow.RecordBatchReader.from_batches(first.schema, until_exit(batches()))
 
 
 def encode_table(source: object) -> bytes:

@@ -7,7 +7,6 @@ the two runs at a time. The first reply has the arguments.
 from __future__ import annotations
 
 import _thread
-import atexit
 import ctypes
 import importlib
 import pkgutil
@@ -20,7 +19,7 @@ from typing import Any, Protocol, cast
 
 import msgspec
 
-from samyama import _core
+from samyama._exit import RUNNING_CALLS
 from samyama.cypher.compile import do_nothing
 from samyama.cypher.definitions import definitions_in
 from samyama.cypher.procedures.signature import Mode, Procedure, parse_signature
@@ -49,26 +48,6 @@ MESSAGE_BYTES_MAX = 64 << 10
 Request = tuple[str, str, object]
 #: The rows of a call. None ends a batch early.
 Rows = Iterator[tuple[object, ...] | None]
-
-
-class _LastExitHandler:
-    """Keeps other threads from entering Python through the engine, after all other exit handlers have run.
-
-    Those may still run statements. Python calls its handlers, then drops them, and only then shuts down.
-    """
-
-    _is_exiting = False
-
-    def __call__(self) -> None:
-        self._is_exiting = True
-
-    def __del__(self) -> None:
-        # A child of `multiprocessing` drops the handlers of its parent without calling them.
-        if self._is_exiting:
-            _core.close_interpreter()
-
-
-atexit.register(_LastExitHandler())
 
 
 class Hosted(Protocol):
@@ -214,6 +193,8 @@ class Call:
 
     def close(self) -> None:
         """Ends the function at its next step in Python, without waiting for that."""
+        if self._is_closed:
+            return
         self._is_closed = True
         self._replies.put(None)
         with self._lock:
@@ -238,6 +219,7 @@ class Call:
 
     def _run(self, procedure: Hosted, context: Context) -> None:
         try:
+            RUNNING_CALLS.add(self)
             _, (arguments,) = self._receive()
             rows = procedure.rows(context, arguments)
             self._requests.put(send_rows(rows, self._request))
@@ -248,6 +230,9 @@ class Call:
         except BaseException as error:
             self._requests.put(("fail", described(error), None))
         finally:
-            with self._lock:
-                self._has_ended = True
-            do_nothing()
+            try:
+                with self._lock:
+                    self._has_ended = True
+                do_nothing()
+            finally:
+                RUNNING_CALLS.discard(self)

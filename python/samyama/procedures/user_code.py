@@ -6,11 +6,10 @@ import importlib
 import re
 import threading
 from collections.abc import Callable, Generator, Sequence
-from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from samyama.cypher.procedures import Procedure
+from samyama._exit import REGISTERED_CODE
 from samyama.cypher.semantic.signatures import BY_NAME
 from samyama.procedures.context import Context, ProcedureContext, ProcedureError
 from samyama.procedures.declaration import PythonProcedure
@@ -91,20 +90,25 @@ class ThreadState(threading.local):
     is_in_call = False
 
 
-@dataclass(frozen=True)
 class InProcess:
     """Code that a program has registered with its embedded database. See ``samyama.procedures.host.Hosted``."""
 
-    code: UserCode
-    thread_state: ThreadState
-    is_on_leader: bool = False
+    is_on_leader = False
     engine_arguments: tuple[str, ...] = ()
-    is_interruptible: bool = True
+    is_interruptible = True
 
-    @property
-    def declaration(self) -> Procedure:
-        return self.code.declaration
+    def __init__(self, code: UserCode, thread_state: ThreadState) -> None:
+        self.declaration = code.declaration
+        self._code: UserCode | None = code
+        self._thread_state = thread_state
+        REGISTERED_CODE.add(self)
 
     def rows(self, context: Context, values: Sequence[object]) -> Rows:
-        self.thread_state.is_in_call = True
-        return checked_rows(self.code, partial(serve, context), values, context.database_uuid)
+        if (code := self._code) is None:
+            raise ProcedureError("the database is closed")
+        self._thread_state.is_in_call = True
+        return checked_rows(code, partial(serve, context), values, context.database_uuid)
+
+    def close(self) -> None:
+        """Drops the code, so that the engine no longer keeps it and its variables from being collected."""
+        self._code = None

@@ -86,14 +86,15 @@ def test_a_child_of_a_fork_is_told_to_open_its_own(tmp_path: Path, durable: bool
 
 
 CLOSED_MEANWHILE = """
-import samyama, threading
+import samyama, threading, time
 from concurrent.futures import ThreadPoolExecutor
 db, running = samyama.open(), threading.Event()
 
 @samyama.procedure("test.wait")
 def wait(context: samyama.ProcedureContext) -> None:
     running.set()
-    threading.Event().wait()
+    while True:
+        time.sleep(0.01)
 
 db.register(wait)
 with ThreadPoolExecutor() as pool:
@@ -149,6 +150,21 @@ LONG_TEXT = "work = lambda: db.execute('RETURN 1' + ' ' * 20_000)"
 def test_a_program_can_exit_while_another_thread_uses_a_database(work: str) -> None:
     done = python(EXIT.format(work))
     assert (done.returncode, done.stdout) == (0, "['a text that is new']\n"), done.stderr
+
+
+@pytest.mark.parametrize(
+    ("program", "printed"),
+    [
+        ("inside_a_function", "returned\nflushed\n"),
+        ("while_a_library_reads_ahead", "computed\n"),
+        ("after_a_fork", "[1]\n"),
+    ],
+)
+def test_the_exit_of_a_program_leaves_nothing_behind(
+    program: str, printed: str, tmp_path: Path
+) -> None:
+    done = python(Path(__file__).with_name("exit_programs.py").read_text(), program, str(tmp_path))
+    assert (done.returncode, done.stdout, done.stderr) == (0, printed, "")
 
 
 #: The planner interrupts the compilation of such texts, because they are slow, and compiles them again later.

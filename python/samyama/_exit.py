@@ -1,0 +1,97 @@
+"""Ends the work of other threads before the interpreter shuts down.
+
+Before 3.14, Python ends a thread that needs the GIL during its shutdown by unwinding its stack. If native code is on
+that stack, the process aborts or hangs. So the exit waits for a short time until such threads have returned.
+"""
+
+from __future__ import annotations
+
+import atexit
+import os
+import time
+from collections.abc import Iterator
+from typing import Protocol, TypeVar
+from weakref import WeakSet
+
+from samyama import _core
+
+__all__ = ["REGISTERED_CODE", "RUNNING_CALLS", "until_exit"]
+
+T = TypeVar("T")
+
+WAIT_TIMEOUT_S = 5.0
+POLL_INTERVAL_S = 0.01
+
+
+class Closable(Protocol):
+    def close(self) -> None: ...
+
+
+#: The calls of procedures whose threads have not ended.
+RUNNING_CALLS: set[Closable] = set()
+#: What keeps a program's functions for the engine. The garbage collector cannot see that reference, so without closing
+#: these, the variables of the program's module would never be finalised, and its open files never be flushed.
+REGISTERED_CODE: WeakSet[Closable] = WeakSet()
+
+_busy_iterators: set[object] = set()
+_is_exiting = False
+
+
+def until_exit(items: Iterator[T]) -> Iterator[T]:
+    """Yield the items to a library that may read them on a thread of its own, which it joins when the process ends.
+
+    Raises: SystemExit: the program is exiting.
+    """
+    while True:
+        _busy_iterators.add(items)
+        try:
+            item = next(items)
+        except StopIteration:
+            return
+        finally:
+            _busy_iterators.discard(items)
+        if _is_exiting:
+            raise SystemExit
+        yield item
+
+
+def _wait_until_empty(running: set[T]) -> None:
+    deadline = time.monotonic() + WAIT_TIMEOUT_S
+    while True:
+        # This also lets a thread go on that is between two items, and waits for the GIL.
+        time.sleep(POLL_INTERVAL_S)
+        if not running or time.monotonic() > deadline:
+            return
+
+
+def _end_other_threads() -> None:
+    global _is_exiting
+    _is_exiting = True
+    _wait_until_empty(_busy_iterators)
+    # After this, the engine begins no further call.
+    _core.close_interpreter()
+    for closable in (*RUNNING_CALLS, *REGISTERED_CODE):
+        closable.close()
+    _wait_until_empty(RUNNING_CALLS)
+
+
+class _LastExitHandler:
+    """Runs after all other exit handlers, which may still use a database.
+
+    Python calls its handlers, then drops them, and only then shuts down.
+    """
+
+    _was_called = False
+
+    def __call__(self) -> None:
+        self._was_called = True
+
+    def __del__(self) -> None:
+        # A child of `multiprocessing` drops the handlers of its parent without calling them.
+        if self._was_called:
+            _end_other_threads()
+
+
+atexit.register(_LastExitHandler())
+os.register_at_fork(after_in_child=RUNNING_CALLS.clear)
+os.register_at_fork(after_in_child=_busy_iterators.clear)
