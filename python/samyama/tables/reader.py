@@ -223,10 +223,14 @@ class TableReader:
                 deadline = deadline or time.monotonic() + self._server.retry_s
                 pause(error, deadline)
             except ClientError as error:
-                if error.code.endswith(_OF_ONE_MEMBER):
+                if self._server._has_moved(error):
+                    deadline = deadline or time.monotonic() + self._server.retry_s
+                    pause(error, deadline)
+                    self._members = self._server._retried(self._locate)[0]
+                elif error.code.endswith(_OF_ONE_MEMBER):
                     refusals.add(uri)
                     deadline = deadline or time.monotonic() + self._server.retry_s
-                    pause(error, 0 if refusals == {*self._members} else deadline)
+                    pause(error, 0 if refusals >= {*self._members} else deadline)
                 elif not has_advanced:
                     # Otherwise the transaction may only have timed out while the caller was busy.
                     raise

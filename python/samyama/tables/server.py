@@ -12,7 +12,7 @@ from samyama import _credentials
 from samyama._authority import authority_file
 from samyama._remote import Address, Logon, Remote
 from samyama._session import AccessMode, Session
-from samyama.errors import OutcomeUnknown, TransientError
+from samyama.errors import ClientError, OutcomeUnknown, TransientError
 
 __all__ = ["PASSING", "Server", "pause"]
 
@@ -86,12 +86,22 @@ class Server:
             for address in addresses.value()
         )
 
+    def _has_moved(self, error: Exception) -> bool:
+        """Return True if a member no longer keeps the database, and another member may be asked."""
+        is_elsewhere = isinstance(error, ClientError) and error.code.endswith(".NotALeader")
+        return is_elsewhere and Address.parse(self.uri).routed
+
+    def _is_passing(self, error: Exception) -> bool:
+        return isinstance(error, PASSING) or self._has_moved(error)
+
     def _retried(self, work: Callable[[], T]) -> T:
         deadline = time.monotonic() + self.retry_s
         while True:
             try:
                 return work()
-            except PASSING as error:
+            except Exception as error:
+                if not self._is_passing(error):
+                    raise
                 pause(error, deadline)
 
 

@@ -24,7 +24,7 @@ import pyarrow as pa
 from samyama._session import Query, Session
 from samyama.errors import ClientError
 from samyama.tables.parameters import parameter_names
-from samyama.tables.server import PASSING, Server
+from samyama.tables.server import Server
 
 __all__ = ["TableWriter"]
 
@@ -175,9 +175,10 @@ class _Connection(ExitStack):
                     self._server._session("WRITE", next(self._uris))
                 )
                 return work(self._session)
-            except PASSING:
-                self._session = None
-                self.close()
+            except Exception as error:
+                if self._server._is_passing(error):
+                    self._session = None
+                    self.close()
                 raise
 
         return self._server._retried(attempt)

@@ -19,7 +19,7 @@ from samyama._remote import Remote
 from samyama.cli import main
 from samyama.exits import Exit
 from samyama.tables import Filter, Partition, Server, TableReader, TableWriter, selection
-from samyama.testing import Cluster
+from samyama.testing import Cluster, wait_until
 
 pytestmark = pytest.mark.cluster
 
@@ -136,7 +136,13 @@ def test_a_copy_has_the_schema_and_jobs_notice_that_it_is_another_database(
     copy = replace(server, database="copy")
     reader = TableReader(copy, type="KNOWS")
     writer = TableWriter(copy, "UNWIND $rows AS row CREATE ()")
-    assert column(reader, "i") == list(range(300))
+    run(cluster, "ALTER DATABASE copy SET TOPOLOGY 1 PRIMARY WAIT", "system")
+    wait_until(
+        "two members to drop their copies",
+        lambda: sum(node.status("copy").role == "none" for node in cluster) == 2,
+        120,
+    )
+    assert column(reader, "i", partitions=3) == list(range(300))
     run(cluster, "CREATE OR REPLACE DATABASE copy WAIT", "system")
     for _ in range(reader.as_of):
         run(cluster, "CREATE ()", "copy")
