@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
 from samyama._record import Record
@@ -42,13 +41,8 @@ class Worker:
             # A call that failed has reset the session already. If the call succeeded before the
             # interruption reached it, every later call would fail instead: reset the session here.
             if future.exception() is None:
-                await asyncio.wait([loop.run_in_executor(self._threads(), self._reset)])
+                await asyncio.wait([loop.run_in_executor(self._threads(), self._session._reset)])
             raise
-
-    def _reset(self) -> None:
-        # A closed session needs no reset.
-        with suppress(RuntimeError):
-            self._session._reset()
 
 
 class AsyncResult:

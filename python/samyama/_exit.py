@@ -9,7 +9,8 @@ from __future__ import annotations
 import atexit
 import os
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sized
+from contextlib import ExitStack
 from typing import Protocol, TypeVar
 from weakref import WeakSet
 
@@ -33,29 +34,35 @@ RUNNING_CALLS: set[Closable] = set()
 #: these, the variables of the program's module would never be finalised, and its open files never be flushed.
 REGISTERED_CODE: WeakSet[Closable] = WeakSet()
 
-_busy_iterators: set[object] = set()
+#: The iterators that are computing an item, each with the function that interrupts it.
+_busy_iterators: dict[object, Callable[[], None]] = {}
 _is_exiting = False
 
 
-def until_exit(items: Iterator[T]) -> Iterator[T]:
+def until_exit(items: Iterator[T], interrupt: Callable[[], None]) -> Iterator[T]:
     """Yield the items to a library that may read them on a thread of its own, which it joins when the process ends.
+
+    ``interrupt`` is called from another thread, and makes ``items`` fail soon.
 
     Raises: SystemExit: the program is exiting.
     """
-    while True:
-        _busy_iterators.add(items)
+    while not _is_exiting:
+        _busy_iterators[items] = interrupt
         try:
             item = next(items)
         except StopIteration:
             return
+        except Exception:
+            if not _is_exiting:
+                raise
         finally:
-            _busy_iterators.discard(items)
-        if _is_exiting:
-            raise SystemExit
-        yield item
+            del _busy_iterators[items]
+        if not _is_exiting:
+            yield item
+    raise SystemExit
 
 
-def _wait_until_empty(running: set[T]) -> None:
+def _wait_until_empty(running: Sized) -> None:
     deadline = time.monotonic() + WAIT_TIMEOUT_S
     while True:
         # This also lets a thread go on that is between two items, and waits for the GIL.
@@ -64,15 +71,25 @@ def _wait_until_empty(running: set[T]) -> None:
             return
 
 
-def _end_other_threads() -> None:
+def _end_iterators() -> None:
     global _is_exiting
     _is_exiting = True
+    for interrupt in list(_busy_iterators.values()):
+        interrupt()
     _wait_until_empty(_busy_iterators)
-    # After this, the engine begins no further call.
-    _core.close_interpreter()
+
+
+def _end_calls() -> None:
     for closable in (*RUNNING_CALLS, *REGISTERED_CODE):
         closable.close()
     _wait_until_empty(RUNNING_CALLS)
+
+
+def _end_other_threads() -> None:
+    # After the second step the engine begins no further call. Ctrl-C ends the wait of one step, and skips no other.
+    with ExitStack() as steps:
+        for step in reversed((_end_iterators, _core.close_interpreter, _end_calls)):
+            steps.callback(step)
 
 
 class _LastExitHandler:

@@ -352,7 +352,9 @@ class Result:
         """
         from samyama.export.arrow import open_reader
 
-        return open_reader(self._arrow_parts(column_types, is_whole=False))
+        return open_reader(
+            self._arrow_parts(column_types, is_whole=False), self._conversation.interrupt
+        )
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         """Return the rows to libraries that read Arrow, for example ``polars.DataFrame(db.execute(...))``."""

@@ -56,17 +56,25 @@ impl Session {
         py: Python<'_>,
         work: impl AsyncFnOnce(&mut ContainedSession) -> Result<T, Failure> + Send,
     ) -> PyResult<T> {
+        let done = self.if_open(py, work)?;
+        done.ok_or_else(|| PyRuntimeError::new_err("the database or the session is closed"))
+    }
+
+    /// Like [`Session::with`], but returns None if the session or its database is closed.
+    fn if_open<T: Send>(
+        &self,
+        py: Python<'_>,
+        work: impl AsyncFnOnce(&mut ContainedSession) -> Result<T, Failure> + Send,
+    ) -> PyResult<Option<T>> {
         self.check_process()?;
         let done = detached(py, || {
             let mut session = self.session.lock();
-            let session = session.as_mut()?;
-            self.node.block_on(watched(work(session), || (self.interrupt)()))
+            let Some(session) = session.as_mut() else { return (None, None) };
+            watched(&self.node, work(session), || (self.interrupt)())
         })?;
         match done {
-            Some((_, Some(raised))) => Err(raised),
-            Some((Ok(done), None)) => Ok(done),
-            Some((Err(failure), None)) => Err(of_failure(py, &failure)),
-            None => Err(PyRuntimeError::new_err("the database or the session is closed")),
+            (_, Some(raised)) => Err(raised),
+            (done, None) => done.transpose().map_err(|failure| of_failure(py, &failure)),
         }
     }
 }
@@ -178,12 +186,14 @@ impl Session {
         }
     }
 
-    /// Drops all results and the transaction, and clears an interrupt. Waits for a running call.
+    /// Drops all results and the transaction, and clears an interrupt. Waits for a running call. A closed session
+    /// has nothing to drop.
     fn reset(&self, py: Python<'_>) -> PyResult<()> {
-        self.with(py, async |session| {
+        let done = self.if_open(py, async |session| {
             session.reset().await;
             Ok(())
-        })
+        });
+        done.map(drop)
     }
 
     fn close(&self, py: Python<'_>) -> PyResult<()> {

@@ -8,31 +8,28 @@ use std::pin::pin;
 use std::time::Duration;
 
 use pyo3::prelude::*;
+use samyama_server::Node;
 
 /// How often a waiting call lets Python's signal handlers run.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs `work` on this thread. If a signal's handler raises an exception, calls `interrupt` once, which tells
-/// `work` to end soon, and still waits for `work`. Returns the result of `work`, and the exception if there
-/// was one.
+/// `work` to end soon, and still waits for `work`. Returns the result of `work`, which is None if the node has stopped,
+/// and the exception if there was one.
 ///
-/// This must be polled by the thread that Python has called, never by a worker thread, because attaching to
-/// the interpreter may block.
-pub async fn watched<T>(work: impl Future<Output = T>, interrupt: impl Fn()) -> (T, Option<PyErr>) {
-    let mut work = pin!(work);
+/// The handler runs outside of the node's runtime, because it may close the database or run a statement.
+pub fn watched<T>(
+    node: &Node,
+    work: impl Future<Output = T>,
+    interrupt: impl Fn(),
+) -> (Option<T>, Option<PyErr>) {
     let mut raised = None;
-    loop {
-        tokio::select! {
-            biased;
-            done = &mut work => return (done, raised),
-            () = tokio::time::sleep(POLL_INTERVAL), if raised.is_none() => {
-                raised = look();
-                if raised.is_some() {
-                    interrupt();
-                }
-            }
+    let done = node.block_on(work, POLL_INTERVAL, || {
+        if raised.is_none() {
+            raised = look().inspect(|_| interrupt());
         }
-    }
+    });
+    (done, raised)
 }
 
 /// Runs `work`. If a signal's handler raises an exception, drops `work` and returns the exception.

@@ -10,6 +10,7 @@
 
 use std::io::{self, IsTerminal};
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
@@ -202,9 +203,25 @@ impl Node {
     }
 
     /// Runs a future on the serving runtime and waits for it. Returns None if the node stops first.
-    pub fn block_on<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+    ///
+    /// While it waits, `meanwhile` is called after every `interval`. That happens outside of the runtime, so it may use or stop the node.
+    pub fn block_on<T>(
+        &self,
+        work: impl Future<Output = T>,
+        interval: Duration,
+        mut meanwhile: impl FnMut(),
+    ) -> Option<T> {
         let handle = self.threads.lock().as_ref().map(|threads| threads.serving.handle().clone())?;
-        handle.block_on(self.node_context.lifecycle.unless_stopped(work))
+        // Unfinished work is dropped before this, and may start tasks then.
+        let _context = handle.enter();
+        let mut work = pin!(work);
+        loop {
+            let step = async { tokio::time::timeout(interval, work.as_mut()).await };
+            match handle.block_on(self.node_context.lifecycle.unless_stopped(step))? {
+                Ok(done) => return Some(done),
+                Err(_) => meanwhile(),
+            }
+        }
     }
 
     /// Waits until the node ends, for at most `timeout`. Returns None if it still runs.

@@ -70,7 +70,10 @@ fn a_node_stops_once_and_for_all() {
     assert_eq!(node.wait(Duration::from_secs(10)), Some(Ok(())));
     node.stop(false);
     assert!(TcpStream::connect(http).is_err(), "nobody listens any more");
-    assert!(node.block_on(async {}).is_none(), "there is nothing left to run on");
+    assert!(
+        node.block_on(async {}, Duration::from_secs(1), || {}).is_none(),
+        "there is nothing left to run on"
+    );
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sized
+from collections.abc import Callable, Iterator, Sized
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -21,8 +21,11 @@ def read_table(stream: bytes) -> pyarrow.Table:
     return require("pyarrow", "arrow").ipc.open_stream(stream).read_all()
 
 
-def open_reader(parts: Iterator[bytes]) -> pyarrow.RecordBatchReader:
-    """Return a reader of a stream. Each part has whole messages, and the first begins with the schema."""
+def open_reader(parts: Iterator[bytes], interrupt: Callable[[], None]) -> pyarrow.RecordBatchReader:
+    """Return a reader of a stream. Each part has whole messages, and the first begins with the schema.
+
+    ``interrupt`` ends the computation of a part when the program exits.
+    """
     arrow = require("pyarrow", "arrow")
     first = arrow.ipc.open_stream(next(parts))
 
@@ -32,7 +35,7 @@ def open_reader(parts: Iterator[bytes]) -> pyarrow.RecordBatchReader:
             for message in arrow.ipc.MessageReader.open_stream(part):
                 yield arrow.ipc.read_record_batch(message, first.schema)
 
-    return arrow.RecordBatchReader.from_batches(first.schema, until_exit(batches()))
+    return arrow.RecordBatchReader.from_batches(first.schema, until_exit(batches(), interrupt))
 
 
 def encode_table(source: object) -> bytes:

@@ -37,16 +37,32 @@ def inside_a_function() -> OpenFile:
 
 
 def while_a_library_reads_ahead() -> None:
-    started = threading.Event()
+    started, interrupted = threading.Event(), threading.Event()
 
     def batches() -> Iterator[str]:
         started.set()
-        time.sleep(0.3)
-        print("computed")
+        interrupted.wait()
+        time.sleep(0.2)
+        print("interrupted")
         yield "too late"
 
-    threading.Thread(target=lambda: print(*until_exit(batches())), daemon=True).start()
+    reader = until_exit(batches(), interrupted.set)
+    threading.Thread(target=lambda: print(*reader), daemon=True).start()
     started.wait()
+
+
+def from_a_signal_handler() -> None:
+    def close(*_: object) -> None:
+        print(db.execute("RETURN 1").value())
+        db.close()
+        samyama.open(sys.argv[2]).close()
+        sys.exit(0)
+
+    signal.signal(signal.SIGALRM, close)
+    signal.setitimer(signal.ITIMER_REAL, 0.3)
+    db.execute(
+        "UNWIND range(1, 1000000) AS i UNWIND range(1, 1000000) AS j RETURN max(i + j)"
+    ).value()
 
 
 def after_a_fork() -> None:

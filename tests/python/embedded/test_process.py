@@ -156,7 +156,8 @@ def test_a_program_can_exit_while_another_thread_uses_a_database(work: str) -> N
     ("program", "printed"),
     [
         ("inside_a_function", "returned\nflushed\n"),
-        ("while_a_library_reads_ahead", "computed\n"),
+        ("while_a_library_reads_ahead", "interrupted\n"),
+        ("from_a_signal_handler", "[1]\n"),
         ("after_a_fork", "[1]\n"),
     ],
 )
