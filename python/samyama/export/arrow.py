@@ -7,6 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from samyama._exit import until_exit
+from samyama.errors import ResultError
 from samyama.export import require
 from samyama.export.frame_parameters import as_table
 
@@ -35,7 +36,33 @@ def open_reader(parts: Iterator[bytes], interrupt: Callable[[], None]) -> pyarro
             for message in arrow.ipc.MessageReader.open_stream(part):
                 yield arrow.ipc.read_record_batch(message, first.schema)
 
-    return arrow.RecordBatchReader.from_batches(first.schema, until_exit(batches(), interrupt))
+    return arrow.RecordBatchReader.from_batches(
+        first.schema, _Batches(until_exit(batches(), interrupt))
+    )
+
+
+class _Batches:
+    """Fails again after it has failed. A generator would end instead, and a part of the rows would pass for all."""
+
+    def __init__(self, batches: Iterator[Any]) -> None:
+        self._batches = batches
+        self._has_failed = False
+
+    def __iter__(self) -> _Batches:
+        return self
+
+    def __next__(self) -> Any:
+        if self._has_failed:
+            raise ResultError(
+                "the reader has failed, and its remaining rows are lost: run the statement again"
+            )
+        # This is set beforehand, because Ctrl-C can also interrupt an `except` clause.
+        self._has_failed = True
+        batch = next(self._batches, None)
+        self._has_failed = False
+        if batch is None:
+            raise StopIteration
+        return batch
 
 
 def encode_table(source: object) -> bytes:
