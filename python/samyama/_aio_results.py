@@ -105,7 +105,7 @@ class AsyncResult:
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
         """
-        return await self._worker.do(lambda: self._result.fetch(n))
+        return await self._take(lambda: self._result.fetch(n))
 
     async def fetch_all(self) -> list[Record]:
         """Return all remaining rows.
@@ -113,7 +113,7 @@ class AsyncResult:
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
         """
-        return await self._worker.do(self._result.fetch_all)
+        return await self._take(self._result.fetch_all)
 
     @overload
     async def single(self, strict: Literal[False] = False) -> Record | None: ...
@@ -140,8 +140,8 @@ class AsyncResult:
             <Record x=1>
         """
         if strict:
-            return await self._worker.do(lambda: self._result.single(strict=True))
-        return await self._worker.do(self._result.single)
+            return await self._take(lambda: self._result.single(strict=True))
+        return await self._take(self._result.single)
 
     async def value(self, key: int | str = 0, default: Any = None) -> list[Any]:
         """Return one column of all remaining rows.
@@ -162,7 +162,7 @@ class AsyncResult:
             >>> asyncio.run(main())
             [1]
         """
-        return await self._worker.do(lambda: self._result.value(key, default))
+        return await self._take(lambda: self._result.value(key, default))
 
     async def values(self, *keys: int | str) -> list[list[Any]]:
         """Return the values of all remaining rows, one list per row.
@@ -184,7 +184,7 @@ class AsyncResult:
             >>> asyncio.run(main())
             [[1]]
         """
-        return await self._worker.do(lambda: self._result.values(*keys))
+        return await self._take(lambda: self._result.values(*keys))
 
     async def data(self, *keys: int | str) -> list[dict[str, Any]]:
         """Return all remaining rows as plain Python values; see :meth:`Record.data`.
@@ -206,7 +206,7 @@ class AsyncResult:
             >>> asyncio.run(main())
             [{'x': 1}]
         """
-        return await self._worker.do(lambda: self._result.data(*keys))
+        return await self._take(lambda: self._result.data(*keys))
 
     async def to_eager_result(self) -> EagerResult:
         """Return all remaining rows, the summary and the names of the columns.
@@ -223,7 +223,7 @@ class AsyncResult:
             >>> asyncio.run(main()).records
             [<Record x=1>]
         """
-        return await self._worker.do(self._result.to_eager_result)
+        return await self._take(self._result.to_eager_result)
 
     async def consume(self) -> Summary:
         """Discard the remaining rows and return the summary.
@@ -258,7 +258,7 @@ class AsyncResult:
             >>> asyncio.run(main()).shape
             (1, 1)
         """
-        return await self._worker.do(lambda: self._result.to_df(expand))
+        return await self._take(lambda: self._result.to_df(expand))
 
     async def to_arrow(self, column_types: Mapping[str, str] | None = None) -> pyarrow.Table:
         """Return all remaining rows as an Arrow table; see :meth:`Result.to_arrow`.
@@ -282,7 +282,7 @@ class AsyncResult:
             >>> asyncio.run(main()).to_pydict()
             {'x': [1]}
         """
-        return await self._worker.do(lambda: self._result.to_arrow(column_types))
+        return await self._take(lambda: self._result.to_arrow(column_types))
 
     async def to_arrow_reader(
         self, column_types: Mapping[str, str] | None = None
@@ -308,7 +308,7 @@ class AsyncResult:
             >>> asyncio.run(main()).to_pydict()
             {'x': [1]}
         """
-        return await self._worker.do(lambda: self._result.to_arrow_reader(column_types))
+        return await self._take(lambda: self._result.to_arrow_reader(column_types))
 
     async def to_networkx(self) -> networkx.MultiDiGraph[str]:
         """Return the nodes and relationships of all remaining rows as a graph; see :meth:`Result.to_networkx`.
@@ -325,4 +325,12 @@ class AsyncResult:
             >>> asyncio.run(main()).number_of_nodes()
             1
         """
-        return await self._worker.do(self._result.to_networkx)
+        return await self._take(self._result.to_networkx)
+
+    async def _take(self, read: Callable[[], T]) -> T:
+        """Run a call that takes rows. They are lost if the task is cancelled, so the rest must not pass for all."""
+        try:
+            return await self._worker.do(read)
+        except asyncio.CancelledError:
+            self._result._consumed = True
+            raise

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, overload
+from collections.abc import Callable, Iterator, Mapping
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar, overload
 
 from samyama._core import ArrowEncoder
 from samyama._record import Record
@@ -20,6 +20,8 @@ if TYPE_CHECKING:
     from samyama.export.notebook import Plan
 
 __all__ = ["EagerResult", "Result"]
+
+T = TypeVar("T")
 
 #: Rows that are fetched at a time, as in Neo4j's driver.
 FETCH_ROWS = 1_000
@@ -152,9 +154,7 @@ class Result:
             >>> db.execute("UNWIND [1, 2] AS x RETURN x").fetch_all()
             [<Record x=1>, <Record x=2>]
         """
-        if self._is_streaming:
-            self._fetch(None)
-        return list(self)
+        return self._convert_all(lambda records: records)
 
     @overload
     def single(self, strict: Literal[False] = False) -> Record | None: ...
@@ -197,7 +197,7 @@ class Result:
             >>> db.execute("UNWIND [1, 2] AS x RETURN x, -x AS y").value("y")
             [-1, -2]
         """
-        return [record.value(key, default) for record in self.fetch_all()]
+        return self._convert_all(lambda records: [record.value(key, default) for record in records])
 
     def values(self, *keys: int | str) -> list[list[Any]]:
         """Return the values of all remaining rows, one list per row.
@@ -214,7 +214,7 @@ class Result:
             >>> db.execute("UNWIND [1, 2] AS x RETURN x, -x AS y").values()
             [[1, -1], [2, -2]]
         """
-        return [record.values(*keys) for record in self.fetch_all()]
+        return self._convert_all(lambda records: [record.values(*keys) for record in records])
 
     def data(self, *keys: int | str) -> list[dict[str, Any]]:
         """Return all remaining rows as plain Python values; see :meth:`Record.data`.
@@ -231,7 +231,7 @@ class Result:
             >>> db.execute("UNWIND [1, 2] AS x RETURN x").data()
             [{'x': 1}, {'x': 2}]
         """
-        return [record.data(*keys) for record in self.fetch_all()]
+        return self._convert_all(lambda records: [record.data(*keys) for record in records])
 
     def to_eager_result(self) -> EagerResult:
         """Return all remaining rows, the summary and the names of the columns.
@@ -300,7 +300,7 @@ class Result:
         """
         from samyama.export.frames import to_pandas
 
-        return to_pandas(self.keys(), self.fetch_all(), expand=expand)
+        return self._convert_all(lambda records: to_pandas(self.keys(), records, expand=expand))
 
     def to_arrow(self, column_types: Mapping[str, str] | None = None) -> pyarrow.Table:
         """Return all remaining rows as an Arrow table; needs ``pip install 'samyama-db[arrow]'``.
@@ -379,7 +379,7 @@ class Result:
         """
         from samyama.export.networks import to_networkx
 
-        return to_networkx(self.fetch_all())
+        return self._convert_all(to_networkx)
 
     def _repr_html_(self) -> str:
         """Show the next rows as a table in a notebook. They can still be read afterwards."""
@@ -409,6 +409,16 @@ class Result:
             self._require_open()
             self._fetch(self._fetch_rows)
         return True
+
+    def _convert_all(self, convert: Callable[[list[Record]], T]) -> T:
+        """Convert the remaining rows. If that fails, they stay, so that a second attempt does not get only a part."""
+        self._buffer_all()
+        first = self._next
+        try:
+            return convert(list(self))
+        except BaseException:
+            self._next = first
+            raise
 
     def _arrow_parts(
         self, column_types: Mapping[str, str] | None, *, is_whole: bool

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import samyama
-from samyama.errors import QueryError, TransientError
+from samyama.errors import QueryError, ResultError, TransientError
 
 PAIRS = [
     (samyama.Database, samyama.AsyncDatabase),
@@ -145,5 +145,25 @@ def test_it_has_to_be_opened() -> None:
         await (await db.open()).execute("RETURN 1")
         await db.close()
         await db.close()
+
+    asyncio.run(main())
+
+
+def test_a_read_that_is_cancelled_too_late_does_not_leave_an_empty_result() -> None:
+    async def main() -> None:
+        async with samyama.AsyncDatabase() as db:
+            result = await db.execute("UNWIND [1, 2] AS x RETURN x")
+            with pytest.raises(KeyError):
+                await result.values("y")
+            assert [row["x"] for row in await result.fetch(1)] == [1], (
+                "a conversion that fails keeps the rows"
+            )
+            reading = asyncio.ensure_future(result.values())
+            await asyncio.sleep(0)
+            reading.cancel()
+            with pytest.raises(asyncio.CancelledError):
+                await reading
+            with pytest.raises(ResultError):
+                await result.values()
 
     asyncio.run(main())
