@@ -89,7 +89,7 @@ def test_the_engine_is_imported_where_it_may_be() -> None:
         "algorithms/engine.py",
         "cli/log.py",
         "procedures/defined.py",
-        "procedures/host.py",
+        "_exit.py",
         "cli/root.py",
         "cli/server.py",
         "bench/load.py",

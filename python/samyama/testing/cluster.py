@@ -320,8 +320,8 @@ class Cluster:
 
     @property
     def uri(self) -> str:
-        """A ``neo4j://`` address that leads to the cluster through its first running node."""
-        return next(node for node in self.nodes if node.alive).neo4j_uri
+        """A ``neo4j://`` address that leads to the cluster through its first running node, or its first if none runs."""
+        return next((node for node in self.nodes if node.alive), self.nodes[0]).neo4j_uri
 
     def driver(self, node: Node | None = None, **options: Any) -> neo4j.Driver:
         """Return Neo4j's driver, routed over the cluster, or connected directly to ``node`` if that is given.
