@@ -320,7 +320,7 @@ class Cluster:
 
     @property
     def uri(self) -> str:
-        """A ``neo4j://`` address that leads to the cluster through its first running node, or its first if none runs."""
+        """The ``neo4j://`` address of the first running node, or of the first node if none runs."""
         return next((node for node in self.nodes if node.alive), self.nodes[0]).neo4j_uri
 
     def driver(self, node: Node | None = None, **options: Any) -> neo4j.Driver:
