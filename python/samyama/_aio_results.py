@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
 from samyama._record import Record
@@ -22,6 +23,13 @@ __all__ = ["AsyncResult", "Worker"]
 T = TypeVar("T")
 
 
+async def _wait_despite_cancels(future: asyncio.Future[T]) -> None:
+    """A second cancel must not skip the reset of a session, whose transaction could then be committed in part."""
+    while not future.done():
+        with suppress(asyncio.CancelledError):
+            await asyncio.wait([future])
+
+
 class Worker:
     """Runs the calls of one session on threads of the pool that ``threads`` returns."""
 
@@ -37,11 +45,13 @@ class Worker:
             return await asyncio.shield(future)
         except asyncio.CancelledError:
             self._session._interrupt()
-            await asyncio.wait([future])
+            await _wait_despite_cancels(future)
             # A call that failed has reset the session already. If the call succeeded before the
             # interruption reached it, every later call would fail instead: reset the session here.
             if future.exception() is None:
-                await asyncio.wait([loop.run_in_executor(self._threads(), self._session._reset)])
+                await _wait_despite_cancels(
+                    loop.run_in_executor(self._threads(), self._session._reset)
+                )
             raise
 
 

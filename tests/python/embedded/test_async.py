@@ -167,3 +167,21 @@ def test_a_read_that_is_cancelled_too_late_does_not_leave_an_empty_result() -> N
                 await result.values()
 
     asyncio.run(main())
+
+
+def test_a_transaction_whose_statement_is_cancelled_twice_cannot_commit() -> None:
+    async def main() -> None:
+        async with samyama.AsyncDatabase() as db, db.session() as session:
+            transaction = await session.begin_transaction()
+            await transaction.run("CREATE (:Debit)")
+            task = asyncio.ensure_future(transaction.run("CREATE (:Credit)"))
+            for _ in range(2):
+                await asyncio.sleep(0)
+                task.cancel()
+            with pytest.raises(asyncio.CancelledError):
+                await task
+            with pytest.raises(RuntimeError):
+                await transaction.commit()
+            assert await (await session.run("MATCH (n) RETURN count(n)")).value() == [0]
+
+    asyncio.run(main())
