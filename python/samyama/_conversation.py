@@ -44,7 +44,7 @@ class Statements(Protocol):
 class Conversation:
     """One session's open results and transaction, and the engine that runs its statements.
 
-    ``transaction_open`` is true from the start of an explicit transaction until it ends or fails.
+    ``transaction`` identifies the explicit transaction from its start until it ends or fails, and is None otherwise.
     """
 
     def __init__(self, statements: Statements, fetch_rows: int | None) -> None:
@@ -53,7 +53,7 @@ class Conversation:
         #: Results for which the engine may still hold rows. Weak references: nobody can read the
         #: rows of a result that no caller holds.
         self._results: set[weakref.ref[Result]] = set()
-        self.transaction_open = False
+        self.transaction: object | None = None
 
     def _streaming(self) -> list[Result]:
         if not self._results:
@@ -68,7 +68,7 @@ class Conversation:
         except BaseException as error:
             self._fail(error)
             raise
-        self.transaction_open = True
+        self.transaction = object()
 
     def run(self, query: str, parameters: dict[str, Any], options: dict[str, Any] | None) -> Result:
         """Start a statement and fetch its first rows.
@@ -109,7 +109,7 @@ class Conversation:
         """Commit the transaction and return its bookmark."""
         for result in self._streaming():
             result._discard("the transaction has ended")
-        self.transaction_open = False
+        self.transaction = None
         try:
             return self._statements.commit()
         except BaseException as error:
@@ -118,9 +118,9 @@ class Conversation:
 
     def rollback(self) -> None:
         """Undo the transaction, if it is still open."""
-        if not self.transaction_open:
+        if self.transaction is None:
             return
-        self.transaction_open = False
+        self.transaction = None
         is_streaming = bool(self._streaming())
         self._end_results("the transaction was rolled back")
         try:
@@ -138,18 +138,18 @@ class Conversation:
 
     def reset(self) -> None:
         """Discard all open results and roll back the open transaction."""
-        self.transaction_open = False
+        self.transaction = None
         self._end_results("the session was reset")
         self._statements.reset()
 
     def close(self) -> None:
-        self.transaction_open = False
+        self.transaction = None
         self._end_results("the session is closed")
         self._statements.close()
 
     def _make_room(self) -> None:
         """Fetch the remaining rows of earlier results: the engine serves only one auto-commit result at a time."""
-        if self.transaction_open:
+        if self.transaction is not None:
             raise RuntimeError("a transaction is open in this session: end it first")
         for result in self._streaming():
             result._buffer_all()
@@ -164,7 +164,7 @@ class Conversation:
         After an exception of a signal handler the reset also reads the answer that is still on its
         way.
         """
-        self.transaction_open = False
+        self.transaction = None
         self._end_results("a statement of the session has failed since")
         if not isinstance(error, ConnectionError):
             self._statements.reset()

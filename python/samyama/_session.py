@@ -248,6 +248,8 @@ class Transaction:
 
     def __init__(self, conversation: Conversation) -> None:
         self._conversation = conversation
+        #: After this transaction has failed, the session can begin another one, which this object must not touch.
+        self._identity = conversation.transaction
         self._ended = False
 
     def __enter__(self) -> Transaction:
@@ -291,7 +293,7 @@ class Transaction:
 
     def closed(self) -> bool:
         """Return True if the transaction was committed or rolled back, or has failed."""
-        return self._ended or not self._conversation.transaction_open
+        return self._ended or self._conversation.transaction is not self._identity
 
     def commit(self) -> str:
         """Commit the transaction. Rows that have not been fetched are lost.
@@ -324,9 +326,9 @@ class Transaction:
             >>> db.execute("MATCH (p:Person) RETURN count(p)").value()
             [0]
         """
-        if not self._ended:
-            self._ended = True
+        if not self.closed():
             self._conversation.rollback()
+        self._ended = True
 
     def close(self) -> None:
         """Roll the transaction back, unless it has ended."""
@@ -335,7 +337,7 @@ class Transaction:
     def _require_open(self) -> None:
         if self._ended:
             raise RuntimeError("the transaction has ended")
-        if not self._conversation.transaction_open:
+        if self.closed():
             self._ended = True
             raise RuntimeError("the transaction was rolled back when one of its statements failed")
 

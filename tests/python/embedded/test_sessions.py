@@ -194,3 +194,21 @@ def test_a_user_can_remove_by_name_what_the_user_may_write_and_not_read(removal:
                     "the count must not tell whether there was a value"
                 )
         assert db.execute("MATCH (n)-[r]->() RETURN n.pin, r.pin").values() == [[None, None]]
+
+
+def test_a_failed_transaction_does_not_act_on_the_next_one(db: samyama.Database) -> None:
+    with db.session() as session:
+        failed = []
+        for _ in range(3):
+            failed.append(session.begin_transaction())
+            with pytest.raises(QueryError):
+                failed[-1].run("RETURN 1 / 0")
+        with session.begin_transaction() as current:
+            current.run("CREATE (:Kept)")
+            assert failed[0].closed()
+            failed[0].rollback()
+            with pytest.raises(RuntimeError, match="rolled back"):
+                failed[1].run("CREATE (:Stray)")
+            with pytest.raises(RuntimeError, match="rolled back"):
+                failed[2].commit()
+        assert session.run("MATCH (n) RETURN labels(n)").value() == [["Kept"]]
