@@ -31,28 +31,29 @@ async def _wait_despite_cancels(future: asyncio.Future[T]) -> None:
 
 
 class Worker:
-    """Runs the calls of one session on threads of the pool that ``threads`` returns."""
+    """Runs the calls of one session, one at a time, on threads of the pool that ``threads`` returns."""
 
     def __init__(self, threads: Callable[[], ThreadPoolExecutor | None], session: Session) -> None:
         self._threads = threads
         self._session = session
+        #: Without it, statements that ``asyncio.gather`` starts together could get each other's rows.
+        self._lock = asyncio.Lock()
 
     async def do(self, work: Callable[[], T]) -> T:
         """Run ``work`` on a thread. If the waiting task is cancelled, tell the engine to stop and wait for it."""
         loop = asyncio.get_running_loop()
-        future = loop.run_in_executor(self._threads(), work)
-        try:
-            return await asyncio.shield(future)
-        except asyncio.CancelledError:
-            self._session._interrupt()
-            await _wait_despite_cancels(future)
-            # A call that failed has reset the session already. If the call succeeded before the
-            # interruption reached it, every later call would fail instead: reset the session here.
-            if future.exception() is None:
+        async with self._lock:
+            future = loop.run_in_executor(self._threads(), work)
+            try:
+                return await asyncio.shield(future)
+            except asyncio.CancelledError:
+                self._session._interrupt()
+                await _wait_despite_cancels(future)
+                # If the call ended before the interruption reached it, the next call would fail instead.
                 await _wait_despite_cancels(
                     loop.run_in_executor(self._threads(), self._session._reset)
                 )
-            raise
+                raise
 
 
 class AsyncResult:
@@ -76,19 +77,15 @@ class AsyncResult:
         self._worker = worker
         self._result = result
 
-    async def __aiter__(self) -> AsyncIterator[Record]:
-        while True:
-            # Rows that are already fetched need no thread.
-            while (record := self._result._take_buffered()) is not None:
-                yield record
-            if not await self._worker.do(self._result._has_row):
-                return
+    def __aiter__(self) -> AsyncIterator[Record]:
+        return self
 
     async def __anext__(self) -> Record:
-        records = await self.fetch(1)
-        if not records:
-            raise StopAsyncIteration
-        return records[0]
+        # Rows that are already fetched need no thread.
+        while (record := self._result._take_buffered()) is None:
+            if not await self._worker.do(self._result._has_row):
+                raise StopAsyncIteration
+        return record
 
     def keys(self) -> list[str]:
         """Return the names of the columns."""
@@ -342,5 +339,5 @@ class AsyncResult:
         try:
             return await self._worker.do(read)
         except asyncio.CancelledError:
-            self._result._consumed = True
+            self._result._mark_consumed()
             raise

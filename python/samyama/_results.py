@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar, overload
 
@@ -89,8 +90,8 @@ class Result:
         self._keys = {key: i for i, key in enumerate(keys)}
         self._qid = qid
         self._fetch_rows = fetch_rows
-        self._rows: list[tuple[Any, ...]] = []
-        self._next = 0
+        #: The rows that are fetched and not yet read.
+        self._rows: deque[tuple[Any, ...]] = deque()
         self._summary: Summary | None = None
         #: Why no more rows can be fetched; None if they can, or if all have been fetched.
         self._closed: str | None = None
@@ -105,13 +106,13 @@ class Result:
             self._conversation.abandon(self._qid)
 
     def __iter__(self) -> Iterator[Record]:
-        while self._has_row():
-            yield self._take()
+        # A generator would end after an error, and a part of the rows would pass for all.
+        return self
 
     def __next__(self) -> Record:
-        if not self._has_row():
+        if not self._rows and not self._has_row():
             raise StopIteration
-        return self._take()
+        return Record(self._keys, self._rows.popleft())
 
     def keys(self) -> list[str]:
         """Return the names of the columns."""
@@ -119,7 +120,7 @@ class Result:
 
     def closed(self) -> bool:
         """Return True if no more rows can be read."""
-        has_ended = self._summary is not None and self._next >= len(self._rows)
+        has_ended = self._summary is not None and not self._rows
         return self._consumed or self._closed is not None or has_ended
 
     def peek(self) -> Record | None:
@@ -128,7 +129,7 @@ class Result:
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
         """
-        return Record(self._keys, self._rows[self._next]) if self._has_row() else None
+        return Record(self._keys, self._rows[0]) if self._has_row() else None
 
     def fetch(self, n: int) -> list[Record]:
         """Return the next ``n`` rows, or fewer if fewer remain.
@@ -139,10 +140,9 @@ class Result:
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
         """
-        rows: list[Record] = []
-        while len(rows) < n and self._has_row():
-            rows.append(self._take())
-        return rows
+        # No row is taken before all are there, so an error loses none.
+        self._buffer(n)
+        return [Record(self._keys, self._rows.popleft()) for _ in range(min(n, len(self._rows)))]
 
     def fetch_all(self) -> list[Record]:
         """Return all remaining rows.
@@ -262,8 +262,7 @@ class Result:
         if self._summary is None:
             self._require_open()
             self._fetch(None, discard=True)
-        self._next = len(self._rows)
-        self._consumed = True
+        self._mark_consumed()
         assert self._summary is not None, "the engine ends every result with a summary"
         return self._summary
 
@@ -386,7 +385,7 @@ class Result:
         from samyama.export.html import ROWS_SHOWN_MAX, render_table
 
         self._has_row()
-        ahead = self._rows[self._next :]
+        ahead = list(self._rows)
         more = len(ahead) > ROWS_SHOWN_MAX or self._summary is None
         return render_table(self.keys(), [list(row) for row in ahead[:ROWS_SHOWN_MAX]], more=more)
 
@@ -395,30 +394,28 @@ class Result:
         from samyama.export.notebook import graph_bundle
 
         self._has_row()
-        return graph_bundle(self._rows[self._next :])
+        return graph_bundle(self._rows)
 
     # ------------------------------------------------------------------------------------------------ fetching
 
     def _has_row(self) -> bool:
         """Return True if there is a next row. Fetches rows if none are buffered."""
-        if self._consumed:
-            raise ResultError(f"the result has been consumed: {self._query}")
-        while self._next >= len(self._rows):
-            if self._summary is not None:
-                return False
+        self._buffer(1)
+        return bool(self._rows)
+
+    def _buffer(self, n: int | None) -> None:
+        """Fetch until ``n`` rows are buffered, or all if it is None or there are fewer."""
+        self._require_unconsumed()
+        while self._summary is None and (n is None or len(self._rows) < n):
             self._require_open()
-            self._fetch(self._fetch_rows)
-        return True
+            self._fetch(None if n is None else self._fetch_rows)
 
     def _convert_all(self, convert: Callable[[list[Record]], T]) -> T:
         """Convert the remaining rows. If that fails, they stay, so that a second attempt does not get only a part."""
-        self._buffer_all()
-        first = self._next
-        try:
-            return convert(list(self))
-        except BaseException:
-            self._next = first
-            raise
+        self._buffer(None)
+        converted = convert([Record(self._keys, row) for row in self._rows])
+        self._rows.clear()
+        return converted
 
     def _arrow_parts(
         self, column_types: Mapping[str, str] | None, *, is_whole: bool
@@ -433,38 +430,41 @@ class Result:
             yield encoder.encode(True)
         except BaseException:
             # The rows in the encoder are lost, so the rest must not pass for all.
-            self._consumed = True
+            self._mark_consumed()
             raise
 
     def _move_rows(self, encoder: ArrowEncoder, n: int | None) -> bool:
         """Give the fetched rows and up to ``n`` more to an encoder. Return False at the end."""
-        if self._consumed:
-            raise ResultError(f"the result has been consumed: {self._query}")
+        self._require_unconsumed()
         # Rows wait here at the beginning, and after the session has run another statement.
-        encoder.add(self._rows[self._next :])
-        self._rows, self._next = [], 0
+        encoder.add(list(self._rows))
+        self._rows.clear()
         if self._summary is not None:
             return False
         self._require_open()
         self._fetch(n, into=encoder)
         return True
 
-    def _take(self) -> Record:
-        row = self._rows[self._next]
-        self._next += 1
-        return Record(self._keys, row)
-
     def _take_rows(self, n: int) -> list[tuple[Any, ...]]:
         """Return the fetched rows as plain tuples, or else up to ``n`` new ones. None are left if the list is empty."""
         self._fetch_rows = n
-        if not self._has_row():
-            return []
-        rows, self._rows, self._next = self._rows[self._next :], [], 0
+        self._buffer(1)
+        rows = list(self._rows)
+        self._rows.clear()
         return rows
 
     def _take_buffered(self) -> Record | None:
         """Return the next row if it has been fetched already, else None."""
-        return self._take() if not self._consumed and self._next < len(self._rows) else None
+        return next(self) if self._rows else None
+
+    def _mark_consumed(self) -> None:
+        """Make every later read fail."""
+        self._consumed = True
+        self._rows.clear()
+
+    def _require_unconsumed(self) -> None:
+        if self._consumed:
+            raise ResultError(f"the result has been consumed: {self._query}")
 
     def _require_open(self) -> None:
         if self._closed is not None:
@@ -475,13 +475,12 @@ class Result:
     ) -> None:
         try:
             rows, summary = self._conversation.pull(self._qid, n, discard, into)
+            self._rows.extend(rows)
+            if summary is not None:
+                self._summary = Summary(self._query, summary)
         except BaseException:
             self._closed = "the result ended with an error"
             raise
-        self._rows = self._rows[self._next :] + rows if self._rows else rows
-        self._next = 0
-        if summary is not None:
-            self._summary = Summary(self._query, summary)
 
     @property
     def _is_streaming(self) -> bool:
@@ -489,8 +488,10 @@ class Result:
         return self._summary is None and self._closed is None
 
     def _buffer_all(self) -> None:
-        """Fetch all remaining rows, so that the session can run another statement."""
-        if self._is_streaming:
+        """Take all remaining rows from the engine, so that the session can run another statement."""
+        if self._consumed:
+            self._discard("the result has been consumed")
+        else:
             self._fetch(None)
 
     def _discard(self, why: str) -> None:

@@ -14,7 +14,7 @@ from samyama.export.frame_parameters import as_table
 if TYPE_CHECKING:
     import pyarrow
 
-__all__ = ["encode_table", "open_reader", "read_table"]
+__all__ = ["Batches", "encode_table", "open_reader", "read_table"]
 
 
 def read_table(stream: bytes) -> pyarrow.Table:
@@ -37,18 +37,21 @@ def open_reader(parts: Iterator[bytes], interrupt: Callable[[], None]) -> pyarro
                 yield arrow.ipc.read_record_batch(message, first.schema)
 
     return arrow.RecordBatchReader.from_batches(
-        first.schema, _Batches(until_exit(batches(), interrupt))
+        first.schema, Batches(until_exit(batches(), interrupt))
     )
 
 
-class _Batches:
-    """Fails again after it has failed. A generator would end instead, and a part of the rows would pass for all."""
+class Batches:
+    """An iterator of record batches that fails again after it has failed.
+
+    A generator would end instead, and a part of the rows would pass for all.
+    """
 
     def __init__(self, batches: Iterator[Any]) -> None:
         self._batches = batches
         self._has_failed = False
 
-    def __iter__(self) -> _Batches:
+    def __iter__(self) -> Batches:
         return self
 
     def __next__(self) -> Any:

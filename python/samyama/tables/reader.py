@@ -6,7 +6,6 @@ import copy
 import time
 from collections import deque
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
-from contextlib import closing
 from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple, TypeVar
@@ -15,6 +14,7 @@ import pyarrow as pa
 
 from samyama._session import Transaction
 from samyama.errors import ClientError
+from samyama.export.arrow import Batches
 from samyama.tables.columns import Column, structural_column
 from samyama.tables.filters import Filter, condition
 from samyama.tables.parameters import parameter_names
@@ -169,9 +169,8 @@ class TableReader:
         """
         read = partial(self._selection.read, columns=self._columns)
         steps = [partial(read, ids=ids) for ids in partition.ranges]
-        with closing(self._results(steps, partition.number)) as tables:
-            for table in tables:
-                yield from table.to_batches()
+        tables = self._results(steps, partition.number)
+        return Batches(batch for table in tables for batch in table.to_batches())
 
     def read(self, partition: Partition) -> Any:
         """Return the rows of a partition as one Arrow table.

@@ -86,8 +86,11 @@ def test_what_could_not_be_repeated_is_refused(server: Server) -> None:
     # The bounds are those of all ids only while the columns are found.
     query = "RETURN CASE WHEN $first_id = 0 AND $end_id > 2 ^ 60 THEN 'a' ELSE 1 END AS x"
     reader = TableReader(server, query=query, label="Nothing")
+    batches = reader.batches(Partition(0, [selection.IdRange(1, 2)]))
     with pytest.raises(ValueError, match="had the type string, and now has int64"):
-        reader.read(Partition(0, [selection.IdRange(1, 2)]))
+        next(batches)
+    with pytest.raises(ValueError, match="the reader has failed"):
+        next(batches)
 
 
 def test_filters_mean_what_they_mean_in_spark(server: Server) -> None:

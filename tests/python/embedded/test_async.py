@@ -185,3 +185,36 @@ def test_a_transaction_whose_statement_is_cancelled_twice_cannot_commit() -> Non
             assert await (await session.run("MATCH (n) RETURN count(n)")).value() == [0]
 
     asyncio.run(main())
+
+
+def test_an_iterator_does_not_end_after_an_error_or_a_cancel() -> None:
+    async def main() -> None:
+        async with samyama.AsyncDatabase() as db, db.session(fetch_size=1) as session:
+            rows = aiter(await session.run("UNWIND [1, 0] AS x RETURN 1 / x"))
+            await anext(rows)
+            for error in (QueryError, ResultError, ResultError):
+                with pytest.raises(error):
+                    await anext(rows)
+            rows = aiter(await session.run("UNWIND range(1, 9) AS x RETURN x"))
+            await anext(rows)
+            reading = asyncio.ensure_future(anext(rows))
+            await asyncio.sleep(0)
+            reading.cancel()
+            with pytest.raises(asyncio.CancelledError):
+                await reading
+            with pytest.raises(ResultError):
+                _ = [row async for row in rows]
+
+    asyncio.run(main())
+
+
+def test_statements_that_tasks_start_together_in_one_session_get_their_own_rows() -> None:
+    async def main() -> None:
+        async with samyama.AsyncDatabase() as db, db.session() as session:
+            results = await asyncio.gather(
+                *(session.run("CREATE (a:A {n: $n}) RETURN a.n", n=n) for n in range(50))
+            )
+            assert [await result.value() for result in results] == [[n] for n in range(50)]
+            assert await (await session.run("MATCH (a:A) RETURN count(a)")).value() == [50]
+
+    asyncio.run(main())

@@ -161,6 +161,14 @@ def test_a_result_that_nobody_holds_ends_its_work(db: samyama.Database) -> None:
 def test_rows_come_before_the_error_behind_them(db: samyama.Database) -> None:
     with db.session(fetch_size=1) as session:
         result = session.run("UNWIND [1, 2, 0] AS x RETURN 10 / x AS y")
+        with pytest.raises(QueryError, match="by zero"):
+            result.fetch(3)
+        rows = iter(result)
+        assert [next(rows)["y"], next(rows)["y"]] == [10, 5]
+        for _ in range(2):
+            with pytest.raises(ResultError, match="ended with an error"):
+                next(rows)
+        result = session.run("UNWIND [1, 2, 0] AS x RETURN 10 / x AS y")
         assert [next(result)["y"], next(result)["y"]] == [10, 5]
         with pytest.raises(QueryError, match="by zero"):
             next(result)

@@ -84,7 +84,7 @@ pub trait Frontend: Send + Sync + 'static {
     /// this lets the compilation run to its end.
     fn interrupt(&self, _number: u64) {}
 
-    /// Returns true if the process is about to exit, and waits until all compilations have ended.
+    /// Returns true if the process is about to exit. The planner then interrupts all compilations.
     fn is_closed(&self) -> bool {
         false
     }
