@@ -17,9 +17,9 @@ from samyama.errors import ClientError
 from samyama.export.arrow import Batches
 from samyama.tables.columns import Column, structural_column
 from samyama.tables.filters import Filter, condition
-from samyama.tables.parameters import parameter_names
 from samyama.tables.selection import ALL_IDS, IdRange, Selection, schema_of
 from samyama.tables.server import PASSING, Server, pause
+from samyama.tables.statements import parameter_names, refuse_use
 
 __all__ = ["Partition", "TableReader"]
 
@@ -244,6 +244,8 @@ def _entities(
         raise ValueError("give one of `label` and `type`, or `query`, or `query` with one of them")
     if _BOUNDS & parameters.keys() or (parameters and query is None):
         raise ValueError("`parameters` are those of `query`, other than $first_id and $end_id")
+    if query is not None:
+        refuse_use(query)
     is_cut = (label, type) != (None, None)
     if query is not None and _BOUNDS & parameter_names(query) != (_BOUNDS if is_cut else set()):
         raise ValueError(

@@ -72,10 +72,8 @@ class Selection:
 
     @classmethod
     def of_query(cls, query: str, keys: Sequence[str], parameters: Mapping[str, Any]) -> Selection:
-        """Select the rows of a query whose columns are ``keys``. Raises: ValueError: it names a database."""
+        """Select the rows of a query whose columns are ``keys``."""
         statement = parse(query)
-        if statement.database is not None:
-            raise ValueError("the query has USE; name the database in the options instead")
         # A subquery cannot have a prefix such as `CYPHER 25`, or a semicolon.
         prefix, body = (
             query[: statement.body.start],

@@ -8,7 +8,7 @@ batches are written. The key of a batch that is not full gets an empty write, wh
 each half is treated in the same way. Every attempt then cuts the rows at the same places.
 
 The database forgets its oldest keys first. The job therefore begins by storing a random answer under a key of its own.
-As long as that answer comes back, no key of the job has been forgotten.
+As long as that answer comes back, no key of the job has been forgotten. It is asked for around every batch.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ import pyarrow as pa
 
 from samyama._session import Query, Session
 from samyama.errors import ClientError
-from samyama.tables.parameters import parameter_names
 from samyama.tables.server import Server
+from samyama.tables.statements import parameter_names, refuse_use
 
 __all__ = ["TableWriter"]
 
@@ -51,7 +51,8 @@ class TableWriter:
         idempotent: Whether the statement does no harm when it is repeated. It then gets no idempotency keys.
 
     Raises:
-        ValueError: The statement returns rows, or has other parameters than ``$rows``, or ``batch_rows`` is below 1.
+        ValueError: The statement returns rows, has other parameters than ``$rows``, or has ``USE`` and is not
+            idempotent; or ``batch_rows`` is below 1.
         SamyamaError: The server refuses the user or the statement.
         ConnectionError: No member answers.
 
@@ -72,6 +73,8 @@ class TableWriter:
     ) -> None:
         if parameter_names(statement) != {"rows"}:
             raise ValueError("the statement has the one parameter $rows: UNWIND $rows AS row ...")
+        if not idempotent:
+            refuse_use(statement)
         if batch_rows < 1:
             raise ValueError(f"`batch_rows` is at least 1, not {batch_rows}")
         self._server, self._statement, self._batch_rows = server, statement, batch_rows
@@ -101,8 +104,8 @@ class TableWriter:
         """
         count = 0
         with _Connection(self._server, self._members) as connection:
-            self._require_keys(connection)
             for number, rows in enumerate(_cut(batches, self._batch_rows)):
+                self._require_keys(connection)
                 if self._job:
                     self._put(connection, f"{partition} {number} ", rows, self._batch_rows)
                 elif len(rows):
@@ -132,7 +135,8 @@ class TableWriter:
         if self._job and connection.run(_NOTHING, self._job) != self._answer:
             raise ValueError(
                 "the database does not remember the idempotency keys of this job, so a repeated task could write rows"
-                f" twice. The user must be allowed to write. Write less in one job, or {_WAY_OUT}"
+                f" twice, and may have done so in its last batch. The user must be allowed to write. Write less in one"
+                f" job, or {_WAY_OUT}"
             )
 
 

@@ -83,6 +83,10 @@ def test_a_type_and_a_query_are_read_in_partitions(server: Server) -> None:
 def test_what_could_not_be_repeated_is_refused(server: Server) -> None:
     with pytest.raises(ValueError, match="leave out its RETURN"):
         TableWriter(server, "UNWIND $rows AS row CREATE (n) RETURN n")
+    create = "UNWIND $rows AS row CREATE ()"
+    for statement in ("USE other @", "USE graph.byName('other') @", "CALL () { USE other @ }"):
+        with pytest.raises(ValueError, match="has USE"):
+            TableWriter(server, statement.replace("@", create))
     # The bounds are those of all ids only while the columns are found.
     query = "RETURN CASE WHEN $first_id = 0 AND $end_id > 2 ^ 60 THEN 'a' ELSE 1 END AS x"
     reader = TableReader(server, query=query, label="Nothing")
@@ -138,7 +142,7 @@ def test_a_copy_has_the_schema_and_jobs_notice_that_it_is_another_database(
     assert "names" in run(cluster, "SHOW INDEXES YIELD name", "copy")
     copy = replace(server, database="copy")
     reader = TableReader(copy, type="KNOWS")
-    writer = TableWriter(copy, "UNWIND $rows AS row CREATE ()")
+    writer = TableWriter(copy, "UNWIND $rows AS row CREATE ()", batch_rows=1)
     run(cluster, "ALTER DATABASE copy SET TOPOLOGY 1 PRIMARY WAIT", "system")
     wait_until(
         "two members to drop their copies",
@@ -146,13 +150,19 @@ def test_a_copy_has_the_schema_and_jobs_notice_that_it_is_another_database(
         120,
     )
     assert column(reader, "i", partitions=3) == list(range(300))
-    run(cluster, "CREATE OR REPLACE DATABASE copy WAIT", "system")
+
+    def replaced_between_batches() -> Iterator[Any]:
+        yield from numbers(1)
+        run(cluster, "CREATE OR REPLACE DATABASE copy WAIT", "system")
+        yield from numbers(2)
+
+    with pytest.raises(ValueError, match="does not remember the idempotency keys"):
+        writer.write(0, replaced_between_batches())
+    assert run(cluster, "MATCH (n) RETURN count(n)", "copy") == [0]
     for _ in range(reader.as_of):
         run(cluster, "CREATE ()", "copy")
     with pytest.raises(ValueError, match="another database"):
         reader.partitions(1)
-    with pytest.raises(ValueError, match="does not remember the idempotency keys"):
-        writer.write(0, numbers(1))
 
     for statement in (
         f"CREATE USER half SET PASSWORD '{PASSWORD}' CHANGE NOT REQUIRED",
