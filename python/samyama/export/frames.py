@@ -14,6 +14,9 @@ if TYPE_CHECKING:
 
 __all__ = ["to_pandas"]
 
+#: Up to here, a float holds every integer.
+_EXACT_INTEGER_MAX = 2**53
+
 
 def to_pandas(keys: Sequence[str], records: Sequence[Record], *, expand: bool) -> pandas.DataFrame:
     """Return a data frame of all rows, with one column per key.
@@ -24,6 +27,7 @@ def to_pandas(keys: Sequence[str], records: Sequence[Record], *, expand: bool) -
         expand: Spread nodes, relationships, lists and maps over several columns, named with dots.
     """
     library = require("pandas", "pandas")
+    rows: Sequence[Record | dict[str, Any]] = records
     if not expand:
         frame = library.DataFrame.from_records(
             [tuple(record) for record in records], columns=list(keys)
@@ -34,6 +38,12 @@ def to_pandas(keys: Sequence[str], records: Sequence[Record], *, expand: bool) -
             for record in records
         ]
         frame = library.DataFrame(rows) if rows else library.DataFrame(columns=list(keys))
+    for name, floats in frame.select_dtypes("float").items():
+        # pandas makes floats of the integers in a column with a null or a float, which would round the large ones.
+        if (floats.abs() >= _EXACT_INTEGER_MAX).any():
+            values = [row.get(name) for row in rows]
+            if any(isinstance(value, int) and float(value) != value for value in values):
+                frame[name] = library.Series(values, dtype=object)
     result: pandas.DataFrame = frame
     return result
 

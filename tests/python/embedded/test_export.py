@@ -22,6 +22,9 @@ def test_frames_keep_columns_and_values(db: samyama.Database) -> None:
     assert list(frame.columns) == ["x", "y", "t"]
     assert frame["x"].tolist() == [1, 2]
     assert frame["y"].tolist() == [1.5, 3.0]
+    for expand in (False, True):
+        large = db.execute("UNWIND $xs AS x RETURN x", xs=[2**53 + 1, None]).to_df(expand)
+        assert large["x"].tolist() == [2**53 + 1, None]
     empty = db.execute("MATCH (n:None) RETURN n.a AS a, n.b AS b").to_df()
     assert list(empty.columns) == ["a", "b"]
     assert len(empty) == 0
