@@ -86,8 +86,8 @@ ERROR_CODES = (
     ),
     ErrorCode(
         "ClientError.Procedure.ProcedureCallFailed",
-        "22003",
-        "A procedure refused its arguments: an index that is not there, for example.",
+        "52N37",
+        "A procedure or function refused its arguments, or its Python code raised an exception, crashed or passed a limit.",
         "As the message says.",
     ),
     ErrorCode(

@@ -105,6 +105,7 @@ const DESCRIPTIONS: &[(&str, &str)] = &[
     ("51N2A", "not supported with auth disabled"),
     ("51N37", "stack overflow"),
     ("51N73", "memory limit reached"),
+    ("52N37", "procedure execution error"),
 ];
 
 /// A failure as it is sent to the client. From Bolt 5.7 on, GQL status, message and description are
@@ -174,6 +175,7 @@ impl Failure {
             "25" => "invalid transaction state",
             "42" => "syntax error or access rule violation",
             "51" => "system configuration or operation exception",
+            "52" => "procedure exception",
             _ => "general processing exception",
         };
         format!("error: {condition} - {}", DESCRIPTIONS[at].1)

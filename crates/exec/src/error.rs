@@ -211,13 +211,13 @@ impl ExecError {
         Self::query("ProcedureError", "ProcedureNotFound", code, "42N08", message)
     }
 
-    /// A function or procedure refused its arguments. The message has the form in which Neo4j reports an
+    /// A function or procedure has failed. The message has the form in which Neo4j reports an
     /// exception of a plug-in, because some clients search it for their own messages.
     pub fn call_failed(what: &str, name: &str, message: &str) -> Self {
         let message =
             format!("Failed to invoke {what} `{name}`: Caused by: java.lang.RuntimeException: {message}");
         let code = "Neo.ClientError.Procedure.ProcedureCallFailed";
-        Self::query("ProcedureError", "ProcedureCallFailed", code, "22003", message)
+        Self::query("ProcedureError", "ProcedureCallFailed", code, "52N37", message)
     }
 
     /// A query exceeded a limit: memory, list length, string length or nesting. Running it again cannot help.

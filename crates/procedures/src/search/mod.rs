@@ -21,7 +21,7 @@ fn invalid(message: impl Into<String>) -> ExecError {
 }
 
 fn failed(why: String) -> ExecError {
-    ExecError { code: "Neo.ClientError.Procedure.ProcedureCallFailed", ..invalid(why) }
+    ExecError { code: "Neo.ClientError.Procedure.ProcedureCallFailed", gql_status: "52N37", ..invalid(why) }
 }
 
 /// Returns the index with this name. Fails if there is none, or if it is not of the kind
