@@ -28,6 +28,9 @@ async def _wait_despite_cancels(future: asyncio.Future[T]) -> None:
     while not future.done():
         with suppress(asyncio.CancelledError):
             await asyncio.wait([future])
+    # The caller raises CancelledError. asyncio would log an error of the future that nobody has asked for.
+    with suppress(asyncio.CancelledError):
+        future.exception()
 
 
 class Worker:
@@ -42,18 +45,28 @@ class Worker:
     async def do(self, work: Callable[[], T]) -> T:
         """Run ``work`` on a thread. If the waiting task is cancelled, tell the engine to stop and wait for it."""
         loop = asyncio.get_running_loop()
-        async with self._lock:
+        await self._acquire()
+        try:
             future = loop.run_in_executor(self._threads(), work)
-            try:
-                return await asyncio.shield(future)
-            except asyncio.CancelledError:
+            return await asyncio.shield(future)
+        except asyncio.CancelledError:
+            self._session._interrupt()
+            await _wait_despite_cancels(future)
+            # If the call ended before the interruption reached it, the next call would fail instead.
+            await _wait_despite_cancels(loop.run_in_executor(self._threads(), self._session._reset))
+            raise
+        finally:
+            self._lock.release()
+
+    async def _acquire(self) -> None:
+        try:
+            await self._lock.acquire()
+        except asyncio.CancelledError:
+            # The transaction must not be committed without the cancelled statement, even by a call that waits already.
+            if self._session._is_in_transaction:
                 self._session._interrupt()
-                await _wait_despite_cancels(future)
-                # If the call ended before the interruption reached it, the next call would fail instead.
-                await _wait_despite_cancels(
-                    loop.run_in_executor(self._threads(), self._session._reset)
-                )
-                raise
+                await _wait_despite_cancels(asyncio.ensure_future(self.do(self._session._reset)))
+            raise
 
 
 class AsyncResult:

@@ -210,6 +210,10 @@ class Session:
         self._conversation.begin({**options, "read_only": True} if read_only else options)
         return Transaction(self._conversation)
 
+    @property
+    def _is_in_transaction(self) -> bool:
+        return self._conversation.transaction is not None
+
     def _interrupt(self) -> None:
         """Tell the call that runs on another thread to end soon."""
         self._conversation.interrupt()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import inspect
 from typing import Any
 
@@ -100,7 +101,9 @@ def test_calls_that_wait_for_a_transaction_do_not_keep_it_from_its_commit() -> N
     asyncio.run(main())
 
 
-def test_cancelling_ends_the_statement_and_the_session_goes_on() -> None:
+def test_cancelling_ends_the_statement_and_the_session_goes_on(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
     long = (
         "UNWIND range(1, 10000) AS a UNWIND range(1, 10000) AS b UNWIND range(1, 10000) AS c"
         " WITH a WHERE a < 0 RETURN count(a)"
@@ -119,6 +122,8 @@ def test_cancelling_ends_the_statement_and_the_session_goes_on() -> None:
             assert await (await session.run("RETURN 1")).value() == [1]
 
     asyncio.run(asyncio.wait_for(main(), 120))
+    gc.collect()
+    assert "never retrieved" not in caplog.text
 
 
 async def _runs(db: samyama.AsyncDatabase, text: str) -> bool:
@@ -216,5 +221,20 @@ def test_statements_that_tasks_start_together_in_one_session_get_their_own_rows(
             )
             assert [await result.value() for result in results] == [[n] for n in range(50)]
             assert await (await session.run("MATCH (a:A) RETURN count(a)")).value() == [50]
+
+    asyncio.run(main())
+
+
+def test_a_statement_that_is_cancelled_before_its_turn_ends_the_transaction() -> None:
+    async def main() -> None:
+        async with samyama.AsyncDatabase() as db, db.session() as session:
+            transaction = await session.begin_transaction()
+            calls = (transaction.run("CREATE (:Debit)"), transaction.run("CREATE (:Credit)"))
+            tasks = [asyncio.ensure_future(call) for call in (*calls, transaction.commit())]
+            await asyncio.sleep(0)
+            tasks[1].cancel()
+            *_, commit = await asyncio.gather(*tasks, return_exceptions=True)
+            assert isinstance(commit, Exception)
+            assert await (await session.run("MATCH (n) RETURN count(n)")).value() == [0]
 
     asyncio.run(main())
