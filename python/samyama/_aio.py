@@ -276,7 +276,8 @@ class AsyncDatabase:
                 ``_`` must be passed here.
             routing_: ``r`` forbids writes, and ``w`` allows them.
             database_: As in :meth:`session`.
-            result_transformer_: A coroutine function that is called with the :class:`AsyncResult`.
+            result_transformer_: A coroutine function that is called with the :class:`AsyncResult`. A write is
+                committed before that, and stays if it raises.
             **named: Parameters by name.
 
         Returns:
@@ -294,11 +295,7 @@ class AsyncDatabase:
         parameters = merge_parameters(parameters_, named)
         mode = access_mode_of(routing_)
         async with self.session(default_access_mode=mode, database=database_) as session:
-
-            async def once() -> Any:
-                return await transform(await session.run(query_, parameters))
-
-            return await _retried(once)
+            return await transform(await _retried(lambda: session.run(query_, parameters)))
 
     async def begin(self, *, read_only: bool = False) -> AsyncTransaction:
         """Begin a transaction of several statements: ``async with await db.begin() as transaction``.

@@ -317,7 +317,8 @@ class Database:
                 ``_`` must be passed here.
             routing_: ``r`` forbids writes, and ``w`` allows them.
             database_: As in :meth:`session`.
-            result_transformer_: Called with the :class:`Result`; what it returns is returned.
+            result_transformer_: Called with the :class:`Result`; what it returns is returned. A write is committed
+                before that, and stays if it raises.
             **named: Parameters by name.
 
         Returns:
@@ -339,7 +340,8 @@ class Database:
         mode = access_mode_of(routing_)
         parameters = merge_parameters(parameters_, named)
         with self.session(default_access_mode=mode, database=database_) as session:
-            return retried(lambda: result_transformer_(session.run(query_, parameters)))
+            # A write is committed when `run` returns, so an error of the transformer must not repeat it.
+            return result_transformer_(retried(lambda: session.run(query_, parameters)))
 
     def begin(self, *, read_only: bool = False) -> Transaction:
         """Begin a transaction of several statements, in the home database.
