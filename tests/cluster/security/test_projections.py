@@ -79,12 +79,21 @@ def test_a_path_has_the_nodes_that_its_transaction_sees(cluster: Cluster) -> Non
     assert others == [first, first]
 
 
-def test_a_follower_projects_the_past_that_its_transaction_reads(cluster: Cluster) -> None:
+def test_a_follower_projects_the_graph_that_its_transaction_reads(cluster: Cluster) -> None:
     follower = cluster.followers()[0]
     ((number,),) = administer(follower, "CALL samyama.history.range() YIELD latest").rows
-    administer(follower, "CREATE (:Later)")
+    with connect(follower) as reader:
+        reader.begin(mode="r")
+        assert reader.run("MATCH (n) RETURN count(n)").value == 3
+        administer(follower, "CREATE (:Later)")
+        for call in (
+            "gds.graph.project('older', '*', '*') YIELD nodeCount RETURN nodeCount",
+            "gds.degree.stream({nodeProjection: '*', relationshipProjection: '*'}) YIELD nodeId RETURN count(*)",
+        ):
+            assert reader.run(f"CALL {call}").value == 3
     assert read(follower, PROJECT, "past", tx_metadata={"samyama.as_of": number}) == [[3]]
-    administer(follower, "MATCH (n:Later) DELETE n", "CALL gds.graph.drop('past')")
+    drops = (f"CALL gds.graph.drop('{name}')" for name in ("older", "past"))
+    administer(follower, "MATCH (n:Later) DELETE n", *drops)
 
 
 def test_a_projection_has_what_its_user_may_see(cluster: Cluster) -> None:

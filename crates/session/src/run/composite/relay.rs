@@ -11,7 +11,7 @@ use samyama_api::TransactionOptions;
 use samyama_exec::procedure::{
     Declaration, Procedure, ProcedureContext, ProcedureRows, RowCursor, copy_of_node,
 };
-use samyama_exec::{ExecError, GraphRows};
+use samyama_exec::{ExecError, GraphRows, Read};
 use samyama_graph::{Copied, Map, Value};
 use samyama_raft::{Leadership, MemberId};
 use samyama_replica::writer::ProposalLog;
@@ -21,6 +21,7 @@ use super::complete_values;
 use super::part::{Part, PartQuery};
 use super::place::{PartLocation, Remote};
 use crate::failures::{as_error, no_leader};
+use crate::history::request::{AS_OF_KEY, CHANGES_AFTER_KEY, WAIT_KEY};
 use crate::resources::SessionState;
 
 const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -171,8 +172,7 @@ fn relay(
     let left_ms = |until: Instant| until.saturating_duration_since(Instant::now()).as_millis() as u64;
     let options = TransactionOptions {
         read_only: true,
-        // It says whether the statement reads the past.
-        metadata: state.transaction.metadata(),
+        metadata: metadata_of(state, &arguments, context),
         impersonated_user: context
             .caller()
             .security
@@ -189,6 +189,26 @@ fn relay(
     let mut part = Part::open(memory, PartLocation::There(Box::new(remote)), options, None, Arc::default());
     let rows = part.ask(PartQuery { text, parameters: Arc::new(parameters), writes: false, reserved: None });
     Ok(Box::new(RelayedRows { rows, part: Some(part) }))
+}
+
+/// Returns the metadata of the statement's transaction. A call that projects gets the statement's graph as its moment, because
+/// the statement could not find the nodes that the leader has created since. That needs a history.
+fn metadata_of(state: &SessionState, arguments: &[Value], context: &dyn ProcedureContext) -> Arc<Map> {
+    let metadata = state.transaction.metadata();
+    // A map in place of the name of a projection describes one for this call.
+    let projects = context.declaration().name.starts_with("gds.graph.project")
+        || matches!(arguments.first(), Some(Value::Map(_)));
+    let seen = context.graph_for(Read::Schema).transaction_number();
+    let history = state.database.replica.history.lock();
+    if !projects || history.part_bytes_max() == 0 {
+        return metadata;
+    }
+    // On a member that has just lost the leadership, a write can see transactions that will never be committed.
+    let moment = Value::Integer(seen.min(history.last().number).cast_signed());
+    let others =
+        metadata.iter().filter(|(key, _)| ![AS_OF_KEY, CHANGES_AFTER_KEY, WAIT_KEY].contains(&&***key));
+    let others = others.map(|(key, value)| (Arc::clone(key), value.clone()));
+    Arc::new(Map::from_pairs(others.chain([(Arc::from(AS_OF_KEY), moment)])))
 }
 
 /// Returns the statement that calls a procedure with parameters. It has null for the columns that the caller does not use.
