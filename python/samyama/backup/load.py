@@ -14,7 +14,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, TypeVar
 
-from samyama._session import Session, Transaction
+from samyama._session import Session, Transaction, retried
 from samyama.backup.file import Contents
 from samyama.backup.values import decode
 from samyama.backup.visibility import sees_everything
@@ -42,7 +42,7 @@ def load_graph(
 ) -> Contents:
     """Load all records, as :meth:`BackupFile.read` has checked them, and return their numbers.
 
-    ``progress`` is called after each commit.
+    ``progress`` is called after each commit. A step that fails with a transient error, as in an election, is repeated.
 
     Raises:
         NotEmpty: there are nodes, indexes or constraints already.
@@ -50,8 +50,8 @@ def load_graph(
             or a record cannot be loaded although the file is undamaged.
         SamyamaError: the database refuses a record, for example because it violates a constraint.
     """
-    loader = _Loader(session, progress)
-    require_empty(session)
+    loader = retried(lambda: _Loader(session, progress))
+    retried(lambda: require_empty(session))
     for record in records:
         loader.take(record)
     loader.finish()
@@ -124,7 +124,7 @@ class _Loader:
         self._flush()
         for statement in self._indexes:
             self._define(statement)
-        self._check_database(self._session)
+        retried(lambda: self._check_database(self._session))
 
     def _check_database(self, runner: Session | Transaction) -> None:
         """Each transaction looks its database up by name, which an administrator can give to another one."""
@@ -134,8 +134,11 @@ class _Loader:
             )
 
     def _define(self, statement: str) -> None:
-        self._check_database(self._session)
-        self._session.run(statement).consume()
+        def checked() -> None:
+            self._check_database(self._session)
+            self._session.run(statement).consume()
+
+        retried(checked)
         self.loaded.schema += 1
         self._progress(self.loaded)
 

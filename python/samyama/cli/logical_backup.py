@@ -265,7 +265,7 @@ def open_session(
 @contextmanager
 def reporting_errors(target: Path | None) -> Iterator[None]:
     """Print errors of the database, the disk or the connection, and exit with the matching exit code."""
-    from samyama.errors import SamyamaError
+    from samyama.errors import SamyamaError, TransientError
 
     try:
         yield
@@ -276,6 +276,8 @@ def reporting_errors(target: Path | None) -> Iterator[None]:
         sys.exit(Exit.WRONG_USE)
     except (SamyamaError, ValueError, TypeError) as error:
         echo(f"samyama: {error}", err=True)
+        if isinstance(error, TransientError):
+            echo(f"The command may succeed if you run it again ({error.code}).", err=True)
         sys.exit(Exit.REFUSED)
     except ConnectionError as error:
         echo(f"samyama: {error}", err=True)

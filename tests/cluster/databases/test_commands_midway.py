@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import threading
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -205,6 +206,28 @@ def test_a_restore_fails_if_its_database_is_replaced() -> None:
             with pytest.raises(ValueError, match="stands for another one"):
                 load_graph(session, records, replace)
             assert session.run("MATCH (n) RETURN count(n)").single(strict=True)[0] == 0
+
+
+def test_each_step_of_a_restore_waits_for_a_database_that_is_unavailable() -> None:
+    records: list[dict[str, Any]] = [
+        {"n": 1, "l": ["A"], "p": {}},
+        {"index": "CREATE INDEX FOR (a:A) ON a.x"},
+    ]
+    with samyama.open() as db, ThreadPoolExecutor(1) as pool:
+        db.execute("CREATE DATABASE one WAIT")
+
+        def start_later() -> None:
+            time.sleep(0.1)
+            db.execute("START DATABASE one WAIT")
+
+        def stop_for_a_moment(_: object) -> None:
+            db.execute("STOP DATABASE one WAIT")
+            pool.submit(start_later)
+
+        stop_for_a_moment(None)
+        with db.session(database="one") as session:
+            loaded = load_graph(session, records, stop_for_a_moment)
+            assert (loaded.nodes, loaded.schema) == (1, 1)
 
 
 def test_of_two_restores_that_have_both_found_the_database_empty_one_is_refused(
