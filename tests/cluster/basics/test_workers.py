@@ -33,7 +33,12 @@ def module(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory, module: Path) -> Iterator[Cluster]:
-    procedures = {"modules": [str(module)], "workers_max": 2, "worker_memory_bytes_max": 512 << 20}
+    procedures = {
+        "modules": [str(module)],
+        "workers_max": 2,
+        "worker_memory_bytes_max": 512 << 20,
+        "timeout_ms": 3_600_000,
+    }
     directory = tmp_path_factory.mktemp("workers")
     with (
         pytest.MonkeyPatch.context() as patch,
@@ -152,8 +157,31 @@ def test_the_next_statement_does_not_get_the_worker_that_is_being_killed(
         second.unlink()
 
 
+def test_a_discarded_call_keeps_the_worker_until_the_other_calls_have_ended(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    discarded, needed = tmp_path / "1", tmp_path / "2"
+    with connect(cluster.leader()) as connection:
+        connection.begin(mode="r")
+        for marker in (discarded, needed):
+            connection.send((RUN, _WAIT_IN_LAST_ROW, {"m": str(marker)}, {}), (PULL, {"n": 1}))
+            connection.summary()
+            connection.summary([])
+            worker = worker_in(marker)
+        connection.send((DISCARD, {"n": -1, "qid": 0}))
+        connection.summary()
+        assert connection.run("RETURN user.process()").value == worker.pid
+        needed.unlink()
+        connection.send((PULL, {"n": -1, "qid": 1}))
+        rows: list[list[Any]] = []
+        connection.summary(rows)
+        assert len(rows) == 2999
+        # Nothing else ends the first call before `procedures.timeout_ms`, which is an hour here.
+        wait_until("the end of the worker", lambda: has_ended(worker), 60)
+
+
 def test_the_parts_of_a_composite_query_share_its_worker(cluster: Cluster, composite: str) -> None:
-    """Three calls are open at once, and a member has two workers."""
+    """A member has two workers. Each CALL is sent ahead for many rows, and the LIMIT abandons these calls."""
     query = """
         CALL { USE both.neo4j CALL user.count() YIELD value RETURN value AS a }
         CALL { USE both.second CALL user.count() YIELD value RETURN value AS b }
@@ -161,8 +189,9 @@ def test_the_parts_of_a_composite_query_share_its_worker(cluster: Cluster, compo
     part = "CALL {{ USE both.second CALL user.count() YIELD value RETURN value AS {} }}"
     on_one_member = " ".join(map(part.format, "abc")) + " RETURN a + b + c LIMIT 2"
     for node in cluster:
-        assert administer(node, query, db=composite).rows == [[0], [1]]
-        assert administer(node, on_one_member, db=composite).rows == [[0], [1]]
+        with connect(node, timeout_s=300) as connection:
+            assert connection.run(query, db=composite).rows == [[0], [1]]
+            assert connection.run(on_one_member, db=composite).rows == [[0], [1]]
 
 
 def test_a_native_loop_delays_no_write_and_ends_with_its_statement(

@@ -253,9 +253,19 @@ def test_parts_on_different_nodes_are_asked_from_every_node() -> None:
                     with session.begin_transaction() as transaction:
                         assert transaction.run(some).value() == [1, 2]
                         transaction.run(f"CALL {{ USE spread.{name} CREATE (:Other) }}").consume()
-        # The connections that the other nodes have pooled end with the process.
-        addresses = {row["address"] for row in keepers if row["name"] in parts}
-        next(node for node in cluster if node.bolt in addresses).restart()
+        address = next(row["address"] for row in keepers if row["name"] == "part0")
+        other = next(node for node in cluster if node.bolt != address)
+        with BoltConnection(other.bolt, timeout_s=60) as connection:
+            # The failure is in rows that were read ahead. It has ended the transaction of that part.
+            ahead = "CALL { USE spread.part0 UNWIND range(1500, 0, -1) AS v RETURN 1 / v AS x } RETURN x LIMIT 2"
+            with pytest.raises(BoltFailure, match="/ by zero"):
+                connection.run(ahead, db="spread")
+            connection.begin(db="spread")
+            connection.run(SUMS)
+            # The connections that the other nodes have pooled end with the process, too.
+            next(node for node in cluster if node.bolt == address).restart()
+            with pytest.raises(BoltFailure, match=r"TransientError.*Nothing was done"):
+                connection.commit()
         for node in cluster:
             with BoltConnection(node.bolt, timeout_s=60) as connection:
                 assert connection.run(SUMS, db="spread").rows == before

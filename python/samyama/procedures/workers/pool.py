@@ -36,6 +36,8 @@ START_S_MAX = 120.0
 #: How long the ``finally`` clauses of a procedure may run when its statement needs no more rows, unless
 #: ``procedures.timeout_ms`` is less.
 CLEANUP_S_MAX = 10.0
+#: A session starts no call while this many of its calls are being closed, because each of these still has a thread.
+CLOSING_CALLS_MAX = 64
 #: A larger message counts towards the memory of its statement before the node reads it.
 UNCOUNTED_BYTES_MAX = 256 << 10
 #: A message is read, passed to the unpickler, and made into objects.
@@ -119,6 +121,10 @@ class _Lease:
     #: Held while a worker is started.
     lock: threading.Lock = field(default_factory=threading.Lock)
 
+    def closing_calls(self) -> int:
+        """Returns the number of calls whose statements have ended."""
+        return sum(call.has_ended() for call in self.calls)
+
 
 class WorkerPool:
     """The workers of one node. The first one starts at once, and says what the modules declare.
@@ -163,6 +169,12 @@ class WorkerPool:
         finally:
             self._release(context, lease)
 
+    def is_worker_needed(self, session_id: int) -> bool:
+        """Returns whether a statement still uses a call of the session. If not, new calls wait for the closing ones."""
+        with self._changed:
+            lease = self._leases[session_id]
+            return lease.closing_calls() < len(lease.calls)
+
     def _acquire(self, context: Context) -> _Lease:
         deadline = time.monotonic() + WAIT_S_MAX
         with self._changed:
@@ -177,8 +189,9 @@ class WorkerPool:
 
     def _free_lease(self, session_id: int) -> _Lease | None:
         if lease := self._leases.get(session_id):
-            # A call that is being closed may still kill the worker.
-            return None if any(call.has_ended() for call in lease.calls) else lease
+            # If all calls are being closed, one of them may be about to kill the worker.
+            may_join = lease.closing_calls() < min(len(lease.calls), CLOSING_CALLS_MAX)
+            return lease if may_join else None
         if len(self._leases) < self.settings.workers_max:
             lease = self._leases[session_id] = _Lease(self._idle.pop() if self._idle else None)
         return lease
@@ -250,21 +263,28 @@ class _WorkerCall:
         return kind, text, data
 
     def close(self) -> None:
-        """Waits until the code has returned. Kills a worker that still computes, or whose state is in doubt."""
+        """Waits until the code has returned. Kills the worker if it does not, or if its state is in doubt."""
+        has_failed = self._deadline is not None and not self._context.has_ended()
         with self._end, self._theirs, suppress(OSError):
-            if self._deadline is None and self._returns():
+            if not has_failed and self._returns():
                 return
         self._worker.kill()
 
     def _returns(self) -> bool:
+        """Code that still computes is awaited only for the sake of the session's other calls, which a kill would fail.
+
+        For example, a client discards one of two open results, whose next rows are being computed ahead.
+        """
         cleanup_s = min(CLEANUP_S_MAX, self._pool.settings.timeout_ms / 1000)
-        deadline, last_bytes = time.monotonic() + cleanup_s, b""
+        deadline, last_bytes = (self._deadline or time.monotonic()) + cleanup_s, b""
         self._end.shutdown(socket.SHUT_WR)
-        while (left_s := deadline - time.monotonic()) > 0:
-            self._end.settimeout(left_s)
-            if not (data := self._end.recv(1 << 16)):
-                break
-            last_bytes = (last_bytes + data)[-len(RETURNED) :]
+        while time.monotonic() < deadline and (
+            self._deadline is None or self._pool.is_worker_needed(self._context.session_id)
+        ):
+            with suppress(TimeoutError):
+                if not (data := self._end.recv(1 << 16)):
+                    break
+                last_bytes = (last_bytes + data)[-len(RETURNED) :]
         return last_bytes == RETURNED
 
 

@@ -384,6 +384,10 @@ impl PartServer {
             drop(answer.send(Err(failure.clone())));
             return;
         }
+        if answer.is_closed() && !asked.writes {
+            // It was sent ahead, and its query has ended since, for example at a LIMIT.
+            return;
+        }
         let charge = match is_kept.then(|| self.memory.charge(asked.memory_bytes())).transpose() {
             Ok(charge) => charge,
             Err(error) => return drop(answer.send(Err(failures::of_execution(&error, false)))),
@@ -407,6 +411,9 @@ impl PartServer {
     /// reads its rows.
     async fn pull(&mut self, number: u64) {
         let Some(mut open) = self.open.remove(&number) else { return };
+        if let Some(failure) = &self.failure {
+            return drop(open.answer.send(Err(failure.clone())));
+        }
         loop {
             let mut received = Received::new(open.seen, &self.memory);
             let reply = self.place.pull(open.result, Some(GRAPH_PULL_ROWS), &mut received).await;
@@ -418,8 +425,9 @@ impl PartServer {
             }
             let piece = self.piece(reply, received);
             let has_failed = piece.is_err();
-            if open.writes {
-                // Nothing may be committed after a write has failed, even if nobody has looked at its result.
+            // Nothing may be committed after a write has failed, even if nobody has looked at its result. Another member ends
+            // its transaction at any failure, and ignores all further requests.
+            if open.writes || matches!(self.place, PartLocation::There(_)) {
                 self.failure = piece.as_ref().err().cloned();
             }
             let sent = open.answer.send(piece);

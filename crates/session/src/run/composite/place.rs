@@ -110,6 +110,7 @@ pub(super) struct OpenForward {
     _place: watch::Sender<Option<MemberId>>,
     /// The number of statements so far.
     result: usize,
+    is_read_only: bool,
 }
 
 impl Remote {
@@ -160,7 +161,7 @@ impl Remote {
         // The member looks for the database, and whether it leads, with the first statement.
         forward.run("RETURN 1", &Map::new(), None)?;
         forward.pull(0, None, true, records, &mut Seen::default(), Seen::default()).await?;
-        Ok(OpenForward { forward, _place: place, result: 1 })
+        Ok(OpenForward { forward, _place: place, result: 1, is_read_only: options.read_only })
     }
 
     fn run(&mut self, text: &str, parameters: &Map) -> Result<i64, Failure> {
@@ -193,6 +194,8 @@ impl Remote {
                 Ok(bookmark)
             }
             Err(ForwardError::Answered(failure)) => Err(failure),
+            // The part that writes commits after those that read, so nothing is committed yet.
+            Err(error) if open.is_read_only => Err(error.into_failure(open.forward.node())),
             Err(_) => Err(failures::unknown()),
         }
     }

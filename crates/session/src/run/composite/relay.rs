@@ -198,9 +198,12 @@ fn metadata_of(state: &SessionState, arguments: &[Value], context: &dyn Procedur
     // A map in place of the name of a projection describes one for this call.
     let projects = context.declaration().name.starts_with("gds.graph.project")
         || matches!(arguments.first(), Some(Value::Map(_)));
+    if !projects {
+        return metadata;
+    }
     let seen = context.graph_for(Read::Schema).transaction_number();
     let history = state.database.replica.history.lock();
-    if !projects || history.part_bytes_max() == 0 {
+    if history.part_bytes_max() == 0 {
         return metadata;
     }
     // On a member that has just lost the leadership, a write can see transactions that will never be committed.
