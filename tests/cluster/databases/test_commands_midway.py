@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import itertools
 import threading
-import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -13,6 +12,7 @@ import pytest
 from tests.cluster.steady import STEADY
 
 import samyama
+from samyama._session import Backoff
 from samyama.backup.load import NotEmpty, load_graph
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -208,26 +208,31 @@ def test_a_restore_fails_if_its_database_is_replaced() -> None:
             assert session.run("MATCH (n) RETURN count(n)").single(strict=True)[0] == 0
 
 
-def test_each_step_of_a_restore_waits_for_a_database_that_is_unavailable() -> None:
+def test_each_step_of_a_restore_waits_for_a_database_that_is_unavailable(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     records: list[dict[str, Any]] = [
         {"n": 1, "l": ["A"], "p": {}},
         {"index": "CREATE INDEX FOR (a:A) ON a.x"},
     ]
-    with samyama.open() as db, ThreadPoolExecutor(1) as pool:
+    failures: list[object] = []
+    with samyama.open() as db:
         db.execute("CREATE DATABASE one WAIT")
 
-        def start_later() -> None:
-            time.sleep(0.1)
+        def start_in_the_pause(_: Backoff, error: object) -> float:
+            failures.append(error)
             db.execute("START DATABASE one WAIT")
+            return 0.0
 
-        def stop_for_a_moment(_: object) -> None:
+        def stop(_: object) -> None:
             db.execute("STOP DATABASE one WAIT")
-            pool.submit(start_later)
 
-        stop_for_a_moment(None)
+        monkeypatch.setattr(Backoff, "pause_s", start_in_the_pause)
+        stop(None)
         with db.session(database="one") as session:
-            loaded = load_graph(session, records, stop_for_a_moment)
-            assert (loaded.nodes, loaded.schema) == (1, 1)
+            loaded = load_graph(session, records, stop)
+        assert (loaded.nodes, loaded.schema) == (1, 1)
+        assert len(failures) >= 3
 
 
 def test_of_two_restores_that_have_both_found_the_database_empty_one_is_refused(

@@ -66,6 +66,25 @@ def test_a_whole_conversation() -> None:
     asyncio.run(main())
 
 
+def test_an_error_of_a_transformer_does_not_repeat_a_committed_write() -> None:
+    async def main() -> None:
+        async with samyama.AsyncDatabase() as db:
+
+            async def lose_a_conflict(_: samyama.AsyncResult) -> None:
+                async with await db.begin() as transaction:
+                    await transaction.run("MATCH (c:Counter) RETURN c.n")
+                    await db.execute("MATCH (c:Counter) SET c.n = c.n + 1")
+                    await transaction.run("MATCH (c:Counter) SET c.n = c.n + 1")
+
+            with pytest.raises(TransientError):
+                await db.execute_query(
+                    "CREATE (:Counter {n: 0})", result_transformer_=lose_a_conflict
+                )
+            assert await (await db.execute("MATCH (c:Counter) RETURN count(c)")).value() == [1]
+
+    asyncio.run(main())
+
+
 def test_calls_that_wait_for_a_transaction_do_not_keep_it_from_its_commit() -> None:
     """Many statements that wait for one lock, and the commit that ends it: all have a thread.
 
