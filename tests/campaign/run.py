@@ -31,6 +31,10 @@ T = TypeVar("T")
 FAULT_TIMEOUT_S = 3.0
 LINEARIZABLE = {"mode": "r", "tx_metadata": {"samyama.read": "linearizable"}}
 NOT_REACHED = "Samyama.ClientNotification.Cluster.MembersNotReached"
+#: Leaders also change without a fault. After a committed batch, that error loses its transient code.
+LEADER_LOST_BETWEEN_BATCHES = re.compile(
+    r"No leader is known.*Batches before this one are committed"
+)
 
 
 class Finding(Exception):
@@ -154,7 +158,8 @@ class Run:
             return Outcome(told, error=word) if told == "unknown" else None
         if isinstance(error, ConnectionLost) and "timed out" in str(error):
             raise Finding("no answer", f"within {self.timeout_s:g} s: {error}")
-        if isinstance(error, ConnectionLost) or code == COMMIT_FAILED:
+        is_cut_short = word == "ExecutionFailed" and LEADER_LOST_BETWEEN_BATCHES.search(str(error))
+        if isinstance(error, ConnectionLost) or code == COMMIT_FAILED or is_cut_short:
             return Outcome(told, error=word) if told == "unknown" else None
         if ".TransientError." in code or word in ("NotALeader", "AuthenticationRateLimit"):
             return None

@@ -145,7 +145,7 @@ def test_nothing_is_committed_after_a_database_has_become_read_only(
 ) -> None:
     keyed = {"db": "one", "tx_metadata": {"samyama.idempotency_key": "first"}}
     admin.run("CREATE ()", **keyed)
-    # WAIT does not wait for the transfer to the preferred leader, which would end the open transaction.
+    # A transfer to the preferred leader would end the open transaction. On a slow machine, it can come after WAIT.
     (listed,) = (one for one in cluster.leader().status().listed if one.name == "one")
     wait_until(
         "the preferred leader",

@@ -1,7 +1,7 @@
 //! Where a database should be, and where it is.
 
 use samyama_raft::replicas::{ReplicaStatus, Reports, WantedGroup};
-use samyama_raft::{MemberId, RaftStatus};
+use samyama_raft::{GroupId, MemberId, RaftStatus};
 use samyama_replica::catalog::DatabaseRecord;
 
 /// Returns the members and the leader of a database, for a node that does not serve it. They are what its leader has last
@@ -46,4 +46,37 @@ pub fn missing(record: &DatabaseRecord, reports: &Reports) -> Option<String> {
         .chain(secondaries)
         .find(is_starting)
         .map(|node| format!("node {node} has not opened it yet"))
+}
+
+/// Returns whether the preferred leader of a group serves its copy, and does not lead yet.
+pub fn is_transfer_due(group: GroupId, wanted: &WantedGroup, reports: &Reports) -> bool {
+    wanted.leader.is_some_and(|preferred| {
+        reports.state(preferred, group) == Some(&ReplicaStatus::Online)
+            && reports.leader(group).is_none_or(|(leader, _)| leader != preferred)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use samyama_raft::replicas::{NodeReport, ReplicaReport};
+
+    use super::*;
+
+    #[test]
+    fn a_transfer_is_due_while_the_preferred_leader_answers_and_follows() {
+        let group = GroupId(2);
+        let is_due = |preferred, leader: MemberId| {
+            let report = |node| {
+                let replica =
+                    ReplicaReport { state: ReplicaStatus::Online, led: (node == leader).then(Vec::new) };
+                (node, NodeReport { replicas: [(group, replica)].into(), ..NodeReport::default() })
+            };
+            let wanted = WantedGroup { leader: preferred, ..WantedGroup::default() };
+            is_transfer_due(group, &wanted, &Reports([1, 2].map(report).into()))
+        };
+        assert!(is_due(Some(2), 1));
+        assert!(!is_due(Some(2), 2));
+        assert!(!is_due(Some(3), 1), "node 3 has not answered");
+        assert!(!is_due(None, 1));
+    }
 }

@@ -16,6 +16,8 @@ const POLL_INTERVAL_MAX: Duration = Duration::from_millis(100);
 /// A node that answers and still does not close a database is cut off from the list. If the database cannot commit anything
 /// any more, that node is not waited for any longer.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// A preferred leader that is slow does not get the leadership, so it is waited for only this long.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// What a command with WAIT waits for.
 pub struct Awaited {
@@ -53,6 +55,8 @@ enum WaitState {
     Done,
     /// Other nodes still have a stopped or dropped database open.
     Closing,
+    /// The leadership is about to be transferred, which would end the client's next transactions.
+    Transferring,
     Missing(String),
     /// Waiting does not help.
     Impossible(String),
@@ -67,14 +71,22 @@ pub async fn until_done(node_context: &NodeContext, awaited: &Awaited) -> Result
     let (began, limit, mut pause) = (Instant::now(), awaited.limit, POLL_INTERVAL_MIN);
     // The statement may have run on another member. This node follows a moment later.
     drop(node_context.system().read_index_within(limit).await);
+    let mut placed_at = None;
     loop {
         match progress(node_context, awaited).await {
             WaitState::Done => return Ok(()),
+            WaitState::Transferring => {
+                let waited = placed_at.get_or_insert_with(Instant::now).elapsed();
+                if waited >= TRANSFER_TIMEOUT || began.elapsed() >= limit {
+                    return Ok(());
+                }
+            }
             WaitState::Closing if began.elapsed() >= limit.min(CLOSE_TIMEOUT) => return Ok(()),
             WaitState::Missing(what) if began.elapsed() >= limit => return Err(what),
             WaitState::Impossible(why) => return Err(why),
-            WaitState::Closing | WaitState::Missing(_) => tokio::time::sleep(pause).await,
+            WaitState::Closing | WaitState::Missing(_) => {}
         }
+        tokio::time::sleep(pause).await;
         pause = POLL_INTERVAL_MAX.min(2 * pause);
     }
 }
@@ -138,7 +150,10 @@ fn may_still_commit(
 }
 
 fn running(record: &DatabaseRecord, reports: &Reports) -> WaitState {
-    let Some(missing) = placement::missing(record, reports) else { return WaitState::Done };
+    let Some(missing) = placement::missing(record, reports) else {
+        let is_due = placement::is_transfer_due(record.group, &record.wanted, reports);
+        return if is_due { WaitState::Transferring } else { WaitState::Done };
+    };
     let (group, primaries) = (record.group, &record.wanted.primaries);
     let quarantined = primaries.iter().filter_map(|node| match reports.state(*node, group) {
         Some(ReplicaStatus::Quarantined(why)) => {
