@@ -51,8 +51,8 @@ ERROR_CODES = (
     ErrorCode(
         "ClientError.Cluster.NotALeader",
         "08N07",
-        "Said by one member to another: a write was forwarded to a node that does not lead any more. Clients are not told it; the forwarding node looks for the leader.",
-        "Nothing.",
+        "The node does not keep the database. Members also say it to each other when a write was forwarded to a node that does not lead any more; the forwarding node then looks for the leader.",
+        "Connect with `neo4j://`, and name the database in the session.",
     ),
     ErrorCode(
         "ClientError.Database.DatabaseNotFound",

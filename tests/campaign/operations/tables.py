@@ -18,11 +18,18 @@ from tests.campaign.run import FAULT_TIMEOUT_S, Finding, Run, Skip
 from samyama import SamyamaError
 from samyama.tables import Server, TableReader, TableWriter
 
+#: These say how long a node without a majority lets a request wait.
+WAIT_SETTINGS = ("reads.timeout_ms", "limits.commit_timeout_ms")
+WAIT_MS_MAX = 10_000
+
 
 @contextmanager
 def _server(run: Run, database: Database) -> Iterator[Server]:
     """Give the address of a database. An error in the block is a finding, unless a fault or a limit explains it."""
     if not any(node.alive for node in run.cluster):
+        raise Skip
+    # This client waits as long as the node does, and a fault does not end before the step.
+    if run.has_fault and any(run.settings.get(name, 0) > WAIT_MS_MAX for name in WAIT_SETTINGS):
         raise Skip
     retry_s = FAULT_TIMEOUT_S if run.has_fault else run.timeout_s
     try:
