@@ -1,6 +1,7 @@
 """The module that every node of the campaign has in ``procedures.modules``."""
 
 import os
+import time
 from collections.abc import Iterator
 
 from samyama import Node, ProcedureContext, Row, function, procedure
@@ -13,6 +14,12 @@ class Count(Row):
 @function("campaign.next")
 def next_version(node: Node) -> int:
     return node["version"] + 1
+
+
+@function("campaign.delayed")
+def delayed(value: int, delay_s: float) -> int:
+    time.sleep(delay_s)
+    return value
 
 
 @function("campaign.crash")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from dataclasses import replace
 
 from tests.campaign.check import check_rows
@@ -9,6 +10,9 @@ from tests.campaign.model import CONTENT, Write
 from tests.campaign.registry import operation
 from tests.campaign.run import LINEARIZABLE, Finding, Run, Skip
 from tests.cluster.query_api.client import QueryConnection
+
+from samyama.testing.bolt import BoltConnection
+from samyama.testing.bolt.connection import DISCARD, PULL, RUN
 
 RAISES = [
     "CALL campaign.raiseInPython($batch)",
@@ -35,6 +39,36 @@ def crash_a_worker(run: Run) -> None:
     write = _raise(run, f"{RAISES[0]} RETURN campaign.crash()")
     if run.write(write, expected="ProcedureCallFailed").told == "acknowledged":
         raise Finding("no error", "a statement has succeeded although its worker has ended")
+
+
+@operation()
+def discard_one_of_two_python_results(run: Run) -> None:
+    """Both calls share a worker, and compute their last rows ahead when the first result is discarded."""
+    database, row_count = run.pick(run.model.started()), 3_000
+    query = f"""
+        UNWIND range(1, {row_count}) AS i
+        RETURN CASE WHEN i = {row_count} THEN campaign.delayed(i, 0.3) ELSE i END"""
+
+    def read_the_second(connection: BoltConnection) -> list[int]:
+        connection.begin(mode="r", db=database.name)
+        rows: list[list[int]] = []
+        for received in ([], rows):
+            connection.send((RUN, query, {}, {}), (PULL, {"n": 1}))
+            connection.summary()
+            connection.summary(received)
+        time.sleep(0.1)
+        connection.send((DISCARD, {"n": -1, "qid": 0}), (PULL, {"n": -1, "qid": 1}))
+        connection.summary()
+        connection.summary(rows)
+        connection.commit()
+        return [value for (value,) in rows]
+
+    run.trace(f"two open results on {database.name}: {query}")
+    outcome = run.send(read_the_second)
+    if outcome.told != "acknowledged":
+        raise Skip
+    if outcome.value != list(range(1, row_count + 1)):
+        raise Finding("wrong rows", f"the second result has {len(outcome.value)} rows")
 
 
 @operation()

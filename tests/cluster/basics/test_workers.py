@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import shutil
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -19,6 +20,7 @@ from tests.python.embedded.procedure_library import user_code
 import samyama
 from samyama.config.schema import Procedures, Settings
 from samyama.errors import SamyamaError
+from samyama.procedures.workers.pool import CLOSING_CALLS_MAX
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import DISCARD, PULL, RESET, RUN
@@ -91,6 +93,16 @@ def test_a_failure_of_a_worker_touches_no_other_statement(cluster: Cluster, tmp_
 def test_a_crash_in_the_cleanup_of_a_call_does_not_fail_the_next_one(cluster: Cluster) -> None:
     with connect(cluster.leader(), "ada") as connection:
         assert connection.run("CALL user.badCleanup() YIELD value RETURN value LIMIT 1").value == 0
+        assert connection.run("RETURN user.same(1)").value == 1
+
+
+def test_a_worker_without_memory_for_a_thread_names_the_limit_and_is_replaced(
+    cluster: Cluster,
+) -> None:
+    with connect(cluster.leader(), "ada") as connection:
+        connection.run("RETURN user.misbehave('large stacks')")
+        with pytest.raises(BoltFailure, match="worker_memory_bytes_max"):
+            connection.run("RETURN user.same($text)", {"text": "x" * (1 << 20)})
         assert connection.run("RETURN user.same(1)").value == 1
 
 
@@ -178,6 +190,27 @@ def test_a_discarded_call_keeps_the_worker_until_the_other_calls_have_ended(
         assert len(rows) == 2999
         # Nothing else ends the first call before `procedures.timeout_ms`, which is an hour here.
         wait_until("the end of the worker", lambda: has_ended(worker), 60)
+
+
+def test_a_session_starts_no_call_while_too_many_discarded_ones_compute(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    needed, *discarded, last = (tmp_path / str(number) for number in range(CLOSING_CALLS_MAX + 2))
+    with connect(cluster.leader()) as connection:
+        connection.begin(mode="r")
+        for marker in (needed, *discarded):
+            connection.send((RUN, _WAIT_IN_LAST_ROW, {"m": str(marker)}, {}), (PULL, {"n": 1}))
+            connection.summary()
+            connection.summary([])
+            worker = worker_in(marker)
+            if marker != needed:
+                connection.send((DISCARD, {"n": -1}))
+                connection.summary()
+        connection.send((RUN, f"RETURN {_WAIT}", {"m": str(last)}, {}), (PULL, {"n": -1}))
+        time.sleep(0.5)
+        assert not last.exists()
+        discarded[0].unlink()
+        assert worker_in(last).pid == worker.pid
 
 
 def test_the_parts_of_a_composite_query_share_its_worker(cluster: Cluster, composite: str) -> None:

@@ -29,11 +29,12 @@ from tests.cluster.chaos.registers import (
     RegisterSpecification,
     setup_parameters,
 )
+from tests.cluster.retries import run_with_retries
 from tests.paths import ROOT
 from tests.reports import write_report
 
 from samyama.testing import Cluster, Worker
-from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt import BoltConnection
 from samyama.testing.checkers import (
     BookmarkRead,
     Operation,
@@ -45,10 +46,9 @@ from samyama.testing.checkers import (
 )
 from samyama.testing.faults import DRAWERS, Done, Nemesis
 
-__all__ = ["HistoryVerdict", "final_read", "judge", "record_history", "run_history", "settings_for"]
+__all__ = ["HistoryVerdict", "judge", "record_history", "run_history", "settings_for"]
 
 BEFORE = 300
-FINAL_READ_TIMEOUT_S = 60
 KEPT = ROOT / "target/chaos"
 
 
@@ -148,20 +148,6 @@ def record_history(
     return records + _read_everywhere(cluster, specification), nemesis.done, seconds
 
 
-def final_read(
-    connection: BoltConnection, query: str, parameters: dict[str, Any], **extra: Any
-) -> list[list[Any]]:
-    """Repeat a read after a transient error, because a busy machine has elections without a fault."""
-    deadline = time.monotonic() + FINAL_READ_TIMEOUT_S
-    while True:
-        try:
-            return connection.run(query, parameters, mode="r", **extra).rows
-        except BoltFailure as failure:
-            if ".TransientError." not in failure.code or time.monotonic() > deadline:
-                raise
-        time.sleep(0.1)
-
-
 def _read_everywhere(cluster: Cluster, spec: RegisterSpecification) -> list[RegisterOperation]:
     """Every register and counter, read linearizably on every node: what was lost shows at the latest now."""
     records = []
@@ -174,7 +160,8 @@ def _read_everywhere(cluster: Cluster, spec: RegisterSpecification) -> list[Regi
         with BoltConnection(node.bolt) as connection:
             for db, kind, query, first, last in asked:
                 called_ns = time.monotonic_ns()
-                rows = final_read(connection, query, {"from": first, "to": last}, db=db)
+                limits = {"from": first, "to": last}
+                rows = run_with_retries(connection, query, limits, mode="r", db=db).rows
                 answered_ns = time.monotonic_ns()
                 places = {spec.place_of(key, first): key for key in range(first, last + 1)}
                 records += [

@@ -15,16 +15,16 @@ import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 import click
 import msgspec
 from tests.cluster.chaos.writers import LightClients, Write, WriterSpecification
+from tests.cluster.retries import run_with_retries
 from tests.reports import write_report
 
 from samyama.inspect import open_snapshot, snapshot_files
 from samyama.testing import Cluster, Node, Worker
-from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt import BoltConnection
 
 __all__ = ["Latencies", "SnapshotReport", "campaign", "load_graph"]
 
@@ -133,21 +133,7 @@ def load_graph(node: Node, nodes: int, relationships: int) -> None:
             for start in range(0, total, BATCH):
                 until = min(start + BATCH, total)
                 parameters = {"from": start, "until": until, "nodes": nodes}
-                _run_in_the_end(connection, query, parameters)
-
-
-def _run_in_the_end(connection: BoltConnection, query: str, parameters: dict[str, Any]) -> None:
-    """Again, as a driver does, if nothing was done: a machine that is busy with the load may lose a leader."""
-    deadline = time.monotonic() + 60
-    while True:
-        try:
-            connection.run(query, parameters)
-        except BoltFailure as failure:
-            if not failure.code.startswith("Neo.TransientError.") or time.monotonic() > deadline:
-                raise
-            time.sleep(0.2)
-        else:
-            return
+                run_with_retries(connection, query, parameters)
 
 
 def _is_building(node: Node) -> bool:

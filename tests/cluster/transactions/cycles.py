@@ -18,7 +18,8 @@ from dataclasses import asdict, dataclass, field
 import click
 import msgspec
 from rich.console import Console
-from tests.cluster.chaos.histories import KEPT, final_read
+from tests.cluster.chaos.histories import KEPT
+from tests.cluster.retries import run_with_retries
 from tests.cluster.transactions.appenders import FINAL_READ, SETUP, Appended, AppenderSpecification
 
 from samyama.testing import Cluster, Worker
@@ -110,7 +111,7 @@ def _final(cluster: Cluster, spec: AppenderSpecification) -> dict[int, list[int]
     for node in cluster:
         with BoltConnection(node.bolt) as connection:
             limits = {"first": spec.first, "last": spec.last}
-            rows = final_read(connection, FINAL_READ[spec.shape], limits)
+            rows = run_with_retries(connection, FINAL_READ[spec.shape], limits, mode="r").rows
             found.append({int(key): list(values) for key, values in rows})
     assert all(each == found[0] for each in found), "the nodes hold different lists"
     return found[0]

@@ -36,8 +36,9 @@ START_S_MAX = 120.0
 #: How long the ``finally`` clauses of a procedure may run when its statement needs no more rows, unless
 #: ``procedures.timeout_ms`` is less.
 CLEANUP_S_MAX = 10.0
-#: A session starts no call while this many of its calls are being closed, because each of these still has a thread.
-CLOSING_CALLS_MAX = 64
+#: A session starts no call while this many of its calls are being closed, because each of these still has a thread,
+#: whose stack of usually 8 MiB counts towards ``procedures.worker_memory_bytes_max``.
+CLOSING_CALLS_MAX = 16
 #: A larger message counts towards the memory of its statement before the node reads it.
 UNCOUNTED_BYTES_MAX = 256 << 10
 #: A message is read, passed to the unpickler, and made into objects.

@@ -86,7 +86,10 @@ def main() -> None:
     while descriptors := socket.recv_fds(control, 1, 1)[1]:
         end = socket.socket(fileno=descriptors[0])
         end.set_inheritable(False)
-        threading.Thread(target=_serve, args=(end, by_name, leftovers), daemon=True).start()
+        try:
+            threading.Thread(target=_serve, args=(end, by_name, leftovers), daemon=True).start()
+        except RuntimeError:
+            _refuse(end)
 
 
 def _restrict(memory_bytes_max: int) -> None:
@@ -164,6 +167,15 @@ def _serve(end: socket.socket, by_name: Mapping[str, UserCode], leftovers: _Left
                 send(_last_request(rows, request))
         leftovers.remove()
         end.sendall(RETURNED)
+
+
+def _refuse(end: socket.socket) -> None:
+    """Fails a call for which no thread can be started, because its stack would exceed the memory limit."""
+    with end, suppress(ConnectionError):
+        Channel(end).send(("no memory", "", None))
+        # The node reads the answer only after it has sent all arguments.
+        while end.recv(1 << 16):
+            pass
 
 
 def _last_request(rows: Rows, request: Callable[..., object]) -> Request:

@@ -8,6 +8,7 @@ import re
 import signal
 import stat
 import sys
+import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -89,6 +90,8 @@ def misbehave(how: str, marker: str = "") -> Any:
             cycle.append(cycle)
             # This moves it to the oldest generation, which is seldom collected.
             gc.collect()
+        case "large stacks":
+            threading.stack_size(1 << 30)
         case "alarm":
             return signal.alarm(600)
         case "fork":

@@ -425,9 +425,8 @@ impl PartServer {
             }
             let piece = self.piece(reply, received);
             let has_failed = piece.is_err();
-            // Nothing may be committed after a write has failed, even if nobody has looked at its result. Another member ends
-            // its transaction at any failure, and ignores all further requests.
-            if open.writes || matches!(self.place, PartLocation::There(_)) {
+            // Nothing may be committed after a write has failed, even if nobody has looked at its result.
+            if open.writes || self.place.ends_at_any_failure() {
                 self.failure = piece.as_ref().err().cloned();
             }
             let sent = open.answer.send(piece);

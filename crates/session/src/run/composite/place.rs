@@ -20,6 +20,11 @@ pub(super) enum PartLocation {
 }
 
 impl PartLocation {
+    /// Returns whether the failure of any statement ends the transaction. Another member then ignores all further requests.
+    pub fn ends_at_any_failure(&self) -> bool {
+        matches!(self, PartLocation::There(_))
+    }
+
     pub async fn begin<R: RecordSink>(
         &mut self,
         options: TransactionOptions,
