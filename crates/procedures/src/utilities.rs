@@ -37,7 +37,7 @@ pub const PROCEDURES: &[Native] = &[
     },
     Native {
         signature: "samyama.seesEverything() :: (everything :: BOOLEAN)",
-        description: "Whether the user's privileges hide no node, relationship or property of this database.",
+        description: "Whether the user's privileges hide no node, relationship or property of this database, and hid none from earlier statements of this read transaction.",
         ..Native::read(sees_everything)
     },
 ];
@@ -63,7 +63,8 @@ fn fail_if(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
 }
 
 fn sees_everything(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    rows(vec![vec![Value::Boolean(!context.graph_for(Read::Schema).is_restricted())]])
+    let was_restricted = context.caller().security.was_restricted;
+    rows(vec![vec![Value::Boolean(!was_restricted && !context.graph_for(Read::Schema).is_restricted())]])
 }
 
 /// Returns the name of a function or procedure, or no row if the user may not call it.

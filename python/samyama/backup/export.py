@@ -39,11 +39,14 @@ class Export:
     def require_everything(self) -> None:
         """What a user may not see does not exist for them, so no query would notice that it is missing.
 
+        The answer covers all statements of the transaction so far, and so a DENY that was revoked again.
+
         Raises: ValueError: the user may not see all of the database.
         """
         if not self._transaction.run("CALL samyama.seesEverything()").single(strict=True)[0]:
             raise ValueError(
-                "the privileges of this user hide a part of the database, and a copy must be complete:"
+                "the privileges of this user hide a part of the database, or did so during this command,"
+                " and a copy must be complete:"
                 " use one who has MATCH {*} on all of its graph, and no DENY of TRAVERSE, READ or MATCH"
             )
 

@@ -5,13 +5,18 @@ from __future__ import annotations
 import json
 import subprocess
 import threading
+from contextlib import closing
 from pathlib import Path
 
+import neo4j
 import pytest
 from tests.command import samyama_command
 from tests.python.backup.graphs import fill, picture, picture_of
 
 import samyama
+from samyama._credentials import Credentials
+from samyama._remote import Logon, Remote
+from samyama.backup.export import Export
 from samyama.backup.file import BackupFile, new_head
 from samyama.testing import Cluster
 
@@ -145,6 +150,23 @@ def test_what_cannot_be_is_refused_with_a_code(source: Path, tmp_path: Path) -> 
     assert (busy.returncode, str(source) in busy.stderr) == (4, True)
 
 
+def _assert_a_brief_deny_is_noticed(
+    uri: str, user: Credentials, admin: neo4j.Driver, hidden: str
+) -> None:
+    """The DENY holds for one statement of the transaction, and for none of the export's checks."""
+    with (
+        closing(Remote(uri, "a test", logon=Logon(user))) as remote,
+        remote.session(default_access_mode="READ") as session,
+        session.begin_transaction() as transaction,
+    ):
+        export = Export(transaction, "a test")
+        admin.execute_query(f"DENY {hidden} TO admin")
+        transaction.run("MATCH (n) RETURN properties(n)").consume()
+        admin.execute_query(f"REVOKE DENY {hidden} FROM admin")
+        with pytest.raises(ValueError, match="hide a part"):
+            list(export.records())
+
+
 @pytest.mark.cluster
 def test_a_backup_that_would_lack_something_is_refused(tmp_path: Path) -> None:
     file, password = tmp_path / "graph.backup", "a password"
@@ -166,6 +188,7 @@ def test_a_backup_that_would_lack_something_is_refused(tmp_path: Path) -> None:
                 refused = as_ada("backup", uri, "--logical", "--to", str(file))
                 assert (refused.returncode, "hide a part" in refused.stderr) == (4, True)
                 driver.execute_query(f"REVOKE DENY {hidden} FROM admin")
+                _assert_a_brief_deny_is_noticed(uri, Credentials("ada", password), driver, hidden)
             assert list(tmp_path.iterdir()) == []
             driver.execute_query("DENY CREATE ON GRAPH * NODES Other TO admin")
             done = as_ada("backup", uri, "--logical", "--to", str(file))

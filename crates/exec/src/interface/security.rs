@@ -51,6 +51,8 @@ pub struct SecurityContext {
     pub must_change_password: bool,
     /// Whether the database is `system`, whose graph only administration commands may use. `rights` then hide all of it.
     pub is_on_system: bool,
+    /// Whether an earlier statement of the same read transaction has run with rights that hid a part of the graph.
+    pub was_restricted: bool,
 }
 
 impl SecurityContext {

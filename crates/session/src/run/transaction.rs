@@ -39,6 +39,8 @@ pub struct ExplicitTransaction {
     pub awaited: Vec<Awaited>,
     /// Whether a command about users or databases has been admitted.
     pub changes_system: bool,
+    /// Whether privileges have hidden a part of the graph from one of its statements, if its access mode is READ.
+    was_restricted: bool,
     _permit: Permit,
     /// The memory of its options, and of its changes and reads on this node.
     _charge: Charge,
@@ -96,6 +98,7 @@ impl ExplicitTransaction {
             mode,
             awaited: Vec::new(),
             changes_system: false,
+            was_restricted: false,
             _permit: permit,
         })
     }
@@ -233,6 +236,8 @@ impl ClientSession {
         open.mode = Mode::Reading(Some(Arc::clone(&published)));
         let mut statement = self.statement(&pending, open.began_ns);
         statement.security = self.client.security_now(&pending.admitted)?;
+        statement.security.was_restricted = open.was_restricted;
+        open.was_restricted |= !statement.security.sees_all_of(&published.view);
         let statement = Arc::new(statement);
         let reading = result::read(
             &self.client.node_context,

@@ -240,6 +240,7 @@ fn of_user(
         // Nobody needs a password who has a token.
         must_change_password: token.is_none() && catalog.users.get(name)?.must_change_password,
         is_on_system: database == SYSTEM,
+        was_restricted: false,
     })
 }
 
