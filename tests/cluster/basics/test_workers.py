@@ -96,13 +96,14 @@ def test_a_crash_in_the_cleanup_of_a_call_does_not_fail_the_next_one(cluster: Cl
         assert connection.run("RETURN user.same(1)").value == 1
 
 
-def test_a_worker_without_memory_for_a_thread_names_the_limit_and_is_replaced(
-    cluster: Cluster,
+@pytest.mark.parametrize(("how", "items"), [("large stacks", 200_000), ("leak", 2_000_000)])
+def test_a_worker_without_memory_for_a_call_names_the_limit_and_is_replaced(
+    cluster: Cluster, how: str, items: int
 ) -> None:
     with connect(cluster.leader(), "ada") as connection:
-        connection.run("RETURN user.misbehave('large stacks')")
+        connection.run("RETURN user.misbehave($how)", {"how": how})
         with pytest.raises(BoltFailure, match="worker_memory_bytes_max"):
-            connection.run("RETURN user.same($text)", {"text": "x" * (1 << 20)})
+            connection.run("RETURN user.same(range(1, $items))", {"items": items})
         assert connection.run("RETURN user.same(1)").value == 1
 
 

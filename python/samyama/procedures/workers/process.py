@@ -162,7 +162,11 @@ def _serve(end: socket.socket, by_name: Mapping[str, UserCode], leftovers: _Left
 
     with end, suppress(ConnectionError):
         with suppress(ConnectionError):
-            name, values, database_uuid = channel.receive()
+            try:
+                name, values, database_uuid = channel.receive()
+            except MemoryError:
+                _refuse(end)
+                return
             with closing(checked_rows(by_name[name], request, values, database_uuid)) as rows:
                 send(_last_request(rows, request))
         leftovers.remove()
@@ -170,7 +174,7 @@ def _serve(end: socket.socket, by_name: Mapping[str, UserCode], leftovers: _Left
 
 
 def _refuse(end: socket.socket) -> None:
-    """Fails a call for which no thread can be started, because its stack would exceed the memory limit."""
+    """Fails a call whose arguments, or the stack of whose thread, would exceed the memory limit."""
     with end, suppress(ConnectionError):
         Channel(end).send(("no memory", "", None))
         # The node reads the answer only after it has sent all arguments.

@@ -18,6 +18,8 @@ from typing import Any
 
 from samyama import Node, ProcedureContext, ProcedureError, Row, function, procedure
 
+_LEAKED: list[bytes] = []
+
 
 class Value(Row):
     value: Any
@@ -92,6 +94,11 @@ def misbehave(how: str, marker: str = "") -> Any:
             gc.collect()
         case "large stacks":
             threading.stack_size(1 << 30)
+        case "leak":
+            with suppress(MemoryError):
+                while True:
+                    _LEAKED.append(bytes(32 << 20))
+            del _LEAKED[-1]
         case "alarm":
             return signal.alarm(600)
         case "fork":
